@@ -214,6 +214,54 @@ fn a_lossy_way_is_called_lossy() {
 }
 
 #[test]
+fn heavy_loss_is_not_blamed_on_the_name_or_the_size() {
+    // Small and full pings alternate. Only this one arrives.
+    for arrives in [1, 2] {
+        for_each_seed(1, |world| {
+            let nodes = world.spawn(2, &quiet());
+            let (doctor, mut count) = (nodes[0], 0);
+            let _rule = world.rule(move |packet: &Packet<'_>| {
+                count += u32::from(datagram(packet, Some(doctor), None));
+                drop_if(datagram(packet, Some(doctor), None) && count != arrives)
+            });
+
+            found(&diagnose(world, doctor, nodes[1]), &[Finding::UdpLossy]);
+        });
+    }
+}
+
+#[test]
+fn an_address_means_its_live_member_rather_than_an_earlier_one() {
+    for_each_seed(4, |world| {
+        let nodes = acquainted(world, 3, &quiet());
+        let (successor, addr) = (world.spawn(1, &quiet())[0], world.addr(nodes[1]));
+        world.leave(nodes[1]);
+        world.run_until(TIMEOUT, |world| world.state(nodes[0], nodes[1]) == Some(State::Left));
+        world.crash(nodes[1]);
+        world.restart_at(successor, addr);
+        world.join(successor, nodes[0]);
+        world.run_until(TIMEOUT, |world| world.state(nodes[0], successor) == Some(State::Alive));
+
+        let diagnosis = examine(world, nodes[0], addr.into());
+
+        assert_eq!(diagnosis.member.unwrap().name(), &world.name(successor));
+    });
+}
+
+#[test]
+fn without_a_time_limit_it_does_not_wait_for_lost_datagrams_for_ever() {
+    for_each_seed(1, |world| {
+        let nodes = world.spawn(2, &quiet());
+        let _rule = world.rule(|packet: &Packet<'_>| drop_if(datagram(packet, None, None)));
+        let target = world.target(nodes[1]);
+
+        let task = world.task(nodes[0], |machine, now| machine.doctor(now, target, Duration::MAX));
+
+        world.run_until(quiet().tcp_timeout * 2, |world| world.outcome(nodes[0], task).is_some());
+    });
+}
+
+#[test]
 fn tcp_that_is_blocked_is_found_while_datagrams_go() {
     for_each_seed(2, |world| {
         let nodes = acquainted(world, 3, &quiet());

@@ -129,7 +129,7 @@ impl Facts {
             self.check_version(),
             self.check_listed(),
         ];
-        Diagnosis { target, member, took, checks, findings: self.findings(talk) }
+        Diagnosis { findings: self.findings(talk, target.name.is_some()), target, member, took, checks }
     }
 
     /// Pings of a size: how many were answered of how many, and the shortest round trip.
@@ -173,7 +173,7 @@ impl Facts {
         reason.or_else(|| self.tries.first().and_then(Try::error))
     }
 
-    fn findings(&self, talk: Talk) -> Vec<Finding> {
+    fn findings(&self, talk: Talk, is_named: bool) -> Vec<Finding> {
         if self.address_lost {
             // It explains whatever else is amiss.
             return vec![Finding::AddressLost];
@@ -194,9 +194,10 @@ impl Facts {
         let ((small, sent, _), (full, _, _)) = (self.count(false), self.count(true));
         if small + full > 0 {
             match (small, full) {
-                (_, 0) => findings.push(Finding::LargeDatagramsLost),
-                (0, _) if talk != Talk::Wrong(Finding::OtherName) => findings.push(Finding::OtherName),
-                (0, _) => {}
+                (_, 0) if small * 2 > sent => findings.push(Finding::LargeDatagramsLost),
+                (0, _) if talk == Talk::Wrong(Finding::OtherName) => {}
+                // Only the small pings have the name.
+                (0, _) if is_named && talk != Talk::Understood => findings.push(Finding::OtherName),
                 _ if small < sent || full < sent => findings.push(Finding::UdpLossy),
                 _ => {}
             }

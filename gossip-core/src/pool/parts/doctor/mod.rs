@@ -105,7 +105,11 @@ impl Doctor {
         let (begun, swim) = (context.now(), &context.swim);
         let known = match &to.name {
             Some(name) => swim.roster().get(name.as_bytes()),
-            None => swim.roster().iter().find(|record| record.node.addr.socket_addr() == to.addr),
+            // A member that is gone may have had the same address.
+            None => {
+                let there = swim.roster().iter().filter(|record| record.node.addr.socket_addr() == to.addr);
+                there.max_by_key(|record| (record.state.is_live(), record.since))
+            }
         };
         let member = known.map(Record::member);
         let node = member.as_ref().filter(|member| member.addr() == to.addr).map(|member| &member.node);
@@ -120,8 +124,9 @@ impl Doctor {
         };
         let probe_timeout = context.config.probe_timeout;
         let step = (probe_timeout / 2).min(timeout / 8).min(STEP);
-        let udp_ends = begun + timeout.min(probe_timeout.saturating_mul(4).max(timeout / 4));
-        let ends = begun + timeout.min(context.config.tcp_timeout.max(udp_ends.since(begun)));
+        let udp_wait = probe_timeout.saturating_mul(4).max(context.config.tcp_timeout.min(timeout / 4));
+        let udp_ends = begun + timeout.min(udp_wait);
+        let ends = begun + timeout.min(context.config.tcp_timeout.max(udp_wait));
         self.non_member = (!is_known).then(|| NonMember { addr: to.addr, until: ends + AFTERWARDS });
         let task = context.begin(TaskKind::Doctor, None);
         let target = to;
