@@ -8,6 +8,7 @@ use gossip_core::base::name::NodeName;
 use gossip_core::pool::action::{Delivery, Outcome};
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::pool::error::CommandError;
+use gossip_core::pool::exchange::ExchangeError;
 use gossip_core::pool::migration::{
     Migration, MigrationOptions, MigrationReport, RemoteMigration, Step, StepRefusal, Trouble,
 };
@@ -290,6 +291,59 @@ fn a_member_that_does_not_answer_stops_it_and_is_named() {
         assert!(report.is_complete(), "{report}");
         assert!(nodes.iter().all(|&node| keys(world, node) == [key(2)]));
         all_talk(world, &nodes);
+    });
+}
+
+#[test]
+fn a_member_that_is_still_silent_at_the_timeout_is_reported_as_unanswered() {
+    for_each_seed(1, |world| {
+        let nodes = cluster(world, 3, &encrypted());
+        world.pause(nodes[1]);
+
+        let task = world.task(nodes[0], |machine, now| {
+            machine.migrate(now, Migration::Key(key(2)), MigrationOptions::default(), Some(SECOND))
+        });
+        world.run_for(SECOND * 2);
+
+        let trouble = trouble_of(&report(world, nodes[0], task).unwrap(), &world.name(nodes[1]));
+        assert_eq!(trouble, Some(Trouble::Unanswered(ExchangeError::Timeout)));
+    });
+}
+
+#[test]
+fn many_distant_members_that_refuse_are_all_named_at_once() {
+    for_each_seed(1, |world| {
+        let nodes = world.spawn(80, &PoolConfig { remote_migration: RemoteMigration::Never, ..encrypted() });
+        world.acquaint(&nodes);
+        world.set_quality(Quality::wan().with_loss(0.0));
+
+        let task = begin(world, nodes[0], Migration::Key(key(2)), MigrationOptions::default());
+        world.run_until(SECOND * 5, |world| world.outcome(nodes[0], task).is_some());
+
+        let missing = report(world, nodes[0], task).unwrap().missing;
+        assert_eq!(missing.iter().filter(|missing| missing.trouble.name() == "refused").count(), 79);
+    });
+}
+
+#[test]
+fn a_third_label_is_refused_while_members_send_with_two() {
+    for_each_seed(2, |world| {
+        let nodes = cluster(world, 6, &PoolConfig { label: "a".into(), ..encrypted() });
+        nodes.iter().for_each(|&node| world.relabel(node, Step::Accept, "b".into()).unwrap());
+        nodes[..3].iter().for_each(|&node| world.relabel(node, Step::Speak, "b".into()).unwrap());
+        world.run_for(SECOND * 10);
+        let (to, options) =
+            (|label: &'static str| Migration::Label(label.into()), MigrationOptions::default());
+
+        let refusal = world.begin(nodes[5], |machine, now| machine.migrate(now, to("c"), options, None));
+        assert_eq!(refusal, Err(CommandError::MigrationBusy));
+        let stopped = migrate(world, nodes[0], to("c"), options);
+        assert_eq!(trouble_of(&stopped, &world.name(nodes[5])), Some(Trouble::Refused(StepRefusal::Busy)));
+
+        assert!(
+            ["b", "c"].into_iter().all(|label| migrate(world, nodes[0], to(label), options).is_complete())
+        );
+        assert_eq!(refused(world, &nodes), 0);
     });
 }
 

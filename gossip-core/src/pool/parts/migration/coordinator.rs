@@ -59,7 +59,7 @@ impl Coordinator {
         if context.swim.has_left() {
             return Err(CommandError::HasLeft);
         }
-        if context.tasks.has(TaskKind::Migration) || participant.is_busy(context.now(), &to) {
+        if context.tasks.has(TaskKind::Migration) || participant.is_busy(context, &to) {
             return Err(CommandError::MigrationBusy);
         }
         let wire = context.layers.own();
@@ -137,7 +137,8 @@ impl Coordinator {
         let (floor, now, stage) = (self.floor(context), context.now(), self.stage);
         let may_be_asked = |name: &&NodeName| {
             self.peers.get(*name).is_some_and(|peer| {
-                !peer.is_asked && peer.again <= now && before(peer.next_step(stage)) <= floor
+                let is_due = !peer.is_asked && !peer.blocks() && peer.again <= now;
+                is_due && before(peer.next_step(stage)) <= floor
             })
         };
         for name in self.undone().filter(may_be_asked).take(room).cloned().collect::<Vec<_>>() {

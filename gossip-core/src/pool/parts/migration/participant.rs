@@ -58,7 +58,7 @@ impl Participant {
             Ok(read) => read,
             Err(refusal) => return self.answer(context, id, None, Err(refusal)),
         };
-        let result = if self.is_busy(context.now(), &to) {
+        let result = if self.is_busy(context, &to) {
             Err(StepRefusal::Busy)
         } else if self.token != Some(token) {
             Ok(Took::Told)
@@ -98,10 +98,11 @@ impl Participant {
         self.relabelling.is_some()
     }
 
-    /// Whether a migration to somewhere else has lately taken a step here.
-    pub(super) fn is_busy(&self, now: Time, to: &Migration) -> bool {
-        self.relabelling.as_ref().is_some_and(|under_way| under_way.to != *to)
-            || self.lease.as_ref().is_some_and(|(other, at)| other != to && now.since(*at) < LEASE)
+    /// Whether another migration blocks this one.
+    pub(super) fn is_busy(&self, context: &Context, to: &Migration) -> bool {
+        self.relabelling.as_ref().is_some_and(|relabelling| relabelling.to != *to)
+            || self.lease.as_ref().is_some_and(|(other, at)| other != to && context.now().since(*at) < LEASE)
+            || matches!(to, Migration::Label(label) if would_cut_off_members(context, label))
     }
 
     /// Others have to wait until this migration has come to its end, or has not for a while.
@@ -157,6 +158,14 @@ impl Participant {
         }
         asked.is_none()
     }
+}
+
+/// A node accepts two labels at most. After an interrupted migration, a third would replace one that members still use.
+fn would_cut_off_members(context: &Context, label: &Bytes) -> bool {
+    let own = context.layers.own();
+    let is_third = own.label != *label && own.other_label.as_ref().is_some_and(|other| other != label);
+    let mut live = context.swim.roster().iter().filter(|record| record.state.is_live());
+    is_third && live.any(|record| context.layers.to(record.node.addr.socket_addr()).label != own.label)
 }
 
 /// Where a request leads, and its token; or why it is not obeyed.

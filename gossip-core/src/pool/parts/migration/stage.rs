@@ -13,6 +13,7 @@ use crate::pool::api::migration::{
     Migration, MigrationOptions, MigrationReport, Missing, Step, StepRefusal, Trouble,
 };
 use crate::pool::context::Context;
+use crate::pool::exchange::ExchangeError;
 use crate::swim::node::State;
 use crate::wire::step::{StepAnswer, Token, Took};
 
@@ -222,12 +223,10 @@ impl Coordinator {
         if !self.asked.is_empty() {
             return false;
         }
-        let is_final =
-            |peer: &MigratingPeer| !peer.passed && peer.trouble.as_ref().is_some_and(Trouble::is_final);
         let lost = !self.lost.is_empty() && !self.options.without_lost;
         // News that is still in progress would only fill the report.
         let settles = self.peers.values().any(|peer| peer.trouble == Some(Trouble::Disagrees));
-        !settles && (lost || self.own_trouble.is_some() || self.peers.values().any(is_final))
+        !settles && (lost || self.own_trouble.is_some() || self.peers.values().any(MigratingPeer::blocks))
     }
 
     pub(super) fn report(&self, context: &Context) -> MigrationReport {
@@ -247,9 +246,10 @@ impl Coordinator {
             match &peer.trouble {
                 _ if peer.passed => report.by_hand.push(name.clone()),
                 None if is_complete || peer.done => report.members.push(name.clone()),
-                trouble => {
-                    report.missing.push(miss(name, trouble.clone().unwrap_or(Trouble::Waiting)));
+                None if peer.is_asked && !peer.answered => {
+                    report.missing.push(miss(name, Trouble::Unanswered(ExchangeError::Timeout)));
                 }
+                trouble => report.missing.push(miss(name, trouble.clone().unwrap_or(Trouble::Waiting))),
             }
         }
         if self.options.without_lost {
@@ -281,6 +281,11 @@ impl MigrationStage {
 impl MigratingPeer {
     fn is_undone(&self) -> bool {
         !self.done && !self.passed
+    }
+
+    /// Whether it blocks the migration, however often it is asked.
+    pub(super) fn blocks(&self) -> bool {
+        !self.passed && self.trouble.as_ref().is_some_and(Trouble::is_final)
     }
 
     /// Where it counts in `by_step`.
