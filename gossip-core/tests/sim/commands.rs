@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use gossip_core::pool::action::Outcome;
 use gossip_core::pool::config::{BroadcastMode, PoolConfig};
+use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
 use gossip_core::sim::seed::for_each_seed;
 
 use crate::cluster;
@@ -54,4 +56,21 @@ fn the_longest_metadata_and_broadcasts_arrive_without_gossip() {
             });
         });
     }
+}
+
+#[test]
+fn a_leave_that_runs_out_of_time_before_the_map_is_handed_over_says_so() {
+    for_each_seed(1, |world| {
+        let nodes = cluster(world, 2, &PoolConfig { map_size: 1000, ..PoolConfig::lan(1) });
+        let _firewall = world.rule(|packet: &Packet<'_>| match packet.carrier {
+            Carrier::Datagram => Verdict::Pass,
+            Carrier::Stream => Verdict::Drop,
+        });
+        world.put(nodes[0], "key", b"1", gossip_core::Put::default()).unwrap();
+
+        let task = world.task(nodes[0], |machine, now| machine.leave(now, Some(SECOND * 3 / 2)));
+        world.run_for(SECOND * 2);
+
+        assert!(matches!(world.outcome(nodes[0], task), Some(Outcome::TimedOut)));
+    });
 }

@@ -333,6 +333,7 @@ impl Machine {
     }
 
     pub(super) fn task_expired(&mut self, id: TaskId) {
+        let is_handing_over = self.map.as_ref().is_some_and(|map| map.is_handing_over());
         let context = &mut self.context;
         match context.tasks.kind(id) {
             Some(TaskKind::Migration) => self.end_migration(),
@@ -347,7 +348,7 @@ impl Machine {
             }
             Some(TaskKind::Send) => self.sending.on_timer(context, id),
             // All have been told, and some have not said that they heard it.
-            Some(TaskKind::Leave { gossiped: true }) => context.finish(id, Outcome::Left),
+            Some(TaskKind::Leave { gossiped: true }) if !is_handing_over => context.finish(id, Outcome::Left),
             _ => context.finish(id, Outcome::TimedOut),
         }
     }
