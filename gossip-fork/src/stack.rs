@@ -21,18 +21,26 @@ pub fn thread(name: impl Into<String>) -> thread::Builder {
 pub fn stack_size() -> usize {
     #[cfg(target_os = "linux")]
     {
-        type MinStack = unsafe extern "C" fn(*const libc::pthread_attr_t) -> libc::size_t;
-
-        // SAFETY: glibc has this function for those who must know the size of thread-local data (since 2.15), and
-        // does not read the attributes. Other C libraries add that size by themselves, and have no such function.
-        unsafe {
+        // SAFETY: glibc has had this function, with this type, since 2.15. Other C libraries don't have it, and add the
+        // size of thread-local data by themselves.
+        let min_stack = unsafe {
             let found = libc::dlsym(libc::RTLD_DEFAULT, c"__pthread_get_minstack".as_ptr());
-            let min_stack = std::mem::transmute::<*mut libc::c_void, Option<MinStack>>(found);
-            ROOM.saturating_add(min_stack.map_or(0, |min_stack| min_stack(std::ptr::null())))
-        }
+            std::mem::transmute::<*mut libc::c_void, Option<MinStack>>(found)
+        };
+        ROOM.saturating_add(min_stack.map_or(0, reserved))
     }
     #[cfg(not(target_os = "linux"))]
     ROOM
+}
+
+#[cfg(target_os = "linux")]
+type MinStack = extern "C" fn(&libc::pthread_attr_t) -> libc::size_t;
+
+/// The part of each stack that glibc uses. Versions before 2.27 read the size of the guard from the attributes.
+#[cfg(target_os = "linux")]
+fn reserved(min_stack: MinStack) -> usize {
+    // SAFETY: the attributes are plain data, and zeros mean that there is no guard.
+    min_stack(&unsafe { std::mem::zeroed() })
 }
 
 /// Runs `work` in a new thread if the calling thread has too little stack left, as with a small `ulimit -s`.
@@ -76,6 +84,19 @@ fn left() -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn an_old_glibc_can_read_the_attributes() {
+        extern "C" fn old(attributes: &libc::pthread_attr_t) -> libc::size_t {
+            let mut guard = 1;
+            // SAFETY: both pointers are valid.
+            unsafe { libc::pthread_attr_getguardsize(attributes, &raw mut guard) };
+            20_480 + guard
+        }
+
+        assert_eq!(reserved(old), 20_480);
+    }
 
     #[test]
     #[expect(clippy::disallowed_methods, reason = "it is to have little stack")]
