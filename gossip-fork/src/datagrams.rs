@@ -8,7 +8,7 @@ use std::ptr::null_mut;
 #[cfg(target_os = "linux")]
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use libc::{CMSG_DATA, CMSG_FIRSTHDR, CMSG_NXTHDR, c_uint, in_pktinfo, in6_pktinfo, iovec, msghdr};
+use libc::{CMSG_DATA, CMSG_FIRSTHDR, CMSG_LEN, CMSG_NXTHDR, c_uint, in_pktinfo, in6_pktinfo, iovec, msghdr};
 use libc::{sockaddr_in, sockaddr_in6, sockaddr_storage};
 
 #[cfg(target_os = "linux")]
@@ -39,8 +39,9 @@ struct Head {
     len: c_uint,
 }
 
-/// An aligned buffer for the control messages of one datagram.
-type Control = [u128; 4];
+/// An aligned buffer for the control messages of one datagram. An inherited socket may report more than this library
+/// asks for, such as timestamps.
+type Control = [u128; 16];
 
 /// Lets the kernel merge datagrams of the same sender and size (`UDP_GRO`, Linux 5.0). Afterwards, only [`receive`] may
 /// read from the socket, because it splits them again.
@@ -177,19 +178,21 @@ unsafe fn ancillary(message: &msghdr) -> Ancillary {
     unsafe {
         let mut next = CMSG_FIRSTHDR(message);
         while let Some(header) = next.as_ref() {
+            // The last message is cut off if the buffer is too small.
+            let holds = |len: usize| header.cmsg_len >= CMSG_LEN(len as c_uint) as _;
             match (header.cmsg_level, header.cmsg_type) {
-                (libc::IPPROTO_IP, libc::IP_PKTINFO) => {
+                (libc::IPPROTO_IP, libc::IP_PKTINFO) if holds(size_of::<in_pktinfo>()) => {
                     let info = CMSG_DATA(header).cast::<in_pktinfo>().read_unaligned();
                     // macOS fills in only the destination of the IP header (`ip_savecontrol` in XNU).
                     let local = if use_linux() { info.ipi_spec_dst } else { info.ipi_addr };
                     ancillary.to = Some(IpAddr::from(local.s_addr.to_ne_bytes()));
                 }
-                (libc::IPPROTO_IPV6, libc::IPV6_PKTINFO) => {
+                (libc::IPPROTO_IPV6, libc::IPV6_PKTINFO) if holds(size_of::<in6_pktinfo>()) => {
                     let info = CMSG_DATA(header).cast::<in6_pktinfo>().read_unaligned();
                     ancillary.to = Some(Ipv6Addr::from(info.ipi6_addr.s6_addr).to_canonical());
                 }
                 #[cfg(target_os = "linux")]
-                (libc::IPPROTO_UDP, libc::UDP_GRO) => {
+                (libc::IPPROTO_UDP, libc::UDP_GRO) if holds(size_of::<libc::c_int>()) => {
                     let size = CMSG_DATA(header).cast::<libc::c_int>().read_unaligned();
                     ancillary.size = usize::try_from(size).ok().filter(|size| *size > 0);
                 }
@@ -248,20 +251,29 @@ mod tests {
     fn datagrams_that_the_system_has_joined_come_apart_again() {
         let (socket, sender) = pair("127.0.0.1");
         set_option(&socket, libc::IPPROTO_UDP, libc::UDP_GRO, 1);
-        let size: libc::c_int = 100;
-        let len = size_of_val(&size) as libc::socklen_t;
-        // SAFETY: the option is an integer.
-        let set = unsafe {
-            let size = (&raw const size).cast();
-            libc::setsockopt(sender.as_raw_fd(), libc::IPPROTO_UDP, libc::UDP_SEGMENT, size, len)
-        };
-        assert_eq!(set, 0);
+        set_option(&sender, libc::IPPROTO_UDP, libc::UDP_SEGMENT, 100);
 
         sender.send_to(&[5; 1030], socket.local_addr().unwrap()).unwrap();
 
         let whole = (100, Some(5));
         let (all, more) = taken(&socket, &sender, 2);
         assert_eq!((&all[..10], &all[10..], more), (&[whole; 10][..], &[(30, Some(5))][..], false));
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn other_control_messages_do_not_displace_the_destination() {
+        let (socket, sender) = pair("127.0.0.1");
+        set_option(&socket, libc::SOL_SOCKET, libc::SO_TIMESTAMP, 1);
+        set_option(&socket, libc::IPPROTO_IP, libc::IP_PKTINFO, 1);
+        set_option(&socket, libc::IPPROTO_UDP, libc::UDP_GRO, 1);
+        set_option(&sender, libc::IPPROTO_UDP, libc::UDP_SEGMENT, 100);
+        let (to, mut destinations) = (socket.local_addr().unwrap(), Vec::new());
+        sender.send_to(&[5; 200], to).unwrap();
+
+        receive(&socket, &mut [0; LONGEST], 1, |received| destinations.push(received.to)).unwrap();
+
+        assert_eq!(destinations, [Some(to.ip()); 2]);
     }
 
     #[test]
