@@ -178,14 +178,16 @@ impl Unpacking<'_> {
 
     fn compressed(&mut self, record: &[u8], levels: &mut [Vec<u8>]) -> Result<(), Refused> {
         let (unfolded, deeper) = levels.split_first_mut().ok_or(Refused::Nesting)?;
-        if let Err(why) = self.coder.unpack(record, self.left, unfolded) {
-            // It was decompressed up to the limit.
-            if matches!(why, Refused::DecompressedTooLarge(_)) {
-                self.left = 0;
+        let result = self.coder.unpack(record, self.left, unfolded);
+        // Bytes that were decompressed before an error count, too.
+        self.left = match result {
+            Err(Refused::DecompressedTooLarge(_)) => 0,
+            Ok(()) | Err(Refused::CompressionCode | Refused::CompressionTruncated) => {
+                self.left - unfolded.len()
             }
-            return Err(why);
-        }
-        self.left -= unfolded.len();
+            Err(_) => self.left,
+        };
+        result?;
         self.message(unfolded, deeper);
         Ok(())
     }
@@ -195,6 +197,7 @@ impl Unpacking<'_> {
 mod tests {
     use super::*;
     use crate::wire::keyring::{Key, Keyring};
+    use crate::wire::message::Compressed;
 
     fn opened(datagram: &[u8]) -> Vec<Result<Vec<u8>, Refused>> {
         let mut messages = Vec::new();
@@ -237,6 +240,19 @@ mod tests {
         let left = DATAGRAM_DECOMPRESSED_MAX / 2 - 1;
         assert!(messages[0].is_ok());
         assert_eq!(messages[1..], [Err(Refused::DecompressedTooLarge(left)), Ok(b"hi".to_vec())]);
+    }
+
+    #[test]
+    fn decompression_that_ends_in_an_error_counts_too() {
+        let (mut lzw, mut cut, mut datagram) = (Vec::new(), Vec::new(), Vec::new());
+        assert!(Coder::default().compress(&vec![8; DATAGRAM_DECOMPRESSED_MAX * 3 / 4], usize::MAX, &mut lzw));
+        Compressed { algo: 0, buf: Some(lzw[..lzw.len() - 2].into()) }.encode(&mut cut);
+        compound::write(&[&cut; 3], &mut datagram);
+
+        let messages = opened(&datagram);
+
+        assert_eq!(messages[0], Err(Refused::CompressionTruncated));
+        assert_eq!(messages[2], Err(Refused::DecompressedTooLarge(0)));
     }
 
     #[test]

@@ -166,12 +166,15 @@ impl FrameReader {
     pub fn unwraps(&self, chunk: &[u8]) -> usize {
         let have = self.bytes.len() + chunk.len();
         match &self.stage {
-            FrameStage::Label | FrameStage::Outer if self.bytes.is_empty() => self.work_in(chunk),
-            // The label header came in pieces.
-            FrameStage::Label => compress::work_at_most(have),
-            FrameStage::Outer => {
-                let unit = self.bytes.get(self.at..).and_then(unit_end).map(|end| self.at + end);
-                unit.filter(|&end| end <= have).map_or(0, compress::work_at_most)
+            FrameStage::Label | FrameStage::Outer => {
+                let begun = self.bytes.get(self.at..).unwrap_or_default();
+                match unit_end(begun) {
+                    Some(end) if end <= begun.len() + chunk.len() => compress::work_at_most(end),
+                    Some(_) => 0,
+                    None if begun.is_empty() => self.work_in(chunk),
+                    // The label header or the head of an encrypted unit is incomplete.
+                    None => self.work_in(&[begun, chunk].concat()),
+                }
             }
             FrameStage::Compressed(scan) if scan.needs() <= have => match self.bytes.get(scan.start()..) {
                 Some(begun) if have < compress::MEASURED_MAX => compress::work(&[begun, chunk].concat()),

@@ -314,6 +314,10 @@ fn a_short_message_that_unpacks_to_much_counts_for_much() {
     let mut begun = reader();
     begun.push(&bomb[..20]).unwrap();
     assert!(begun.unwraps(&bomb[20..]) > 65_536);
+    // Go writes the label header separately.
+    let mut labelled = FrameReader::request(Wire { label: "a".into(), ..packed() }.into());
+    labelled.push(b"\xf4\x01a").unwrap();
+    assert!(labelled.unwraps(&bomb) > 65_536);
 }
 
 #[test]

@@ -27,8 +27,8 @@ pub(in crate::wire) struct Decoder {
 }
 
 impl Decoder {
-    /// Replaces `out` by the message, at most `limit` bytes. Bytes behind its end are ignored. After an error,
-    /// `out` has any contents.
+    /// Replaces `out` by the message, at most `limit` bytes. Bytes after its end are ignored. After an error,
+    /// `out` has the bytes that were decoded up to that point.
     pub(in crate::wire) fn decode(
         &mut self,
         lzw: &[u8],
@@ -47,13 +47,10 @@ impl Decoder {
         let (width, next, written) = (NARROWEST, FIRST as u32, LITERALS as u32);
         let mut unfolding = Unfolding { codes, width, starts, next, out, written };
         unfolding.begin();
-        let written = unfolding.run(last).map(|()| unfolding.written as usize)?;
-        if written > last {
-            return Err(Refused::DecompressedTooLarge(limit));
-        }
+        let (result, written) = (unfolding.run(last), unfolding.written as usize);
         out.copy_within(LITERALS..written, 0);
         out.truncate(written - LITERALS);
-        Ok(())
+        if written > last { Err(Refused::DecompressedTooLarge(limit)) } else { result }
     }
 
     /// Makes room for the strings that so many bytes of codes can add.
