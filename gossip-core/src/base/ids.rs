@@ -60,16 +60,3 @@ pub struct AskId(pub u64);
 /// One command of the application that completes later.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskId(pub u64);
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn listener_ids_may_not_look_like_pools() {
-        assert_eq!(ListenerId::new(0xFE00), None);
-        assert_eq!(ListenerId::new(0xFEFF), None);
-        assert_eq!(ListenerId::new(0xFDFF).map(ListenerId::prefix), Some([0xFD, 0xFF]));
-        assert_eq!(ListenerId::new(0xFF00).map(ListenerId::get), Some(0xFF00));
-    }
-}

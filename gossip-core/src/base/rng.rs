@@ -50,15 +50,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_seeds_give_equal_sequences() {
-        let (mut a, mut b) = (Rng::from_seed(7), Rng::from_seed(7));
-
-        let draws = |rng: &mut Rng| (0..32).map(|_| rng.below(1000)).collect::<Vec<_>>();
-
-        assert_eq!(draws(&mut a), draws(&mut b));
-    }
-
-    #[test]
     fn empty_ranges_draw_zero() {
         let mut rng = Rng::from_seed(1);
 

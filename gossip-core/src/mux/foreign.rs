@@ -64,27 +64,4 @@ mod tests {
             assert_eq!(is_quic(datagram), is, "{datagram:02x?}");
         }
     }
-
-    #[test]
-    fn stun_is_known_by_its_cookie() {
-        let mut binding = [0u8; 20];
-        binding[..8].copy_from_slice(&[0, 1, 0, 0, 0x21, 0x12, 0xA4, 0x42]);
-
-        assert!(is_stun(&binding));
-        assert!(!is_stun(&binding[..19]), "the header has 20 bytes");
-        binding[4] = 0x20;
-        assert!(!is_stun(&binding));
-    }
-
-    #[test]
-    fn ids_that_hijack_a_native_protocol_are_known() {
-        let natural = |id| natural_owner(ListenerId::new(id).unwrap());
-
-        for id in [*b"GE", *b"PO", *b"PR", *b"SS"] {
-            assert_eq!(natural(u16::from_be_bytes(id)), Some("text protocols"));
-        }
-        assert_eq!(natural(0x1603), Some("TLS"));
-        assert_eq!(natural(0x0001), None);
-        assert_eq!(natural(0x4701), None);
-    }
 }

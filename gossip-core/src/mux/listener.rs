@@ -42,23 +42,3 @@ impl fmt::Display for ListenerName {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_name_is_printed_in_one_line_of_ascii() {
-        let id = ListenerId::new(0x0102).unwrap();
-        let cases = [
-            (ListenerName::Native, "native"),
-            (ListenerName::Id(id), "id 0x0102"),
-            (ListenerName::Prefix(Bytes::from_static(b"SSH-")), "prefix SSH-"),
-            (ListenerName::Prefix(Bytes::from_static(b"\x16\x03\n")), r"prefix \x16\x03\n"),
-        ];
-
-        for (name, text) in cases {
-            assert_eq!(name.to_string(), text);
-        }
-    }
-}

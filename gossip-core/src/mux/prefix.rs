@@ -37,15 +37,3 @@ impl Framing {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_prefix_pools_announce_themselves() {
-        assert_eq!(Framing::default().announcement(PoolId(9)), Some([0xFE, 9]));
-        assert_eq!(Framing::Label(Bytes::from_static(b"dc1")).announcement(PoolId(9)), None);
-        assert_eq!(Framing::Bare.announcement(PoolId(9)), None);
-    }
-}

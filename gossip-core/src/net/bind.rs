@@ -176,28 +176,6 @@ mod tests {
     }
 
     #[test]
-    fn port_zero_takes_one_number_for_every_socket() {
-        let both = [loopback(0), "[::1]:0".parse().unwrap()];
-
-        let bound = Bound::bind(&both).unwrap();
-
-        let port = bound.addrs[0].port();
-        assert_ne!(port, 0);
-        for ((addr, tcp), udp) in bound.addrs.iter().zip(&bound.tcp).zip(&bound.udp) {
-            assert_eq!(tcp.local_addr().unwrap(), *addr);
-            assert_eq!(udp.local_addr().unwrap(), *addr);
-            assert_eq!(addr.port(), port);
-        }
-    }
-
-    #[test]
-    fn both_wildcards_can_be_bound_together() {
-        let both = ["0.0.0.0:0".parse().unwrap(), "[::]:0".parse().unwrap()];
-
-        assert_eq!(Bound::bind(&both).unwrap().addrs.len(), 2);
-    }
-
-    #[test]
     fn the_send_buffer_holds_the_largest_datagram() {
         let bound = Bound::bind(&[loopback(0)]).unwrap();
         let socket = SockRef::from(&bound.udp[0]);

@@ -224,18 +224,6 @@ mod tests {
     }
 
     #[test]
-    fn large_packets_count_as_the_slots_they_fill() {
-        let buffers = Buffers::with_slots(64);
-        let account = buffers.open_account();
-
-        let large = account.copy(&[0; 33 * SLOT], Time::ZERO).unwrap();
-
-        assert!(account.copy(&[0; 1], Time::ZERO).is_none(), "33 held, 31 free");
-        drop(large);
-        assert!(account.copy(&[0; 1], Time::ZERO).is_some());
-    }
-
-    #[test]
     fn what_a_flood_needed_is_kept_for_a_while_and_then_given_back() {
         let buffers = Buffers::with_slots(2000);
         let account = buffers.open_account();

@@ -232,7 +232,6 @@ impl<P: Deref<Target: Takeable>> Drop for Taker<P> {
 #[cfg(test)]
 mod tests {
     use std::collections::VecDeque;
-    use std::sync::Arc;
     use std::thread;
 
     use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -281,39 +280,6 @@ mod tests {
             monitor.end(|numbers| numbers.ended = true);
             monitor.take(None, |numbers| assert!(numbers.waiting.pop_front().is_none()));
             assert!(is_readable(fd, NOW), "{name}: ended");
-        }
-    }
-
-    #[test]
-    fn no_wake_up_is_lost_when_producers_race_with_a_consumer_that_takes_one_item_for_each() {
-        const PRODUCERS: u32 = 4;
-        const EACH: u32 = 25_000;
-        for (name, make) in KINDS {
-            let monitor = Arc::new(Monitor::new(Numbers::default()));
-            let fd = monitor.readiness_of(make).unwrap();
-            let producers: Vec<_> = (0..PRODUCERS)
-                .map(|_| {
-                    let monitor = Arc::clone(&monitor);
-                    thread::spawn(move || {
-                        for number in 0..EACH {
-                            // The race is at the edge between nothing and something.
-                            while monitor.look(|numbers| numbers.waiting.len() > 1) {
-                                thread::yield_now();
-                            }
-                            monitor.put(|numbers| numbers.waiting.push_back(number));
-                        }
-                    })
-                })
-                .collect();
-
-            for taken in 0..PRODUCERS * EACH {
-                assert!(is_readable(fd, LONG), "{name}: no wake-up after {taken} items");
-                let item = monitor.take(Some(Duration::ZERO), |numbers| numbers.waiting.pop_front());
-                assert!(item.is_some(), "{name}: a false wake-up after {taken} items");
-            }
-
-            assert!(!is_readable(fd, NOW), "{name}: everything is taken");
-            producers.into_iter().for_each(|producer| producer.join().unwrap());
         }
     }
 

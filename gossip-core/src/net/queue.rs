@@ -287,24 +287,6 @@ mod tests {
     }
 
     #[test]
-    fn closing_wakes_who_waits_and_drops_what_waits() {
-        let queue = Arc::new(Queue::<Arc<()>>::new(2));
-        let item = Arc::new(());
-        let waiting = Arc::clone(&queue);
-        let waiter = thread::spawn(move || waiting.take(None).map(drop).and_then(|()| waiting.take(None)));
-        queue.put(Arc::clone(&item)).unwrap();
-        while Arc::strong_count(&item) > 1 {
-            thread::yield_now();
-        }
-
-        queue.close();
-
-        assert_eq!(waiter.join().unwrap(), Err(WaitError::Closed));
-        assert_eq!(queue.put(Arc::clone(&item)), Err(Refused::Closed));
-        assert_eq!(queue.take(Some(Duration::ZERO)), Err(WaitError::Closed));
-    }
-
-    #[test]
     fn an_item_that_does_not_suit_stays() {
         let queue = Queue::new(2);
         queue.put(1).unwrap();

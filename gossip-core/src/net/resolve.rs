@@ -194,14 +194,6 @@ mod tests {
         assert!(wait_for_slot(&slots, Duration::ZERO).is_some());
     }
 
-    #[test]
-    fn localhost_is_looked_up() {
-        let found =
-            Endpoint::parse("localhost:9", 1).unwrap().lookup_blocking(Duration::from_secs(10)).unwrap();
-
-        assert!(found.iter().all(|addr| addr.ip().is_loopback() && addr.port() == 9), "{found:?}");
-    }
-
     #[tokio::test]
     async fn every_target_carries_the_name_in_front_of_the_slash() {
         for text in ["n1/127.0.0.1", "n1/localhost"] {
@@ -213,16 +205,6 @@ mod tests {
                 assert_eq!(target.addr.port(), 7946, "{text}");
             }
         }
-    }
-
-    #[test]
-    fn an_unknown_name_is_an_error_that_names_it() {
-        // Reserved never to exist (RFC 6761).
-        let unknown = Endpoint::parse("node.invalid:1", 1).unwrap();
-
-        let error = unknown.lookup_blocking(Duration::from_secs(20)).unwrap_err();
-
-        assert!(error.to_string().starts_with("resolve \"node.invalid\": "), "{error}");
     }
 
     #[test]

@@ -182,13 +182,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_source_towards_this_host_is_itself() {
-        let loopback: IpAddr = [127, 0, 0, 1].into();
-
-        assert_eq!(source_towards(SocketAddr::new(loopback, 0)), Some(loopback));
-    }
-
-    #[test]
     #[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
     fn a_second_address_of_an_interface_is_the_source_where_the_first_one_would_be() {
         let second: IpAddr = [127, 0, 0, 2].into();

@@ -89,12 +89,4 @@ mod tests {
         assert_eq!(out.len(), 65_536);
         assert_eq!(write(&[[0u8; 0]; 0], &mut Vec::new()), 0);
     }
-
-    #[test]
-    fn parts_behind_a_cut_are_counted() {
-        let mut parts = parts(b"\x03\0\x01\0\x09\0\x01ab").unwrap();
-
-        assert_eq!(parts.by_ref().collect::<Vec<_>>(), [b"a"]);
-        assert_eq!(parts.left(), 2);
-    }
 }

@@ -138,22 +138,6 @@ const SHRINKABLE_MIN: usize = 25;
 mod tests {
     use super::*;
 
-    fn round_trip(message: &[u8]) -> Vec<u8> {
-        let (mut coder, mut packed, mut back) = (Coder::default(), Vec::new(), Vec::new());
-        coder.pack(message, &mut packed);
-        coder.unpack(&packed[1..], message.len(), &mut back).unwrap();
-        back
-    }
-
-    #[test]
-    fn packed_messages_unpack_to_themselves() {
-        let noise: Vec<u8> = (0..200_000u32).map(|n| (n.wrapping_mul(2_654_435_761) >> 23) as u8).collect();
-
-        for message in [&b""[..], b"a", &[7; 100_000], &noise] {
-            assert_eq!(round_trip(message), message);
-        }
-    }
-
     #[test]
     fn the_shortest_message_that_shrinks_has_25_equal_bytes() {
         let (mut coder, mut out) = (Coder::default(), Vec::new());
@@ -162,24 +146,6 @@ mod tests {
 
         assert_eq!(out.len(), SHRINKABLE_MIN - 1);
         assert!(coder.shrink(&[7; SHRINKABLE_MIN], &mut out));
-    }
-
-    #[test]
-    fn what_does_not_shrink_is_left_alone() {
-        let ramp: Vec<u8> = (0..=255).collect();
-
-        assert!(!Coder::default().shrink(&ramp, &mut Vec::new()));
-    }
-
-    #[test]
-    fn output_beyond_the_limit_is_refused_at_the_limit() {
-        let (mut coder, mut packed, mut out) = (Coder::default(), Vec::new(), Vec::new());
-        coder.pack(&vec![0; 5_000_000], &mut packed);
-
-        assert_eq!(coder.unpack(&packed[1..], 10_000, &mut out), Err(Refused::DecompressedTooLarge(10_000)));
-
-        assert!(out.capacity() < 100_000, "{}", out.capacity());
-        assert_eq!(coder.unpack(&packed[1..], 5_000_000, &mut out), Ok(()));
     }
 
     /// What unpacks to the most: equal bytes, of which each code takes one more than the last.

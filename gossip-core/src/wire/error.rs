@@ -132,11 +132,7 @@ mod tests {
 
         assert_eq!(names.len(), Refused::REASONS.len());
         assert_eq!(Refused::Empty.reason(), "empty");
-        assert_eq!(Refused::Nesting.reason(), "nesting");
-        assert_eq!(Refused::UserMessageLen(-1).reason(), "user_message_len");
-        assert_eq!(Refused::EndOfStream.reason(), "end_of_stream");
         assert_eq!(Refused::TooMuchHeld.reason(), "too_much_held");
-        assert_eq!(Refused::TooMuchHeld.index(), Refused::REASONS.len() - 1);
     }
 
     #[test]

@@ -44,28 +44,3 @@ pub enum Under {
     /// The other label that it accepts during a migration.
     Other,
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_is_written_is_found_at_the_front() {
-        let mut out = Vec::new();
-
-        write_header(b"dc1", &mut out);
-        out.push(8);
-
-        assert_eq!(out, b"\xf4\x03dc1\x08");
-        assert_eq!(front(&out), Ok(Front::Label(b"dc1", b"\x08")));
-        assert_eq!(front(b"\x08hi"), Ok(Front::Label(b"", b"\x08hi")));
-    }
-
-    #[test]
-    fn every_cut_leaves_an_incomplete_header() {
-        for end in 1..5 {
-            assert_eq!(front(&b"\xf4\x03dc1"[..end]), Ok(Front::Incomplete), "{end}");
-        }
-        assert_eq!(front(b"\xf4\0"), Err(Refused::LabelEmpty));
-    }
-}

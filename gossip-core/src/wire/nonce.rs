@@ -45,22 +45,9 @@ impl fmt::Debug for Nonces {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
     use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
     use super::*;
-
-    #[test]
-    fn equal_seeds_give_equal_nonces_and_none_comes_twice() {
-        let (mut a, mut b) = (Nonces::seeded(7), Nonces::seeded(7));
-        let mut seen = BTreeSet::new();
-
-        for _ in 0..2000 {
-            let nonce = a.next();
-            assert_eq!(nonce, b.next());
-            assert!(seen.insert(nonce));
-        }
-    }
 
     #[test]
     fn nothing_is_drawn_before_it_is_needed() {

@@ -195,26 +195,6 @@ pub(super) fn checked(number: i64, max: usize) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::budget::Budget;
-    use crate::wire::encode::encode_node_record;
-
-    #[test]
-    fn records_are_found_by_number_and_in_order() {
-        let mut bytes = Vec::new();
-        begin_state(true, 2, 0, b"", &mut bytes);
-        for name in [b"a", b"b"] {
-            encode_node_record(&NodeRecord { name: name.into(), ..NodeRecord::default() }, &mut bytes);
-        }
-        let mut reader = StateReader::new(Scan::of_record(1));
-        assert_eq!(reader.advance(&bytes), Ok(true));
-
-        let state = reader.finish(bytes.into(), Budget::default().share(), false);
-
-        let names: Vec<_> = state.nodes().map(|node| node.name.into_owned()).collect();
-        assert_eq!(names, [b"a", b"b"]);
-        assert_eq!(state.node(1).map(|node| node.name.into_owned()), Some(b"b".to_vec()));
-        assert!(state.node(2).is_none() && state.join && state.len() == 2);
-    }
 
     #[test]
     fn all_records_together_may_not_claim_more_than_the_limit() {

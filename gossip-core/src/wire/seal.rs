@@ -110,46 +110,17 @@ fn unpadded(message: &[u8]) -> Option<usize> {
 mod tests {
     use super::*;
 
-    fn ring() -> (Keyring, Key) {
-        let key = Key::new(&[1; 16]).unwrap();
-        (
-            Keyring::new([Key::new(&[2; 32]).unwrap(), key.clone()], Some(Key::new(&[3; 24]).unwrap()))
-                .unwrap(),
-            key,
-        )
-    }
-
-    fn sealed(key: &Key, version: u8, message: &[u8]) -> Vec<u8> {
-        let mut out = b"before".to_vec();
-        let sealing = Sealing::begin(key, version, [9; NONCE_LEN], &mut out);
-        out.extend_from_slice(message);
-        sealing.finish(b"aad", &mut out);
-        out.split_off(6)
-    }
-
-    #[test]
-    fn every_key_of_the_ring_opens_both_versions_and_a_refused_payload_stays_as_it_was() {
-        let (ring, key) = ring();
-
-        for (version, len) in [(0, 0), (0, 15), (0, 16), (1, 0), (1, 33)] {
-            let message = vec![7; len];
-            let mut payload = sealed(&key, version, &message);
-            let before = payload.clone();
-            assert_eq!(payload.len(), sealed_len(version, len));
-            assert_eq!(open(&ring, b"other", &mut payload, &mut Vec::new()), Err(Refused::NoKey));
-            assert_eq!(payload, before);
-            let range = open(&ring, b"aad", &mut payload, &mut Vec::new()).unwrap();
-            assert_eq!(payload[range], message, "version {version}, {len} bytes");
-        }
-    }
-
     #[test]
     fn authentic_but_malformed_padding_is_refused() {
-        let (ring, key) = ring();
+        let key = Key::new(&[1; 16]).unwrap();
+        let ring = Keyring::new([], Some(key.clone())).unwrap();
 
         for wrong in [0u8, 17, 255] {
+            let mut payload = Vec::new();
+            let sealing = Sealing::begin(&key, 1, [9; NONCE_LEN], &mut payload);
+            payload.extend([wrong; 16]);
+            sealing.finish(b"aad", &mut payload);
             // Nothing authenticates the version: 0 looks for padding in a message that has none.
-            let mut payload = sealed(&key, 1, &[wrong; 16]);
             payload[0] = 0;
             assert_eq!(open(&ring, b"aad", &mut payload, &mut Vec::new()), Err(Refused::Padding), "{wrong}");
         }

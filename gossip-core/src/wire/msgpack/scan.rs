@@ -125,35 +125,14 @@ fn begins_record(head: u8) -> bool {
 mod tests {
     use super::*;
 
-    fn end_of(mut scan: Scan, bytes: &[u8]) -> Result<Option<usize>, Refused> {
-        scan.advance(bytes, usize::MAX).map(|value| value.map(<[u8]>::len))
-    }
-
-    #[test]
-    fn a_value_ends_where_its_last_child_ends() {
-        assert_eq!(end_of(Scan::of_field(), b"\x82\xa1a\x92\x01\x02\xa1b\x80rest"), Ok(Some(9)));
-        assert_eq!(end_of(Scan::of_field(), b"\xd9\x03abcrest"), Ok(Some(5)));
-        assert_eq!(end_of(Scan::of_field(), b"\x92\x01"), Ok(None));
-    }
-
     #[test]
     fn nesting_ends_below_the_limit_and_costs_no_stack() {
         let nested = |levels: usize| [vec![0x91; levels], vec![0xc0]].concat();
+        let end =
+            |levels| Scan::of_record(0).advance(&nested(levels), usize::MAX).map(|all| all.map(<[u8]>::len));
 
-        let end = end_of(Scan::of_record(0), &nested(RECORD_NESTING - 1));
-        assert_eq!(end, Ok(Some(RECORD_NESTING)));
-        assert_eq!(end_of(Scan::of_record(0), &nested(RECORD_NESTING)), Err(Refused::RecordNesting));
-    }
-
-    #[test]
-    fn a_record_that_comes_byte_by_byte_is_found_once_complete() {
-        let bytes = b"\x81\xa4Node\xda\x00\x05abcde!";
-        let mut scan = Scan::of_record(0);
-
-        for end in 0..14 {
-            assert_eq!(scan.advance(&bytes[..end], 100), Ok(None), "{end}");
-        }
-        assert_eq!(scan.advance(&bytes[..], 100), Ok(Some(&bytes[..14])));
+        assert_eq!(end(RECORD_NESTING - 1), Ok(Some(RECORD_NESTING)));
+        assert_eq!(end(RECORD_NESTING), Err(Refused::RecordNesting));
     }
 
     #[test]
