@@ -17,26 +17,22 @@ pub struct Problem {
 
 /// All problems of a configuration. Nothing has been changed or opened.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConfigError {
-    first: Problem,
-    more: Vec<Problem>,
-}
+pub struct ConfigError(Vec<Problem>);
 
 impl ConfigError {
     /// The error that `field` with this `value` breaks `rule`.
     pub fn new(field: &'static str, value: impl fmt::Display, rule: impl Into<String>) -> Self {
-        let first = Problem { field, value: value.to_string(), rule: rule.into() };
-        Self { first, more: Vec::new() }
+        Self(vec![Problem { field, value: value.to_string(), rule: rule.into() }])
     }
 
     /// The first problem, in the order of the manual.
     pub fn first(&self) -> &Problem {
-        &self.first
+        &self.0[0]
     }
 
     /// Every problem, at least one.
     pub fn problems(&self) -> impl Iterator<Item = &Problem> {
-        std::iter::once(&self.first).chain(&self.more)
+        self.0.iter()
     }
 }
 
@@ -48,8 +44,8 @@ impl fmt::Display for Problem {
 
 impl fmt::Display for ConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.first)?;
-        self.more.iter().try_for_each(|problem| write!(f, "; {problem}"))
+        write!(f, "{}", self.first())?;
+        self.problems().skip(1).try_for_each(|problem| write!(f, "; {problem}"))
     }
 }
 
@@ -74,15 +70,10 @@ impl Problems {
     }
 
     pub(crate) fn add(&mut self, error: ConfigError) {
-        self.0.push(error.first);
-        self.0.extend(error.more);
+        self.0.extend(error.0);
     }
 
     pub(crate) fn into_result(self) -> Result<(), ConfigError> {
-        let mut problems = self.0.into_iter();
-        match problems.next() {
-            Some(first) => Err(ConfigError { first, more: problems.collect() }),
-            None => Ok(()),
-        }
+        if self.0.is_empty() { Ok(()) } else { Err(ConfigError(self.0)) }
     }
 }

@@ -7,13 +7,14 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 /// The name of a node, unique in its pool. Cheap to clone.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct NodeName(Form);
 
 /// Most names fit into three words, with the tag and the length, and so need no allocation.
 const SHORT_MAX: usize = 22;
 
-#[derive(Clone)]
+/// The length decides the form, and unused bytes are zero. So equal names have equal forms.
+#[derive(Clone, PartialEq, Eq)]
 enum Form {
     Short { len: u8, bytes: [u8; SHORT_MAX] },
     Long(Arc<[u8]>),
@@ -58,14 +59,6 @@ impl Borrow<[u8]> for NodeName {
         self.as_bytes()
     }
 }
-
-impl PartialEq for NodeName {
-    fn eq(&self, other: &Self) -> bool {
-        self.as_bytes() == other.as_bytes()
-    }
-}
-
-impl Eq for NodeName {}
 
 impl PartialOrd for NodeName {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {

@@ -70,14 +70,7 @@ impl AsyncListener {
     /// than tokio.
     pub async fn accept_std(&self) -> Result<(std::net::TcpStream, SocketAddr), NetError> {
         let mut connections = self.listener.connections();
-        loop {
-            let (stream, peer) =
-                poll_fn(|cx| connections.poll_next(cx)).await.map_err(|_| NetError::Closed)?;
-            match stream.set_nonblocking(true) {
-                Ok(()) => return Ok((stream, peer)),
-                Err(_) => self.listener.count_drop(),
-            }
-        }
+        poll_fn(|cx| self.listener.poll_accept(&mut connections, cx, Ok)).await
     }
 
     /// The same listener with blocking functions.
@@ -122,12 +115,5 @@ fn poll_accept(
 ) -> Poll<Result<(TcpStream, SocketAddr), NetError>> {
     // Checked first, so that no connection is lost.
     Handle::try_current().map_err(|error| NetError::Register(io::Error::other(error)))?;
-    loop {
-        let (stream, peer) = ready!(connections.poll_next(cx)).map_err(|_| NetError::Closed)?;
-        match stream.set_nonblocking(true).and_then(|()| TcpStream::from_std(stream)) {
-            Ok(stream) => return Poll::Ready(Ok((stream, peer))),
-            // The system has no memory left to watch it. The next one may have more luck.
-            Err(_) => listener.count_drop(),
-        }
-    }
+    listener.poll_accept(connections, cx, TcpStream::from_std)
 }

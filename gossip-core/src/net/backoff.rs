@@ -2,25 +2,21 @@
 
 use std::time::Duration;
 
-const FIRST: Duration = Duration::from_millis(5);
-
 /// 5 ms, doubling to 1 s, back to 5 ms after a success, as in Go (`tcpListen`).
 #[derive(Debug, Default)]
-pub(super) struct Backoff {
-    last: Option<Duration>,
-}
+pub(super) struct Backoff(Duration);
 
 impl Backoff {
+    const FIRST: Duration = Duration::from_millis(5);
     pub(super) const LONGEST: Duration = Duration::from_secs(1);
 
     pub(super) fn pause(&mut self) -> Duration {
-        let pause = self.last.map_or(FIRST, |last| (last * 2).min(Self::LONGEST));
-        self.last = Some(pause);
-        pause
+        self.0 = (self.0 * 2).clamp(Self::FIRST, Self::LONGEST);
+        self.0
     }
 
     pub(super) fn reset(&mut self) {
-        self.last = None;
+        self.0 = Duration::ZERO;
     }
 }
 
@@ -36,6 +32,6 @@ mod tests {
         backoff.reset();
 
         assert_eq!(pauses, [5, 10, 20, 40, 80, 160, 320, 640, 1000, 1000]);
-        assert_eq!(backoff.pause(), FIRST);
+        assert_eq!(backoff.pause(), Backoff::FIRST);
     }
 }

@@ -33,12 +33,12 @@ pub fn dial(
     let addrs = endpoint(to)?.lookup_blocking(timeout)?;
     let mut attempts = Attempts::new(to, addrs, deadline);
     while let Some((addr, share)) = attempts.next(clock.now()) {
-        match dial_addr(addr, id, clock.now() + share, clock) {
+        match dial_addr(addr, id, share) {
             Ok(stream) => {
                 release(&stream);
                 return Ok(stream);
             }
-            Err(error) => attempts.note(addr, error),
+            Err(error) => attempts.failed = Some((addr, error)),
         }
     }
     Err(attempts.failure(timeout))
@@ -68,7 +68,7 @@ pub(crate) async fn dial_in_task(
                 release(&stream);
                 return Ok(stream);
             }
-            Err(error) => attempts.note(addr, error),
+            Err(error) => attempts.failed = Some((addr, error)),
         }
     }
     Err(attempts.failure(timeout))
@@ -104,10 +104,6 @@ impl<'t> Attempts<'t> {
         }
         let waiting = u32::try_from(self.left.len()).unwrap_or(u32::MAX).max(1);
         Some((self.left.next()?, (left / waiting).max(LEAST_SHARE).min(left)))
-    }
-
-    fn note(&mut self, addr: SocketAddr, error: io::Error) {
-        self.failed = Some((addr, error));
     }
 
     fn failure(self, timeout: Duration) -> NetError {
@@ -148,26 +144,16 @@ fn new_socket(to: SocketAddr) -> io::Result<Socket> {
     open(|| Socket::new(Domain::for_address(to), Type::STREAM, Some(Protocol::TCP)))
 }
 
-fn dial_addr(
-    addr: SocketAddr,
-    id: Option<ListenerId>,
-    deadline: Time,
-    clock: &TimeSource,
-) -> io::Result<TcpStream> {
-    let left = |allowed: Time| match allowed.since(clock.now()) {
-        Duration::ZERO => Err(timed_out(Duration::ZERO)),
-        left => Ok(left),
-    };
+fn dial_addr(addr: SocketAddr, id: Option<ListenerId>, timeout: Duration) -> io::Result<TcpStream> {
     let socket = new_socket(addr)?;
-    socket.connect_timeout(&addr.into(), left(deadline)?)?;
+    socket.connect_timeout(&addr.into(), timeout)?;
     refuse_itself(&socket)?;
     gossip_fork::connected(&socket);
     let mut stream = TcpStream::from(socket);
     set_stream_options(&stream)?;
     if let Some(id) = id {
-        stream.set_write_timeout(Some(left(deadline)?))?;
+        // The send buffer is empty, so this doesn't block.
         stream.write_all(&id.prefix())?;
-        stream.set_write_timeout(None)?;
     }
     Ok(stream)
 }

@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::ops::RangeInclusive;
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use gossip_fork::{Origin, release};
@@ -86,14 +86,28 @@ impl Listener {
         Ok((stream, peer))
     }
 
-    /// The same for a task, which asks for one after the other.
-    pub(crate) fn connections(&self) -> Connections {
-        Connections(Taker::new(Arc::clone(&self.0.queue)))
+    /// A task's place in the queue, for [`poll_accept`](Self::poll_accept).
+    pub(super) fn connections(&self) -> Connections {
+        Taker::new(Arc::clone(&self.0.queue))
     }
 
-    /// Counts a connection that was accepted, and could not be given to the program.
-    pub(crate) fn count_drop(&self) {
-        self.0.queue.count_drop();
+    /// The next connection, made non-blocking and passed through `register`.
+    pub(super) fn poll_accept<T>(
+        &self,
+        connections: &mut Connections,
+        cx: &mut Context<'_>,
+        register: fn(TcpStream) -> io::Result<T>,
+    ) -> Poll<Result<(T, SocketAddr), NetError>> {
+        loop {
+            let Accepted { stream, peer, .. } =
+                ready!(connections.poll_next(cx)).map_err(|_| NetError::Closed)?;
+            release(&stream);
+            match stream.set_nonblocking(true).and_then(|()| register(stream)) {
+                Ok(stream) => return Poll::Ready(Ok((stream, peer))),
+                // The kernel is out of memory. The next connection may succeed.
+                Err(_) => self.0.queue.count_drop(),
+            }
+        }
     }
 
     /// The id or prefix that it listens for.
@@ -143,21 +157,7 @@ impl Listener {
     }
 }
 
-/// What a task takes from a listener.
-#[derive(Debug)]
-pub(crate) struct Connections(Taker<Arc<Queue<Accepted>>>);
-
-impl Connections {
-    pub(crate) fn poll_next(
-        &mut self,
-        cx: &mut Context<'_>,
-    ) -> Poll<Result<(TcpStream, SocketAddr), WaitError>> {
-        self.0.poll_next(cx).map_ok(|Accepted { stream, peer, .. }| {
-            release(&stream);
-            (stream, peer)
-        })
-    }
-}
+pub(super) type Connections = Taker<Arc<Queue<Accepted>>>;
 
 impl ListenerRegistration {
     fn close(&self) {

@@ -113,11 +113,11 @@ impl Owners {
         Ok(())
     }
 
-    /// For removals, which never fail.
+    /// For removals. A closed port has nothing left to remove.
     pub(super) fn forget(&self, edit: impl FnOnce(&mut Table)) {
-        let _writing = self.writing.lock();
-        let mut table = Table::clone(&self.table.load());
-        edit(&mut table);
-        self.table.store(Arc::new(table));
+        let _closed = self.change(|table| {
+            edit(table);
+            Ok(())
+        });
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, SocketAddr, SocketAddrV6};
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,32 +44,24 @@ struct PacketReceiver {
 /// The local address to which each peer last sent. Empty on a port with one address.
 #[derive(Debug, Default)]
 struct ReplySources {
-    recent: HashMap<PeerKey, IpAddr>,
+    recent: HashMap<SocketAddr, IpAddr>,
     /// The previous generation, dropped when `recent` is full.
-    before: HashMap<PeerKey, IpAddr>,
+    before: HashMap<SocketAddr, IpAddr>,
 }
 
-/// A normalised address: IPv4 is unmapped, and only link-local addresses keep their interface.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-struct PeerKey {
-    ip: IpAddr,
-    port: u16,
-    interface: u32,
-}
-
-impl From<SocketAddr> for PeerKey {
-    fn from(addr: SocketAddr) -> Self {
-        let interface = match addr {
-            SocketAddr::V6(v6) if v6.ip().is_unicast_link_local() => v6.scope_id(),
-            _ => 0,
-        };
-        Self { ip: addr.ip().to_canonical(), port: addr.port(), interface }
+/// Normalises an address: IPv4 is unmapped, and only link-local addresses keep their interface.
+fn peer_key(addr: SocketAddr) -> SocketAddr {
+    match addr {
+        SocketAddr::V6(v6) if v6.ip().is_unicast_link_local() => {
+            SocketAddrV6::new(*v6.ip(), v6.port(), 0, v6.scope_id()).into()
+        }
+        _ => SocketAddr::new(addr.ip().to_canonical(), addr.port()),
     }
 }
 
 impl ReplySources {
     fn note(&mut self, peer: SocketAddr, asked: IpAddr) {
-        let peer = peer.into();
+        let peer = peer_key(peer);
         if self.recent.len() >= PEERS && !self.recent.contains_key(&peer) {
             self.before = std::mem::take(&mut self.recent);
         }
@@ -77,7 +69,7 @@ impl ReplySources {
     }
 
     fn by(&self, peer: SocketAddr) -> Option<IpAddr> {
-        let peer = peer.into();
+        let peer = peer_key(peer);
         self.recent.get(&peer).or_else(|| self.before.get(&peer)).copied()
     }
 }

@@ -208,6 +208,13 @@ mod tests {
     }
 
     #[test]
+    fn the_error_names_the_unknown_host() {
+        let error = Endpoint::parse("node.invalid:1", 1).unwrap().found(Ok(Vec::new())).unwrap_err();
+
+        assert_eq!(error.to_string(), "resolve \"node.invalid\": no such host");
+    }
+
+    #[test]
     fn a_numeric_scope_stays_with_its_address() {
         let addr = Endpoint::parse("[fe80::1%3]:5", 1).unwrap().literal().unwrap();
 

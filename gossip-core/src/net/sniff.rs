@@ -71,7 +71,8 @@ impl Sniffer {
         let mut first = [0; LOOK];
         let peer = connection.peer;
         let settled = match peek(&connection.stream, &mut first) {
-            Ok(Some([])) => self.settle_ended(),
+            // A port scan, or a health check.
+            Ok(Some([])) => Err(io::ErrorKind::UnexpectedEof.into()),
             Ok(Some(seen)) => match self.judge(seen, Rest::Coming) {
                 None => return Some((connection, self.patience)),
                 Some(decided) => match connection.stream.take_error() {
@@ -109,7 +110,7 @@ impl Sniffer {
         let watched = timeout(patience, watch(stream, |seen, rest| self.judge(seen, rest))).await;
         let stream = unrouted.release()?;
         match watched {
-            Ok(Ok((_, 0))) => self.settle_ended(),
+            Ok(Ok((_, 0))) => Err(io::ErrorKind::UnexpectedEof.into()),
             Ok(decided) => self.settle(Accepted { stream, peer, is_silent: false }, decided?),
             Err(_) => {
                 let mut first = [0; LOOK];
@@ -130,15 +131,9 @@ impl Sniffer {
 
     fn note_broken(&self, settled: io::Result<()>, peer: SocketAddr) {
         if let Err(error) = settled {
-            trace!(%peer, %error, "connection broke before it had an owner");
+            trace!(%peer, %error, "connection ended before it was routed");
             self.counters.connections_ended_early.raise();
         }
-    }
-
-    /// A port scan, or a health check.
-    fn settle_ended(&self) -> io::Result<()> {
-        self.counters.connections_ended_early.raise();
-        Ok(())
     }
 
     /// Remembers a silent connection, which may be gossip whose first bytes are late.

@@ -67,35 +67,30 @@ pub fn frame_pieces(
 
 /// A user message without layers. With a ticket it asks for an ack.
 pub fn encode_user(payload: &[u8], ticket: Option<&Ticket>) -> Vec<u8> {
-    let ack = ticket.map_or(Vec::new(), Ticket::encode);
-    let to = ticket.and_then(|ticket| ticket.to.as_ref()).map_or(Vec::new(), |to| to.encode());
-    let mut out = Vec::with_capacity(40 + ack.len() + to.len() + payload.len());
-    out.push(MessageType::User as u8);
-    let header =
-        UserHeader { ack: ack.into(), to: to.into(), len: payload.len() as i64, ..UserHeader::default() };
-    encode_user_header(&header, &mut out);
-    out.extend_from_slice(payload);
-    out
+    let ack = ticket.map_or(Vec::new(), Ticket::encode).into();
+    let to = ticket.and_then(|ticket| ticket.to.as_ref()).map_or(Vec::new(), |to| to.encode()).into();
+    user_message(&UserHeader { ack, to, len: payload.len() as i64, ..UserHeader::default() }, payload)
 }
 
 /// A request to take a step of a migration: an empty user message, without layers.
 pub fn encode_step(request: &StepRequest, ticket: &Ticket) -> Zeroizing<Vec<u8>> {
-    let (ack, step) = (ticket.encode(), request.encode());
-    // With its final capacity: growing would leave copies of a key in memory.
-    let mut out = Zeroizing::new(Vec::with_capacity(64 + ack.len() + step.len()));
-    out.push(MessageType::User as u8);
-    let header = UserHeader { ack: ack.into(), step: step.as_slice().into(), ..UserHeader::default() };
-    encode_user_header(&header, &mut out);
-    out
+    let (ack, step) = (ticket.encode().into(), request.encode());
+    user_message(&UserHeader { ack, step: step.as_slice().into(), ..UserHeader::default() }, &[]).into()
 }
 
 /// A message of the shared map, without layers. To a node without a map it is an empty user message.
 pub fn encode_map(message: &[u8], ticket: &Ticket) -> Vec<u8> {
-    let mut out = vec![MessageType::User as u8];
-    let header =
-        UserHeader { ack: ticket.encode().into(), map: message.len() as i64, ..UserHeader::default() };
-    encode_user_header(&header, &mut out);
-    out.extend_from_slice(message);
+    let (ack, map) = (ticket.encode().into(), message.len() as i64);
+    user_message(&UserHeader { ack, map, ..UserHeader::default() }, message)
+}
+
+fn user_message(header: &UserHeader<'_>, payload: &[u8]) -> Vec<u8> {
+    // With its final capacity: growing would leave copies of a step's key in memory.
+    let mut out =
+        Vec::with_capacity(64 + header.ack.len() + header.step.len() + header.to.len() + payload.len());
+    out.push(MessageType::User as u8);
+    encode_user_header(header, &mut out);
+    out.extend_from_slice(payload);
     out
 }
 
@@ -111,16 +106,8 @@ mod tests {
     #[test]
     fn only_a_message_that_shrinks_is_compressed() {
         let wire = Wire { compression: true, ..Wire::plain() };
-        let mut state = 1_u32;
-        // Xorshift (Marsaglia 2003).
-        let noise: Vec<u8> = std::iter::repeat_with(|| {
-            state ^= state << 13;
-            state ^= state >> 17;
-            state ^= state << 5;
-            state as u8
-        })
-        .take(100_000)
-        .collect();
+        let mut noise = vec![0; 100_000];
+        fastrand::Rng::with_seed(1).fill(&mut noise);
 
         for (message, shrinks) in [(&noise[..], false), (&[8; 100_000], true), (b"\x08short", false)] {
             let frame = frame(&wire, &mut Nonces::seeded(1), true, message);

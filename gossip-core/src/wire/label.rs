@@ -4,6 +4,9 @@ use super::error::Refused;
 use super::limits::LABEL_MAX;
 use super::message::MessageType;
 
+/// The first byte of the header. Go: `hasLabelMsg`.
+pub const LABEL: u8 = MessageType::HasLabel as u8;
+
 /// Appends the header of `label`; nothing for the empty label. The configuration refuses labels of more
 /// than 255 bytes.
 pub fn write_header(label: &[u8], out: &mut Vec<u8>) {
@@ -11,28 +14,17 @@ pub fn write_header(label: &[u8], out: &mut Vec<u8>) {
         return;
     }
     let label = label.get(..LABEL_MAX).unwrap_or(label);
-    out.extend_from_slice(&[MessageType::HasLabel as u8, label.len() as u8]);
+    out.extend_from_slice(&[LABEL, label.len() as u8]);
     out.extend_from_slice(label);
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Front<'a> {
-    /// The label, empty without a header, and the bytes behind it.
-    Label(&'a [u8], &'a [u8]),
-    Incomplete,
-}
-
-pub fn front(bytes: &[u8]) -> Result<Front<'_>, Refused> {
-    match bytes {
-        [first, rest @ ..] if *first == MessageType::HasLabel as u8 => match rest.split_first() {
-            None => Ok(Front::Incomplete),
-            Some((0, _)) => Err(Refused::LabelEmpty),
-            Some((&len, rest)) => Ok(match rest.split_at_checked(len.into()) {
-                Some((label, rest)) => Front::Label(label, rest),
-                None => Front::Incomplete,
-            }),
-        },
-        _ => Ok(Front::Label(&[], bytes)),
+/// The label, empty if there is no header, and the bytes after it.
+pub fn split(bytes: &[u8]) -> Result<(&[u8], &[u8]), Refused> {
+    match *bytes {
+        [LABEL] => Err(Refused::LabelTruncated),
+        [LABEL, 0, ..] => Err(Refused::LabelEmpty),
+        [LABEL, len, ref rest @ ..] => rest.split_at_checked(len.into()).ok_or(Refused::LabelTruncated),
+        _ => Ok((&[], bytes)),
     }
 }
 

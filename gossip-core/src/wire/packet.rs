@@ -44,7 +44,8 @@ pub fn open(
     datagram: &mut [u8],
     each: &mut dyn FnMut(Result<Message<'_>, Refused>),
 ) -> Result<Under, Refused> {
-    let (under, header_len) = accept_label(wire, datagram)?;
+    let (received, rest) = label::split(datagram)?;
+    let (under, header_len) = (wire.check_label(received)?, datagram.len() - rest.len());
     let payload = datagram.get_mut(header_len..).unwrap_or_default();
     let (message, was_encrypted) = match wire.keyring.is_empty() {
         true => (&*payload, false),
@@ -97,14 +98,6 @@ fn strip_checksum(datagram: &[u8]) -> Result<&[u8], Refused> {
         }
         _ => Ok(datagram),
     }
-}
-
-/// Checks the label, and returns which it is and the length of its header.
-fn accept_label(wire: &Wire, datagram: &[u8]) -> Result<(Under, usize), Refused> {
-    let label::Front::Label(received, rest) = label::front(datagram)? else {
-        return Err(Refused::LabelTruncated);
-    };
-    Ok((wire.check_label(received)?, datagram.len() - rest.len()))
 }
 
 /// The decrypted payload and true, or a payload that need not be encrypted and false.

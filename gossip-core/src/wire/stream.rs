@@ -100,8 +100,6 @@ enum FrameStage {
     Label,
     /// Encrypted or not.
     Outer,
-    /// Inside the encryption: compressed or not.
-    Inner,
     /// The record around the compressed message.
     Compressed(Scan),
     Type,
@@ -186,8 +184,8 @@ impl FrameReader {
 
     /// The same for a message that begins with `chunk`.
     fn work_in(&self, chunk: &[u8]) -> usize {
-        let message = match (&self.stage, label::front(chunk)) {
-            (FrameStage::Label, Ok(label::Front::Label(_, rest))) => rest,
+        let message = match (&self.stage, label::split(chunk)) {
+            (FrameStage::Label, Ok((_, rest))) => rest,
             (FrameStage::Label, _) => return 0,
             _ => chunk,
         };
@@ -268,7 +266,6 @@ impl FrameReader {
         match stage {
             FrameStage::Label => self.label(),
             FrameStage::Outer => self.outer(),
-            FrameStage::Inner => Ok(self.inner()),
             FrameStage::Compressed(scan) => self.compressed(scan),
             FrameStage::Type => self.message_type(),
             FrameStage::Record(kind, scan) => self.record(*kind, scan),
@@ -282,10 +279,10 @@ impl FrameReader {
     }
 
     fn label(&mut self) -> Result<Option<ReadStep>, Refused> {
-        if self.bytes.is_empty() {
-            return Ok(None);
-        }
-        let label::Front::Label(received, rest) = label::front(&self.bytes)? else { return Ok(None) };
+        let (received, rest) = match label::split(&self.bytes) {
+            Ok(([], [])) | Err(Refused::LabelTruncated) => return Ok(None),
+            split => split?,
+        };
         let under = self.wire.check_label(received)?;
         self.at = self.bytes.len() - rest.len();
         // The response has the label that the peer chose.
@@ -303,7 +300,7 @@ impl FrameReader {
             Some(ENCRYPT) if has_keys => self.encrypted(),
             Some(ENCRYPT) => Err(Refused::Encrypted),
             Some(_) if has_keys && self.wire.verify_incoming => Err(Refused::NotEncrypted),
-            Some(_) => Ok(Some(ReadStep::Next(FrameStage::Inner))),
+            Some(_) => Ok(self.inner()),
         }
     }
 
@@ -324,9 +321,10 @@ impl FrameReader {
         self.bytes.truncate(self.at + message.len());
         self.is_whole = true;
         self.is_encrypted = true;
-        Ok(Some(ReadStep::Next(FrameStage::Inner)))
+        Ok(self.inner())
     }
 
+    /// Inside the encryption: compressed or not.
     fn inner(&self) -> Option<ReadStep> {
         Some(ReadStep::Next(match self.first()? {
             COMPRESS => FrameStage::Compressed(Scan::of_record(self.at + 1)),
@@ -434,8 +432,7 @@ impl FrameReader {
 
     /// Go answers only what is refused in an outer layer of a request.
     fn refused(&self, why: Refused, stage: &FrameStage) -> StreamRefused {
-        let is_outer_layer =
-            matches!(stage, FrameStage::Outer | FrameStage::Inner | FrameStage::Compressed(_));
+        let is_outer_layer = matches!(stage, FrameStage::Outer | FrameStage::Compressed(_));
         StreamRefused { why, reply: why.reply().filter(|_| self.is_request && is_outer_layer) }
     }
 

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gossip_core::wire::compress::Coder;
-use gossip_core::wire::label::{self, Front};
+use gossip_core::wire::label;
 use gossip_core::wire::onion::Wire;
 use gossip_core::wire::packet::{self, Scratch};
 use gossip_core::wire::push_pull::begin_state;
@@ -292,8 +292,8 @@ fn plain_stream(vector: &Vector) -> Vec<u8> {
 
 /// Removes the layers of a stream one by one, without the reader.
 fn peeled(wire: &Wire, request: bool, bytes: Vec<u8>) -> Vec<u8> {
-    let mut rest = match label::front(&bytes).unwrap() {
-        Front::Label(label, rest) if request => {
+    let mut rest = match label::split(&bytes).unwrap() {
+        (label, rest) if request => {
             assert_eq!(label, wire.label);
             rest.to_vec()
         }
