@@ -26,7 +26,7 @@ pub const LONGEST: usize = 1 << 16;
 pub struct Received<'a> {
     /// Its bytes.
     pub bytes: &'a [u8],
-    /// Who sent it.
+    /// The sender's address.
     pub from: SocketAddr,
     /// The local address that it was sent to, if `IP_PKTINFO` or `IPV6_RECVPKTINFO` is enabled.
     pub to: Option<IpAddr>,
@@ -134,7 +134,7 @@ fn one_by_one(socket: RawFd, heads: &mut [Head]) -> io::Result<usize> {
     Ok(heads.len())
 }
 
-/// Who sent a datagram.
+/// The sender of a datagram.
 ///
 /// # Safety
 ///
@@ -248,7 +248,7 @@ mod tests {
 
     #[test]
     #[cfg(target_os = "linux")]
-    fn datagrams_that_the_system_has_joined_come_apart_again() {
+    fn merged_datagrams_are_split_again() {
         let (socket, sender) = pair("127.0.0.1");
         set_option(&socket, libc::IPPROTO_UDP, libc::UDP_GRO, 1);
         set_option(&sender, libc::IPPROTO_UDP, libc::UDP_SEGMENT, 100);

@@ -1,4 +1,4 @@
-//! Which of a fork and a pause goes first.
+//! Decides whether a fork or a pause goes first.
 
 use crate::sync::atomic::Ordering::{AcqRel, Acquire, SeqCst};
 use crate::sync::atomic::{AtomicU32, fence};
@@ -35,7 +35,7 @@ impl Gate {
         self.pauses.fetch_sub(1, AcqRel);
     }
 
-    /// No pause begins any more, but there may be some that have begun.
+    /// Prevents new pauses. Earlier pauses may still be active.
     pub(crate) fn begin_fork(&self) {
         self.forks.fetch_add(1, AcqRel);
         fence(SeqCst);

@@ -29,8 +29,8 @@ pub fn was_deferred(stream: impl AsFd) -> bool {
         let fd = stream.as_fd().as_raw_fd();
         // SAFETY: the system writes at most `len` bytes, and integers may have any value.
         unsafe {
-            let told = info.as_mut_ptr().cast();
-            libc::getsockopt(fd, libc::IPPROTO_TCP, libc::TCP_INFO, told, &raw mut len) == 0
+            let buffer = info.as_mut_ptr().cast();
+            libc::getsockopt(fd, libc::IPPROTO_TCP, libc::TCP_INFO, buffer, &raw mut len) == 0
                 && info.assume_init().tcpi_total_retrans > 0
         }
     }

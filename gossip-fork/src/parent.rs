@@ -1,10 +1,10 @@
-//! The process that forked this one may be about to end, as in `daemon(3)`. Until it has, its ports are taken.
+//! The process that forked this one may be about to end, as in `daemon(3)`. Until then, its ports are in use.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::thread;
 use std::time::Duration;
 
-/// How long a process may take to end, in milliseconds: its threads end first, which takes some tens of them on
+/// How long a process may take to end, in milliseconds: its threads end first, which takes tens of milliseconds on
 /// a busy machine.
 const END_MS: u64 = 1000;
 
@@ -31,7 +31,7 @@ pub fn await_parent() -> bool {
 /// The system's monotonic clock. A forked child may read it.
 fn now_ms() -> u64 {
     let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: the memory is ours, and the clock exists on every system that has this call.
+    // SAFETY: the pointer is valid, and the clock exists on every system that has this call.
     unsafe { libc::clock_gettime(libc::CLOCK_MONOTONIC, &raw mut now) };
     // The fields have 32 bits on some systems, and are never negative.
     now.tv_sec as u64 * 1000 + now.tv_nsec as u64 / 1_000_000

@@ -13,8 +13,8 @@ use crate::{Origin, above_streams, table};
 
 static GATE: Gate = Gate { pauses: AtomicU32::new(0), forks: AtomicU32::new(0) };
 
-/// A fork and a pause wait for each other in steps of this length, and at most so many of them: to
-/// keep a descriptor is better than to hang, as a signal handler would that forks in the middle.
+/// A fork and a pause wait for each other in steps of this length, for at most `STEPS` of them. Leaking a
+/// file descriptor is better than hanging, which would happen if a signal handler forked during a pause.
 const STEP: Duration = Duration::from_micros(50);
 const STEPS: u32 = 20_000;
 
@@ -23,7 +23,7 @@ thread_local! {
     static DEPTH: Cell<u32> = const { Cell::new(0) };
 }
 
-/// No thread forks while this lives, so it must be short: a few calls of the system.
+/// No thread forks while this lives, so it must be short: a few system calls.
 #[derive(Debug)]
 pub struct Pause {
     origin: Origin,
@@ -60,7 +60,7 @@ impl Drop for Pause {
     fn drop(&mut self) {
         let outer = DEPTH.get() - 1;
         DEPTH.set(outer);
-        // A child has begun to count anew.
+        // A forked child has reset the count.
         if outer == 0 && self.origin.is_here() {
             GATE.end_pause();
         }

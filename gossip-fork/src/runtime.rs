@@ -10,8 +10,8 @@ use std::os::unix::net::UnixDatagram;
 use crate::identity::file_of;
 use crate::{Pause, table};
 
-/// New descriptors have the lowest free numbers, so a runtime's are mostly among so many after one that
-/// was opened just before.
+/// New descriptors have the lowest free numbers, so a runtime's usually lie within this distance of a
+/// file descriptor that was opened just before.
 const NEAR: RawFd = 16;
 
 /// An epoll and its duplicate.

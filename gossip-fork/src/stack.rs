@@ -4,7 +4,7 @@ use std::io;
 use std::panic::resume_unwind;
 use std::thread;
 
-/// For the library and the program's callbacks; what Rust gives to threads by itself.
+/// For the library and the program's callbacks; the same as Rust's default.
 const ROOM: usize = 2 << 20;
 
 /// Enough for the deepest calls of the library, even without optimisation.
@@ -66,7 +66,7 @@ fn left() -> usize {
     {
         let (mut lowest, mut size) = (std::ptr::null_mut(), 0);
         let mut attributes = std::mem::MaybeUninit::uninit();
-        // SAFETY: all memory is ours, and the attributes are read after they were made, and then freed.
+        // SAFETY: all pointers are valid, and the attributes are read after they were initialised, and then freed.
         unsafe {
             if libc::pthread_getattr_np(libc::pthread_self(), attributes.as_mut_ptr()) != 0 {
                 return 0;

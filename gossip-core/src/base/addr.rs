@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_two_forms_of_one_address_differ_but_connect_to_the_same() {
+    fn the_two_forms_of_an_address_differ_but_have_the_same_ip() {
         let short = WireIp::from_bytes(&[10, 0, 0, 1]).unwrap();
         let long = WireIp::from_bytes(&Ipv4Addr::new(10, 0, 0, 1).to_ipv6_mapped().octets()).unwrap();
 
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn other_lengths_are_no_address() {
+    fn other_lengths_are_refused() {
         assert_eq!(WireIp::from_bytes(&[]), None);
         assert_eq!(WireIp::from_bytes(&[1, 2, 3, 4, 5]), None);
     }

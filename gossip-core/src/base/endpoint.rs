@@ -57,8 +57,8 @@ fn trimmed(text: &str) -> &str {
     text.trim_matches(|letter: char| letter.is_whitespace() || letter == '\u{feff}')
 }
 
-/// Refuses what is neither an IP address nor a host name (RFC 1123, section 2.1). Names may have underscores, as
-/// those of containers do, and letters of any script.
+/// Accepts only IP addresses and host names (RFC 1123, section 2.1). Names may contain underscores, as
+/// container names do, and letters of any script.
 fn check_host(host: &str) -> Result<(), &'static str> {
     let (ip, _scope) = host.split_once('%').filter(|_| host.contains(':')).unwrap_or((host, ""));
     match ip.parse::<IpAddr>().map(|ip| ip.to_canonical()) {
@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn space_around_an_endpoint_does_no_harm() {
+    fn space_around_an_endpoint_is_ignored() {
         for text in ["h:7\n", " h:7", "\th:7\r\n", "\u{feff}h:7", "\u{a0}h:7 "] {
             let read = Endpoint::read(text, 1);
             assert_eq!(read, Ok(Endpoint { name: None, host: "h".into(), port: 7 }), "{text:?}");
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_can_be_a_host_is_one() {
+    fn only_valid_hosts_are_accepted() {
         let hosts = "a a. web-1.example.com my_service xn--bcher-kva.example b\u{fc}cher.example 3com.com 10.0.0.1 ::1 \
             [::1]:80 fe80::1%eth0 [fe80::1%2]:7946 n1/fd00::5 [fd00::1:7946] 4a 0xy";
         let others = "10.0.0.0/24 fd00::/64 10.0.0.256 10.0.0 24 127.0x1 0x7f000001 --seeds a,b http://a:80 * a..b .a a@b \
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_port_is_seen_and_added_as_go_does() {
+    fn a_missing_port_is_added_as_in_go() {
         let file: Value = serde_json::from_str(include_str!("../../tests/vectors/math.json")).unwrap();
         let vectors = file["vectors"].as_array().unwrap();
         let mut chosen = vectors.iter().filter(|vector| vector["type"] == "hasPort+ensurePort").peekable();

@@ -4,14 +4,14 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-/// Buckets with an upper bound. One more bucket has the larger samples.
+/// Buckets with an upper bound. One more bucket counts the larger samples.
 pub const BOUNDS: usize = 15;
 
 /// The unit and the buckets of a histogram.
 pub trait Scale: fmt::Debug + Copy + Default + PartialEq + Eq + 'static {
     /// The largest sample of each bucket.
     const UPPER: [u64; BOUNDS];
-    /// How many times the output unit a recorded sample is.
+    /// Recorded units per output unit.
     const PER_UNIT: f64;
 }
 
@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_equal_samples_are_as_so_many_single_ones() {
+    fn recording_many_equals_recording_one_by_one() {
         let (mut singly, mut together) = (Histogram::<Items>::default(), Histogram::default());
 
         (0..7).for_each(|_| singly.record(3));
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn the_sum_of_absurd_samples_stays_at_its_limit() {
+    fn the_sum_saturates() {
         let mut histogram = Histogram::<Seconds>::default();
 
         histogram.time(Duration::MAX);

@@ -14,7 +14,7 @@ pub enum Kind {
     Count,
     /// A duration, written as a whole number of milliseconds.
     Duration,
-    /// Text as it stands.
+    /// Literal text.
     Text,
     /// Several values separated by commas.
     List,
@@ -40,9 +40,9 @@ pub enum Range {
     Either,
     /// The whole numbers from the first to the second.
     Count(u64, u64),
-    /// From one millisecond to the longest.
+    /// From one millisecond to this maximum.
     Span(Duration),
-    /// The same, or zero, with the meaning of zero.
+    /// Like `Span`, but zero is allowed, too. The text says what zero means.
     SpanOrZero(Duration, &'static str),
     /// A description.
     Words(&'static str),
@@ -65,7 +65,7 @@ impl fmt::Display for Range {
 pub struct ConfigKey<C: 'static> {
     /// The field's name, as in Rust and Python.
     pub name: &'static str,
-    /// What it takes.
+    /// The type of its value.
     pub kind: Kind,
     /// The unit of a number, such as `bytes`; may be empty.
     pub unit: &'static str,
@@ -119,7 +119,7 @@ pub fn set<C: Clone>(
     Ok(())
 }
 
-/// Sets several keys; the error lists every one that cannot be set, and the others are set.
+/// Sets several keys; the error lists the invalid ones. The valid keys are set anyway.
 pub fn set_all<C: Clone>(
     keys: &'static [ConfigKey<C>],
     config: &mut C,
@@ -155,16 +155,16 @@ pub(crate) fn check<C>(keys: &'static [ConfigKey<C>], config: &C, problems: &mut
 }
 
 fn find<C>(keys: &'static [ConfigKey<C>], name: &str) -> Result<&'static ConfigKey<C>, ConfigError> {
-    let is_it = |key: &&ConfigKey<C>| {
+    let has_name = |key: &&ConfigKey<C>| {
         key.name == name || (key.kind == Kind::Duration && name.strip_suffix("_ms") == Some(key.name))
     };
     keys.iter()
-        .find(is_it)
+        .find(has_name)
         .ok_or_else(|| ConfigError::new("key", format!("{name:?}"), "must be a configuration key"))
 }
 
 /// The row of a flag, a count with two bounds, or a duration with a limit in hours. A duration may be zero if the
-/// row has the meaning of zero.
+/// row says what zero means.
 macro_rules! row {
     (flag $field:ident, $about:literal) => {
         $crate::base::keys::ConfigKey {
@@ -256,7 +256,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
     Ok(Duration::from_millis(millis))
 }
 
-/// Writes a duration as `parse_duration` reads it, with a fraction where it has one.
+/// Writes a duration in milliseconds, with a fraction if necessary. `parse_duration` reads only whole numbers.
 pub fn write_duration(duration: Duration) -> String {
     let millis = duration.as_millis();
     match duration.subsec_nanos() % 1_000_000 {

@@ -50,7 +50,7 @@ macro_rules! warn_limited {
         hint: $hint:expr $(, $($fields:tt)+)?
     ) => {
         if tracing::enabled!(tracing::Level::WARN) {
-            // A limiter may be behind a lock, which ends here.
+            // If the limiter is locked, this statement releases the lock.
             let passed = $limiter.pass($now, $reason);
             if let Some(suppressed) = passed {
                 tracing::warn!($($($fields)+,)? suppressed, hint = $hint, $message);
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_reason_passes_once_a_minute_and_tells_what_was_held_back() {
+    fn each_reason_passes_once_a_minute_and_counts_the_suppressed() {
         let (mut limiter, start) = (Limiter::default(), Time::ZERO);
         let at = |seconds| start + Duration::from_secs(seconds);
 

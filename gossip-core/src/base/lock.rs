@@ -1,4 +1,4 @@
-//! Locks under which threads wait for long. They come from the standard library: `parking_lot` has a table of
+//! Locks for long waits. They come from the standard library: `parking_lot` has a table of
 //! waiting threads, which a forked child inherits although it has none of them. Its own threads may get the same
 //! places there, and then never wake.
 

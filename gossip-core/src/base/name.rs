@@ -1,4 +1,4 @@
-//! Node names. Like Go's strings they are any bytes. `Display` replaces those that are not UTF-8.
+//! Node names. Like Go's strings they are any bytes. `Display` replaces invalid UTF-8.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
@@ -109,7 +109,7 @@ mod tests {
 
     use super::*;
 
-    /// Names of every length around that from which on they take memory.
+    /// Names of every length up to a little beyond `SHORT_MAX`.
     fn names() -> impl Iterator<Item = Vec<u8>> {
         (0..=SHORT_MAX + 3).map(|len| vec![b'n'; len])
     }

@@ -5,17 +5,17 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use thiserror::Error;
 
-/// Texts that are no networks, and the networks among the others.
+/// Some of the texts are not valid networks.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("{} {} such as 10.0.0.0/8", quoted(.invalid), if .invalid.len() == 1 { "is no network" } else { "are no networks" })]
+#[error("{} {} such as 10.0.0.0/8", quoted(.invalid), if .invalid.len() == 1 { "is not a network" } else { "are not networks" })]
 pub struct InvalidNetworks {
-    /// What could be read.
+    /// The valid networks.
     pub valid: Vec<IpNet>,
-    /// What could not, as it was given.
+    /// The invalid texts, unchanged.
     pub invalid: Vec<String>,
 }
 
-/// Reads networks; spaces around them do not matter. No text is no network. Go: `ParseCIDRs`.
+/// Parses networks and ignores spaces around them. An empty list is valid. Go: `ParseCIDRs`.
 pub fn parse_cidrs<S: AsRef<str>>(texts: &[S]) -> Result<Vec<IpNet>, InvalidNetworks> {
     let (mut valid, mut invalid) = (Vec::new(), Vec::new());
     for text in texts.iter().map(AsRef::as_ref) {
@@ -27,10 +27,10 @@ pub fn parse_cidrs<S: AsRef<str>>(texts: &[S]) -> Result<Vec<IpNet>, InvalidNetw
     if invalid.is_empty() { Ok(valid) } else { Err(InvalidNetworks { valid, invalid }) }
 }
 
-/// The addresses of some networks, found in a time that hardly grows with their number.
+/// A set of networks with logarithmic lookup.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Networks {
-    /// In order, and apart from each other.
+    /// Sorted and disjoint.
     list: Vec<IpNet>,
 }
 
@@ -46,8 +46,8 @@ impl Networks {
     }
 
     pub fn contains(&self, ip: IpAddr) -> bool {
-        let behind = self.list.partition_point(|network| network.network() <= ip);
-        let last = behind.checked_sub(1).and_then(|last| self.list.get(last));
+        let after = self.list.partition_point(|network| network.network() <= ip);
+        let last = after.checked_sub(1).and_then(|last| self.list.get(last));
         last.is_some_and(|network| network.contains(&ip))
     }
 }
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn networks_of_both_families_are_read_and_no_text_is_no_network() {
+    fn networks_of_both_families_and_an_empty_list_are_parsed() {
         let networks = parse_cidrs(&[" 10.0.0.0/8", "fd00::/8 "]).unwrap();
 
         assert!(networks[0].contains(&"10.1.2.3".parse::<IpAddr>().unwrap()));
@@ -87,12 +87,12 @@ mod tests {
     }
 
     #[test]
-    fn everything_that_is_no_network_is_named_and_the_rest_is_there() {
+    fn the_error_lists_the_invalid_texts_and_the_valid_networks() {
         let error = parse_cidrs(&["10.0.0.0/40", "10.0.0.0/8", "10.0.0.1"]).unwrap_err();
 
         assert_eq!(error.valid, ["10.0.0.0/8".parse().unwrap()]);
-        assert_eq!(error.to_string(), r#""10.0.0.0/40", "10.0.0.1" are no networks such as 10.0.0.0/8"#);
+        assert_eq!(error.to_string(), r#""10.0.0.0/40", "10.0.0.1" are not networks such as 10.0.0.0/8"#);
         let one = parse_cidrs(&["everyone"]).unwrap_err().to_string();
-        assert_eq!(one, r#""everyone" is no network such as 10.0.0.0/8"#);
+        assert_eq!(one, r#""everyone" is not a network such as 10.0.0.0/8"#);
     }
 }

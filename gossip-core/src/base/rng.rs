@@ -23,7 +23,7 @@ impl Rng {
         if bound == 0 { 0 } else { self.0.usize(..bound) }
     }
 
-    /// A uniform share of `whole`, the end excluded.
+    /// A uniform duration below `whole`.
     pub fn up_to(&mut self, whole: Duration) -> Duration {
         let nanos = u64::try_from(whole.as_nanos()).unwrap_or(u64::MAX);
         if nanos == 0 { Duration::ZERO } else { Duration::from_nanos(self.0.u64(..nanos)) }

@@ -2,7 +2,7 @@
 
 use crate::base::histogram::{Histogram, Seconds};
 
-/// The names and values of the fields before the semicolon. All others must be listed behind it. If one is missing,
+/// The names and values of the fields before the semicolon. All others must be listed after it. If one is missing,
 /// the compiler asks for `..`: list the field instead.
 macro_rules! rows {
     ($of:expr, $($field:ident)*; $($other:ident)*) => {{

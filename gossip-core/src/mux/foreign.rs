@@ -31,9 +31,9 @@ pub fn is_wireguard(datagram: &[u8]) -> bool {
     datagram.len() == 148 && datagram.starts_with(&[1, 0, 0, 0])
 }
 
-/// The known protocol whose connections begin with the bytes of `id`. A listener with this id would take them
-/// from the native listener.
-pub fn natural_owner(id: ListenerId) -> Option<&'static str> {
+/// The known protocol whose connections begin with the bytes of `id`. A listener with this id would receive them
+/// instead of the native listener.
+pub fn known_protocol(id: ListenerId) -> Option<&'static str> {
     match id.prefix() {
         [0x16, 0x03] => Some("TLS"),
         // GET, POST, PRI (HTTP/2), SSH...

@@ -1,4 +1,4 @@
-//! The body of a fuzz target: whatever a connection or datagram begins with has one owner, or none.
+//! The body of a fuzz target: any first bytes are routed to at most one pool or listener.
 //!
 //! Kept in the library so that ordinary tests run it too; not part of the interface.
 #![doc(hidden)]
@@ -8,7 +8,7 @@ use super::prefix::{Framing, MAX_LABEL};
 use super::routes::{Rest, RouteError, Routes, Routing, listener_id};
 use crate::base::ids::PoolId;
 
-/// Any first bytes, which come one by one: what is decided stays decided, and at the end everything is.
+/// The bytes arrive one by one. A decision never changes, and at the end there always is one.
 pub fn first_bytes(bytes: &[u8]) {
     let Ok(routes) = crowded() else { return debug_assert!(false, "these owners fit on one port") };
     let mut decided = None;

@@ -9,16 +9,16 @@ use crate::base::ids::ListenerId;
 /// Longest prefix of a listener, in bytes.
 pub const MAX_PREFIX: usize = 64;
 
-/// Which connections a listener takes. A port has at most one listener of each name.
+/// Which connections a listener receives. A port has at most one listener of each name.
 ///
 /// Displayed as `native`, `id 0x0102`, `prefix SSH-` or `prefix \x16\x03`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ListenerName {
-    /// All that no other listener or pool takes, silent ones included.
+    /// All connections that no other listener or pool receives, including silent ones.
     Native,
-    /// Those that begin with the two bytes of this id, which are removed.
+    /// Connections that begin with the two bytes of this id, which are removed.
     Id(ListenerId),
-    /// Those that begin with these 1 to 64 bytes, which are not removed. The longest prefix wins.
+    /// Connections that begin with these 1 to 64 bytes, which are not removed. The longest prefix wins.
     Prefix(Bytes),
 }
 

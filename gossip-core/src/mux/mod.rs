@@ -1,7 +1,7 @@
-//! Finds the owner of a connection or datagram by its first bytes.
+//! Routes a connection or datagram to its *owner*, a pool or listener, by its first bytes.
 //!
 //! ```text
-//!             first bytes            owner                     bytes it is given
+//!             first bytes            owner                     bytes it receives
 //!             FE pp                  pool pp                   those after FE pp
 //!  from the   a registered id        its listener (TCP only)   those after the id
 //!  network    F4 len label           the pool of that label    all

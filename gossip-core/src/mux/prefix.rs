@@ -7,7 +7,7 @@ use crate::base::ids::PoolId;
 /// First byte of memberlist's own label header (Go: `hasLabelMsg`).
 pub const LABEL: u8 = 0xF4;
 
-/// Longest label; its length travels in one byte (Go: `LabelMaxSize`).
+/// Longest label; its length is sent in one byte (Go: `LabelMaxSize`).
 pub const MAX_LABEL: usize = 255;
 
 /// The first bytes of a pool's traffic.

@@ -43,7 +43,7 @@ impl fmt::Display for Owner {
     }
 }
 
-/// Why bytes have no owner.
+/// Why bytes cannot be routed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stray {
     UnknownPool(PoolId),
@@ -188,7 +188,7 @@ impl Routes {
 
     /// The owner of a connection that begins with `seen`: rows T1 to T10 in `WIRE.md`.
     pub fn judge_stream(&self, seen: &[u8], rest: Rest) -> Routing {
-        if rest == Rest::Coming && self.awaits_more(seen) {
+        if rest == Rest::Coming && self.needs_more(seen) {
             return Routing::Undecided;
         }
         let fitting = self.openings_like(seen).filter(|(opening, _)| seen.starts_with(opening));
@@ -290,7 +290,7 @@ impl Routes {
     }
 
     /// Whether more bytes may change the owner.
-    fn awaits_more(&self, seen: &[u8]) -> bool {
+    fn needs_more(&self, seen: &[u8]) -> bool {
         match *seen {
             [] | [PoolId::MAGIC] => return true,
             [_] if self.bare.is_some() && opening::is_stream(seen) => return true,

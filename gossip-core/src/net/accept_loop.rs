@@ -31,10 +31,10 @@ const NO_DESCRIPTOR: [i32; 2] = [24, 23];
 const NOW: Timespec = Timespec { tv_sec: 0, tv_nsec: 0 };
 
 /// The most connections accepted while stopping: the default of `net.core.somaxconn`.
-const LAST: usize = 4096;
+const FINAL_ACCEPTS: usize = 4096;
 
 /// The most connections refused in a row while no file descriptor is free.
-const SHED: u64 = 64;
+const REFUSED_MAX: u64 = 64;
 
 /// Not tokio's listener, which registers every connection with the runtime: most go straight to the application.
 #[derive(Debug)]
@@ -106,14 +106,14 @@ impl AcceptLoop {
                     backoff.reset();
                     self.admit(&mut sniffing, connection);
                 }
-                // The peer gave up before its turn came.
+                // The peer closed the connection before it was accepted.
                 Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {
                     self.sniffer.counters.accept_errors.raise()
                 }
                 Err(error) => {
                     self.sniffer.counters.accept_errors.raise();
                     if error.raw_os_error().is_some_and(|code| NO_DESCRIPTOR.contains(&code)) {
-                        let turned_away = self.spare.turn_away(&socket);
+                        let turned_away = self.spare.refuse_pending(&socket);
                         self.sniffer.counters.connections_no_descriptor.add(turned_away);
                         warn_limited!(
                             self.sniffer.limiter.lock(), self.sniffer.clock.now(), "no file descriptor left, connections are refused",
@@ -121,13 +121,13 @@ impl AcceptLoop {
                             %error, turned_away
                         );
                     }
-                    self.rest(&error, backoff.pause()).await;
+                    self.back_off(&error, backoff.pause()).await;
                 }
             }
         }
         if !socket.is_shared {
             // Closing the socket would reset the pending connections, unless a duplicate keeps it open.
-            for _ in 0..LAST {
+            for _ in 0..FINAL_ACCEPTS {
                 let Ok(connection) = socket.try_accept() else { break };
                 self.admit(&mut sniffing, connection);
             }
@@ -139,14 +139,14 @@ impl AcceptLoop {
     fn admit(&mut self, sniffing: &mut JoinSet<()>, connection: Accepted) {
         self.sniffer.counters.connections_accepted.raise();
         let Some(connection) = self.sniffer.owners.successor.keep(connection, None) else { return };
-        let Some((connection, patience)) = self.sniffer.admit_at_once(connection) else { return };
+        let Some((connection, time_left)) = self.sniffer.admit_at_once(connection) else { return };
         let mut permit = match self.limit.enter(connection.peer.ip()) {
             Ok((permit, None)) => permit,
             Ok((permit, Some(loser))) => {
-                self.turn_down(Full::Source, loser);
+                self.report_limit(Full::Source, loser);
                 permit
             }
-            Err(full) => return self.turn_down(full, connection.peer.ip()),
+            Err(full) => return self.report_limit(full, connection.peer.ip()),
         };
         let sniffer = Arc::clone(&self.sniffer);
         // Outside the task, which may never start if the port closes.
@@ -154,14 +154,14 @@ impl AcceptLoop {
         sniffing.spawn(self.scope.clone().run(async move {
             tokio::select! {
                 biased;
-                () = sniffer.admit(held, patience) => {}
-                () = permit.taken_away() => {}
+                () = sniffer.admit(held, time_left) => {}
+                () = permit.evicted() => {}
             }
         }));
     }
 
     /// Reports a connection that was closed because too many are waiting to be routed.
-    fn turn_down(&self, full: Full, peer: IpAddr) {
+    fn report_limit(&self, full: Full, peer: IpAddr) {
         let Sniffer { limiter, counters, clock, .. } = &*self.sniffer;
         match full {
             Full::Everyone => {
@@ -182,7 +182,7 @@ impl AcceptLoop {
     }
 
     /// Waits after an error, and warns if it persists.
-    async fn rest(&mut self, error: &io::Error, pause: Duration) {
+    async fn back_off(&mut self, error: &io::Error, pause: Duration) {
         debug!(%error, "accept");
         if pause == Backoff::LONGEST {
             warn_limited!(
@@ -205,10 +205,10 @@ impl Spare {
     }
 
     /// Returns how many pending connections it has closed.
-    fn turn_away(&mut self, socket: &AcceptSocket) -> u64 {
+    fn refuse_pending(&mut self, socket: &AcceptSocket) -> u64 {
         let mut turned_away = 0;
         if self.0.take().is_some() {
-            while turned_away < SHED && socket.try_accept().is_ok() {
+            while turned_away < REFUSED_MAX && socket.try_accept().is_ok() {
                 turned_away += 1;
             }
         }
@@ -235,7 +235,7 @@ mod tests {
         let sniffer = Sniffer {
             owners: Arc::clone(&owners),
             counters: Arc::default(),
-            patience: Duration::MAX,
+            sniff_timeout: Duration::MAX,
             deferred: Duration::ZERO,
             clock: TimeSource::new(|| Time::ZERO),
             limiter: parking_lot::Mutex::default(),

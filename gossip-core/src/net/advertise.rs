@@ -18,7 +18,7 @@ const OUTSIDE: [IpAddr; 2] =
     [IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), IpAddr::V6(Ipv6Addr::new(0x2001, 0xDB8, 0, 0, 0, 0, 0, 1))];
 
 /// The most peers whose routes are looked up.
-const WAYS_MAX: usize = 64;
+const ROUTES_MAX: usize = 64;
 
 /// `addr` and `port` default to the first bound address; a wildcard is replaced by an address of this host. IPv4 always
 /// has its 4-byte form, because peers compare addresses byte by byte.
@@ -52,10 +52,10 @@ pub fn addr_towards(
     advertised: Option<IpAddr>,
 ) -> Option<IpAddr> {
     let mut first = None;
-    for peer in peers.into_iter().take(WAYS_MAX).filter(|peer| !is_here(peer.ip())) {
+    for peer in peers.into_iter().take(ROUTES_MAX).filter(|peer| !is_here(peer.ip())) {
         match source_towards(peer).map(stable).filter(|ip| is_reachable(*ip) && is_covered(*ip, bound)) {
             Some(ip) if advertised == Some(ip) => return advertised,
-            way => first = first.or(way),
+            source => first = first.or(source),
         }
     }
     first
@@ -69,13 +69,15 @@ pub fn addr_for_seeds(
 ) -> Option<IpAddr> {
     let own = |ip: &IpAddr| is_reachable(*ip) && is_covered(*ip, bound) && is_here(*ip);
     addr_towards(seeds.clone(), bound, advertised)
-        .or_else(|| seeds.take(WAYS_MAX).map(|seed| seed.ip()).find(own))
+        .or_else(|| seeds.take(ROUTES_MAX).map(|seed| seed.ip()).find(own))
 }
 
 /// Whether `ip` belongs to an interface that only containers or virtual machines of this host reach.
 pub fn is_for_guests(ip: IpAddr) -> bool {
     let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
-    candidates(&interfaces, &ways_out()).iter().any(|candidate| candidate.ip == ip && candidate.is_inside)
+    candidates(&interfaces, &default_sources())
+        .iter()
+        .any(|candidate| candidate.ip == ip && candidate.is_for_guests)
 }
 
 /// Where Linux describes interfaces.
@@ -88,11 +90,11 @@ struct Candidate {
     prefix_len: u8,
     has_default_route: bool,
     /// Only local containers or virtual machines can reach it.
-    is_inside: bool,
+    is_for_guests: bool,
 }
 
 fn own_addr(bound: &[SocketAddr]) -> Result<IpAddr, NetError> {
-    own_addr_among(if_addrs::get_if_addrs(), ways_out(), bound).map(stable)
+    own_addr_among(if_addrs::get_if_addrs(), default_sources(), bound).map(stable)
 }
 
 fn own_addr_among(
@@ -108,14 +110,14 @@ fn own_addr_among(
     // Route lookups work even in a sandbox that forbids listing interfaces.
     for ip in outward.into_iter().flatten() {
         if !candidates.iter().any(|candidate| candidate.ip == ip) {
-            candidates.push(Candidate { ip, prefix_len: 0, has_default_route: true, is_inside: false });
+            candidates.push(Candidate { ip, prefix_len: 0, has_default_route: true, is_for_guests: false });
         }
     }
     choose(&candidates, bound).ok_or_else(|| cause(&candidates, bound, failure))
 }
 
 /// The addresses from which this host reaches the outside, by family.
-fn ways_out() -> [Option<IpAddr>; 2] {
+fn default_sources() -> [Option<IpAddr>; 2] {
     OUTSIDE.map(|ip| source_towards(SocketAddr::new(ip, 0)))
 }
 
@@ -125,15 +127,15 @@ fn candidates(interfaces: &[Interface], outward: &[Option<IpAddr>]) -> Vec<Candi
     let candidate = |interface: &Interface| {
         let prefix_len = network(interface).prefix_len();
         let has_default_route = leads_out(&interface.name);
-        let is_inside = !has_default_route && joins_guests(&interface.name);
-        Candidate { ip: interface.ip(), prefix_len, has_default_route, is_inside }
+        let is_for_guests = !has_default_route && is_guest_bridge(&interface.name);
+        Candidate { ip: interface.ip(), prefix_len, has_default_route, is_for_guests }
     };
     interfaces.iter().filter(|interface| interface.is_oper_up()).map(candidate).collect()
 }
 
 /// Whether the interface `name` is a bridge for guests of this host: by the names that container engines
 /// and hypervisors give, or because no port of the bridge is a device.
-fn joins_guests(name: &str) -> bool {
+fn is_guest_bridge(name: &str) -> bool {
     const GUESTS: [&str; 14] = [
         "docker", "podman", "virbr", "cni", "lxcbr", "lxdbr", "incusbr", "nerdctl", "kube", "cbr", "flannel",
         "cali", "vboxnet", "vmnet",
@@ -157,15 +159,15 @@ fn joins_guests(name: &str) -> bool {
 }
 
 /// The best of `candidates` that a wildcard among `bound` covers: private before public, on the default
-/// route's interface first, IPv4 before IPv6, the larger network first, then as the host lists them. What
-/// only guests of this host reach comes last.
+/// route's interface first, IPv4 before IPv6, the larger network first, then in the host's order.
+/// Addresses that only guests of this host can reach come last.
 fn choose(candidates: &[Candidate], bound: &[SocketAddr]) -> Option<IpAddr> {
     candidates
         .iter()
         .filter(|candidate| is_covered(candidate.ip, bound) && is_reachable(candidate.ip))
         .min_by_key(|candidate| {
-            let Candidate { ip, prefix_len, has_default_route, is_inside } = candidate;
-            (*is_inside, !is_private(*ip), !has_default_route, ip.is_ipv6(), *prefix_len)
+            let Candidate { ip, prefix_len, has_default_route, is_for_guests } = candidate;
+            (*is_for_guests, !is_private(*ip), !has_default_route, ip.is_ipv6(), *prefix_len)
         })
         .map(|candidate| candidate.ip)
 }
@@ -272,11 +274,11 @@ mod tests {
 
     fn candidate(text: &str, has_default_route: bool) -> Candidate {
         let net: IpNet = text.parse().unwrap();
-        Candidate { ip: net.addr(), prefix_len: net.prefix_len(), has_default_route, is_inside: false }
+        Candidate { ip: net.addr(), prefix_len: net.prefix_len(), has_default_route, is_for_guests: false }
     }
 
     #[test]
-    fn what_is_given_is_told_or_what_is_bound_but_no_wildcard() {
+    fn the_given_or_bound_address_is_advertised_but_never_a_wildcard() {
         let advertised = |ip: Option<&str>, port, addrs: &[&str]| {
             advertise_addr(ip.map(|ip| ip.parse().unwrap()), port, &bound(addrs))
         };
@@ -321,17 +323,17 @@ mod tests {
     }
 
     #[test]
-    fn what_only_guests_of_this_host_reach_comes_last() {
-        let guests = Candidate { is_inside: true, ..candidate("172.17.0.1/16", false) };
+    fn addresses_for_guests_come_last() {
+        let guests = Candidate { is_for_guests: true, ..candidate("172.17.0.1/16", false) };
         let public = candidate("8.8.8.8/24", true);
 
         assert_eq!(choose(&[guests.clone(), public.clone()], &bound(&[ANY])), Some(public.ip));
         assert_eq!(choose(std::slice::from_ref(&guests), &bound(&[ANY])), Some(guests.ip));
         for name in ["docker0", "br-0123456789ab", "virbr0", "cni0", "podman1"] {
-            assert!(joins_guests(name), "{name}");
+            assert!(is_guest_bridge(name), "{name}");
         }
         for name in ["eth0", "br-lan", "br0", "wg0", "tailscale0", "bond0.12"] {
-            assert!(!joins_guests(name), "{name}");
+            assert!(!is_guest_bridge(name), "{name}");
         }
     }
 
@@ -348,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_that_may_not_list_interfaces_tells_the_address_of_its_route() {
+    fn a_process_that_may_not_list_interfaces_advertises_the_address_of_its_route() {
         let denied = || Err(io::ErrorKind::PermissionDenied.into());
         let routes = [Some([10, 0, 0, 5].into()), Some("fd00::5".parse().unwrap())];
 
@@ -360,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_is_public_if_the_internet_reaches_it_and_private_if_a_network_of_its_own_does() {
+    fn addresses_are_public_private_or_neither() {
         let public = ["8.8.8.8", "::ffff:8.8.8.8", "2600::1"];
         let private = ["10.0.0.1", "100.64.0.1", "fd00::1"];
         let neither = ["127.0.0.1", "169.254.1.1", "192.0.2.1", "::1", "fe80::1"];

@@ -44,7 +44,7 @@ use crate::mux::listener::ListenerName;
 #[derive(Debug)]
 pub struct AsyncListener {
     listener: Listener,
-    /// What the stream takes.
+    /// The stream's place in the queue.
     connections: Connections,
 }
 
@@ -107,7 +107,7 @@ impl Clone for AsyncListener {
     }
 }
 
-/// Takes a connection that the runtime of the calling task drives.
+/// Accepts a connection and registers it with the runtime of the calling task.
 fn poll_accept(
     listener: &Listener,
     connections: &mut Connections,

@@ -8,7 +8,7 @@ use super::inbound::Datagram;
 use super::packets::Packets;
 use super::queue::QueueStats;
 
-/// [`Packets`] for tasks of any executor: [`Packets::to_async`] makes it. Clones are the same receiver.
+/// [`Packets`] for tasks of any executor: create it with [`Packets::to_async`]. Clones are the same receiver.
 #[derive(Debug, Clone)]
 pub struct AsyncPackets(Packets);
 
@@ -20,8 +20,8 @@ impl Packets {
 }
 
 impl AsyncPackets {
-    /// The next datagram, as [`Packets::recv`] gives it; [`NetError::Closed`] once the receiver is closed. Dropping
-    /// the future loses none.
+    /// The next datagram, like [`Packets::recv`]; [`NetError::Closed`] once the receiver is closed. It is
+    /// cancel-safe.
     pub async fn recv(&self) -> Result<Datagram, NetError> {
         self.0.next().await.map_err(|_| NetError::Closed)
     }

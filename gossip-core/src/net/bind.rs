@@ -128,7 +128,7 @@ pub(crate) fn set_stream_options<'s>(stream: impl Into<SockRef<'s>>) -> io::Resu
     socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(PROBE).with_interval(PROBE))
 }
 
-/// Whether the peer of `stream` sees a reset when it is closed, also by the end of the process.
+/// Whether the peer of `stream` sees a reset when it is closed, even if the process exits.
 pub(crate) fn set_reset_on_close<'s>(stream: impl Into<SockRef<'s>>, resets: bool) -> io::Result<()> {
     stream.into().set_linger(resets.then_some(std::time::Duration::ZERO))
 }
@@ -188,16 +188,16 @@ mod tests {
 
     #[test]
     #[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
-    fn a_taken_port_is_an_error_that_says_so_and_leaves_nothing_bound() {
+    fn a_port_in_use_is_reported_and_nothing_stays_bound() {
         // An address of its own: on 127.0.0.1 another test may hold the TCP port of that number.
         let holder = UdpSocket::bind("127.0.2.8:0").unwrap();
-        let taken = holder.local_addr().unwrap();
+        let in_use = holder.local_addr().unwrap();
 
-        let error = Bound::bind(&[taken]).unwrap_err();
+        let error = Bound::bind(&[in_use]).unwrap_err();
 
         assert_eq!(error.io_kind(), Some(io::ErrorKind::AddrInUse));
-        assert!(error.to_string().starts_with(&format!("bind udp {taken}: ")), "{error}");
-        TcpListener::bind(taken).expect("the tcp half was released");
+        assert!(error.to_string().starts_with(&format!("bind udp {in_use}: ")), "{error}");
+        TcpListener::bind(in_use).expect("the tcp half was released");
     }
 
     #[test]

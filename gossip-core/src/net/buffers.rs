@@ -4,7 +4,7 @@
 //! allocates nothing. A larger datagram gets a buffer of its exact size and counts as
 //! as many slots as it would fill.
 //!
-//! Memory is bounded for the whole port, and a stalled owner must not eat the share of
+//! Memory is bounded for the whole port, and a stalled owner must not use up the share of
 //! the others: an owner gets a buffer only while it holds fewer slots than are free
 //! (dynamic thresholds, Choudhury and Hahne 1998). So one stalled owner holds at most
 //! half, `n` of them leave one part in `n + 1` to the rest. There are at least twice as many slots as datagrams
@@ -28,7 +28,7 @@ const SLOT: usize = 2048;
 const SLOTS: usize = 8192;
 
 /// Slots that an owner may need for datagrams on their way to its queue.
-const ON_THE_WAY: usize = 256;
+const IN_TRANSIT: usize = 256;
 
 /// Free slots that an idle port keeps.
 const KEPT: usize = 4;
@@ -37,7 +37,7 @@ const KEPT: usize = 4;
 const WINDOW: Duration = Duration::from_secs(2);
 
 /// The most slots freed per datagram.
-const GO_BACK: usize = 16;
+const FREED_MAX: usize = 16;
 
 #[derive(Debug)]
 pub(super) struct Buffers {
@@ -65,7 +65,7 @@ impl Free {
         }
         self.peaks[0] = self.peaks[0].max(held);
         let beyond = (self.slots.len() + held).saturating_sub(self.kept() + 1);
-        self.slots.truncate(self.slots.len().saturating_sub(beyond.min(GO_BACK)));
+        self.slots.truncate(self.slots.len().saturating_sub(beyond.min(FREED_MAX)));
         self.slots.pop()
     }
 
@@ -99,7 +99,7 @@ impl Buffers {
 
     /// Raises the limit so that a queue of this length can fill up.
     pub(super) fn make_room(&self, queue: usize) {
-        self.limit.fetch_max(2 * (queue + ON_THE_WAY), Relaxed);
+        self.limit.fetch_max(2 * (queue + IN_TRANSIT), Relaxed);
     }
 
     pub(super) fn open_account(self: &Arc<Self>) -> Arc<Account> {
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn every_length_comes_back_as_it_went_in() {
+    fn every_length_is_copied_exactly() {
         let account = Buffers::with_slots(64).open_account();
 
         for len in [0, 1, SLOT - 1, SLOT, SLOT + 1, 65507] {
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_flood_needed_is_kept_for_a_while_and_then_given_back() {
+    fn the_slots_of_a_flood_are_kept_for_a_while_and_then_freed() {
         let buffers = Buffers::with_slots(2000);
         let account = buffers.open_account();
         let kept = || buffers.free.lock().slots.len();

@@ -28,10 +28,10 @@ struct Inside {
     entered: u64,
 }
 
-/// The places of one source, by their number; dropping a sender takes the place away.
+/// The places of one source, by their number; dropping a sender evicts the connection.
 type Places = BTreeMap<u64, oneshot::Sender<Infallible>>;
 
-/// Why a connection isn't let in.
+/// Why a connection is refused.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Full {
     Everyone,
@@ -44,7 +44,7 @@ pub(super) struct Permit {
     limit: Arc<ConnectionLimit>,
     source: IpAddr,
     number: u64,
-    taken_away: oneshot::Receiver<Infallible>,
+    evicted: oneshot::Receiver<Infallible>,
 }
 
 impl ConnectionLimit {
@@ -65,19 +65,19 @@ impl ConnectionLimit {
         } else if inside.by_source.get(&source).map_or(0, Places::len) >= self.limit_per_source {
             return Err(Full::Source);
         } else {
-            Some(inside.take_from_the_largest(self.limit_per_source).ok_or(Full::Everyone)?)
+            Some(inside.evict(self.limit_per_source).ok_or(Full::Everyone)?)
         };
         inside.entered += 1;
         inside.total += 1;
-        let (number, (holder, taken_away)) = (inside.entered, oneshot::channel());
+        let (number, (holder, evicted)) = (inside.entered, oneshot::channel());
         inside.change(source, self.limit_per_source, |places| places.insert(number, holder));
-        Ok((Permit { limit: Arc::clone(self), source, number, taken_away }, loser))
+        Ok((Permit { limit: Arc::clone(self), source, number, evicted }, loser))
     }
 }
 
 impl Inside {
     /// Evicts the oldest connection of the largest source above `limit`, and returns that source.
-    fn take_from_the_largest(&mut self, limit: usize) -> Option<IpAddr> {
+    fn evict(&mut self, limit: usize) -> Option<IpAddr> {
         let (_, source) = *self.crowded.last()?;
         self.change(source, limit, Places::pop_first);
         self.total -= 1;
@@ -104,8 +104,8 @@ impl Inside {
 }
 
 impl Permit {
-    pub(super) async fn taken_away(&mut self) {
-        let Err(_) = (&mut self.taken_away).await;
+    pub(super) async fn evicted(&mut self) {
+        let Err(_) = (&mut self.evicted).await;
     }
 }
 
@@ -138,11 +138,11 @@ mod tests {
         let (_b, loser) = limit.enter(b).unwrap();
 
         assert_eq!(loser, Some(a));
-        let is_taken = |permit: &mut Permit| permit.taken_away.try_recv() == Err(TryRecvError::Closed);
-        assert!(is_taken(&mut permits[0]) && !is_taken(&mut permits[1]));
+        let is_evicted = |permit: &mut Permit| permit.evicted.try_recv() == Err(TryRecvError::Closed);
+        assert!(is_evicted(&mut permits[0]) && !is_evicted(&mut permits[1]));
         assert_eq!(limit.enter(b).unwrap_err(), Full::Source);
         drop(permits.remove(0));
-        assert_eq!(limit.inside(), 4, "a place that was taken away does not come back");
+        assert_eq!(limit.inside(), 4, "an evicted connection frees no second place");
         assert_eq!(limit.enter(c).unwrap().1, Some(a));
     }
 

@@ -1,4 +1,4 @@
-//! Opening connections to the ports of others.
+//! Opens connections to the ports of other nodes.
 
 use std::io::{self, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -87,7 +87,7 @@ struct Attempts<'t> {
     to: &'t str,
     left: vec::IntoIter<SocketAddr>,
     deadline: Time,
-    /// The latest, and why it failed.
+    /// The latest address, and why it failed.
     failed: Option<(SocketAddr, io::Error)>,
 }
 
@@ -122,20 +122,20 @@ pub(crate) async fn connect(to: SocketAddr) -> io::Result<tokio::net::TcpStream>
     let socket = new_socket(to)?;
     socket.set_nonblocking(true)?;
     let stream = tokio::net::TcpSocket::from_std_stream(socket.into()).connect(to).await?;
-    refuse_itself(&stream)?;
+    refuse_self_connection(&stream)?;
     gossip_fork::connected(&stream);
     Ok(stream)
 }
 
 /// While no program listens on a port of this host, the system may choose that very port as the source of a connection
 /// to it. The socket is then connected with itself, and keeps the service from starting.
-fn refuse_itself<'s>(stream: impl Into<SockRef<'s>>) -> io::Result<()> {
+fn refuse_self_connection<'s>(stream: impl Into<SockRef<'s>>) -> io::Result<()> {
     let socket = stream.into();
-    // One that has been reset already has no peer.
+    // A socket that has already been reset has no peer.
     if socket.peer_addr().ok() != socket.local_addr().ok() {
         return Ok(());
     }
-    // An ordinary end would keep the port in use for a minute.
+    // A normal close would keep the port in use for a minute.
     set_reset_on_close(socket, true)?;
     Err(Errno::CONNREFUSED.into())
 }
@@ -147,7 +147,7 @@ fn new_socket(to: SocketAddr) -> io::Result<Socket> {
 fn dial_addr(addr: SocketAddr, id: Option<ListenerId>, timeout: Duration) -> io::Result<TcpStream> {
     let socket = new_socket(addr)?;
     socket.connect_timeout(&addr.into(), timeout)?;
-    refuse_itself(&socket)?;
+    refuse_self_connection(&socket)?;
     gossip_fork::connected(&socket);
     let mut stream = TcpStream::from(socket);
     set_stream_options(&stream)?;

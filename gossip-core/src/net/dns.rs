@@ -3,8 +3,8 @@
 //! Used where a pool names such a file (memberlist: `DNSConfigPath`); otherwise the
 //! system's resolver answers. TCP, because the name of a large service has more addresses
 //! than fit a datagram. Unlike Go, which asks for type ANY and which many servers refuse
-//! (RFC 8482), this asks for A and AAAA, follows the file's search list, and takes the
-//! addresses behind a CNAME.
+//! (RFC 8482), this asks for A and AAAA, follows the file's search list, and follows
+//! CNAME records.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
@@ -31,11 +31,11 @@ pub(super) async fn lookup(path: &str, host: &str, limit: Duration) -> io::Resul
     // Read directly: the file is small, and starting a thread could fail.
     let text = std::fs::read(path).map_err(in_file)?;
     let (config, _) = Config::parse_with_errors(&text);
-    let mut failure = in_file(io::Error::new(io::ErrorKind::InvalidInput, "names no server"));
+    let mut failure = in_file(io::Error::new(io::ErrorKind::InvalidInput, "the file lists no name server"));
     let (servers, names) = (servers(&text), Arc::<[String]>::from(names(&config, host)));
     // A timeout for one name must leave time for the others.
-    let patience = Duration::from_secs(u64::from(config.timeout.max(1)));
-    let patience = patience.min(limit / u32::try_from(names.len() + 1).unwrap_or(u32::MAX));
+    let query_timeout = Duration::from_secs(u64::from(config.timeout.max(1)));
+    let query_timeout = query_timeout.min(limit / u32::try_from(names.len() + 1).unwrap_or(u32::MAX));
     let share = limit / u32::try_from(servers.len()).unwrap_or(u32::MAX).max(1);
     let mut waiting = servers.into_iter();
     let mut asked = JoinSet::new();
@@ -45,7 +45,7 @@ pub(super) async fn lookup(path: &str, host: &str, limit: Duration) -> io::Resul
         match next {
             Some(Ok(server)) => {
                 let names = Arc::clone(&names);
-                asked.spawn(async move { (server, ask_names(server, &names, patience).await) });
+                asked.spawn(async move { (server, ask_names(server, &names, query_timeout).await) });
             }
             Some(Err(error)) => {
                 failure = in_file(error);
@@ -106,11 +106,13 @@ fn names(config: &Config, host: &str) -> Vec<String> {
 
 /// The addresses of the first name that has any. One family is enough, because some old servers fail for IPv6. After a
 /// failure the next name is tried: only one search domain may be down.
-async fn ask_names(server: SocketAddr, names: &[String], patience: Duration) -> io::Result<Vec<IpAddr>> {
+async fn ask_names(server: SocketAddr, names: &[String], query_timeout: Duration) -> io::Result<Vec<IpAddr>> {
     let mut failure = None;
     for name in names {
         let of = |kind| async move {
-            timeout(patience, ask(server, name, kind)).await.unwrap_or_else(|_| Err(timed_out(patience)))
+            timeout(query_timeout, ask(server, name, kind))
+                .await
+                .unwrap_or_else(|_| Err(timed_out(query_timeout)))
         };
         match tokio::join!(of(TYPE::A), of(TYPE::AAAA)) {
             (Ok(v4), Ok(v6)) if v4.is_empty() && v6.is_empty() => {}
@@ -118,7 +120,7 @@ async fn ask_names(server: SocketAddr, names: &[String], patience: Duration) -> 
             (Ok(found), Err(_)) | (Err(_), Ok(found)) if !found.is_empty() => return Ok(found),
             (Err(error), _) | (_, Err(error)) => match error.kind() {
                 io::ErrorKind::InvalidData | io::ErrorKind::TimedOut => failure = failure.or(Some(error)),
-                // The server is not there.
+                // The server is unreachable.
                 _ => return Err(error),
             },
         }
@@ -149,14 +151,15 @@ async fn ask(server: SocketAddr, name: &str, kind: TYPE) -> io::Result<Vec<IpAdd
 
 fn addresses(answer: &[u8], id: u16) -> io::Result<Vec<IpAddr>> {
     let bad = |what: String| io::Error::new(io::ErrorKind::InvalidData, what);
-    let answer = Packet::parse(answer).map_err(|error| bad(format!("answer cannot be read: {error}")))?;
+    let answer =
+        Packet::parse(answer).map_err(|error| bad(format!("the response cannot be parsed: {error}")))?;
     if answer.id() != id || !answer.has_flags(PacketFlag::RESPONSE) {
         return Err(bad("the response does not match the query".to_owned()));
     }
     match answer.rcode() {
         RCODE::NoError => {}
         RCODE::NameError => return Ok(Vec::new()),
-        other => return Err(bad(format!("answer says {other:?}"))),
+        other => return Err(bad(format!("the response code is {other:?}"))),
     }
     let address = |data: &RData<'_>| match data {
         RData::A(a) => Some(IpAddr::V4(Ipv4Addr::from_bits(a.address))),
@@ -191,12 +194,12 @@ mod tests {
             nameserver fe80::53%lo\nnameserver fe80::53%77\nnameserver fe80::53%br-none.5\nsearch nameserver\n";
         let lo = if_nametoindex("lo").unwrap();
 
-        let told: Vec<_> = servers(text)
+        let parsed: Vec<_> = servers(text)
             .into_iter()
             .map(|server| server.map_or_else(|error| error.to_string(), |addr| addr.to_string()))
             .collect();
 
-        let [known, missing] = told.split_at(4).into();
+        let [known, missing] = parsed.split_at(4).into();
         assert_eq!(
             known,
             ["192.0.2.1:53", "[2001:db8::1]:53", &format!("[fe80::53%{lo}]:53"), "[fe80::53%77]:53"]
@@ -208,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_answer_to_the_question_is_refused() {
+    fn a_response_that_does_not_match_the_query_is_refused() {
         let mut reply = Packet::new_reply(7);
         let read = |reply: &Packet<'_>, id| addresses(&reply.build_bytes_vec().unwrap(), id);
 

@@ -23,7 +23,7 @@ pub enum NetError {
         reason: io::Error,
     },
     /// No bind address was given. Nothing was opened.
-    #[error("no bind address given; 0.0.0.0 and :: stand for every interface")]
+    #[error("no bind address given; use 0.0.0.0 or :: for all interfaces")]
     BindNothing,
     /// The bind addresses have different ports. Nothing was opened.
     #[error("bind addresses have different ports ({0} and {1}); all must use the same port")]
@@ -33,7 +33,7 @@ pub enum NetError {
     Inherited {
         /// The list that it was in: `tcp` or `udp`.
         protocol: &'static str,
-        /// What it is bound to.
+        /// Its local address.
         addr: SocketAddr,
         /// What is wrong with it.
         flaw: &'static str,
@@ -41,7 +41,7 @@ pub enum NetError {
     /// An address has only a TCP or only a UDP socket. All inherited sockets are closed.
     #[error("inherited sockets: no {protocol} socket for {addr}; each address needs a tcp and a udp socket")]
     InheritedLacks {
-        /// What is missing: `tcp` or `udp`.
+        /// The missing protocol: `tcp` or `udp`.
         protocol: &'static str,
         /// The address that needs it.
         addr: SocketAddr,
@@ -153,7 +153,7 @@ impl NetError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum WaitError {
     /// The timeout expired. The queue is unchanged.
-    #[error("nothing came in time")]
+    #[error("nothing arrived before the timeout")]
     Timeout,
     /// The queue is closed, and no more items will arrive.
     #[error("closed")]

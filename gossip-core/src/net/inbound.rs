@@ -17,7 +17,7 @@ pub(super) struct Accepted {
 /// One datagram, without the prefix that named its pool.
 #[derive(Debug)]
 pub struct Datagram {
-    /// Who sent it.
+    /// The sender's address.
     pub from: SocketAddr,
     /// When it was read from the socket.
     pub received: Time,
@@ -42,6 +42,6 @@ impl Datagram {
 pub struct InboundStream {
     /// The connection, driven by the runtime of the port.
     pub stream: tokio::net::TcpStream,
-    /// Who opened it.
+    /// The peer's address.
     pub peer: SocketAddr,
 }

@@ -1,4 +1,4 @@
-//! Connections for the application, as the plain sockets they are.
+//! Connections for the application, as ordinary sockets.
 
 use std::io;
 use std::mem;
@@ -28,13 +28,13 @@ use crate::mux::listener::ListenerName;
 #[derive(Debug, Clone)]
 pub struct Listener(Arc<ListenerRegistration>);
 
-/// How many connections may be allowed to wait for an accept of a listener.
+/// The valid limits for the pending connections of a listener.
 pub(crate) const BACKLOG: RangeInclusive<usize> = 1..=1 << 16;
 
 /// The options of a single listener.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ListenOptions {
-    /// Connections that wait for an accept, 1 to 65536; more are closed and counted.
+    /// The limit on pending connections, 1 to 65536; more are closed and counted.
     /// `None` is the node's `listener_backlog`.
     pub backlog: Option<usize>,
 }
@@ -65,7 +65,7 @@ impl Listener {
         owners.change(|table| {
             table.routes.add_listener(name.clone())?;
             table.listeners.insert(name.clone(), Arc::clone(&queue));
-            if table.accepts_none {
+            if table.has_stopped_accepting {
                 queue.end();
             }
             Ok(())
@@ -145,8 +145,8 @@ impl Listener {
         self.0.owners.addrs()
     }
 
-    /// Closes the listener: wakes everyone blocked in [`accept`](Self::accept), closes the
-    /// connections that wait, and frees the name to be used again.
+    /// Closes the listener: wakes all threads blocked in [`accept`](Self::accept), closes the
+    /// pending connections, and frees the name.
     pub fn close(&self) {
         self.0.close();
     }
@@ -162,7 +162,7 @@ pub(super) type Connections = Taker<Arc<Queue<Accepted>>>;
 impl ListenerRegistration {
     fn close(&self) {
         self.owners.forget(|table| {
-            // The name may be another's already.
+            // Another listener may already use the name.
             if table.listeners.get(&self.name).is_some_and(|holder| Arc::ptr_eq(holder, &self.queue)) {
                 table.routes.remove_listener(&self.name);
                 table.listeners.remove(&self.name);
@@ -175,7 +175,7 @@ impl ListenerRegistration {
 impl Drop for ListenerRegistration {
     fn drop(&mut self) {
         if !self.origin.is_here() {
-            // The connections that wait are the parent's.
+            // The pending connections belong to the parent.
             mem::forget(Arc::clone(&self.queue));
             return;
         }

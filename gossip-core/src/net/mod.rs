@@ -1,4 +1,4 @@
-//! Sockets: one TCP and UDP port, shared by everyone, stalled by no one.
+//! Sockets: one TCP and UDP port, shared by pools and listeners.
 //!
 //! ```text
 //!   UDP socket ---- PacketLoop --+--> inbox of a pool (bounded)        --> its driver
@@ -9,12 +9,12 @@
 //!                                     or sniff_timeout has passed
 //! ```
 //!
-//! Nothing in this picture waits for a queue: what finds it full is dropped or closed,
-//! and counted ([`stats::PortStats`]). So a stalled owner loses its own traffic only. Who
-//! takes part is one immutable table that the loops read without a lock.
+//! No loop waits for a queue. If a queue is full, the datagram is dropped or the connection is closed, and
+//! counted ([`stats::PortStats`]). So a stalled pool or listener loses only its own traffic. The routes are one
+//! immutable table that the loops read without a lock.
 //!
-//! [`port::Port`] ties it together; [`scope::Scope`] says whose log its tasks write. This folder knows which bytes are whose (`mux/`), but
-//! not that pools have members.
+//! [`port::Port`] connects the parts, and [`scope::Scope`] selects the log of its tasks. This folder routes by first
+//! bytes (`mux/`) and knows nothing about members.
 
 mod accept_loop;
 pub mod advertise;

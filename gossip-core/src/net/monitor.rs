@@ -1,4 +1,4 @@
-//! A state that threads and tasks of the application wait for: by blocking, by awaiting, or with a descriptor.
+//! A state that threads and tasks of the application wait for: by blocking, by awaiting, or with a file descriptor.
 //!
 //! The state and its file descriptor change under one lock, so no wake-up is lost or spurious. The descriptor is
 //! created on first use. It is not signalled while a thread is blocked, which saves two system calls for each item.
@@ -29,13 +29,13 @@ pub(crate) struct Monitor<S> {
 #[derive(Debug)]
 struct Guarded<S> {
     state: S,
-    /// Threads that wait. While there are none no thread is woken, which would be a call of the system.
+    /// The number of blocked threads. If it is zero, the system call that wakes one is skipped.
     blocked: usize,
-    /// Tasks that wait, each under its number.
+    /// The waiting tasks, each with its number.
     tasks: Vec<(u64, Waker)>,
     /// How many tasks have ever waited.
     numbers: u64,
-    /// What tasks have taken since one of them had to wait.
+    /// Items that tasks have taken since one of them last had to wait.
     in_a_row: u32,
 }
 
@@ -51,8 +51,8 @@ impl<S: Ready> Monitor<S> {
         Self { held, ready: Condvar::new(), fd: OnceLock::new() }
     }
 
-    /// Puts something into the state, and wakes one thread that waits; if there is more than it
-    /// takes, it wakes the next. Tasks are all woken: one that gives up does not wake another.
+    /// Changes the state and wakes one blocked thread, which wakes the next one if items are left.
+    /// All tasks are woken, because a cancelled task would not wake another.
     pub(crate) fn put<T>(&self, put: impl FnOnce(&mut S) -> T) -> T {
         let (done, is_awaited, tasks) = self.change(put);
         if is_awaited {
@@ -62,7 +62,7 @@ impl<S: Ready> Monitor<S> {
         done
     }
 
-    /// Ends what threads and tasks wait for, and wakes them all.
+    /// Changes the state and wakes all threads and tasks.
     pub(crate) fn end<T>(&self, end: impl FnOnce(&mut S) -> T) -> T {
         let (done, _, tasks) = self.change(end);
         self.ready.notify_all();
@@ -80,7 +80,7 @@ impl<S: Ready> Monitor<S> {
             held.blocked -= 1;
         }
         let taken = take(&mut held.state);
-        self.show(&held);
+        self.update_fd(&held);
         let wakes = held.blocked > 0 && held.state.is_ready();
         drop(held);
         if wakes {
@@ -98,11 +98,11 @@ impl<S: Ready> Monitor<S> {
     ) -> Poll<T> {
         let mut held = lock(&self.held);
         let former = held.forget(number);
-        let (is_ready, may_go_on) = (held.state.is_ready(), held.in_a_row < IN_A_ROW);
-        let polled = if is_ready && may_go_on {
+        let (is_ready, may_continue) = (held.state.is_ready(), held.in_a_row < IN_A_ROW);
+        let polled = if is_ready && may_continue {
             held.in_a_row += 1;
             let taken = take(&mut held.state);
-            self.show(&held);
+            self.update_fd(&held);
             Poll::Ready(taken)
         } else {
             held.in_a_row = 0;
@@ -116,7 +116,7 @@ impl<S: Ready> Monitor<S> {
         };
         drop(held);
         drop(former);
-        if is_ready && !may_go_on {
+        if is_ready && !may_continue {
             cx.waker().wake_by_ref();
         }
         polled
@@ -126,13 +126,12 @@ impl<S: Ready> Monitor<S> {
         look(&lock(&self.held).state)
     }
 
-    /// A descriptor that is readable exactly while the state is ready and no thread blocks that
-    /// is about to take from it.
+    /// A file descriptor that is readable exactly while the state is ready and no thread is blocked.
     pub(crate) fn readiness(&self) -> io::Result<BorrowedFd<'_>> {
         self.readiness_of(ReadyFd::new)
     }
 
-    /// The same, of a kind that is a socket, unless the other was asked for before.
+    /// Like `readiness`, but a socket. The first call of either function decides the type.
     pub(crate) fn readiness_socket(&self) -> io::Result<BorrowedFd<'_>> {
         self.readiness_of(ReadyFd::portable)
     }
@@ -141,7 +140,7 @@ impl<S: Ready> Monitor<S> {
         if let Some(fd) = self.fd.get() {
             return Ok(fd.as_fd());
         }
-        // Under the lock one thread makes it, and misses no change.
+        // The lock ensures that only one thread creates it, and that no change is missed.
         let held = lock(&self.held);
         let fd = match self.fd.get() {
             Some(fd) => fd,
@@ -150,21 +149,20 @@ impl<S: Ready> Monitor<S> {
                 self.fd.get_or_init(|| fd)
             }
         };
-        self.show(&held);
+        self.update_fd(&held);
         Ok(fd.as_fd())
     }
 
-    /// Changes the state; whether threads block, and the tasks that wait.
+    /// Changes the state. Also returns whether threads are blocked, and the waiting tasks.
     fn change<T>(&self, change: impl FnOnce(&mut S) -> T) -> (T, bool, Vec<(u64, Waker)>) {
         let mut held = lock(&self.held);
         let done = change(&mut held.state);
-        self.show(&held);
+        self.update_fd(&held);
         (done, held.blocked > 0, mem::take(&mut held.tasks))
     }
 
-    /// Lets the descriptor show what is held, which is still locked. Threads that block take first
-    /// what they want.
-    fn show(&self, held: &Guarded<S>) {
+    /// Updates the file descriptor under the lock. Blocked threads get the items first.
+    fn update_fd(&self, held: &Guarded<S>) {
         if let Some(fd) = self.fd.get() {
             fd.set(held.blocked == 0 && held.state.is_ready());
         }
@@ -172,8 +170,8 @@ impl<S: Ready> Monitor<S> {
 }
 
 impl<S> Guarded<S> {
-    /// Lets a task wait no longer. Its waker is to be dropped without the lock: it may be the last hold on the task,
-    /// which then comes here again.
+    /// Removes a waiting task. Drop its waker without the lock: it may be the last reference to the task,
+    /// whose destructor calls this function again.
     fn forget(&mut self, number: &mut Option<u64>) -> Option<Waker> {
         let number = number.take()?;
         let index = self.tasks.iter().position(|(waiting, _)| *waiting == number)?;
@@ -198,11 +196,11 @@ pub(crate) trait Takeable {
     fn take_next(state: &mut Self::State) -> Self::Item;
 }
 
-/// A task that takes one thing after another. Once it is dropped, nothing of the task is left.
+/// A task that takes one thing after another. Dropping it unregisters the task.
 #[derive(Debug)]
 pub(crate) struct Taker<P: Deref<Target: Takeable>> {
     source: P,
-    /// While it waits.
+    /// Set while the task is waiting.
     number: Option<u64>,
 }
 
@@ -332,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn the_descriptor_is_for_what_threads_that_block_leave() {
+    fn blocked_threads_get_items_before_the_descriptor_is_readable() {
         for (name, make) in KINDS {
             let monitor = Monitor::new(Numbers::default());
             let fd = monitor.readiness_of(make).unwrap();
@@ -344,7 +342,7 @@ mod tests {
                 }
                 let mut held = lock(&monitor.held);
                 held.state.waiting.extend([1, 2]);
-                monitor.show(&held);
+                monitor.update_fd(&held);
                 assert!(!is_readable(fd, NOW), "{name}: the thread has its turn");
                 monitor.ready.notify_one();
                 drop(held);

@@ -31,7 +31,7 @@ pub(super) struct Owners {
     table: ArcSwap<Table>,
     /// Held while a new table is made.
     writing: Mutex<()>,
-    /// Where the connections go that no owner has taken when the port ends.
+    /// Keeps the connections that are still pending when the port closes.
     pub(super) successor: Successor,
 }
 
@@ -41,10 +41,10 @@ pub(super) struct Table {
     pub(super) pools: BTreeMap<PoolId, Arc<PoolInbox>>,
     pub(super) listeners: BTreeMap<ListenerName, Arc<Queue<Accepted>>>,
     pub(super) packets: Option<Arc<PacketInbox>>,
-    /// No one may register any more.
+    /// Registrations are refused.
     closed: bool,
     /// No more connections are accepted.
-    pub(super) accepts_none: bool,
+    pub(super) has_stopped_accepting: bool,
 }
 
 /// Where the traffic of a pool goes.

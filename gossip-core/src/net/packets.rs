@@ -176,7 +176,7 @@ impl Packets {
 impl PacketReceiver {
     fn close(&self) {
         self.owners.forget(|table| {
-            // Another may have registered already.
+            // Another receiver may already be registered.
             if table.packets.as_ref().is_some_and(|holder| Arc::ptr_eq(holder, &self.inbox)) {
                 table.routes.remove_packet_receiver();
                 table.packets = None;

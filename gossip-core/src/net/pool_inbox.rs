@@ -14,15 +14,15 @@ use super::inbound::Datagram;
 use super::queue::Refused;
 
 /// Datagrams that are taken under one lock.
-const HANDFUL: usize = 64;
+const BATCH: usize = 64;
 
 /// The capacity that an empty queue keeps.
-const KEPT: usize = 4 * HANDFUL;
+const KEPT: usize = 4 * BATCH;
 
 /// `limit` doesn't include the batch that the receiver is working on.
 pub(super) fn pool_inbox(limit: usize) -> (InboxSender, InboxReceiver) {
     let shared = Arc::new(Mutex::new(InboxState { limit: limit.max(1), ..InboxState::default() }));
-    (InboxSender(Arc::clone(&shared)), InboxReceiver { shared, in_hand: VecDeque::new() })
+    (InboxSender(Arc::clone(&shared)), InboxReceiver { shared, batch: VecDeque::new() })
 }
 
 #[derive(Debug, Default)]
@@ -71,7 +71,7 @@ impl Drop for InboxSender {
 pub struct InboxReceiver {
     shared: Arc<Mutex<InboxState>>,
     /// The rest of the current batch.
-    in_hand: VecDeque<Datagram>,
+    batch: VecDeque<Datagram>,
 }
 
 impl InboxReceiver {
@@ -82,15 +82,15 @@ impl InboxReceiver {
 
     /// The oldest datagram, if there is one.
     pub fn try_recv(&mut self) -> Option<Datagram> {
-        if self.in_hand.is_empty() {
-            take_handful(&mut self.shared.lock().waiting, &mut self.in_hand);
+        if self.batch.is_empty() {
+            take_batch(&mut self.shared.lock().waiting, &mut self.batch);
         }
-        self.in_hand.pop_front()
+        self.batch.pop_front()
     }
 
     /// The number of queued datagrams.
     pub fn len(&self) -> usize {
-        self.in_hand.len() + self.shared.lock().waiting.len()
+        self.batch.len() + self.shared.lock().waiting.len()
     }
 
     /// Whether the queue is empty.
@@ -101,7 +101,7 @@ impl InboxReceiver {
     fn poll_recv(&mut self, cx: &mut Context<'_>) -> Poll<Option<Datagram>> {
         // Yields to other tasks even if the queue is never empty.
         let budget = ready!(coop::poll_proceed(cx));
-        if self.in_hand.is_empty() {
+        if self.batch.is_empty() {
             let mut state = self.shared.lock();
             if state.waiting.is_empty() && !state.closed {
                 if !state.waker.as_ref().is_some_and(|waker| waker.will_wake(cx.waker())) {
@@ -109,10 +109,10 @@ impl InboxReceiver {
                 }
                 return Poll::Pending;
             }
-            take_handful(&mut state.waiting, &mut self.in_hand);
+            take_batch(&mut state.waiting, &mut self.batch);
         }
         budget.made_progress();
-        Poll::Ready(self.in_hand.pop_front())
+        Poll::Ready(self.batch.pop_front())
     }
 }
 
@@ -127,8 +127,8 @@ impl Drop for InboxReceiver {
     }
 }
 
-fn take_handful(waiting: &mut VecDeque<Datagram>, in_hand: &mut VecDeque<Datagram>) {
-    in_hand.extend(waiting.drain(..waiting.len().min(HANDFUL)));
+fn take_batch(waiting: &mut VecDeque<Datagram>, batch: &mut VecDeque<Datagram>) {
+    batch.extend(waiting.drain(..waiting.len().min(BATCH)));
     if waiting.is_empty() {
         waiting.shrink_to(KEPT);
     }
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn they_come_in_order_and_beyond_the_limit_not_at_all() {
+    fn datagrams_keep_their_order_and_are_refused_beyond_the_limit() {
         let (sender, mut pool_inbox) = pool_inbox(200);
 
         let put: Vec<_> = (0..=200).map(|number| sender.put(datagram(number)).map(drop)).collect();
@@ -182,11 +182,11 @@ mod tests {
             assert_eq!(number(pool_inbox.try_recv()), Some(expected));
         }
         assert!(pool_inbox.is_empty() && pool_inbox.try_recv().is_none());
-        assert!(pool_inbox.shared.lock().waiting.capacity() <= KEPT, "the room goes back");
+        assert!(pool_inbox.shared.lock().waiting.capacity() <= KEPT, "the memory is freed");
     }
 
     #[test]
-    fn the_first_of_many_brings_the_waker_and_wakes_no_task() {
+    fn only_the_first_put_returns_the_waker() {
         let (sender, mut pool_inbox) = pool_inbox(8);
         let (count, waker) = counted();
         let mut cx = Context::from_waker(&waker);
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_those_who_put_is_heard_behind_what_waits() {
+    fn dropping_the_sender_wakes_the_receiver() {
         let (sender, mut pool_inbox) = pool_inbox(8);
         let (count, waker) = counted();
         let mut cx = Context::from_waker(&waker);
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_put_where_no_task_takes_and_what_waits_gives_its_buffer_back() {
+    fn dropping_the_receiver_closes_the_queue_and_frees_its_buffers() {
         let buffers = Buffers::new();
         let account = buffers.open_account();
         let (sender, mut pool_inbox) = pool_inbox(8);

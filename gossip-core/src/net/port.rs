@@ -47,7 +47,7 @@ pub struct PortConfig {
     pub listener_backlog: usize,
     pub packet_queue: usize,
     pub udp_recv_buffer: usize,
-    /// Datagrams that wait for one pool; more are dropped. Default 1024.
+    /// Queued datagrams per pool; more are dropped. Default 1024.
     pub pool_inbox: usize,
     /// The same for connections.
     pub pool_streams: usize,
@@ -72,8 +72,8 @@ impl Default for PortConfig {
 /// Pending connections per pool. Large enough for a burst, because Go nodes don't notice when a message is refused.
 pub const POOL_STREAMS: usize = 1024;
 
-/// A bound TCP and UDP port and its owners. Pools, listeners and the packet receiver may
-/// come and go at any time, before the start and after. Dropping the port closes it.
+/// A bound TCP and UDP port and its owners. Pools, listeners and the packet receiver can
+/// be added and removed at any time, even before the start. Dropping the port closes it.
 #[derive(Debug)]
 pub struct Port {
     config: PortConfig,
@@ -260,7 +260,7 @@ impl Port {
         self.owners.change(|table| Ok(table.routes.set_framing(id, framing, other)?))
     }
 
-    /// Removes a pool; its channels end, its late traffic is that of an unknown pool.
+    /// Removes a pool; its channels end, and later traffic counts as that of an unknown pool.
     pub fn remove_pool(&self, id: PoolId) {
         self.owners.forget(|table| {
             table.routes.remove_pool(id);
@@ -271,7 +271,7 @@ impl Port {
     /// Registers a listener.
     pub fn listen(&self, name: ListenerName, options: ListenOptions) -> Result<Listener, NetError> {
         let native_protocol = match &name {
-            ListenerName::Id(id) => foreign::natural_owner(*id),
+            ListenerName::Id(id) => foreign::known_protocol(*id),
             ListenerName::Native | ListenerName::Prefix(_) => None,
         };
         let backlog = options.backlog.unwrap_or(self.config.listener_backlog);
@@ -347,7 +347,7 @@ impl Port {
         }
     }
 
-    /// Closes the port for good: every listener and receiver, what is queued, the sockets.
+    /// Closes the port permanently, with its listeners, packet receiver, queues and sockets.
     /// The port number is free when the loops have ended, see [`wait_closed`](Self::wait_closed).
     pub fn close(&self) {
         if let PortState::Running { accepts, kept, .. } = &mut *self.state.lock() {
@@ -381,12 +381,12 @@ impl Port {
         clock: &TimeSource,
         accepts: &watch::Receiver<()>,
     ) -> Result<JoinSet<()>, NetError> {
-        let patience = self.config.sniff_timeout;
-        let deferred = if use_linux() && patience >= 2 * DEFERRED { DEFERRED } else { Duration::ZERO };
+        let sniff_timeout = self.config.sniff_timeout;
+        let deferred = if use_linux() && sniff_timeout >= 2 * DEFERRED { DEFERRED } else { Duration::ZERO };
         let sniffer = Arc::new(Sniffer {
             owners: Arc::clone(&self.owners),
             counters: Arc::clone(&self.counters),
-            patience,
+            sniff_timeout,
             deferred,
             clock: clock.clone(),
             limiter: Mutex::default(),

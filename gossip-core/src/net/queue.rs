@@ -24,13 +24,13 @@ pub(super) struct Queue<T> {
 pub(super) struct QueueState<T> {
     items: VecDeque<T>,
     /// This many items at the front are known not to be replaceable.
-    firm: usize,
+    irreplaceable: usize,
     closed: bool,
-    /// Nothing is put in any more; what waits can still be taken.
+    /// No more items will be added. Queued items can still be taken.
     ended: bool,
 }
 
-/// Why an item was not taken in; it is dropped.
+/// Why an item was not queued.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Refused {
     Full,
@@ -41,14 +41,19 @@ impl<T> Queue<T> {
     /// A queue of at most `limit` items, at least one.
     pub(super) fn new(limit: usize) -> Self {
         Self {
-            state: Monitor::new(QueueState { items: VecDeque::new(), firm: 0, closed: false, ended: false }),
+            state: Monitor::new(QueueState {
+                items: VecDeque::new(),
+                irreplaceable: 0,
+                closed: false,
+                ended: false,
+            }),
             limit: AtomicUsize::new(limit.max(1)),
             offered: AtomicU64::new(0),
             dropped: AtomicU64::new(0),
         }
     }
 
-    /// Lets `limit` items wait from now on, at least one. Those that wait already stay.
+    /// Sets the limit, to at least one. Queued items stay.
     pub(super) fn set_limit(&self, limit: usize) {
         self.limit.store(limit.max(1), Relaxed);
     }
@@ -67,12 +72,12 @@ impl<T> Queue<T> {
             let mut ended = None;
             if state.items.len() >= self.limit.load(Relaxed) {
                 let makes_room = makes_room.ok_or(Refused::Full)?;
-                let oldest = state.items.iter().skip(state.firm).position(makes_room);
-                state.firm = oldest.map_or(state.items.len(), |oldest| state.firm + oldest);
-                ended = Some(state.items.remove(state.firm).ok_or(Refused::Full)?);
+                let oldest = state.items.iter().skip(state.irreplaceable).position(makes_room);
+                state.irreplaceable = oldest.map_or(state.items.len(), |oldest| state.irreplaceable + oldest);
+                ended = Some(state.items.remove(state.irreplaceable).ok_or(Refused::Full)?);
             }
             state.items.extend(item.take());
-            // Before it can be taken, so that the thread that has it finds it counted.
+            // Under the lock, so that the item is counted before a thread can take it.
             self.offered.fetch_add(1, Relaxed);
             Ok(ended)
         });
@@ -82,7 +87,7 @@ impl<T> Queue<T> {
         offered
     }
 
-    /// Puts in as many items as there is room for, the first ones, and leaves the others in `items`.
+    /// Queues the first items, as many as fit, and leaves the rest in `items`.
     pub(super) fn offer_all(&self, items: &mut Vec<T>) -> Result<(), Refused> {
         let offered = self.state.put(|state| {
             if state.closed {
@@ -128,7 +133,7 @@ impl<T> Queue<T> {
         self.state.readiness_socket()
     }
 
-    /// Wakes everyone who waits, and drops what is queued.
+    /// Wakes all waiting threads and tasks, and drops the queued items.
     pub(super) fn close(&self) {
         self.close_with(Some);
     }
@@ -143,7 +148,7 @@ impl<T> Queue<T> {
         self.dropped.fetch_add(dropped.len() as u64, Relaxed);
     }
 
-    /// Nothing will come any more: once everything is taken, those who wait hear that it is closed.
+    /// No more items will be added. Once the queue is empty, it reports that it is closed.
     pub(super) fn end(&self) {
         self.state.end(|state| state.ended = true);
     }
@@ -170,7 +175,7 @@ impl<T> QueueState<T> {
         };
         match suits(oldest) {
             Ok(()) => {
-                self.firm = self.firm.saturating_sub(1);
+                self.irreplaceable = self.irreplaceable.saturating_sub(1);
                 self.items.pop_front().map(Ok).ok_or(WaitError::Timeout)
             }
             Err(why) => Ok(Err(why)),
@@ -202,7 +207,7 @@ impl<T> Ready for QueueState<T> {
 pub struct QueueStats {
     /// How many were queued for the application.
     pub accepted: u64,
-    /// How many were dropped because the queue was full, held all the memory it may, or was
+    /// How many were dropped because the queue was full, had reached its memory limit, or was
     /// closed before they were taken.
     pub dropped: u64,
     /// How many are queued now.
@@ -246,11 +251,11 @@ mod tests {
         assert_eq!(queue.take(None), Ok(1));
         queue.close();
         let stats = QueueStats { accepted: 2, dropped: 2, pending: 0, limit: 2 };
-        assert_eq!(queue.stats(), stats, "what waited when it was closed counts, too");
+        assert_eq!(queue.stats(), stats, "items that were queued at the close count, too");
     }
 
     #[test]
-    fn the_oldest_that_makes_room_does_wherever_it_is() {
+    fn the_oldest_replaceable_item_is_replaced() {
         let queue = Queue::new(3);
         assert_eq!([1, 2, 3].map(|n| queue.put(n)), [Ok(()); 3]);
         let offer = |n: i32| queue.offer(&mut Some(n), Some(|waiting| waiting % 2 == 0));
@@ -264,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn of_many_items_those_that_fit_are_taken_in_and_as_many_threads_woken() {
+    fn a_batch_is_queued_up_to_the_limit_and_wakes_enough_threads() {
         let queue = Arc::new(Queue::new(3));
         let waiting = [(); 2].map(|()| {
             let queue = Arc::clone(&queue);
@@ -299,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn an_item_that_does_not_suit_the_one_who_was_woken_is_for_the_others() {
+    fn an_item_that_one_thread_rejects_goes_to_another() {
         let queue = Arc::new(Queue::new(2));
         let wait = |suits: fn(&i32) -> Result<(), ()>| {
             let queue = Arc::clone(&queue);
@@ -311,7 +316,7 @@ mod tests {
         queue.put(1).unwrap();
 
         assert_eq!(content.join().unwrap(), Ok(Ok(1)));
-        // Each of these comes once it has seen an item, of which there may be too few.
+        // Each of these threads ends only after it has seen an item.
         while picky.iter().any(|picky| !picky.is_finished()) {
             let _ = queue.put(2);
             thread::yield_now();
@@ -319,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn another_limit_counts_at_once_and_takes_nothing_away() {
+    fn a_new_limit_applies_at_once_and_drops_nothing() {
         let queue = Queue::new(1);
         queue.set_limit(3);
         assert_eq!([1, 2, 3].map(|n| queue.put(n)), [Ok(()); 3]);

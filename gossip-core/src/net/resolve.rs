@@ -43,7 +43,7 @@ impl Endpoint {
         let half = limit / 2;
         let by_file = match dns_config {
             Some(path) => timeout(half, dns::lookup(path, &self.host, half)).await.unwrap_or_else(|_| {
-                Err(io::Error::new(io::ErrorKind::TimedOut, format!("{path}: no server answers")))
+                Err(io::Error::new(io::ErrorKind::TimedOut, format!("{path}: no name server responds")))
             }),
             None => Ok(Vec::new()),
         };
@@ -150,7 +150,7 @@ mod tests {
             let endpoint = Endpoint::parse(text, 7946);
 
             let Some(expected) = expected.as_array() else {
-                // Refused by us without asking, or left to the resolver, which will not know it.
+                // Refused at once, or left to the resolver, which will not find it.
                 assert!(endpoint.is_err() || endpoint.unwrap().literal().is_none(), "{text}");
                 continue;
             };
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_address_is_refused_with_the_reason() {
+    fn an_invalid_address_is_refused_with_the_reason() {
         for (text, reason) in [
             ("", "address \"\" has no host"),
             (":80", "address \":80\" has no host"),

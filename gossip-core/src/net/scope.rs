@@ -1,6 +1,6 @@
-//! Whose log a task writes to: the program's own subscriber, or the node's sink.
+//! Selects the log of a task: the program's own subscriber, or the node's sink.
 //!
-//! Everything that logs does so through `tracing`. A scope puts what runs in it into the
+//! Everything that logs does so through `tracing`. A scope runs code in the
 //! span of its node or pool, and, while the node has a sink, makes that sink the
 //! subscriber of the thread. Without a subscriber and without a sink it costs one load.
 
@@ -94,7 +94,7 @@ impl Default for Scope {
     }
 }
 
-/// Restores the pool around a scope, also after a panic.
+/// Restores the pool around a scope, even after a panic.
 struct Outer(Option<PoolId>);
 
 impl Drop for Outer {

@@ -31,7 +31,7 @@ use crate::mux::prefix::MAX_LABEL;
 use crate::mux::routes::{Owner, Rest, Routing, Stray};
 
 /// The most that is ever needed to decide: a label header.
-const LOOK: usize = 2 + MAX_LABEL;
+const PEEK_MAX: usize = 2 + MAX_LABEL;
 
 /// A peer whose first bytes were late tries again within this time. TCP retransmits after 0.2, 0.4, 0.8 s and so on.
 const REPEATED_WITHIN: Duration = Duration::from_secs(10);
@@ -45,8 +45,7 @@ const SILENT_WITHIN: Duration = Duration::from_secs(600);
 pub(super) struct Sniffer {
     pub(super) owners: Arc<Owners>,
     pub(super) counters: Arc<Counters>,
-    /// `sniff_timeout`.
-    pub(super) patience: Duration,
+    pub(super) sniff_timeout: Duration,
     /// How much of it silent connections spend in the kernel (`TCP_DEFER_ACCEPT`).
     pub(super) deferred: Duration,
     pub(super) clock: TimeSource,
@@ -59,7 +58,7 @@ impl Drop for Sniffer {
     /// Notifies the listeners that no further connections will arrive.
     fn drop(&mut self) {
         self.owners.forget(|table| {
-            table.accepts_none = true;
+            table.has_stopped_accepting = true;
             table.listeners.values().for_each(|queue| queue.end());
         });
     }
@@ -68,13 +67,13 @@ impl Drop for Sniffer {
 impl Sniffer {
     /// The fast path, without a task or timer. If more bytes are needed, returns the connection and its remaining time.
     pub(super) fn admit_at_once(&self, connection: Accepted) -> Option<(Accepted, Duration)> {
-        let mut first = [0; LOOK];
+        let mut first = [0; PEEK_MAX];
         let peer = connection.peer;
         let settled = match peek(&connection.stream, &mut first) {
             // A port scan, or a health check.
             Ok(Some([])) => Err(io::ErrorKind::UnexpectedEof.into()),
             Ok(Some(seen)) => match self.judge(seen, Rest::Coming) {
-                None => return Some((connection, self.patience)),
+                None => return Some((connection, self.sniff_timeout)),
                 Some(decided) => match connection.stream.take_error() {
                     Ok(None) => self.settle(connection, decided),
                     Ok(Some(broken)) | Err(broken) => Err(broken),
@@ -82,7 +81,7 @@ impl Sniffer {
             },
             Ok(None) => {
                 let waited = if was_deferred(&connection.stream) { self.deferred } else { Duration::ZERO };
-                return Some((connection, self.patience.saturating_sub(waited)));
+                return Some((connection, self.sniff_timeout.saturating_sub(waited)));
             }
             Err(error) => Err(error),
         };
@@ -98,22 +97,22 @@ impl Sniffer {
         unrouted.map_err(|error| self.note_broken(Err(error), peer)).ok()
     }
 
-    /// Watches a connection until its owner is known, and hands it over.
-    pub(super) async fn admit(&self, unrouted: Unrouted, patience: Duration) {
+    /// Watches a connection until its route is known, and hands it over.
+    pub(super) async fn admit(&self, unrouted: Unrouted, time_left: Duration) {
         let peer = unrouted.peer;
-        let settled = self.watch_and_settle(unrouted, patience).await;
+        let settled = self.watch_and_settle(unrouted, time_left).await;
         self.note_broken(settled, peer);
     }
 
-    async fn watch_and_settle(&self, unrouted: Unrouted, patience: Duration) -> io::Result<()> {
+    async fn watch_and_settle(&self, unrouted: Unrouted, time_left: Duration) -> io::Result<()> {
         let (Some(stream), peer) = (&unrouted.stream, unrouted.peer) else { return Ok(()) };
-        let watched = timeout(patience, watch(stream, |seen, rest| self.judge(seen, rest))).await;
+        let watched = timeout(time_left, watch(stream, |seen, rest| self.judge(seen, rest))).await;
         let stream = unrouted.release()?;
         match watched {
             Ok(Ok((_, 0))) => Err(io::ErrorKind::UnexpectedEof.into()),
             Ok(decided) => self.settle(Accepted { stream, peer, is_silent: false }, decided?),
             Err(_) => {
-                let mut first = [0; LOOK];
+                let mut first = [0; PEEK_MAX];
                 let bytes = peek(&stream, &mut first)?.unwrap_or_default();
                 let routing = self.owners.table().routes.judge_stream(bytes, Rest::Ended);
                 self.settle(Accepted { stream, peer, is_silent: bytes.is_empty() }, (routing, bytes.len()))
@@ -138,7 +137,7 @@ impl Sniffer {
 
     /// Remembers a silent connection, which may be gossip whose first bytes are late.
     fn note_silent(&self, peer: SocketAddr) {
-        debug!(%peer, after = ?self.patience, "silent connection goes to the native listener");
+        debug!(%peer, after = ?self.sniff_timeout, "silent connection goes to the native listener");
         let (mut silent, now) = (self.silent.lock(), self.clock.now());
         silent.retain(|(_, at)| now.since(*at) < SILENT_WITHIN);
         if silent.len() > SILENT_MAX {
@@ -158,7 +157,7 @@ impl Sniffer {
             warn_limited!(
                 self.limiter.lock(), now, "a gossip connection may have been passed to the application, because its first bytes arrived late",
                 hint: "look for packet loss; raise sniff_timeout if no protocol on the port lets the server speak first",
-                %peer, sniff_timeout = ?self.patience
+                %peer, sniff_timeout = ?self.sniff_timeout
             );
         }
     }
@@ -320,7 +319,7 @@ async fn watch<T>(stream: &TcpStream, mut judge: impl FnMut(&[u8], Rest) -> Opti
             return Err(broken);
         }
         let look = || {
-            let mut first = [0; LOOK];
+            let mut first = [0; PEEK_MAX];
             let seen = peek(stream, &mut first)?.ok_or(io::ErrorKind::WouldBlock)?;
             let rest = if ended || seen.is_empty() { Rest::Ended } else { Rest::Coming };
             judge(seen, rest).ok_or_else(|| io::ErrorKind::WouldBlock.into())
@@ -333,7 +332,7 @@ async fn watch<T>(stream: &TcpStream, mut judge: impl FnMut(&[u8], Rest) -> Opti
 }
 
 /// The first bytes of `stream`, which stay in the socket. Empty if it ended without any, `None` if none have arrived yet.
-fn peek(stream: impl AsFd, first: &mut [u8; LOOK]) -> io::Result<Option<&[u8]>> {
+fn peek(stream: impl AsFd, first: &mut [u8; PEEK_MAX]) -> io::Result<Option<&[u8]>> {
     match retry_on_intr(|| recv(&stream, &mut *first, RecvFlags::PEEK | RecvFlags::DONTWAIT)) {
         Err(Errno::AGAIN) => Ok(None),
         result => Ok(first.get(..result?.0)),
@@ -349,7 +348,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_byte_that_waits_for_the_next_keeps_no_thread_busy() {
+    async fn waiting_for_a_second_byte_keeps_no_thread_busy() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut client = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         let (server, _) = listener.accept().await.unwrap();

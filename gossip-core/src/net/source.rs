@@ -26,7 +26,7 @@ fn route_source(mut to: SocketAddr, is_stable: bool) -> Option<IpAddr> {
     if to.is_ipv6() && is_stable {
         prefer_stable_source(&socket);
     }
-    // Port 0 is no destination.
+    // Port 0 is not a valid destination.
     to.set_port(to.port().max(1));
     socket.connect(to).ok()?;
     socket.local_addr().ok().map(|addr| addr.ip()).filter(|ip| !ip.is_unspecified())
@@ -35,11 +35,11 @@ fn route_source(mut to: SocketAddr, is_stable: bool) -> Option<IpAddr> {
 /// Whether this host has the address `ip`, as far as can be known.
 pub fn is_here(ip: IpAddr) -> bool {
     // Running out of file descriptors doesn't mean that the address is gone.
-    knows_here(ip).unwrap_or(true)
+    try_is_here(ip).unwrap_or(true)
 }
 
 /// `None` if the check fails.
-fn knows_here(ip: IpAddr) -> Option<bool> {
+fn try_is_here(ip: IpAddr) -> Option<bool> {
     if ip.is_loopback() {
         return Some(true);
     }
@@ -145,7 +145,7 @@ impl AdvertisedSource {
         })
     }
 
-    /// The address to send to `to` from, if the system would choose another one in its place.
+    /// The address to send to `to` from, if the kernel would choose another one.
     pub fn towards(&mut self, to: SocketAddr) -> Option<IpAddr> {
         let is_needed = match self.needed.get(&to.ip()) {
             Some(known) => *known,
@@ -165,7 +165,7 @@ impl AdvertisedSource {
     fn is_needed(&self, to: SocketAddr) -> Option<bool> {
         let source = source_towards(to)?;
         let is_sibling = self.is_on_loopback || self.siblings.contains(&source);
-        Some(source != self.advertised && (is_sibling || knows_here(to.ip())?))
+        Some(source != self.advertised && (is_sibling || try_is_here(to.ip())?))
     }
 }
 
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lasting_address_stands_for_a_temporary_one() {
+    fn a_stable_address_replaces_a_temporary_one() {
         let table = "\
             fd000000000000000000000000000abc 02 40 00 01     eth0\n\
             fe800000000000000000000000000001 02 40 20 80     eth0\n\
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_of_another_host_is_no_source() {
+    fn an_address_of_another_host_is_not_a_source() {
         let none = AdvertisedSource::new([192, 0, 2, 1].into(), &["0.0.0.0:1".parse().unwrap()]);
 
         assert!(none.unwrap().is_none());

@@ -160,7 +160,7 @@ impl PacketLoop {
                 trace!(%from, pool = %id, "datagram for an unknown pool");
                 self.counters.packets_unknown_pool.raise();
             }
-            // Listeners take no datagrams, and a datagram is never undecided.
+            // Listeners receive no datagrams, and a datagram is never undecided.
             _ => match &table.packets {
                 Some(inbox) => match inbox.account.copy(datagram, received) {
                     Some(mut bytes) => {

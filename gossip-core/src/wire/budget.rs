@@ -2,7 +2,7 @@
 //!
 //! A few kilobytes of a peer may decompress to 40 MB, on hundreds of connections at once. So messages take
 //! memory beyond [`FREE`] from a budget of the whole node. They return it when a state is merged, or a
-//! message is queued for the application, where another limit holds.
+//! message is queued for the application, where another limit applies.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_left_is_not_given_and_changes_nothing() {
+    fn a_refused_reservation_changes_nothing() {
         let budget = Budget::new(4 * FREE);
         let (mut one, mut other) = (budget.share(), budget.share());
 

@@ -26,11 +26,11 @@ impl Cipher {
         if let Some(cipher) = Vaes::new(key) {
             return Some(Self::Vaes(cipher));
         }
-        Self::anywhere(key)
+        Self::portable(key)
     }
 
     /// The portable cipher of `key`.
-    fn anywhere(key: &[u8]) -> Option<Self> {
+    fn portable(key: &[u8]) -> Option<Self> {
         match key.len() {
             16 => Aes128Gcm::new_from_slice(key).ok().map(Self::Aes128),
             24 => AesGcm::new_from_slice(key).ok().map(Self::Aes192),
@@ -110,16 +110,16 @@ mod tests {
                 let tag = cipher.seal(NONCE, b"aad", &mut message).unwrap();
                 (message, tag)
             };
-            let [fastest, anywhere] = [Cipher::new(&key).unwrap(), Cipher::anywhere(&key).unwrap()];
-            assert_eq!(sealed(&fastest), sealed(&anywhere), "{size} bytes of key, {len}");
+            let [fastest, portable] = [Cipher::new(&key).unwrap(), Cipher::portable(&key).unwrap()];
+            assert_eq!(sealed(&fastest), sealed(&portable), "{size} bytes of key, {len}");
         }
     }
 
     #[test]
-    fn what_does_not_open_stays_as_it_was() {
+    fn a_refused_message_is_unchanged() {
         for key in [vec![7; 16], vec![7; 24], vec![7; 32]] {
-            for cipher in [Cipher::new(&key), Cipher::anywhere(&key)].map(Option::unwrap) {
-                let (mut message, mut spare) = ([0; 40], b"of before".to_vec());
+            for cipher in [Cipher::new(&key), Cipher::portable(&key)].map(Option::unwrap) {
+                let (mut message, mut spare) = ([0; 40], b"old bytes".to_vec());
                 let tag = cipher.seal(NONCE, b"aad", &mut message).unwrap();
                 let before = message;
 

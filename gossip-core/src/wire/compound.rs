@@ -5,7 +5,7 @@ use super::limits::{COMPOUND_PART_MAX, COMPOUND_PARTS_MAX};
 use super::message::MessageType;
 
 /// Appends as many of the first `parts` as a compound can hold, at least one, and returns their number. A
-/// single part is written without a compound, also if it is too long for one. memberlist before 0.2.4 reads
+/// single part is written without a compound, even if it is too long for one. memberlist before 0.2.4 reads
 /// only [`COMPOUND_PARTS_SAFE`](super::limits::COMPOUND_PARTS_SAFE) parts.
 pub fn write(parts: &[impl AsRef<[u8]>], out: &mut Vec<u8>) -> usize {
     let fits = |part: &[u8]| (1..=COMPOUND_PART_MAX).contains(&part.len());
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_list_is_taken_in_runs() {
+    fn a_long_list_is_written_in_runs() {
         let list = vec![[8, 1]; 600];
         let (mut rest, mut runs) = (&list[..], Vec::new());
 
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_that_fits_no_compound_ends_the_run_and_then_stands_alone() {
+    fn a_part_that_fits_no_compound_ends_the_run_and_is_written_alone() {
         let list = [vec![8], vec![8], vec![8; 65_536], vec![8]];
         let mut out = Vec::new();
 

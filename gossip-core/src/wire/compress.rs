@@ -49,10 +49,10 @@ impl Coder {
 
     /// Appends the compressed message that `write` makes in pieces; false if that is not shorter.
     pub fn shrink_pieces(&mut self, write: impl FnOnce(&mut dyn FnMut(&[u8])), out: &mut Vec<u8>) -> bool {
-        let len = self.compress_pieces(HOPELESS, write);
+        let len = self.compress_pieces(GROWTH_MAX, write);
         let shrinks = len.is_some_and(|len| self.lzw.len() + ENVELOPE_MIN < len);
         if shrinks {
-            out.reserve(self.lzw.len() + AROUND);
+            out.reserve(self.lzw.len() + OVERHEAD_MAX);
             self.wrap(out);
         }
         shrinks
@@ -88,7 +88,7 @@ impl Coder {
         self.encoder.encode(message, room, out)
     }
 
-    /// Replaces `out` by the decompressed LZW stream, at most `limit` bytes. Bytes behind its end are ignored.
+    /// Replaces `out` by the decompressed LZW stream, at most `limit` bytes. Bytes after its end are ignored.
     pub fn decompress(&mut self, lzw: &[u8], limit: usize, out: &mut Vec<u8>) -> Result<(), Refused> {
         self.decoder.decode(lzw, limit, out)
     }
@@ -99,7 +99,7 @@ impl Coder {
     }
 }
 
-/// Longer records are much work in any case, so they are not measured.
+/// Longer records are a lot of work in any case, so they are not measured.
 pub(super) const MEASURED_MAX: usize = 64 * 1024;
 
 /// The work to decompress a record, in bytes of input. Writing 16 bytes takes as long as reading one.
@@ -110,22 +110,22 @@ pub(super) fn work(record: &[u8]) -> usize {
 
 /// The same for `len` encrypted bytes that may be compressed. A rough estimate, because the sender has a key.
 pub(super) fn work_at_most(len: usize) -> usize {
-    len.max(lzw::unfolded_max(len).min(DECOMPRESSED_MAX) / 256)
+    len.max(lzw::decoded_max(len).min(DECOMPRESSED_MAX) / 256)
 }
 
 /// The length of the decompressed message, as far as it is valid. `record` follows the type byte.
 pub(super) fn unpacked_len(record: &[u8]) -> usize {
-    Compressed::decode(record).map_or(0, |envelope| lzw::unfolded_len(blob_bytes(&envelope.buf)))
+    Compressed::decode(record).map_or(0, |envelope| lzw::decoded_len(blob_bytes(&envelope.buf)))
 }
 
 /// A message that has grown by so many bytes will not shrink: a picture of twenty megabytes takes long to compress.
-const HOPELESS: usize = 1 << 20;
+const GROWTH_MAX: usize = 1 << 20;
 
-/// Bytes that are compressed before the next look at that.
+/// The growth is checked after each piece of this size.
 const PIECE: usize = 64 * 1024;
 
 /// Bytes around an LZW stream: the record, and the tag of encryption.
-const AROUND: usize = 64;
+const OVERHEAD_MAX: usize = 64;
 
 /// Bytes around a short LZW stream: type, map, both keys, algorithm, length.
 const ENVELOPE_MIN: usize = 13;
@@ -148,7 +148,7 @@ mod tests {
         assert!(coder.shrink(&[7; SHRINKABLE_MIN], &mut out));
     }
 
-    /// What unpacks to the most: equal bytes, of which each code takes one more than the last.
+    /// Equal bytes compress best: each code covers one more of them than the previous code.
     #[test]
     fn nothing_unpacks_to_more_than_its_length_allows() {
         let (mut coder, mut packed) = (Coder::default(), Vec::new());
@@ -156,12 +156,8 @@ mod tests {
             packed.clear();
             coder.pack(&vec![0; size], &mut packed);
 
-            assert!(lzw::unfolded_max(packed.len()) >= size, "{size} in {}", packed.len());
-            assert!(
-                size < 30_000 || lzw::unfolded_max(packed.len()) < 4 * size,
-                "{size} in {}",
-                packed.len()
-            );
+            assert!(lzw::decoded_max(packed.len()) >= size, "{size} in {}", packed.len());
+            assert!(size < 30_000 || lzw::decoded_max(packed.len()) < 4 * size, "{size} in {}", packed.len());
         }
     }
 

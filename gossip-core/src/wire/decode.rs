@@ -1,4 +1,4 @@
-//! Reads messages. Bytes behind a record are ignored, as in Go.
+//! Reads messages. Bytes after a record are ignored, as in Go.
 
 use super::error::Refused;
 use super::message::{
@@ -51,13 +51,13 @@ fn split_sorted_node_record(bytes: &[u8]) -> Option<(NodeRecord<'_>, &[u8])> {
     let meta = reader.value_of(b"\xa4Meta")?.blob().ok()?;
     let name = reader.value_of(b"\xa4Name")?.text().ok()?;
     let port = reader.value_of(b"\xa4Port")?.unsigned().ok()?;
-    let told = reader.value_of(b"\xa5Relay").map(Reader::bits);
+    let features = reader.value_of(b"\xa5Relay").map(Reader::bits);
     let start = reader.value_of(b"\xa5Start").map(Reader::unsigned);
     let state = reader.value_of(b"\xa5State")?.int().ok()?;
     let versions = reader.value_of(b"\xa3Vsn")?.blob().ok()?;
-    let count = 7 + u8::from(told.is_some()) + u8::from(start.is_some());
+    let count = 7 + u8::from(features.is_some()) + u8::from(start.is_some());
     let start = start.unwrap_or(Ok(0)).ok()?;
-    let relay = told.unwrap_or(Ok(0)).ok()?;
+    let relay = features.unwrap_or(Ok(0)).ok()?;
     let node = NodeRecord { name, addr, port, meta, incarnation, state, relay, start, versions };
     (head == 0x80 | count).then_some((node, reader.rest()))
 }

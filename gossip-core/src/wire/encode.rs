@@ -92,11 +92,11 @@ pub fn encode_dead(dead: &Dead<'_>, out: &mut Vec<u8>) {
 
 /// Without a type byte.
 pub fn encode_push_pull_header(header: &PushPullHeader<'_>, out: &mut Vec<u8>) {
-    let tells = !header.relay.is_empty();
-    Writer::record(out, 3 + u8::from(tells))
+    let has_relay = !header.relay.is_empty();
+    Writer::record(out, 3 + u8::from(has_relay))
         .boolean("Join", header.join)
         .int("Nodes", header.nodes)
-        .only_if(tells, |record| record.text("Relay", &header.relay))
+        .only_if(has_relay, |record| record.text("Relay", &header.relay))
         .int("UserStateLen", header.user_state_len);
 }
 
@@ -129,16 +129,16 @@ pub fn encode_user_header(header: &UserHeader<'_>, out: &mut Vec<u8>) {
 }
 
 /// Which fields are written, address, name and port: Go leaves out empty ones.
-fn is_there(source: &Source<'_>) -> [bool; 3] {
+fn is_present(source: &Source<'_>) -> [bool; 3] {
     [!blob_bytes(&source.addr).is_empty(), !source.node.is_empty(), source.port != 0]
 }
 
 fn source_fields(source: &Source<'_>) -> u8 {
-    is_there(source).map(u8::from).iter().sum()
+    is_present(source).map(u8::from).iter().sum()
 }
 
 fn source<'a>(record: Writer<'a>, source: &Source<'_>) -> Writer<'a> {
-    let [addr, node, port] = is_there(source);
+    let [addr, node, port] = is_present(source);
     record
         .only_if(addr, |record| record.blob("SourceAddr", &source.addr))
         .only_if(node, |record| record.text("SourceNode", &source.node))

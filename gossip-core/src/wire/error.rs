@@ -18,7 +18,7 @@ macro_rules! reasons {
             /// Names for an array of counters, each at the [`index`](Self::index) of its reason.
             pub const REASONS: [&'static str; 34] = [$($name),+];
 
-            /// The place of this reason in [`REASONS`](Self::REASONS).
+            /// The position of this reason in [`REASONS`](Self::REASONS).
             pub const fn index(self) -> usize {
                 match self { $(Self::$variant { .. } => ReasonIndex::$variant as usize),+ }
             }
@@ -42,7 +42,7 @@ reasons! {
     "no_key" NoKey => "no installed key decrypts the message";
     "padding" Padding => "padding is malformed";
     "checksum" Checksum { found: u32, computed: u32 } =>
-        "checksum is {found:#010x}, the bytes give {computed:#010x}";
+        "checksum is {found:#010x}, expected {computed:#010x}";
     "compression_algorithm" CompressionAlgorithm(u8) => "compression algorithm is {0}, only 0 (lzw) is known";
     "compression_code" CompressionCode => "lzw code is invalid";
     "compression_truncated" CompressionTruncated => "lzw data is cut off";
@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_reason_has_a_name_of_its_own() {
+    fn every_reason_has_a_unique_name() {
         let names: BTreeSet<_> = Refused::REASONS.iter().collect();
 
         assert_eq!(names.len(), Refused::REASONS.len());

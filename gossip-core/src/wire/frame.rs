@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn in_front_is_the_own_label_however_long_the_other_one_is() {
+    fn the_front_does_not_depend_on_the_other_label() {
         let other_label = Some(vec![b'b'; 255].into());
         let wire = Wire { label: "a".into(), other_label, ..Wire::plain() };
 

@@ -12,7 +12,7 @@ use super::onion::Wire;
 use super::stream::FrameReader;
 use super::{compress, decode, encode, limits, lzw, packet};
 
-/// Any bytes as a datagram; what decodes must survive being encoded.
+/// Any bytes as a datagram; a decoded message must be valid when it is encoded again.
 pub fn datagram(bytes: &[u8]) {
     let mut each = |message: Result<Message<'_>, Refused>| {
         if let Ok(message) = message {
@@ -43,12 +43,12 @@ pub fn stream(bytes: &[u8], piece: usize) {
     }
 }
 
-/// Any bytes as an LZW stream, which is as long as it is measured to be.
+/// Any bytes as an LZW stream, whose measured length must be the decoded length.
 pub fn lzw(bytes: &[u8]) {
     let mut out = Vec::new();
     let limit = limits::DATAGRAM_DECOMPRESSED_MAX;
-    let measured = lzw::unfolded_len(bytes);
-    debug_assert!(measured <= lzw::unfolded_max(bytes.len()));
+    let measured = lzw::decoded_len(bytes);
+    debug_assert!(measured <= lzw::decoded_max(bytes.len()));
     match compress::Coder::default().decompress(bytes, limit, &mut out) {
         Ok(()) => debug_assert!(out.len() <= limit && out.len() == measured),
         Err(Refused::DecompressedTooLarge(_)) => debug_assert!(measured > limit),
@@ -56,7 +56,7 @@ pub fn lzw(bytes: &[u8]) {
     }
 }
 
-/// A pool with a key, for which plain text passes too.
+/// A pool with a key, which also accepts unencrypted messages.
 fn encrypted() -> Wire {
     let key = Key::new(&[7; 16]).ok();
     Wire { keyring: Keyring::new([], key).unwrap_or_default(), verify_incoming: false, ..Wire::plain() }

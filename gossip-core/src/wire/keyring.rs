@@ -33,7 +33,7 @@ impl Key {
     }
 
     /// The same key, for a migration that sends it to no member: the migration stops before it changes
-    /// anything, and names the members that do not hold the key. To be used when the present key may have leaked.
+    /// anything, and names the members that do not hold the key. Use it if the current key may have leaked.
     #[must_use]
     pub fn never_sent(self) -> Self {
         Self { is_never_sent: true, ..self }
@@ -142,7 +142,7 @@ impl Keyring {
     }
 }
 
-/// A change of keys that cannot be. The ring is as it was.
+/// A change of keys was refused. The ring is unchanged.
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum KeyringError {
@@ -156,7 +156,7 @@ pub enum KeyringError {
     #[error("key is not among the {0} installed keys")]
     NotInstalled(usize),
     /// The primary key cannot be removed: use another one first.
-    #[error("the primary key cannot be removed, another one must be used first")]
+    #[error("the primary key cannot be removed; make another key the primary first")]
     RemovesPrimary,
 }
 
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn that_a_key_is_never_sent_concerns_one_migration_and_not_the_ring() {
+    fn the_ring_does_not_remember_never_sent() {
         let mut ring = ring(&[1]);
 
         ring.add(key(2).never_sent());

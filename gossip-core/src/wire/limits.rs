@@ -40,7 +40,7 @@ pub const USER_STATE_MAX: usize = 20_971_520;
 pub const USER_MESSAGE_MAX: usize = 20_971_520;
 
 /// Largest encrypted unit on a stream: the most application state, and 12 MiB for the records of members. A port
-/// takes longer ones for another protocol, by the first byte of their length. Go reads 20 MiB (`maxPushStateBytes`).
+/// treats longer units as another protocol, by the first byte of their length. Go reads 20 MiB (`maxPushStateBytes`).
 pub const STREAM_UNIT_MAX: usize = 0x01FF_FFFF;
 
 /// Longest decompressed message on a stream, in bytes. Go: since 0.6.0.
@@ -72,7 +72,7 @@ pub const MAP_MESSAGE_MAX: usize = 5 << 20;
 /// Nested compounds and compressed messages in a datagram. Go has no limit; its sender nests two.
 pub const NESTING_MAX: usize = 4;
 
-/// Nested containers in a record, the record included, are fewer. Go: `MaxDepth` of the codec.
+/// The nesting depth of a record must be below this. Go: `MaxDepth` of the codec.
 pub const RECORD_NESTING: usize = 1024;
 
 /// Inbound push/pulls at a time. Go: `maxPushPullRequests` = 128, exclusive.

@@ -140,7 +140,7 @@ pub mod feature {
     pub const MAP: u8 = 2;
 }
 
-/// The facts of a node.
+/// The address, metadata and versions of a node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Alive<'a> {
     /// The node raises it with each announcement.
@@ -236,7 +236,7 @@ pub struct Compressed<'a> {
 /// Identifies a user message on a stream, for its ack and to recognise a repetition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ticket {
-    /// A random number that the sender took at its start.
+    /// A random number that the sender drew when it started.
     pub instance: u64,
     /// Counts the sender's messages from a random number, so that a recorded ack fits no other message.
     pub sequence: u64,

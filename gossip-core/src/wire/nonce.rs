@@ -21,7 +21,7 @@ impl Nonces {
         Self(NonceSource::System(fill))
     }
 
-    /// For simulators and tests: the seed tells all nonces.
+    /// For simulators and tests: the seed determines all nonces.
     pub fn seeded(seed: u64) -> Self {
         Self(NonceSource::Seeded(fastrand::Rng::with_seed(seed)))
     }

@@ -54,9 +54,9 @@ pub fn open(
     scratch.was_encrypted = was_encrypted;
     let message = strip_checksum(message)?;
     let messages = (message.len() / DATAGRAM_MESSAGE_MIN).max(COMPOUND_PARTS_MAX);
-    let mut unfolding =
+    let mut unpacking =
         Unpacking { coder: &mut scratch.coder, left: DATAGRAM_DECOMPRESSED_MAX, messages, each };
-    unfolding.message(message, &mut scratch.levels);
+    unpacking.message(message, &mut scratch.levels);
     Ok(under)
 }
 
@@ -170,18 +170,18 @@ impl Unpacking<'_> {
     }
 
     fn compressed(&mut self, record: &[u8], levels: &mut [Vec<u8>]) -> Result<(), Refused> {
-        let (unfolded, deeper) = levels.split_first_mut().ok_or(Refused::Nesting)?;
-        let result = self.coder.unpack(record, self.left, unfolded);
+        let (unpacked, deeper) = levels.split_first_mut().ok_or(Refused::Nesting)?;
+        let result = self.coder.unpack(record, self.left, unpacked);
         // Bytes that were decompressed before an error count, too.
         self.left = match result {
             Err(Refused::DecompressedTooLarge(_)) => 0,
             Ok(()) | Err(Refused::CompressionCode | Refused::CompressionTruncated) => {
-                self.left - unfolded.len()
+                self.left - unpacked.len()
             }
             Err(_) => self.left,
         };
         result?;
-        self.message(unfolded, deeper);
+        self.message(unpacked, deeper);
         Ok(())
     }
 }
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn one_datagram_buys_a_bounded_amount_of_decompression() {
+    fn decompression_is_limited_for_each_datagram() {
         let bomb = packed(&vec![8; DATAGRAM_DECOMPRESSED_MAX / 2 + 1]);
         let mut datagram = Vec::new();
         compound::write(&[&bomb, &bomb, &b"\x08hi".to_vec()], &mut datagram);

@@ -48,7 +48,7 @@ pub struct RemoteState {
 #[derive(Debug, Clone)]
 pub struct RelaySection {
     bytes: Bytes,
-    /// Whether the push/pull came encrypted.
+    /// Whether the push/pull was encrypted.
     pub is_encrypted: bool,
 }
 
@@ -59,7 +59,7 @@ impl Deref for RelaySection {
     }
 }
 
-/// State and versions of a node, as its record has them; fewer than six versions are none.
+/// State and versions of a node, as its record has them; fewer than six versions count as zeros.
 pub type NodeKind = (i64, [u8; 6]);
 
 impl RemoteState {
@@ -123,7 +123,7 @@ impl StateReader {
         Self { scan, header, records_start: None, starts, kinds }
     }
 
-    /// True once everything is there.
+    /// True once the push/pull is complete.
     pub(super) fn advance(&mut self, bytes: &[u8]) -> Result<bool, Refused> {
         if self.records_start.is_none() {
             let Some(record) = self.scan.advance(bytes, STREAM_RECORD_MAX)? else { return Ok(false) };
@@ -146,7 +146,7 @@ impl StateReader {
         Ok(bytes.len() >= self.scan.end() + user_state_len)
     }
 
-    /// Bytes of memory besides the message: a record may have a single byte, and its place takes four.
+    /// Bytes of memory besides the message: a record may have a single byte, and its position takes four.
     pub(super) fn index_size(&self) -> usize {
         size_of::<u32>() * self.starts.capacity() + 2 * size_of::<NodeKind>() * self.kinds.len()
     }

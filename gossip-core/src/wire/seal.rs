@@ -55,7 +55,7 @@ impl<'k> Sealing<'k> {
     }
 }
 
-/// Decrypts a payload in place with the first key that fits, and returns the place of the message. A refused
+/// Decrypts a payload in place with the first key that fits, and returns the range of the message. A refused
 /// payload is unchanged, except for [`Refused::Padding`]. `spare` is a buffer for that.
 pub fn open(
     ring: &Keyring,

@@ -28,7 +28,7 @@ pub type Token = [u8; NONCE_LEN];
 pub enum MigrationKind {
     /// From one key to another.
     Key = 1,
-    /// From plain text to encryption.
+    /// From unencrypted to encrypted traffic.
     Encryption = 2,
     /// From one label to another, or none.
     Label = 3,
@@ -183,7 +183,7 @@ pub fn members_hash<'a>(names: impl Iterator<Item = &'a [u8]>) -> u64 {
 pub enum Took {
     /// The node took the step.
     Done,
-    /// The node took the step, but streams from before still run.
+    /// The node took the step, but older streams are still open.
     Draining,
     /// The request had no valid token. The answer has one.
     Told,
@@ -193,7 +193,7 @@ pub enum Took {
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum StepRefusal {
-    /// Its configuration says so.
+    /// Its configuration forbids it.
     #[error("its remote_migration does not allow it")]
     Forbidden,
     /// The request was not encrypted, which its configuration does not allow.
@@ -205,19 +205,21 @@ pub enum StepRefusal {
     /// Another migration runs there.
     #[error("another migration is under way there, or stopped less than a minute ago; wait and call again")]
     Busy,
-    /// It has not taken the step before.
+    /// It has not taken the previous step.
     #[error("it has not taken the previous step")]
     Order,
     /// Its announcement would no longer fit in a datagram, or another pool has the label.
-    #[error("the change is impossible there: metadata or label do not fit, or the label is another pool's")]
+    #[error(
+        "the change is impossible there: the metadata or label does not fit, or another pool uses the label"
+    )]
     Impossible,
-    /// A reason of a later version.
+    /// A reason that only a later version knows.
     #[error("reason {0}")]
     Other(u8),
 }
 
 impl StepRefusal {
-    /// The stable word for its kind.
+    /// A stable name for the reason.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Forbidden => "forbidden",
@@ -283,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_shows_the_key_and_is_good_for_its_step_alone() {
+    fn a_token_proves_the_key_and_is_valid_only_for_its_step() {
         let sealed = seal_token(&key(2), [9; 12], MigrationKind::Key, Step::Speak, [5; 12]);
         let ring = [key(1), key(2)];
 
@@ -300,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_come_back_as_they_were() {
+    fn answers_are_decoded_as_they_were_encoded() {
         let known = RESULTS.map(|(_, result)| result);
         for result in known.into_iter().chain([Err(StepRefusal::Other(99))]) {
             for reached in [None, Some(Step::Accept), Some(Step::Require)] {
@@ -311,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_no_step() {
+    fn malformed_requests_and_answers_are_refused() {
         let whole = request(Step::Accept, vec![1; 12]).encode();
         for len in 0..15 {
             assert!(StepRequest::decode(&whole[..len]).is_none(), "{len} bytes");

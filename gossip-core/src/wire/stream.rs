@@ -1,7 +1,7 @@
 //! Reads messages from streams, and removes their layers.
 //!
-//! A connection has one request and at most one response. Counts and lengths tell where a message ends,
-//! and bytes behind it are ignored. Another request may follow only a user message with an ack
+//! A connection has one request and at most one response. Counts and lengths show where a message ends,
+//! and bytes after it are ignored. Another request may follow only a user message with an ack
 //! ([`FrameReader::next`]).
 
 use std::ops::Range;
@@ -82,7 +82,7 @@ pub struct FrameReader {
     /// Memory for the bytes.
     share: Reservation,
     /// Bytes received.
-    taken: usize,
+    received_len: usize,
     /// Bytes of the label header and of the head of an encrypted unit.
     front: usize,
     /// Where the current layer begins.
@@ -132,7 +132,7 @@ impl FrameReader {
         Self::new(wire, false, FrameStage::Outer)
     }
 
-    /// Takes received bytes, and returns the message once it is complete.
+    /// Adds received bytes, and returns the message once it is complete.
     pub fn push(&mut self, chunk: &[u8]) -> Result<Option<Frame>, StreamRefused> {
         if matches!(self.stage, FrameStage::Over) {
             return Ok(None);
@@ -141,7 +141,7 @@ impl FrameReader {
             let stage = std::mem::replace(&mut self.stage, FrameStage::Over);
             return Err(self.refused(Refused::TooMuchHeld, &stage));
         }
-        self.taken += chunk.len();
+        self.received_len += chunk.len();
         self.bytes.extend_from_slice(chunk);
         loop {
             let mut stage = std::mem::replace(&mut self.stage, FrameStage::Over);
@@ -231,7 +231,7 @@ impl FrameReader {
 
     /// Bytes of the message as received, without label header and the head of an encrypted unit.
     pub fn size(&self) -> usize {
-        self.taken.saturating_sub(self.front)
+        self.received_len.saturating_sub(self.front)
     }
 
     /// Valid once the message is complete.
@@ -251,7 +251,7 @@ impl FrameReader {
             stage,
             bytes: Vec::new(),
             share,
-            taken: 0,
+            received_len: 0,
             front: 0,
             at: 0,
             is_whole: false,

@@ -1,8 +1,8 @@
 //! AES-GCM by `ring`, for processors that encrypt several blocks with one instruction: Intel since Ice
 //! Lake, AMD since Zen 3. There it takes less than half the time of `aes-gcm`.
 //!
-//! Older processors use `aes-gcm`: valgrind takes a trick of `ring` for them ("subtle way to zero" in
-//! `ghash-x86_64.pl`) for uninitialised memory. valgrind itself has no VAES, so it never runs this code.
+//! Older processors use `aes-gcm`: valgrind mistakes a trick in `ring`'s code for them ("subtle way to zero" in
+//! `ghash-x86_64.pl`) for a use of uninitialised memory. valgrind has no VAES, so it never runs this code.
 
 use std::arch::is_x86_feature_detected;
 use std::hint::black_box;
@@ -16,7 +16,7 @@ use super::nonce::NONCE_LEN;
 pub(super) struct Vaes(LessSafeKey);
 
 impl Vaes {
-    /// The cipher of `key`; `None` unless it has 16 or 32 bytes and the processor has what it takes.
+    /// The cipher of `key`; `None` unless it has 16 or 32 bytes and the processor has VAES.
     pub(super) fn new(key: &[u8]) -> Option<Self> {
         let algorithm = match key.len() {
             16 => &AES_128_GCM,
@@ -75,7 +75,7 @@ fn expand(algorithm: &'static Algorithm, key: &[u8]) -> Option<LessSafeKey> {
     UnboundKey::new(algorithm, key).ok().map(LessSafeKey::new)
 }
 
-/// `ring` does not do it.
+/// `ring` does not wipe keys.
 impl Drop for Vaes {
     fn drop(&mut self) {
         self.wipe();

@@ -1,4 +1,4 @@
-//! A shared port: who gets which connections and datagrams.
+//! A shared port: how connections and datagrams are routed.
 
 mod churn;
 mod ends;

@@ -1,4 +1,4 @@
-//! Connections on a shared port: who gets them, with which bytes, and who can't be stalled.
+//! Connections on a shared port: routing, the bytes that are removed, and stalled listeners.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -13,7 +13,7 @@ use gossip_core::net::error::WaitError;
 use gossip_core::net::listener::ListenOptions;
 
 #[test]
-fn each_owner_gets_its_connections_without_the_bytes_that_only_named_it() {
+fn each_owner_gets_its_connections_without_the_prefix_or_id() {
     let host = Host::patient();
     let mut prefixed = host.pool(3);
     let mut labelled = host.port.add_pool(PoolId(4), Framing::Label(Bytes::from_static(b"dc1"))).unwrap();
@@ -107,7 +107,7 @@ fn a_single_byte_and_the_end_go_to_the_native_listener() {
 }
 
 #[test]
-fn a_request_with_its_end_right_behind_it_is_complete() {
+fn a_request_with_its_end_right_after_it_is_complete() {
     let host = Host::patient();
     let muxed = host.listen(0x0102);
     let client = host.connect(b"\x01\x02all there is");
@@ -150,7 +150,7 @@ fn a_silent_client_is_closed_where_no_server_speaks_first() {
 }
 
 #[test]
-fn a_bare_pool_reads_what_was_awaited_as_a_label_in_vain() {
+fn an_incomplete_label_goes_to_the_bare_pool_after_the_timeout() {
     let host = Host::start_with(|config| config.sniff_timeout = SOON);
     let _labelled = host.port.add_pool(PoolId(4), Framing::Label(Bytes::from_static(b"dc1"))).unwrap();
     let mut bare = host.port.add_pool(PoolId(5), Framing::Bare).unwrap();
@@ -290,7 +290,7 @@ fn one_source_has_every_place_that_others_do_not_need() {
     let mut clients: Vec<_> = (0..40).map(|_| host.connect(b"")).collect();
     until("all are inside", || host.port.stats().connections_accepted == 40);
 
-    // Another address of this host finds a place all the same, one of those of the first one.
+    // Another address of this host gets a place anyway, which the first address loses.
     let other = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).unwrap();
     other.bind(&"127.0.0.2:0".parse::<SocketAddr>().unwrap().into()).unwrap();
     other.connect(&host.addr().into()).unwrap();
@@ -308,7 +308,7 @@ fn one_source_has_every_place_that_others_do_not_need() {
 }
 
 #[test]
-fn closing_a_listener_wakes_who_waits_and_closes_what_waits() {
+fn closing_a_listener_wakes_blocked_threads_and_closes_pending_connections() {
     let host = Host::patient();
     let listener = host.listen(0x0102);
     let waiting: Vec<_> = (0..3).map(|_| listener.clone()).collect();
@@ -329,7 +329,7 @@ fn closing_a_listener_wakes_who_waits_and_closes_what_waits() {
 }
 
 #[test]
-fn a_closed_id_can_be_used_again_and_its_old_owner_keeps_off() {
+fn a_closed_id_can_be_used_again_and_dropping_the_old_listener_changes_nothing() {
     let host = Host::patient();
     let old = host.listen(0x0102);
     let old_native = host.native();

@@ -1,4 +1,4 @@
-//! Datagrams on a shared port: who gets them, and who can't be stalled.
+//! Datagrams on a shared port: routing, sending, and stalled receivers.
 
 use std::io::ErrorKind;
 use std::net::{SocketAddr, UdpSocket};
@@ -19,7 +19,7 @@ fn next(packets: &Packets) -> Vec<u8> {
 }
 
 #[test]
-fn each_owner_gets_its_datagrams_without_the_bytes_that_only_named_it() {
+fn each_owner_gets_its_datagrams_without_the_prefix() {
     let host = Host::start();
     let mut prefixed = host.pool(3);
     let mut labelled = host.port.add_pool(PoolId(4), Framing::Label(Bytes::from_static(b"dc1"))).unwrap();
@@ -80,7 +80,7 @@ fn the_shortest_datagrams_reach_the_receiver() {
 }
 
 #[test]
-fn protocols_known_by_fixed_fields_reach_the_receiver_beside_a_bare_pool() {
+fn protocols_known_by_fixed_fields_reach_the_receiver_despite_a_bare_pool() {
     let host = Host::start();
     let mut bare = host.port.add_pool(PoolId(5), Framing::Bare).unwrap();
     let packets = host.port.packets().unwrap();
@@ -321,7 +321,7 @@ fn what_came_before_the_start_is_delivered_after_it() {
 }
 
 #[test]
-fn after_more_than_a_turn_brings_each_datagram_is_still_heard() {
+fn datagrams_are_still_received_after_a_long_burst() {
     const MANY: usize = 500;
     let host = Host::bind_with(|_| {});
     let packets = host.port.packets().unwrap();
@@ -346,7 +346,7 @@ fn after_more_than_a_turn_brings_each_datagram_is_still_heard() {
 }
 
 #[test]
-fn closing_the_receiver_wakes_who_waits_and_lets_another_register() {
+fn closing_the_receiver_wakes_blocked_threads_and_lets_another_register() {
     let host = Host::start();
     let packets = host.port.packets().unwrap();
     assert!(host.port.packets().is_err(), "a port has one");

@@ -11,15 +11,15 @@ pub(super) const WIDEST: u32 = 12;
 /// Strings of a full dictionary.
 pub(super) const STRINGS_MAX: usize = 1 << WIDEST;
 
-/// The most bytes that `len` bytes of codes unfold to. The string of each code is at most one byte longer
+/// The most bytes that `len` bytes of codes decode to. The string of each code is at most one byte longer
 /// than the longest before it, until the dictionary is full.
-pub(in crate::wire) fn unfolded_max(len: usize) -> usize {
+pub(in crate::wire) fn decoded_max(len: usize) -> usize {
     let codes = len.saturating_mul(8) / NARROWEST as usize;
     let growing = codes.min(STRINGS_MAX);
     growing * (growing + 1) / 2 + (codes - growing).saturating_mul(STRINGS_MAX)
 }
 
-/// Reads codes off a message.
+/// Reads the codes of a message.
 #[derive(Clone, Copy)]
 pub(super) struct Codes<'a> {
     pub(super) bytes: &'a [u8],

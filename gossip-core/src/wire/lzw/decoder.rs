@@ -1,11 +1,11 @@
 //! The decoder, for what Go's `compress/lzw` accepts.
 //!
 //! A string of the dictionary is the string of one code and the first byte of the next one. In the output
-//! these bytes are adjacent. So the dictionary only stores where each string begins: the next place tells its
-//! length. The 256 literals stand before the output, so that they are strings, too.
+//! these bytes are adjacent. So the dictionary only stores where each string begins: the next start gives its
+//! length. The 256 literals are placed before the output, so that they are strings, too.
 //!
-//! A tight loop for each code width takes the usual codes: short strings that are complete. A careful step
-//! takes all others.
+//! A tight loop for each code width decodes the usual codes: short strings that are complete. A slower step
+//! decodes all others.
 
 use super::codes::{CLEAR, Codes, END, FIRST, NARROWEST, STRINGS_MAX, WIDEST};
 use crate::wire::error::Refused;
@@ -36,7 +36,7 @@ impl Decoder {
         out: &mut Vec<u8>,
     ) -> Result<(), Refused> {
         self.make_room(lzw.len());
-        // Places are numbers of 32 bits.
+        // Positions have 32 bits.
         let last = limit.min(u32::MAX as usize / 2) + LITERALS;
         // The message may be as long as the last one.
         out.resize((LITERALS + out.len()).min(last) + CHUNK, 0);
@@ -45,9 +45,9 @@ impl Decoder {
         }
         let (codes, starts) = (Codes { bytes: lzw, at: 0 }, &mut *self.starts);
         let (width, next, written) = (NARROWEST, FIRST as u32, LITERALS as u32);
-        let mut unfolding = Unfolding { codes, width, starts, next, out, written };
-        unfolding.begin();
-        let (result, written) = (unfolding.run(last), unfolding.written as usize);
+        let mut decoding = Decoding { codes, width, starts, next, out, written };
+        decoding.begin();
+        let (result, written) = (decoding.run(last), decoding.written as usize);
         out.copy_within(LITERALS..written, 0);
         out.truncate(written - LITERALS);
         if written > last { Err(Refused::DecompressedTooLarge(limit)) } else { result }
@@ -59,7 +59,7 @@ impl Decoder {
         let known = self.starts.len();
         if known < wanted {
             self.starts.reserve_exact(wanted - known);
-            // Each literal stands at its own number. Other places are written before they are read.
+            // The position of a literal is its value. Other positions are written before they are read.
             self.starts.extend(known as u32..wanted as u32);
             // So `CLEAR` and `END` seem too long for the tight loop.
             if let Some(place) = self.starts.get_mut(END) {
@@ -69,7 +69,7 @@ impl Decoder {
     }
 }
 
-struct Unfolding<'a> {
+struct Decoding<'a> {
     codes: Codes<'a>,
     width: u32,
     starts: &'a mut [u32],
@@ -80,15 +80,15 @@ struct Unfolding<'a> {
     written: u32,
 }
 
-impl Unfolding<'_> {
+impl Decoding<'_> {
     /// Writes the message, at most a chunk beyond `last`.
     fn run(&mut self, last: usize) -> Result<(), Refused> {
         loop {
             match self.width {
-                NARROWEST => self.hurry::<NARROWEST>(),
-                10 => self.hurry::<10>(),
-                11 => self.hurry::<11>(),
-                _ => self.hurry::<WIDEST>(),
+                NARROWEST => self.fast_loop::<NARROWEST>(),
+                10 => self.fast_loop::<10>(),
+                11 => self.fast_loop::<11>(),
+                _ => self.fast_loop::<WIDEST>(),
             }
             if self.step(last)? {
                 return Ok(());
@@ -96,8 +96,8 @@ impl Unfolding<'_> {
         }
     }
 
-    /// Takes usual codes of this width, with one comparison for each slice: more would cost time.
-    fn hurry<const WIDTH: u32>(&mut self) {
+    /// Decodes usual codes of this width, with one comparison for each slice: more would cost time.
+    fn fast_loop<const WIDTH: u32>(&mut self) {
         // After these strings, codes are wider.
         let used = self.starts.len().min((1 << WIDTH) + 1);
         let Some(starts) = self.starts.get_mut(..used) else { return };
@@ -124,7 +124,7 @@ impl Unfolding<'_> {
         (self.codes.at, self.next, self.written) = (at, next, written);
     }
 
-    /// Takes any code. True if it ends the message.
+    /// Decodes any code. True if it ends the message.
     fn step(&mut self, last: usize) -> Result<bool, Refused> {
         let code = self.codes.next(self.width).ok_or(Refused::CompressionTruncated)?;
         let next = self.next as usize;
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn it_unfolds_what_another_encoder_made_of_any_message() {
+    fn it_decodes_the_output_of_another_encoder() {
         let (mut decoder, mut out) = (Decoder::default(), Vec::new());
         for message in messages() {
             let (lzw, len) =
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn it_takes_and_refuses_what_another_decoder_does() {
+    fn it_accepts_and_refuses_the_same_as_another_decoder() {
         for (seed, message) in messages().enumerate() {
             let mut rng = Rng::from_seed(seed as u64);
             let mut lzw = encode::Encoder::new(BitOrder::Lsb, 8).encode(&message).unwrap();
@@ -245,9 +245,9 @@ mod tests {
                 lzw[at] ^= 1 << rng.below(8);
             }
 
-            let theirs = decode::Decoder::new(BitOrder::Lsb, 8).decode(&lzw).ok();
+            let expected = decode::Decoder::new(BitOrder::Lsb, 8).decode(&lzw).ok();
 
-            assert_eq!(decoded(&lzw, 1 << 24).ok(), theirs, "seed {seed}");
+            assert_eq!(decoded(&lzw, 1 << 24).ok(), expected, "seed {seed}");
         }
     }
 
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn clear_codes_without_end_are_walked_over() {
+    fn clear_codes_without_end_are_skipped() {
         assert_eq!(decoded(&packed(&[(256, 9); 1000]), 100), Err(Refused::CompressionTruncated));
     }
 

@@ -1,7 +1,7 @@
 //! The encoder.
 //!
-//! The dictionary is a hash table with open addressing: a string's code and the byte behind it lead to the
-//! code of both. Each step has to wait for the code of the last one. So the code that came last behind each
+//! The dictionary is a hash table with open addressing: a string's code and the byte after it lead to the
+//! code of both. Each step has to wait for the code of the last one. So the code that most recently followed each
 //! string is tried first: states of many members take two thirds of the time, data without repetitions an
 //! eighth more.
 
@@ -22,16 +22,16 @@ const SPREAD: u32 = 0x9E37_79B1;
 pub(in crate::wire) struct Encoder {
     /// Code, byte and the code of both, in 12, 8 and 12 bits. 0 is free.
     table: Vec<u32>,
-    /// What came last behind the string of each code, from [`followed`]; 0 for nothing.
+    /// The latest successor of each code's string, from [`followed`]; 0 for nothing.
     likely: Vec<u32>,
     /// Bytes of input, each of which may have added a string.
-    taken: usize,
+    input_len: usize,
     /// The code that is not written yet.
     code: Option<u32>,
     codes: CodeWriter,
 }
 
-/// A byte behind a string, and the code of both.
+/// A byte after a string, and the code of both.
 fn followed(byte: u8, code: u32) -> u32 {
     (u32::from(byte) + 1) << 12 | code
 }
@@ -49,12 +49,12 @@ impl Encoder {
     pub(in crate::wire) fn begin(&mut self, room: usize) {
         self.table.clear();
         self.likely.clear();
-        (self.taken, self.code, self.codes) = (0, None, CodeWriter { room, ..CodeWriter::default() });
+        (self.input_len, self.code, self.codes) = (0, None, CodeWriter { room, ..CodeWriter::default() });
     }
 
     /// Compresses the next piece; `None` if there is no room.
     pub(in crate::wire) fn put(&mut self, message: &[u8], out: &mut Vec<u8>) -> Option<()> {
-        self.make_place(message.len());
+        self.grow_table(message.len());
         let (table, likely) = (self.table.as_mut_slice(), self.likely.as_mut_slice());
         // A copy, so that the compiler keeps it in registers.
         let mut codes = self.codes;
@@ -106,10 +106,10 @@ impl Encoder {
         self.codes.finish(out)
     }
 
-    fn make_place(&mut self, more: usize) {
-        self.taken = self.taken.saturating_add(more).min(TABLE_MAX);
-        self.likely.resize(STRINGS_MAX.min(FIRST + self.taken), 0);
-        let size = (self.taken + self.taken / 4).next_power_of_two().clamp(TABLE_MIN, TABLE_MAX);
+    fn grow_table(&mut self, more: usize) {
+        self.input_len = self.input_len.saturating_add(more).min(TABLE_MAX);
+        self.likely.resize(STRINGS_MAX.min(FIRST + self.input_len), 0);
+        let size = (self.input_len + self.input_len / 4).next_power_of_two().clamp(TABLE_MIN, TABLE_MAX);
         if size > self.table.len() {
             let so_far: Vec<u32> = self.table.drain(..).filter(|entry| *entry != 0).collect();
             self.table.resize(size, 0);
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn another_decoder_unfolds_what_it_made_of_any_message() {
+    fn another_decoder_reads_its_output() {
         let (mut encoder, mut lzw) = (Encoder::default(), Vec::new());
         for message in messages() {
             assert!(encoder.encode(&message, usize::MAX, &mut lzw));
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn pieces_become_what_the_whole_becomes() {
+    fn pieces_give_the_same_output_as_the_whole() {
         let (mut encoder, mut lzw) = (Encoder::default(), Vec::new());
         for message in messages() {
             for size in [1, 7, 1000] {
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_not_written() {
+    fn output_never_exceeds_the_room() {
         let lzw = encoded(b"TOBEORNOTTOBEORTOBEORNOT");
         let mut out = Vec::new();
 

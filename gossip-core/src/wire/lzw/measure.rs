@@ -4,7 +4,7 @@
 use super::codes::{CLEAR, Codes, END, FIRST, NARROWEST, STRINGS_MAX, WIDEST};
 
 /// As far as `lzw` is valid.
-pub(in crate::wire) fn unfolded_len(lzw: &[u8]) -> usize {
+pub(in crate::wire) fn decoded_len(lzw: &[u8]) -> usize {
     let mut lengths = [1u16; STRINGS_MAX];
     let (mut width, mut next) = (NARROWEST, FIRST - 1);
     // The length of the last string; 0 after a clear code, and while the dictionary is full.
@@ -51,7 +51,7 @@ mod tests {
         for message in messages().chain(zeros) {
             assert!(coder.compress(&message, usize::MAX, &mut lzw));
 
-            assert_eq!(unfolded_len(&lzw), message.len());
+            assert_eq!(decoded_len(&lzw), message.len());
         }
     }
 
@@ -65,7 +65,7 @@ mod tests {
         let lzw = packed(&codes);
 
         Coder::default().decompress(&lzw, usize::MAX, &mut out).unwrap();
-        assert_eq!(unfolded_len(&lzw), out.len());
+        assert_eq!(decoded_len(&lzw), out.len());
         assert!(out.len() > 500 * longest * 9 / 10, "{}", out.len());
     }
 
@@ -74,7 +74,7 @@ mod tests {
         let (mut coder, mut out) = (Coder::default(), Vec::new());
         let (mut valid, mut state) = (0, 1u64);
         for _ in 0..20_000 {
-            // Few set bits: codes that repeat, and that are there.
+            // Few set bits: codes that repeat and are in the dictionary.
             let mut bytes = [0; 3000];
             for byte in bytes.iter_mut().take(1 + (state >> 33) as usize % 3000) {
                 state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -82,7 +82,7 @@ mod tests {
             }
             if coder.decompress(&bytes, usize::MAX, &mut out).is_ok() {
                 valid += 1;
-                assert_eq!(unfolded_len(&bytes), out.len(), "{bytes:x?}");
+                assert_eq!(decoded_len(&bytes), out.len(), "{bytes:x?}");
             }
         }
         assert!(valid > 100, "{valid}");

@@ -6,7 +6,7 @@ mod decoder;
 mod encoder;
 mod measure;
 
-pub(super) use codes::unfolded_max;
+pub(super) use codes::decoded_max;
 pub(super) use decoder::Decoder;
 pub(super) use encoder::Encoder;
-pub(super) use measure::unfolded_len;
+pub(super) use measure::decoded_len;

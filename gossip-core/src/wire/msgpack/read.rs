@@ -13,7 +13,7 @@ use super::{ValueHead, token};
 use crate::wire::error::Refused;
 use crate::wire::message::{Blob, Text};
 
-/// Reads values off the front of a slice.
+/// Reads values from the front of a slice.
 pub(in crate::wire) struct Reader<'a> {
     rest: &'a [u8],
 }

@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_beyond_the_limit_is_refused_before_the_bytes_come() {
+    fn a_length_beyond_the_limit_is_refused_before_the_bytes_arrive() {
         let claim = b"\x81\xa4Node\xdb\xff\xff\xff\xff";
 
         assert_eq!(Scan::of_record(0).advance(claim, 1000), Err(Refused::RecordTooLong(1000)));

@@ -70,8 +70,8 @@ impl<'a> Writer<'a> {
 
     /// Writes a field that may be left out.
     #[inline]
-    pub(in crate::wire) fn only_if(self, is_there: bool, write: impl FnOnce(Self) -> Self) -> Self {
-        if is_there { write(self) } else { self }
+    pub(in crate::wire) fn only_if(self, is_present: bool, write: impl FnOnce(Self) -> Self) -> Self {
+        if is_present { write(self) } else { self }
     }
 
     /// Inlined, because each key is a constant: the compiler writes it with two or three moves.
