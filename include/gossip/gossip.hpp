@@ -46,6 +46,7 @@
  *     node.start(ec);            sets or clears a std::error_code
  *     node.start({ec, why});     also stores the details in a gossip::failure
  *
+ * To pass it, also pass the optional arguments before it: pool.broadcast("hi", 0ms, ec).
  * With -fno-exceptions the first form doesn't compile. You can compare codes with gossip::errc
  * and, where an equivalent exists, with std::errc. If a failure isn't thrown, the result is empty:
  * false, 0 or "". Functions that return strings or containers may also throw std::bad_alloc.
@@ -452,11 +453,11 @@ inline std::error_code make_error_code(errc code) noexcept
 
 /// One of several causes of a failure.
 struct problem {
-    /// The configuration key, or `seeds`.
+    /// The name of a setting, `seeds` for a join, or `members` for a migration.
     std::string_view field;
-    /// Its value, or the seed.
+    /// The value of the setting, the seed, or the name of the member.
     std::string_view value;
-    /// The rule that it breaks, or why the seed was not reached.
+    /// The rule that the value breaks, or the reason for the failure.
     std::string_view rule;
 };
 
@@ -495,7 +496,7 @@ public:
     /// The `errno` of the system call that failed, or 0.
     int os_errno() const noexcept { return gossip_error_os_errno(error_.get()); }
 
-    /// The configuration key or argument at fault; empty if there is none.
+    /// The setting or argument that caused the error, or an empty string.
     const char *field() const noexcept { return gossip_error_field(error_.get()); }
 
     /// One entry for each invalid configuration value, failed seed, or member that blocks a migration.
@@ -861,7 +862,7 @@ private:
 // Configurations
 // ---------------------------------------------------------------------------------------------
 
-/// A configuration key, as `config::keys` and `pool_config::keys` list them.
+/// A setting, as `config::keys` and `pool_config::keys` list them.
 struct config_key {
     std::string_view name;
     /// A gossip_key_kind_t.
@@ -878,7 +879,7 @@ class settings : public handle<T, Free> {
 public:
     using handle<T, Free>::handle;
 
-    /// Sets a key from a string. On failure nothing changes.
+    /// Changes the setting named `key`. On failure nothing changes.
     ///
     /// Errors: config for an unknown key or an invalid value; invalid_utf8.
     Self &set(std::string_view key, std::string_view value, on_error fail GOSSIP_HPP_OR_THROW)
@@ -886,7 +887,7 @@ public:
         return set_text(fail, key, value);
     }
 
-    /// Sets a key from `true`, `false` or a whole number.
+    /// Changes a setting that is a flag or a whole number.
     ///
     /// Errors: as above.
     template <class Number, class = std::enable_if_t<std::is_integral_v<Number>>>
@@ -906,7 +907,7 @@ public:
         return set_text(fail, key, std::to_string(value.count()));
     }
 
-    /// Reads a key as a string, in the format of `set`.
+    /// Reads a setting as a string, in the format of `set`.
     ///
     /// Errors: config for an unknown key; invalid_utf8.
     std::string get(std::string_view key, on_error fail GOSSIP_HPP_OR_THROW) const
@@ -917,7 +918,7 @@ public:
         });
     }
 
-    /// Every key with its range and its meaning. The strings are static.
+    /// Every setting with its range and its meaning. The strings are static.
     static std::vector<config_key> keys()
     {
         std::vector<config_key> all(Count());
@@ -980,7 +981,7 @@ constexpr ask operator|(ask left, ask right) noexcept
     return static_cast<ask>(static_cast<std::uint32_t>(left) | static_cast<std::uint32_t>(right));
 }
 
-/// Whether `all` has `one`.
+/// Whether `all` includes `one`.
 constexpr bool includes(ask all, ask one) noexcept
 {
     return (static_cast<std::uint32_t>(all) & static_cast<std::uint32_t>(one)) != 0;
@@ -1075,8 +1076,8 @@ class kept_member;
 
 /// A view of a member.
 ///
-/// Memory: borrows from a snapshot, an event or a callback, and lives as long as that; `keep`
-/// copies it. Threads: any.
+/// Memory: valid as long as its snapshot or event, or until the callback returns. `keep` makes a
+/// copy. Threads: any.
 class member {
 public:
     /// An empty member, which converts to false.
@@ -1143,8 +1144,8 @@ private:
 
 /// A view of a list of members, sorted by name.
 ///
-/// Memory: borrows from a snapshot, an event or a callback, and lives as long as that, and so do
-/// the members. Threads: any.
+/// Memory: the list and its members are valid as long as their snapshot or event, or until the callback
+/// returns. Threads: any.
 class member_list {
 public:
     member_list() noexcept = default;
@@ -1180,7 +1181,7 @@ private:
 /// A snapshot of a pool's members: `for (gossip::member who : pool.members())`. It is immutable and safe to
 /// keep.
 ///
-/// Memory: owns the members, which live as long as it. Threads: any.
+/// Memory: its members are valid until it is destroyed. Threads: any.
 class members : public handle<gossip_members_t, gossip_members_free> {
 public:
     using handle::handle;
@@ -1258,8 +1259,8 @@ enum class entry_kind : std::int32_t {
 
 /// A view of an entry. In an event it may convert to false, which means: read the whole map.
 ///
-/// Memory: one from a list owns its data. Others are valid as long as their event, or until the
-/// callback returns. Threads: any.
+/// Memory: an entry from `pool::entries` owns its data. Other entries are valid as long as their event,
+/// or until the callback returns. Threads: any.
 class map_entry {
 public:
     map_entry() noexcept = default;
@@ -1278,7 +1279,7 @@ public:
         return {data, len, owner_};
     }
 
-    /// Whether an event reports that the entry was deleted, has expired, or has lost its member.
+    /// Whether an event reports that the entry was deleted, has expired, or has disappeared with its member.
     bool is_removed() const noexcept { return entry_ != nullptr && gossip_entry_value(entry_, nullptr) == nullptr; }
 
     bool is_own() const noexcept { return gossip_entry_is_own(entry_) != 0; }
@@ -1402,7 +1403,7 @@ public:
     /// Whether it was encrypted.
     bool is_encrypted() const noexcept { return gossip_message_is_encrypted(message_) != 0; }
 
-    /// The member that sent or forwarded it. Empty if the sender is unknown or has left.
+    /// The member that sent or forwarded it. Empty if the sender is unknown or isn't a member.
     std::string_view sender_name() const noexcept
     {
         std::size_t size = 0;
@@ -1462,11 +1463,15 @@ struct state_sender {
 /// The callbacks of a pool as a base class. Override those that you need.
 ///
 /// Memory: the library shares ownership until the pool is shut down. Arguments are valid until the callback
-/// returns; use `member::keep` or `bytes::str` to copy them. Threads: notifications run in order on one
-/// thread, and questions concurrently on another. They may call any function, but a shutdown of their own
-/// node fails with `deadlock`. A slow callback delays only the later callbacks of its pool. Errors:
-/// exceptions are caught, logged, counted and passed to `on_exception`. A question then gets its default
-/// answer. A reliable message is still acknowledged.
+/// returns; use `member::keep` or `bytes::str` to copy them.
+///
+/// Threads: the notifications of a pool run one at a time, in order, but not always on the same thread.
+/// Questions, and the callbacks of other pools, run concurrently with them. Callbacks may call any function,
+/// but a shutdown of their own node or pool fails with `deadlock`. A slow callback delays only the later
+/// callbacks of its pool.
+///
+/// Errors: exceptions are caught, logged, counted and passed to `on_exception`. A question then gets its
+/// default answer. A reliable message is still acknowledged.
 class delegate {
 public:
     delegate() = default;
@@ -1930,7 +1935,7 @@ struct queue_stats {
 
 namespace detail {
 
-/// A duplicate of a descriptor of the library.
+/// Duplicates one of the library's file descriptors.
 inline unique_fd duplicate(gossip_fd_t fd, on_error &fail)
 {
     if (fd < 0)
@@ -2272,7 +2277,7 @@ public:
     /// Creates a queue for `max_events` events with a total of `max_bytes`, not counting membership
     /// changes. 10000 and 64 << 20 suit most programs.
     ///
-    /// Errors: invalid_arg if one is 0.
+    /// Errors: invalid_arg if a limit is 0.
     queue(std::size_t max_events, std::size_t max_bytes, on_error fail GOSSIP_HPP_OR_THROW)
     {
         gossip_queue_t *made = nullptr;
@@ -2351,6 +2356,7 @@ public:
 
         void next()
         {
+            now_.reset();            // An unanswered question must not wait for the next event.
             std::error_code ignored; // Any error ends the range.
             now_ = from_->poll(timeout_, ignored);
         }
@@ -2363,7 +2369,7 @@ public:
     /// `for (gossip::event &event : queue.events())` runs until the queue is closed, or no event arrives
     /// for `timeout`. With 0ms it drains the queue. To keep an event, move it.
     ///
-    /// Memory: borrows the queue. Blocks: up to `timeout` for each.
+    /// Memory: borrows the queue. Blocks: up to `timeout` for each event.
     range events(milliseconds timeout = forever) const noexcept { return {*this, timeout}; }
 
     /// A file descriptor that is readable while `poll` wouldn't block. Don't read or close it.
@@ -2378,7 +2384,7 @@ public:
 
     /// Writes a byte to `wake_fd`, a pipe or socket with O_NONBLOCK, when an event arrives. -1 removes it.
     ///
-    /// Memory: duplicates the descriptor. Errors: invalid_arg, resource_limit.
+    /// Memory: duplicates `wake_fd`. Errors: invalid_arg, resource_limit.
     void set_wake_fd(gossip_fd_t wake_fd, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         fail.ok(gossip_queue_set_wake_fd(c_handle(), wake_fd, fail.c_handle()));
@@ -2425,7 +2431,7 @@ inline pool_config &pool_config::set_queue(const queue &into, std::uint64_t tag,
 struct connection {
     /// An ordinary socket with close-on-exec and TCP_NODELAY. Send with MSG_NOSIGNAL to avoid SIGPIPE.
     unique_fd fd;
-    /// The other end.
+    /// The address of the peer.
     address peer;
 
     explicit operator bool() const noexcept { return static_cast<bool>(fd); }
@@ -2940,7 +2946,7 @@ public:
         std::copy_n(key.begin(), size_, data_.begin());
     }
 
-    /// The bytes, which live as long as this.
+    /// The bytes, which are valid as long as this object.
     bytes get() const noexcept { return {data_.data(), size_}; }
 
     /// Zeroes memory in a way that the compiler can't optimise away.
@@ -2966,7 +2972,7 @@ public:
     {
     }
 
-    /// Adds a key of 16, 24 or 32 bytes, for decryption; in a pool without keys it encrypts too.
+    /// Adds a key of 16, 24 or 32 bytes, for decryption. In a pool without keys, this turns encryption on.
     ///
     /// Errors: invalid_arg for other lengths, invalid_state before the start, closed.
     void add(key_bytes key, on_error fail GOSSIP_HPP_OR_THROW) const
@@ -3021,7 +3027,7 @@ class pool : public handle<gossip_pool_t, gossip_pool_free> {
 public:
     using handle::handle;
 
-    /// Its id; -1 on an error.
+    /// The pool's id, or -1 after an error.
     std::int32_t id(on_error fail GOSSIP_HPP_OR_THROW) const
     {
         std::int32_t id = -1;
@@ -3530,7 +3536,7 @@ public:
               value.size(), static_cast<std::int32_t>(options.until), flags_of(options));
     }
 
-    /// Starts `rotate_held_key`, in the same way.
+    /// Starts `rotate_held_key`, like `migrate_async`.
     void rotate_held_key_async(key_bytes key, milliseconds timeout, const queue &results, std::uint64_t tag,
                                const migration_options &options GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
     {
@@ -3733,7 +3739,7 @@ public:
 
     /// Adds a pool with callbacks.
     ///
-    /// Memory: the library keeps them until the pool is shut down or this call fails. Errors: as above;
+    /// Memory: the library keeps the callbacks until the pool is shut down or this call fails. Errors: as above;
     /// invalid_arg if the configuration has a queue.
     pool register_pool(const pool_config &with, callbacks calls, on_error fail GOSSIP_HPP_OR_THROW) const
     {
@@ -3853,7 +3859,7 @@ public:
     /// one record at a time, and its exceptions are ignored. The node never waits for it. Without a sink,
     /// warnings and errors go to standard error unless `level` is `off`.
     ///
-    /// Memory: the library keeps it until it is replaced or the node is shut down. Errors: resource_limit.
+    /// Memory: the library keeps the sink until it is replaced or the node is shut down. Errors: resource_limit.
     void set_log(log_level level, std::function<void(record)> sink, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         if (!sink) {

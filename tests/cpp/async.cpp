@@ -92,6 +92,31 @@ void events_reach_queues_and_callbacks()
     EVENTUALLY(is_suspect);
 }
 
+void a_loop_releases_an_ignored_question_before_it_waits()
+{
+    const gossip::queue queue(100, 1 << 20);
+    const gossip::node ada = open_node("ada"), bob = open_node("bob");
+    gossip::pool_config asking = fast_pool(1);
+    asking.set("query_timeout_ms", 1h).set_queue(queue, 0, gossip::ask::local_state);
+    for (const gossip::event_type type : {gossip::event_type::join, gossip::event_type::ping_complete})
+        asking.leave_out(type);
+    ada.register_pool(asking);
+    const gossip::pool pool = bob.register_pool(fast_pool(1));
+    ada.start();
+    bob.start();
+    int questions = 0;
+    std::thread loop([&] {
+        for (const gossip::event &event : queue.events())
+            questions += event.type() == gossip::event_type::ask_local_state;
+    });
+
+    pool.join(ada.local_addr().str(), patience);
+
+    queue.close();
+    loop.join();
+    CHECK(questions > 0);
+}
+
 } // namespace
 
 int main()
@@ -99,4 +124,5 @@ int main()
     start_watchdog();
     calls_report_their_results();
     events_reach_queues_and_callbacks();
+    a_loop_releases_an_ignored_question_before_it_waits();
 }
