@@ -90,7 +90,7 @@
  *
  *                         delegate                      queue
  * set with                gossip_register_pool          gossip_pool_config_set_queue
- * runs on                 two threads of the library    any of your threads
+ * runs on                 threads of the library        any of your threads
  * identifies the pool by  `user_data`                   tag and pool id
  * data is valid until     the callback returns          gossip_event_free
  * questions               those that aren't NULL        those in `asks`
@@ -244,7 +244,7 @@ typedef enum {
     GOSSIP_LABEL_MAX = 255,
 } gossip_size_t;
 
-/// The type of a configuration key, as `gossip_config_key_at` returns it.
+/// The type of a setting, as `gossip_config_key_at` returns it.
 typedef enum {
     /// `true` or `false`.
     GOSSIP_KEY_FLAG = 0,
@@ -769,8 +769,8 @@ typedef int gossip_fd_t;
 /// Receives the log of a node, one record at a time.
 typedef void (*gossip_log_cb_t)(void *user_data, const gossip_record_t *record);
 
-/// Called when a member completes or blocks a `gossip_step_t`. `trouble` is NULL, or says why it
-/// blocks. `done` of `total` members have completed the step.
+/// Called when a member completes or blocks a `gossip_step_t`. `trouble` is NULL, or says why the
+/// member blocks it. `done` of `total` members have completed the step.
 typedef void (*gossip_progress_cb_t)(void *user_data,
                                      int32_t step,
                                      const char *member,
@@ -920,9 +920,8 @@ gossip_status_t gossip_addr_format(const gossip_addr_t *addr,
 /// Status: NULL_ARG.
 GOSSIP_API gossip_status_t gossip_config_new(gossip_config_t **config);
 
-/// Sets a key from a string: `gossip_config_set(config, "bind_port", "7946",
-/// &err)`. docs/configuration.md and `gossip_config_key_at` list the keys. On failure nothing
-/// changes.
+/// Changes the setting named `key`: `gossip_config_set(config, "bind_port", "7946", &err)`.
+/// docs/configuration.md and `gossip_config_key_at` list the settings. On failure nothing changes.
 ///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8; CONFIG for an unknown key or an invalid value.
@@ -932,7 +931,7 @@ gossip_status_t gossip_config_set(gossip_config_t *config,
                                   const char *value,
                                   gossip_error_t **err);
 
-/// Reads a key as a string, in the format of `gossip_config_set`.
+/// Reads a setting as a string, in the format of `gossip_config_set`.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, BUFFER_TOO_SMALL; CONFIG for an unknown key.
@@ -948,13 +947,13 @@ gossip_status_t gossip_config_get(const gossip_config_t *config,
 /// Memory: frees `config`. Threads: one at a time. Blocks: no.
 GOSSIP_API void gossip_config_free(gossip_config_t *config);
 
-/// Returns the number of keys in a node configuration.
+/// Returns the number of settings in a node configuration.
 ///
 /// Memory: none. Threads: any. Blocks: no.
 GOSSIP_API size_t gossip_config_key_count(void);
 
-/// Describes the key at `index`: its name, its `gossip_key_kind_t`, its range and its meaning. Each
-/// out-parameter may be NULL.
+/// Describes the setting at `index`: its name, its `gossip_key_kind_t`, its range and its meaning.
+/// Each out-parameter may be NULL.
 ///
 /// Memory: the strings are static. Threads: any. Blocks: no.
 /// Status: NOT_FOUND if `index` is out of range.
@@ -979,8 +978,9 @@ gossip_status_t gossip_pool_config_new(int32_t id,
                                        gossip_pool_config_t **config,
                                        gossip_error_t **err);
 
-/// Sets a key from a string: `gossip_pool_config_set(config, "probe_interval_ms", "500",
-/// &err)`. docs/configuration.md and `gossip_pool_config_key_at` list the keys. On failure nothing
+/// Changes the setting named `key`:
+/// `gossip_pool_config_set(config, "probe_interval_ms", "500", &err)`.
+/// docs/configuration.md and `gossip_pool_config_key_at` list the settings. On failure nothing
 /// changes.
 ///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.
@@ -991,8 +991,8 @@ gossip_status_t gossip_pool_config_set(gossip_pool_config_t *config,
                                        const char *value,
                                        gossip_error_t **err);
 
-/// Reads a key as a string, in the format of `gossip_pool_config_set`. Encryption keys can't be
-/// read.
+/// Reads a setting as a string, in the format of `gossip_pool_config_set`. Encryption keys can't
+/// be read.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, BUFFER_TOO_SMALL; CONFIG for an unknown key.
@@ -1015,8 +1015,8 @@ gossip_status_t gossip_pool_config_add_key(gossip_pool_config_t *config,
                                            gossip_error_t **err);
 
 /// Makes pools with this configuration send their events to `queue` instead of a delegate. NULL
-/// removes the queue. Each event carries `tag`, a number of your choice. `asks` combines the
-/// `gossip_ask_t` that you will answer.
+/// removes the queue. Each event carries `tag`, a number of your choice. `asks` selects the
+/// questions that you will answer: see `gossip_ask_t`.
 ///
 /// Memory: `queue` must still be open when you register the pool. Threads: one at a time.
 /// Blocks: no.
@@ -1070,13 +1070,13 @@ gossip_status_t gossip_pool_config_set_label(gossip_pool_config_t *config,
 /// Memory: frees `config`. Threads: one at a time. Blocks: no.
 GOSSIP_API void gossip_pool_config_free(gossip_pool_config_t *config);
 
-/// Returns the number of keys in a pool configuration.
+/// Returns the number of settings in a pool configuration.
 ///
 /// Memory: none. Threads: any. Blocks: no.
 GOSSIP_API size_t gossip_pool_config_key_count(void);
 
-/// Describes the key at `index`: its name, its `gossip_key_kind_t`, its range and its meaning. Each
-/// out-parameter may be NULL.
+/// Describes the setting at `index`: its name, its `gossip_key_kind_t`, its range and its meaning.
+/// Each out-parameter may be NULL.
 ///
 /// Memory: the strings are static. Threads: any. Blocks: no.
 /// Status: NOT_FOUND if `index` is out of range.
@@ -1348,8 +1348,8 @@ gossip_status_t gossip_pool_wall_clock(const gossip_pool_t *pool,
 /// After AGAIN or TIMEOUT it is still announced.
 ///
 /// Memory: copies the bytes. Threads: any. Blocks: up to `timeout_ms`.
-/// Status: NULL_ARG, TOO_LARGE, INVALID_STATE before the start or after a leave, CLOSED, FORKED;
-/// AGAIN, TIMEOUT.
+/// Status: NULL_ARG, TOO_LARGE, INVALID_STATE before the start or after a leave, CLOSED, FORKED,
+/// CANCELLED; AGAIN, TIMEOUT.
 GOSSIP_API
 gossip_status_t gossip_pool_update_node(const gossip_pool_t *pool,
                                         const void *meta,
@@ -1601,8 +1601,8 @@ GOSSIP_API const char *gossip_state_name(int32_t state);
 /// again.
 ///
 /// Memory: copies the bytes. Threads: any. Blocks: up to `timeout_ms`.
-/// Status: NULL_ARG, TOO_LARGE, INVALID_STATE before the start or after a leave, CLOSED, FORKED;
-/// AGAIN or TIMEOUT if the queue is full.
+/// Status: NULL_ARG, TOO_LARGE, INVALID_STATE before the start or after a leave, CLOSED, FORKED,
+/// CANCELLED; AGAIN or TIMEOUT if the queue is full.
 GOSSIP_API
 gossip_status_t gossip_pool_broadcast(const gossip_pool_t *pool,
                                       const void *data,
@@ -1659,7 +1659,7 @@ gossip_status_t gossip_pool_send_to_address(const gossip_pool_t *pool,
 /// Memory: copies the bytes; borrows `to`. Threads: any. Blocks: up to `timeout_ms`, only to
 /// resolve a host name.
 /// Status: NULL_ARG, INVALID_UTF8, TOO_LARGE, INVALID_STATE before the start, CLOSED, FORKED, the
-/// errors of a *target*, AGAIN, TIMEOUT.
+/// errors of a *target*, CANCELLED, AGAIN, TIMEOUT.
 GOSSIP_API
 gossip_status_t gossip_pool_send_best_effort_to(const gossip_pool_t *pool,
                                                 const char *to,
@@ -1707,7 +1707,8 @@ gossip_status_t gossip_pool_send_reliable_to(const gossip_pool_t *pool,
 /// Pings a member and measures the round trip. `rtt_ns` may be NULL.
 ///
 /// Memory: borrows `to`; `rtt_ns` is written on success. Threads: any. Blocks: up to `timeout_ms`.
-/// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED; NO_RESPONSE; AGAIN, TIMEOUT.
+/// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED; NO_RESPONSE; AGAIN,
+/// TIMEOUT.
 GOSSIP_API
 gossip_status_t gossip_pool_ping(const gossip_pool_t *pool,
                                  const gossip_member_t *to,
@@ -1715,7 +1716,8 @@ gossip_status_t gossip_pool_ping(const gossip_pool_t *pool,
                                  int64_t *rtt_ns,
                                  gossip_error_t **err);
 
-/// Like `gossip_pool_ping`, but pings a *target*. A node ignores pings for another name.
+/// Like `gossip_pool_ping`, but pings a *target*. If that has a name, only the node of that name
+/// responds.
 ///
 /// Memory: borrows `to`; `rtt_ns` is written on success. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: as gossip_pool_ping; INVALID_UTF8, the errors of a *target*.
@@ -1744,7 +1746,7 @@ gossip_status_t gossip_message_from(const gossip_message_t *message,
 ///
 /// The sender of a datagram is the member at its source address. A reliable message names its
 /// sender, unless it comes from a Go node. The name is empty if the sender is unknown or isn't a
-/// member, for example because it has left.
+/// member, for example because it has left, or has only just joined.
 ///
 /// Memory: lives as long as `message`. Threads: any. Blocks: no.
 GOSSIP_API const char *gossip_message_sender_name(const gossip_message_t *message, size_t *len);
@@ -1772,8 +1774,7 @@ GOSSIP_API int32_t gossip_message_is_encrypted(const gossip_message_t *message);
 GOSSIP_API uint64_t gossip_message_received_ns(const gossip_message_t *message);
 
 /// Returns the name of the member that started a relayed broadcast, in the format of
-/// `gossip_message_sender_name`. Empty for direct messages and plain broadcasts, which can't be
-/// told apart.
+/// `gossip_message_sender_name`. Empty for direct messages and plain broadcasts.
 ///
 /// Memory: lives as long as `message`. Threads: any. Blocks: no.
 GOSSIP_API const char *gossip_message_origin_name(const gossip_message_t *message, size_t *len);
@@ -1864,7 +1865,7 @@ GOSSIP_API void gossip_entries_free(gossip_entries_t *entries);
 GOSSIP_API const char *gossip_entry_key(const gossip_entry_t *entry);
 
 /// Returns the value of an entry, which isn't NUL-terminated. Returns NULL and a length of 0 if an
-/// event reports that the entry is gone, and for NULL. `len` may be NULL.
+/// event reports that the entry is gone, or if `entry` is NULL. `len` may be NULL.
 ///
 /// Memory: lives as long as `entry`. Threads: any. Blocks: no.
 GOSSIP_API const void *gossip_entry_value(const gossip_entry_t *entry, size_t *len);
@@ -1961,12 +1962,12 @@ GOSSIP_API gossip_status_t gossip_queue_fd(const gossip_queue_t *queue, gossip_f
 /// Makes the queue write one byte to `wake_fd` when an event arrives or the queue is closed. Use it
 /// in runtimes that can only watch their own pipes and sockets. `wake_fd` must have `O_NONBLOCK`;
 /// -1 removes it. No further byte is written until you poll, so read the byte and then poll until
-/// AGAIN. On macOS this sets `F_SETNOSIGPIPE` on the pipe or socket.
-/// An eventfd works too, and is incremented by 1.
+/// AGAIN. An eventfd works too, and is incremented by 1. On macOS this function sets
+/// `F_SETNOSIGPIPE` on the pipe or socket.
 ///
 /// Memory: the queue keeps a duplicate of `wake_fd`, so you may close the original. Threads: any.
 /// Blocks: no.
-/// Status: NULL_ARG, FORKED, RESOURCE_LIMIT; INVALID_ARG if `wake_fd` is not open or blocks.
+/// Status: NULL_ARG, FORKED, RESOURCE_LIMIT; INVALID_ARG if `wake_fd` is closed or blocking.
 GOSSIP_API
 gossip_status_t gossip_queue_set_wake_fd(const gossip_queue_t *queue,
                                          gossip_fd_t wake_fd,
@@ -2074,7 +2075,7 @@ GOSSIP_API int32_t gossip_event_migration_kind(const gossip_event_t *event);
 GOSSIP_API int32_t gossip_event_step(const gossip_event_t *event);
 
 /// Returns the bytes of a message, state, ack payload or name, depending on the type. They aren't
-/// NUL-terminated. For other events the length is 0. `len` may be NULL.
+/// NUL-terminated. For other events the length is 0. The pointer is never NULL. `len` may be NULL.
 ///
 /// Memory: the bytes live as long as `event`. Threads: any. Blocks: no.
 GOSSIP_API const uint8_t *gossip_event_data(const gossip_event_t *event, size_t *len);
@@ -2631,8 +2632,8 @@ gossip_status_t gossip_listen_prefix(const gossip_t *node,
                                      gossip_error_t **err);
 
 /// Sets how many connections may be pending, from 1 to 65536, overriding the setting
-/// `listener_backlog`. Further connections are closed and counted, but those that are already
-/// pending stay. Each uses a file descriptor.
+/// `listener_backlog`. Further connections are closed and counted. A lower limit doesn't close
+/// pending connections. Each pending connection uses a file descriptor.
 ///
 /// Memory: borrows `listener`. Threads: any. Blocks: no.
 /// Status: NULL_ARG, FORKED; CONFIG for an invalid number.
@@ -2885,7 +2886,8 @@ gossip_status_t gossip_pool_explain(const gossip_pool_t *pool,
 /// Memory: borrows `target`; free `diagnosis` with gossip_diagnosis_free. Threads: any. Blocks: up
 /// to `timeout_ms`, which should be a few seconds.
 /// Status: NULL_ARG, INVALID_UTF8, INVALID_STATE before the start, CLOSED, FORKED, the errors of a
-/// *target*; AGAIN if `timeout_ms` is 0 or another diagnosis is running in this pool; TIMEOUT.
+/// *target*, CANCELLED, TIMEOUT; AGAIN if `timeout_ms` is 0 or another diagnosis is running in this
+/// pool.
 GOSSIP_API
 gossip_status_t gossip_pool_doctor(const gossip_pool_t *pool,
                                    const char *target,

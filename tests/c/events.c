@@ -192,6 +192,37 @@ static void a_join_with_a_duplicate_name_fails(void)
     free_peer(second);
 }
 
+/* Go's runtime aborts if a pointer on its stack is in the first page. */
+static int is_pointer(const void *data)
+{
+    return (uintptr_t)data >= 4096;
+}
+
+static atomic_int pings;
+
+static void on_ping(void *user_data, const gossip_member_t *member, int64_t rtt_ns, const uint8_t *payload, size_t len)
+{
+    (void)user_data, (void)member, (void)rtt_ns;
+    CHECK(len == 0 && is_pointer(payload));
+    pings++;
+}
+
+static void empty_data_has_a_real_address(void)
+{
+    const gossip_delegate_t delegate = {.struct_size = sizeof delegate, .notify_ping_complete = on_ping};
+    struct peer ada = start_peer(open_node("ada"), fast_pool(1), &delegate);
+    struct peer bob = start_peer(open_node("bob"), patient_pool(), NULL);
+    gossip_event_t *event = await(bob.queue, GOSSIP_EVENT_JOIN);
+    const char *seed = addr_of(bob.node);
+
+    CHECK(is_pointer(gossip_event_data(event, NULL)) && is_pointer(gossip_event_data(NULL, NULL)));
+    gossip_event_free(event);
+    OK(gossip_pool_join(ada.pool, &seed, 1, PATIENCE_MS, NULL, &err));
+    EVENTUALLY(pings > 0);
+    free_peer(ada);
+    free_peer(bob);
+}
+
 int main(void)
 {
     start_watchdog();
@@ -207,5 +238,6 @@ int main(void)
     freeing_a_queue_closes_its_descriptor_while_the_pool_runs();
     an_eventfd_can_be_the_wake_descriptor();
     a_join_with_a_duplicate_name_fails();
+    empty_data_has_a_real_address();
     return 0;
 }

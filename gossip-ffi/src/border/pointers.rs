@@ -106,7 +106,7 @@ pub(crate) unsafe fn bytes<'a>(
 /// Like [`bytes`](fn@bytes), with a lower limit.
 ///
 /// # Safety
-/// That of `bytes`.
+/// As for `bytes`.
 pub(crate) unsafe fn bytes_up_to<'a>(
     most: usize,
     pointer: *const c_void,
@@ -193,6 +193,11 @@ pub(crate) unsafe fn fill_array<T: Copy>(
 
 /// The largest UDP payload over IPv4. It also bounds names and labels.
 pub(crate) const DATAGRAM_MAX: usize = 65_507;
+
+/// Lends bytes to C. An empty slice may have the address 1, which Go's runtime treats as corrupt memory and aborts.
+pub(crate) fn lend_bytes(bytes: &[u8]) -> *const u8 {
+    if bytes.is_empty() { c"".as_ptr().cast() } else { bytes.as_ptr() }
+}
 
 /// A copy of `bytes`, followed by a NUL.
 pub(crate) fn terminated(bytes: &[u8]) -> Box<[u8]> {

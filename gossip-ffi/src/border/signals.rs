@@ -46,13 +46,13 @@ pub(crate) fn without_sigpipe<T>(work: impl FnOnce() -> T) -> T {
         return work();
     }
     let _blocked = Blocked::new();
-    let pended = sigpipe_pends();
+    let was_pending = is_sigpipe_pending();
     let done = work();
-    if !pended && sigpipe_pends() {
+    if !was_pending && is_sigpipe_pending() {
         let mut only = MaybeUninit::uninit();
         let mut taken = 0;
         // SAFETY: all memory is our own, and `sigemptyset` initialises the set; `sigwait` for
-        // a blocked signal that pends takes it at once.
+        // a blocked, pending signal returns at once.
         unsafe {
             libc::sigemptyset(only.as_mut_ptr());
             libc::sigaddset(only.as_mut_ptr(), libc::SIGPIPE);
@@ -62,7 +62,7 @@ pub(crate) fn without_sigpipe<T>(work: impl FnOnce() -> T) -> T {
     done
 }
 
-fn sigpipe_pends() -> bool {
+fn is_sigpipe_pending() -> bool {
     let mut pending = MaybeUninit::uninit();
     // SAFETY: `sigpending` initialises the set, memory of our own.
     unsafe {
@@ -121,7 +121,7 @@ fn own_mask() -> Signals {
         libc::pthread_sigmask(libc::SIG_BLOCK, ptr::null(), own.as_mut_ptr());
         own.assume_init()
     };
-    // SAFETY: the set is initialised; for numbers that are no signals the answer is -1.
+    // SAFETY: the set is initialised; the result is -1 for numbers that aren't signals.
     let blocks = |signal: &i32| unsafe { libc::sigismember(&raw const own, *signal) == 1 };
     SIGNALS.filter(blocks).fold(0, |mask, signal| mask | 1 << (signal - 1))
 }
@@ -276,7 +276,7 @@ fn signals_of(status: &str) -> Option<(Signals, Signals)> {
 
 fn set_of(signals: Signals) -> libc::sigset_t {
     let mut set = MaybeUninit::uninit();
-    // SAFETY: `sigemptyset` initialises the set, and `sigaddset` refuses numbers that are none.
+    // SAFETY: `sigemptyset` initialises the set, and `sigaddset` refuses numbers that aren't signals.
     unsafe {
         libc::sigemptyset(set.as_mut_ptr());
         for signal in SIGNALS.filter(|signal| signals >> (signal - 1) & 1 == 1) {

@@ -1,4 +1,4 @@
-//! Times as C writes them.
+//! Timeouts and durations in the C interface.
 
 use std::time::{Duration, Instant};
 
@@ -14,7 +14,7 @@ pub(crate) fn now() -> Instant {
 /// Longer than any process runs, short enough to be added to any clock.
 pub(crate) const FOR_EVER: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 
-/// A timeout as C writes it: negative waits for ever, 0 does not wait.
+/// A timeout in milliseconds: negative waits for ever, 0 does not wait.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Timeout(pub(crate) i32);
 

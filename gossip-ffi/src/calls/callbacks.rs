@@ -13,7 +13,7 @@ use gossip_core::{
 
 use crate::border::entry::uncancellable;
 use crate::border::failure::{Failure, c_text};
-use crate::border::pointers::c_bytes;
+use crate::border::pointers::{c_bytes, lend_bytes};
 use crate::border::signals::with_callback_mask;
 use crate::border::status::Status::GOSSIP_ERR_INVALID_STATE;
 use crate::border::status::gossip_status_t;
@@ -154,7 +154,7 @@ impl Delegate for OwnedDelegate {
     fn notify_msg(&self, message: &UserMessage) {
         let Some(callback) = self.table().notify_msg else { return };
         let about = gossip_message_t::from(message.clone());
-        let (data, len) = (message.bytes.as_ptr(), message.bytes.len());
+        let (data, len) = (lend_bytes(&message.bytes), message.bytes.len());
         // SAFETY: the program's own function, with its own data; `message`, whose bytes
         // these are, and `about` outlive the call.
         called(|| unsafe { callback(self.user_data(), data, len, &raw const about) });
@@ -163,14 +163,14 @@ impl Delegate for OwnedDelegate {
     fn merge_remote_state(&self, state: &[u8], join: bool) {
         let Some(callback) = self.table().merge_remote_state else { return };
         // SAFETY: the program's own function, with its own data; `state` outlives the call.
-        called(|| unsafe { callback(self.user_data(), state.as_ptr(), state.len(), join.into()) });
+        called(|| unsafe { callback(self.user_data(), lend_bytes(state), state.len(), join.into()) });
     }
 
     fn merge_remote_state_from(&self, peer: &PeerState) {
         let Some(callback) = self.table().merge_remote_state_from else {
             return self.merge_remote_state(&peer.state, peer.join);
         };
-        let (data, len, join) = (peer.state.as_ptr(), peer.state.len(), peer.join.into());
+        let (data, len, join) = (lend_bytes(&peer.state), peer.state.len(), peer.join.into());
         let (name, addr) = (sender_of(peer), gossip_addr_t::from(peer.from));
         // SAFETY: the program's own function, with its own data; the arguments outlive the call.
         called(|| unsafe {
@@ -190,10 +190,9 @@ impl Delegate for OwnedDelegate {
         let Some(callback) = self.table().notify_ping_complete else { return };
         let member = gossip_member_t::new(member.clone());
         let rtt_ns = nanos(Some(rtt));
-        // SAFETY: the program's own function, with its own data; what it is lent outlives
-        // the call.
+        // SAFETY: the program's own function, with its own data; the arguments outlive the call.
         called(|| unsafe {
-            callback(self.user_data(), &raw const member, rtt_ns, payload.as_ptr(), payload.len());
+            callback(self.user_data(), &raw const member, rtt_ns, lend_bytes(payload), payload.len());
         })
     }
 
@@ -245,8 +244,7 @@ impl Delegate for OwnedDelegate {
         let Some(callback) = self.table().notify_alive else { return Ok(()) };
         let member = gossip_member_t::new(member.clone());
         let mut reason = gossip_buffer_t::new(REASON_LIMIT);
-        // SAFETY: the program's own function, with its own data; what it is lent outlives
-        // the call.
+        // SAFETY: the program's own function, with its own data; the arguments outlive the call.
         let answer = called(|| unsafe { callback(self.user_data(), &raw const member, &raw mut reason) });
         verdict(answer, reason)
     }
@@ -255,8 +253,7 @@ impl Delegate for OwnedDelegate {
         let Some(callback) = self.table().notify_merge else { return Ok(()) };
         let members = gossip_members_t::new(members, 0);
         let mut reason = gossip_buffer_t::new(REASON_LIMIT);
-        // SAFETY: the program's own function, with its own data; what it is lent outlives
-        // the call.
+        // SAFETY: the program's own function, with its own data; the arguments outlive the call.
         let answer = called(|| unsafe { callback(self.user_data(), &raw const members, &raw mut reason) });
         verdict(answer, reason)
     }
@@ -264,7 +261,7 @@ impl Delegate for OwnedDelegate {
     fn allow_tcp_ping(&self, name: &[u8]) -> bool {
         let Some(callback) = self.table().allow_tcp_ping else { return true };
         // SAFETY: the program's own function, with its own data; `name` outlives the call.
-        let answer = called(|| unsafe { callback(self.user_data(), name.as_ptr().cast(), name.len()) });
+        let answer = called(|| unsafe { callback(self.user_data(), lend_bytes(name).cast(), name.len()) });
         // A failed callback must not make the member look dead.
         answer != gossip_verdict_t::GOSSIP_VERDICT_REJECT as i32
     }

@@ -17,7 +17,7 @@ pub struct gossip_config_t {
     pub(crate) config: Config,
 }
 
-/// The type of a configuration key, as `gossip_config_key_at` returns it.
+/// The type of a setting, as `gossip_config_key_at` returns it.
 #[repr(C)]
 #[derive(Debug, Clone, Copy)]
 pub enum gossip_key_kind_t {
@@ -44,9 +44,8 @@ pub extern "C-unwind" fn gossip_config_new(
     uncancellable(None, || give(config, "config", || Ok(gossip_config_t { config: Config::default() })))
 }
 
-/// Sets a key from a string: `gossip_config_set(config, "bind_port", "7946",
-/// &err)`. docs/configuration.md and `gossip_config_key_at` list the keys. On failure nothing
-/// changes.
+/// Changes the setting named `key`: `gossip_config_set(config, "bind_port", "7946", &err)`.
+/// docs/configuration.md and `gossip_config_key_at` list the settings. On failure nothing changes.
 ///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8; CONFIG for an unknown key or an invalid value.
@@ -65,7 +64,7 @@ pub unsafe extern "C-unwind" fn gossip_config_set(
     })
 }
 
-/// Reads a key as a string, in the format of `gossip_config_set`.
+/// Reads a setting as a string, in the format of `gossip_config_set`.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, BUFFER_TOO_SMALL; CONFIG for an unknown key.
@@ -95,7 +94,7 @@ pub extern "C" fn gossip_config_free(config: Option<Box<gossip_config_t>>) {
     getter((), || drop(config));
 }
 
-/// Returns the number of keys in a node configuration.
+/// Returns the number of settings in a node configuration.
 ///
 /// Memory: none. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
@@ -103,8 +102,8 @@ pub extern "C" fn gossip_config_key_count() -> usize {
     getter(0, || KEYS.len())
 }
 
-/// Describes the key at `index`: its name, its `gossip_key_kind_t`, its range and its meaning. Each
-/// out-parameter may be NULL.
+/// Describes the setting at `index`: its name, its `gossip_key_kind_t`, its range and its meaning.
+/// Each out-parameter may be NULL.
 ///
 /// Memory: the strings are static. Threads: any. Blocks: no.
 /// Status: NOT_FOUND if `index` is out of range.

@@ -45,7 +45,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_explain(
 /// Memory: borrows `target`; free `diagnosis` with gossip_diagnosis_free. Threads: any. Blocks: up
 /// to `timeout_ms`, which should be a few seconds.
 /// Status: NULL_ARG, INVALID_UTF8, INVALID_STATE before the start, CLOSED, FORKED, the errors of a
-/// *target*; AGAIN if `timeout_ms` is 0 or another diagnosis is running in this pool; TIMEOUT.
+/// *target*, CANCELLED, TIMEOUT; AGAIN if `timeout_ms` is 0 or another diagnosis is running in this
+/// pool.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_doctor(
     pool: Option<&gossip_pool_t>,

@@ -73,6 +73,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_add_seeds(
     })
 }
 
+/// Reads an array of seeds.
 ///
 /// # Safety
 /// `seeds` is NULL or holds `count` pointers to texts that live, unchanged, for `'a`.

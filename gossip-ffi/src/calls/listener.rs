@@ -1,4 +1,4 @@
-//! Listeners: connections for the program's own protocols, as ordinary descriptors.
+//! Listeners: connections for the program's own protocols, as ordinary sockets.
 
 use std::ffi::{c_char, c_void};
 use std::mem::MaybeUninit;
@@ -125,8 +125,8 @@ pub unsafe extern "C-unwind" fn gossip_listen_prefix(
 }
 
 /// Sets how many connections may be pending, from 1 to 65536, overriding the setting
-/// `listener_backlog`. Further connections are closed and counted, but those that are already
-/// pending stay. Each uses a file descriptor.
+/// `listener_backlog`. Further connections are closed and counted. A lower limit doesn't close
+/// pending connections. Each pending connection uses a file descriptor.
 ///
 /// Memory: borrows `listener`. Threads: any. Blocks: no.
 /// Status: NULL_ARG, FORKED; CONFIG for an invalid number.

@@ -56,8 +56,8 @@ pub enum gossip_migration_flag_t {
     GOSSIP_MIGRATION_NEVER_SEND = 4,
 }
 
-/// Called when a member completes or blocks a `gossip_step_t`. `trouble` is NULL, or says why it
-/// blocks. `done` of `total` members have completed the step.
+/// Called when a member completes or blocks a `gossip_step_t`. `trouble` is NULL, or says why the
+/// member blocks it. `done` of `total` members have completed the step.
 pub type gossip_progress_cb_t = Option<
     unsafe extern "C" fn(
         user_data: *mut c_void,

@@ -175,8 +175,8 @@ pub extern "C-unwind" fn gossip_pool_wall_clock(
 /// After AGAIN or TIMEOUT it is still announced.
 ///
 /// Memory: copies the bytes. Threads: any. Blocks: up to `timeout_ms`.
-/// Status: NULL_ARG, TOO_LARGE, INVALID_STATE before the start or after a leave, CLOSED, FORKED;
-/// AGAIN, TIMEOUT.
+/// Status: NULL_ARG, TOO_LARGE, INVALID_STATE before the start or after a leave, CLOSED, FORKED,
+/// CANCELLED; AGAIN, TIMEOUT.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_update_node(
     pool: Option<&gossip_pool_t>,

@@ -23,7 +23,7 @@ pub struct gossip_pool_config_t {
     pub(crate) config: PoolConfig,
     /// The queue that receives the events instead of a delegate.
     pub(crate) queue: Option<Attachment>,
-    /// Which events come to that queue.
+    /// The events that the queue receives.
     pub(crate) wants: EventKinds,
 }
 
@@ -70,8 +70,9 @@ pub extern "C-unwind" fn gossip_pool_config_new(
     })
 }
 
-/// Sets a key from a string: `gossip_pool_config_set(config, "probe_interval_ms", "500",
-/// &err)`. docs/configuration.md and `gossip_pool_config_key_at` list the keys. On failure nothing
+/// Changes the setting named `key`:
+/// `gossip_pool_config_set(config, "probe_interval_ms", "500", &err)`.
+/// docs/configuration.md and `gossip_pool_config_key_at` list the settings. On failure nothing
 /// changes.
 ///
 /// Memory: copies both strings. Threads: one at a time. Blocks: no.
@@ -91,8 +92,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_config_set(
     })
 }
 
-/// Reads a key as a string, in the format of `gossip_pool_config_set`. Encryption keys can't be
-/// read.
+/// Reads a setting as a string, in the format of `gossip_pool_config_set`. Encryption keys can't
+/// be read.
 ///
 /// Memory: `buf` and `len` as in *Buffers*. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, BUFFER_TOO_SMALL; CONFIG for an unknown key.
@@ -135,8 +136,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_config_add_key(
 }
 
 /// Makes pools with this configuration send their events to `queue` instead of a delegate. NULL
-/// removes the queue. Each event carries `tag`, a number of your choice. `asks` combines the
-/// `gossip_ask_t` that you will answer.
+/// removes the queue. Each event carries `tag`, a number of your choice. `asks` selects the
+/// questions that you will answer: see `gossip_ask_t`.
 ///
 /// Memory: `queue` must still be open when you register the pool. Threads: one at a time.
 /// Blocks: no.
@@ -245,7 +246,7 @@ pub extern "C" fn gossip_pool_config_free(config: Option<Box<gossip_pool_config_
     getter((), || drop(config));
 }
 
-/// Returns the number of keys in a pool configuration.
+/// Returns the number of settings in a pool configuration.
 ///
 /// Memory: none. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
@@ -253,8 +254,8 @@ pub extern "C" fn gossip_pool_config_key_count() -> usize {
     getter(0, || KEYS.len())
 }
 
-/// Describes the key at `index`: its name, its `gossip_key_kind_t`, its range and its meaning. Each
-/// out-parameter may be NULL.
+/// Describes the setting at `index`: its name, its `gossip_key_kind_t`, its range and its meaning.
+/// Each out-parameter may be NULL.
 ///
 /// Memory: the strings are static. Threads: any. Blocks: no.
 /// Status: NOT_FOUND if `index` is out of range.
@@ -284,10 +285,10 @@ pub(crate) fn pool_id(id: i32) -> Result<u8, Failure> {
     })
 }
 
-/// The label for `field`; one that is too long is refused before it is read.
+/// Reads the label for `field`. A label that is too long is refused.
 ///
 /// # Safety
-/// That of `bytes`.
+/// As for `bytes`.
 pub(crate) unsafe fn label_of<'a>(
     field: &'static str,
     label: *const c_void,

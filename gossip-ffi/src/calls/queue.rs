@@ -176,12 +176,12 @@ pub extern "C-unwind" fn gossip_queue_fd(
 /// Makes the queue write one byte to `wake_fd` when an event arrives or the queue is closed. Use it
 /// in runtimes that can only watch their own pipes and sockets. `wake_fd` must have `O_NONBLOCK`;
 /// -1 removes it. No further byte is written until you poll, so read the byte and then poll until
-/// AGAIN. On macOS this sets `F_SETNOSIGPIPE` on the pipe or socket.
-/// An eventfd works too, and is incremented by 1.
+/// AGAIN. An eventfd works too, and is incremented by 1. On macOS this function sets
+/// `F_SETNOSIGPIPE` on the pipe or socket.
 ///
 /// Memory: the queue keeps a duplicate of `wake_fd`, so you may close the original. Threads: any.
 /// Blocks: no.
-/// Status: NULL_ARG, FORKED, RESOURCE_LIMIT; INVALID_ARG if `wake_fd` is not open or blocks.
+/// Status: NULL_ARG, FORKED, RESOURCE_LIMIT; INVALID_ARG if `wake_fd` is closed or blocking.
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn gossip_queue_set_wake_fd(
     queue: Option<&gossip_queue_t>,
@@ -204,7 +204,7 @@ fn duplicate(fd: gossip_fd_t) -> Result<Own<File>, Failure> {
         Err(Failure::argument(GOSSIP_ERR_INVALID_ARG, "wake_fd", format!("is {fd}, which {rule}")))
     };
     let duplicated = Own::open(|| {
-        // SAFETY: `fcntl` takes any number and says which is no descriptor.
+        // SAFETY: `fcntl` accepts any number, and fails for an invalid file descriptor.
         match unsafe { libc::fcntl(fd, libc::F_DUPFD_CLOEXEC, 3) } {
             -1 => Err(io::Error::last_os_error()),
             // SAFETY: a descriptor that was just made has no other owner.
@@ -219,7 +219,7 @@ fn duplicate(fd: gossip_fd_t) -> Result<Own<File>, Failure> {
     // SAFETY: as above.
     let flags = unsafe { libc::fcntl(copy.as_raw_fd(), libc::F_GETFL) };
     if flags & libc::O_NONBLOCK == 0 {
-        return refused("blocks: set O_NONBLOCK");
+        return refused("is blocking; set O_NONBLOCK");
     }
     disable_sigpipe(&*copy)?;
     Ok(copy)

@@ -24,10 +24,10 @@ fn member_of(member: Option<&gossip_member_t>) -> Result<&Member, Failure> {
     Ok(some(member, "to")?.member())
 }
 
-/// A message that is to go in a datagram.
+/// Reads a message that must fit in a datagram.
 ///
 /// # Safety
-/// That of `bytes`.
+/// As for `bytes`.
 pub(crate) unsafe fn datagram<'a>(data: *const c_void, len: usize) -> Result<&'a [u8], Failure> {
     // SAFETY: this function's contract is the same.
     unsafe { bytes_up_to(DATAGRAM_MAX, data, len, "data") }
@@ -36,7 +36,7 @@ pub(crate) unsafe fn datagram<'a>(data: *const c_void, len: usize) -> Result<&'a
 /// Like [`datagram`], but the error names the pool's limit and points to the shared map.
 ///
 /// # Safety
-/// That of `bytes`.
+/// As for `bytes`.
 unsafe fn broadcast_data<'a>(pool: &Pool, data: *const c_void, len: usize) -> Result<&'a [u8], Failure> {
     if len > DATAGRAM_MAX && !data.is_null() {
         let limit = pool.max_broadcast_size();
@@ -51,7 +51,7 @@ unsafe fn broadcast_data<'a>(pool: &Pool, data: *const c_void, len: usize) -> Re
     unsafe { datagram(data, len) }
 }
 
-/// The target that `to` names, and what is left of the time afterwards.
+/// The target that `to` names, and the time that remains after the lookup.
 fn look_up(pool: &Pool, to: &str, timeout: Timeout) -> Result<(Target, Duration), Failure> {
     timeout.classify(pool.look_up(to, timeout.duration()))
 }
@@ -66,8 +66,8 @@ fn look_up(pool: &Pool, to: &str, timeout: Timeout) -> Result<(Target, Duration)
 /// again.
 ///
 /// Memory: copies the bytes. Threads: any. Blocks: up to `timeout_ms`.
-/// Status: NULL_ARG, TOO_LARGE, INVALID_STATE before the start or after a leave, CLOSED, FORKED;
-/// AGAIN or TIMEOUT if the queue is full.
+/// Status: NULL_ARG, TOO_LARGE, INVALID_STATE before the start or after a leave, CLOSED, FORKED,
+/// CANCELLED; AGAIN or TIMEOUT if the queue is full.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_broadcast(
     pool: Option<&gossip_pool_t>,
@@ -166,7 +166,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_send_to_address(
 /// Memory: copies the bytes; borrows `to`. Threads: any. Blocks: up to `timeout_ms`, only to
 /// resolve a host name.
 /// Status: NULL_ARG, INVALID_UTF8, TOO_LARGE, INVALID_STATE before the start, CLOSED, FORKED, the
-/// errors of a *target*, AGAIN, TIMEOUT.
+/// errors of a *target*, CANCELLED, AGAIN, TIMEOUT.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_pool_send_best_effort_to(
     pool: Option<&gossip_pool_t>,
@@ -250,7 +250,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_send_reliable_to(
 /// Pings a member and measures the round trip. `rtt_ns` may be NULL.
 ///
 /// Memory: borrows `to`; `rtt_ns` is written on success. Threads: any. Blocks: up to `timeout_ms`.
-/// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED; NO_RESPONSE; AGAIN, TIMEOUT.
+/// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED; NO_RESPONSE; AGAIN,
+/// TIMEOUT.
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn gossip_pool_ping(
     pool: Option<&gossip_pool_t>,
@@ -267,7 +268,8 @@ pub extern "C-unwind" fn gossip_pool_ping(
     })
 }
 
-/// Like `gossip_pool_ping`, but pings a *target*. A node ignores pings for another name.
+/// Like `gossip_pool_ping`, but pings a *target*. If that has a name, only the node of that name
+/// responds.
 ///
 /// Memory: borrows `to`; `rtt_ns` is written on success. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: as gossip_pool_ping; INVALID_UTF8, the errors of a *target*.

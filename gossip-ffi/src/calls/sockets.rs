@@ -101,7 +101,7 @@ const FDS: &str = "LISTEN_FDS";
 /// SD_LISTEN_FDS_START in sd_listen_fds(3).
 const FIRST: gossip_fd_t = 3;
 
-/// The descriptors that the environment promises to this process, all of them open.
+/// The file descriptors that the environment names for this process. Fails unless all are open.
 fn passed() -> Result<Vec<gossip_fd_t>, Failure> {
     let (pid, count) = (variable(PID)?, variable(FDS)?);
     let own = i64::from(process::id());
@@ -144,7 +144,7 @@ fn variable(name: &'static str) -> Result<i64, Failure> {
     text.parse().ok().filter(|number| *number >= 0).ok_or_else(wrong)
 }
 
-/// Duplicates of the sockets behind `fds`, sorted, and which mode (`F_GETFL`) each is in.
+/// Duplicates `fds`, sorted into TCP and UDP. Also returns the flags (`F_GETFL`) of each original.
 fn duplicate(fds: &[gossip_fd_t]) -> Result<(Sockets, Vec<(gossip_fd_t, i32)>), Failure> {
     let mut sockets = Sockets::default();
     let mut modes = Vec::with_capacity(fds.len());
@@ -167,8 +167,8 @@ fn duplicate(fds: &[gossip_fd_t]) -> Result<(Sockets, Vec<(gossip_fd_t, i32)>), 
 }
 
 fn control(fd: gossip_fd_t, command: i32, argument: i32) -> io::Result<i32> {
-    // SAFETY: the commands of this file take a number and touch no memory; a number that is
-    // no descriptor is an error.
+    // SAFETY: the commands of this file take a number and touch no memory; an invalid file
+    // descriptor is an error.
     match unsafe { libc::fcntl(fd, command, argument) } {
         -1 => Err(io::Error::last_os_error()),
         result => Ok(result),
@@ -178,7 +178,7 @@ fn control(fd: gossip_fd_t, command: i32, argument: i32) -> io::Result<i32> {
 fn socket_type(socket: &OwnedFd) -> io::Result<i32> {
     let mut kind = 0;
     let mut len = libc::socklen_t::try_from(size_of::<i32>()).unwrap_or(4);
-    // SAFETY: both places are ours and as large as is said.
+    // SAFETY: both variables are local, and `len` is the size of `kind`.
     let result = unsafe {
         let kind = (&raw mut kind).cast();
         libc::getsockopt(socket.as_raw_fd(), libc::SOL_SOCKET, libc::SO_TYPE, kind, &raw mut len)

@@ -1,5 +1,4 @@
-//! Counters, by name, and the metrics as text. Names and presence may change between versions; the way to read
-//! them does not.
+//! Counters by name, and the metrics as text.
 
 use std::ffi::c_char;
 use std::mem::MaybeUninit;

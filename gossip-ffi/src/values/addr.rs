@@ -113,7 +113,7 @@ pub unsafe extern "C-unwind" fn gossip_addr_format(
 /// Copies addresses to the caller's array.
 ///
 /// # Safety
-/// That of `fill_array`.
+/// As for `fill_array`.
 pub(crate) unsafe fn fill_addrs(
     all: &[SocketAddr],
     addrs: *mut gossip_addr_t,

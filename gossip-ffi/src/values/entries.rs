@@ -9,7 +9,7 @@ use std::time::UNIX_EPOCH;
 use gossip_core::{MapChange, MapEntry, Time};
 
 use crate::border::entry::getter;
-use crate::border::pointers::{lend_terminated, offer, terminated};
+use crate::border::pointers::{lend_bytes, lend_terminated, offer, terminated};
 use crate::border::timeout::nanos;
 
 /// A list of entries of the shared map. It is immutable and thread-safe.
@@ -92,7 +92,7 @@ pub extern "C" fn gossip_entry_key(entry: Option<&gossip_entry_t>) -> *const c_c
 }
 
 /// Returns the value of an entry, which isn't NUL-terminated. Returns NULL and a length of 0 if an
-/// event reports that the entry is gone, and for NULL. `len` may be NULL.
+/// event reports that the entry is gone, or if `entry` is NULL. `len` may be NULL.
 ///
 /// Memory: lives as long as `entry`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
@@ -102,7 +102,7 @@ pub extern "C" fn gossip_entry_value(
 ) -> *const c_void {
     let value = getter(None, || entry.filter(|entry| !entry.is_removed).map(|entry| entry.entry.value()));
     offer(len, value.map_or(0, <[u8]>::len));
-    value.map_or(ptr::null(), |value| value.as_ptr().cast())
+    value.map_or(ptr::null(), |value| lend_bytes(value).cast())
 }
 
 /// Returns the name of the member that wrote an entry, like `gossip_member_name`.

@@ -13,7 +13,7 @@ use gossip_fork::Origin;
 
 use crate::border::entry::{getter, uncancellable};
 use crate::border::failure::Failure;
-use crate::border::pointers::{lend_terminated, offer, some, terminated};
+use crate::border::pointers::{lend_bytes, lend_terminated, offer, some, terminated};
 use crate::border::status::Status::{GOSSIP_ERR_NOT_FOUND, GOSSIP_OK};
 use crate::border::status::gossip_status_t;
 use crate::border::timeout::nanos;
@@ -49,7 +49,7 @@ pub struct gossip_event_t {
     /// The name and address of the node that sent a state.
     state_sender: Option<Box<(Box<[u8]>, SocketAddr)>>,
     pub(crate) outcome: Option<Box<Outcome>>,
-    /// For a question: the answer, until it is given.
+    /// Set until a question has been answered.
     pub(crate) answer: Option<Box<Mutex<Option<Answer>>>>,
     pub(crate) origin: Origin,
 }
@@ -277,7 +277,7 @@ pub extern "C" fn gossip_event_step(event: Option<&gossip_event_t>) -> i32 {
 }
 
 /// Returns the bytes of a message, state, ack payload or name, depending on the type. They aren't
-/// NUL-terminated. For other events the length is 0. `len` may be NULL.
+/// NUL-terminated. For other events the length is 0. The pointer is never NULL. `len` may be NULL.
 ///
 /// Memory: the bytes live as long as `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
@@ -287,7 +287,7 @@ pub extern "C" fn gossip_event_data(
 ) -> *const u8 {
     let data: &[u8] = getter(&[], || event.map_or(&[], gossip_event_t::data));
     offer(len, data.len());
-    data.as_ptr()
+    lend_bytes(data)
 }
 
 /// Returns the source address of a MESSAGE, like `gossip_message_from`.

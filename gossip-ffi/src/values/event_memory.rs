@@ -18,7 +18,7 @@ thread_local! {
 const SPARE_MAX: usize = 64;
 
 impl gossip_event_t {
-    /// For the program, which frees it.
+    /// Allocates an event that the program will free.
     pub(crate) fn boxed(event: Event) -> Box<Self> {
         let spare = SPARE.try_with(|spare| spare.borrow_mut().pop()).ok().flatten();
         Box::write(spare.unwrap_or_else(Box::new_uninit), event.into())

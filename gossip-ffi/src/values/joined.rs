@@ -12,7 +12,7 @@ use crate::border::status::gossip_status_t;
 
 /// The result of a join for each address. It is immutable.
 pub struct gossip_joined_t {
-    /// Each with why it was not reached, or `None`; those that were reached come first.
+    /// Each address with the reason why it failed, or `None`. Addresses that were reached come first.
     addrs: Vec<(CString, Option<CString>)>,
     reached: usize,
     untried: usize,

@@ -86,7 +86,7 @@ pub extern "C-unwind" fn gossip_message_from(
 ///
 /// The sender of a datagram is the member at its source address. A reliable message names its
 /// sender, unless it comes from a Go node. The name is empty if the sender is unknown or isn't a
-/// member, for example because it has left.
+/// member, for example because it has left, or has only just joined.
 ///
 /// Memory: lives as long as `message`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
@@ -132,8 +132,7 @@ pub extern "C" fn gossip_message_received_ns(message: Option<&gossip_message_t>)
 }
 
 /// Returns the name of the member that started a relayed broadcast, in the format of
-/// `gossip_message_sender_name`. Empty for direct messages and plain broadcasts, which can't be
-/// told apart.
+/// `gossip_message_sender_name`. Empty for direct messages and plain broadcasts.
 ///
 /// Memory: lives as long as `message`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
