@@ -39,7 +39,7 @@ enum {
 
 static const char *const pool_names[POOLS] = {"blue", "green"};
 
-static const char *name; /* ours */
+static const char *name; /* this node's name */
 static gossip_t *node;
 static gossip_pool_t *pools[POOLS];
 static gossip_listener_t *echo_listener;
@@ -49,7 +49,7 @@ static gossip_packets_t *packets;
 /* ---- events ---------------------------------------------------------------------- */
 
 /* Writes a JSON string. Names and messages come from the network, so they can be any
- * bytes: control characters are escaped, and what is not UTF-8 stays as it is. */
+ * bytes: control characters are escaped, and invalid UTF-8 is passed on unchanged. */
 static void put_string(const char *text, size_t len)
 {
     putchar('"');
@@ -106,7 +106,7 @@ static void die(const char *what, const gossip_error_t *err)
     exit(1);
 }
 
-/* ---- what the pools tell us ------------------------------------------------------- */
+/* ---- callbacks -------------------------------------------------------------------- */
 
 /* The user_data of a pool's callbacks is its id. */
 static int pool_id(void *user_data)

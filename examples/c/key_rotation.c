@@ -1,6 +1,6 @@
 /*
  * Changes the encryption key of a cluster, and then its label, while messages are being sent:
- * none is lost. Three nodes in one process stand for three machines.
+ * no message is lost. Three nodes in one process represent three machines.
  *
  *     ./key_rotation
  *

@@ -1,4 +1,4 @@
-// Two pools, a service of its own and an HTTP server on one port, all of it in one thread that waits
+// Two pools, a custom service and an HTTP server on one port, all in one thread that waits
 // in poll(2).
 //
 //     ./one_port blue 7946
@@ -105,7 +105,7 @@ private:
         }
     }
 
-    // Both ends may call each other at once, so neither waits for the answer here.
+    // Two nodes may call each other at the same time, so neither waits for the answer here.
     void call(gossip::member peer)
     {
         std::error_code ec;

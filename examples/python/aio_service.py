@@ -1,9 +1,9 @@
-"""A service of many processes in which each key has one owner, and everyone knows who it is.
+"""A service of many processes in which each key has one owner, and all members know which.
 
     aio_service.py ada                      in one terminal, which prints its address
-    aio_service.py bob 127.0.0.1:PORT       in the next ones
+    aio_service.py bob 127.0.0.1:PORT       in further terminals
 
-Then type keys: the owner of each counts how often it was asked for, whichever member you asked. Nothing
+Then type keys: the owner of each counts how often it was requested, through any member. Nothing
 is configured: owners follow from the members, and change when members come and go.
 """
 
@@ -17,11 +17,11 @@ import gossip
 from gossip import aio
 
 SERVICE = 0x0101
-"""The id of our protocol on the port that gossip uses: a key in a line, a count in a line."""
+"""The id of this protocol: one line with a key, answered by one line with a count."""
 
 
 class Owners:
-    """Who owns which key: by rendezvous hashing, in which few keys move when members change."""
+    """Assigns keys to members by rendezvous hashing, so that few keys move when the members change."""
 
     def __init__(self) -> None:
         self.members: dict[str, gossip.Member] = {}

@@ -2,7 +2,7 @@
 
     demo_node.py NAME
 
-It reports on standard output, one JSON object a line, and obeys standard input:
+It reports on standard output, one JSON object per line, and reads commands from standard input:
 
     join ADDR               join both pools
     members                 list the members of both
@@ -10,7 +10,7 @@ It reports on standard output, one JSON object a line, and obeys standard input:
     mux ADDR TEXT           ask ADDR's echo service
     http ADDR               ask ADDR's web server
     datagram ADDR TEXT      send a datagram from the shared port
-    quit                    say goodbye and end
+    quit                    leave and exit
 
 The end of its input ends it too, without leaving, as a crash would.
 """
@@ -34,7 +34,7 @@ printing = threading.Lock()
 
 
 def report(event: str, **facts: Any) -> None:
-    """Tells the driver what happened."""
+    """Prints an event."""
     with printing:
         print(json.dumps({"event": event, **facts}), flush=True)
 
@@ -70,7 +70,7 @@ def register_pools(node: gossip.Gossip) -> None:
 
 
 def serve_echo(node: gossip.Gossip) -> None:
-    """A line-based service of our own, on connections that begin with its id."""
+    """A line-based service, on connections that begin with its id."""
 
     class Echo(StreamRequestHandler):
         def handle(self) -> None:
@@ -84,7 +84,7 @@ def serve_echo(node: gossip.Gossip) -> None:
 
 
 def serve_http(node: gossip.Gossip) -> None:
-    """The standard library's web server, on connections that are for no pool and no listener."""
+    """The standard library's web server, on connections that belong to no pool or other listener."""
 
     class Hello(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
@@ -102,14 +102,14 @@ def serve_http(node: gossip.Gossip) -> None:
 
 
 def run_on(server: TCPServer, listener: gossip.Listener) -> None:
-    """Runs a server of the standard library on a listener of ours."""
+    """Runs a server of the standard library on a listener."""
     server.socket.close()
     server.socket = listener
     threading.Thread(target=server.serve_forever, daemon=True).start()
 
 
 def serve_datagrams(node: gossip.Gossip) -> gossip.Packets:
-    """Answers datagrams, and reports the answers to ours."""
+    """Answers datagrams, and reports the answers to this node's datagrams."""
     packets = node.packets()
 
     def serve() -> None:
@@ -125,7 +125,7 @@ def serve_datagrams(node: gossip.Gossip) -> gossip.Packets:
 
 
 def is_answer(text: str) -> bool:
-    """Whether a datagram is a node's answer, `NAME got: ...`, and wants none itself."""
+    """Whether a datagram is a node's answer, `NAME got: ...`, which mustn't be answered."""
     name, mark, _ = text.partition(" got: ")
     return bool(mark) and " " not in name
 
@@ -162,7 +162,7 @@ def join(node: gossip.Gossip, address: str) -> None:
 
 
 def obey(node: gossip.Gossip, packets: gossip.Packets) -> bool:
-    """Does what standard input says; whether it asked to quit, and did not just end."""
+    """Runs the commands on standard input. Returns whether the last one was `quit`."""
     commands: dict[str, Callable[..., object]] = {
         "join": lambda address: join(node, address),
         "members": lambda: report_members(node),

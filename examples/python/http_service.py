@@ -1,6 +1,6 @@
 """HTTP on the gossip port with nothing but the standard library: `http_service.py NAME [SEED...]`.
 
-curl http://127.0.0.1:PORT/             who is there
+curl http://127.0.0.1:PORT/             lists the members
 curl http://127.0.0.1:PORT/metrics      for Prometheus
 """
 
@@ -13,10 +13,10 @@ import gossip
 
 
 class Handler(BaseHTTPRequestHandler):
-    """Answers from what gossip knows; each request in a thread of its own."""
+    """Serves the member list and the metrics. Each request has its own thread."""
 
     node: gossip.Gossip
-    timeout = 2  # seconds: a client that says nothing must not keep the end waiting
+    timeout = 2  # seconds: a silent client mustn't delay the shutdown
 
     def do_GET(self) -> None:
         if self.path == "/metrics":
@@ -35,7 +35,7 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class Server(ThreadingHTTPServer):
-    """Waits at its end for requests that are being answered."""
+    """Finishes the running requests when it is closed."""
 
     daemon_threads = False
 
@@ -47,11 +47,11 @@ def main(name: str, *seeds: str) -> None:
         for number in (signal.SIGINT, signal.SIGTERM):
             signal.signal(number, lambda *_: node.stop_accepting())
         pool = node.register_pool(gossip.PoolConfig.local(1))
-        # Before the join: members that see this node may ask it at once.
+        # Before the join: members may connect as soon as they see this node.
         listener = node.listen_tcp()
         if seeds:
             pool.join(seeds, timeout=10)
-        # The server's own socket is not bound; the listener takes its place.
+        # The server's own socket is not bound; the listener replaces it.
         with Server(node.address, Handler, bind_and_activate=False) as httpd:
             print("http://{}:{}".format(*node.address), flush=True)
             # Instead of `serve_forever`: this ends when the listener does.

@@ -2,8 +2,8 @@
 
     key_rotation.py
 
-None is lost. Three nodes in one process stand for three machines; one of them sees to it that all take
-each step before anyone takes the next.
+No message is lost. Three nodes in one process represent three machines. One of them coordinates the change, so
+that all complete a step before the next begins.
 """
 
 import itertools
@@ -52,7 +52,7 @@ def show(news: MigrationProgress) -> None:
 
 
 def knock(what: str, seed: gossip.Pool, key: bytes, label: str) -> None:
-    """A node that joins later: returns whether the cluster accepts it."""
+    """Starts another node, and prints whether the cluster accepts it."""
     with gossip.Gossip(gossip.Config(name="late", bind_addr="127.0.0.1", bind_port=0)) as node:
         pool = node.register_pool(gossip.PoolConfig.local(1, keys=[key], label=label))
         try:

@@ -1,8 +1,8 @@
-"""A member of a Serf cluster: `serf_member.py NAME SEED...`, with `pip install msgpack`. A line typed here is a user event there.
+"""A member of a Serf cluster: `serf_member.py NAME SEED...`, with `pip install msgpack`. Each line that you type is sent as a user event.
 
-Serf puts its own messages into those of memberlist: a byte for the type and a msgpack map, as `serf/messages.go` of
-github.com/hashicorp/serf has them. With them this node has tags, sends and hears events, answers queries, and is said to have
-left when it leaves, not to have failed.
+Serf wraps its own messages in memberlist's: a byte for the type, then a msgpack map (see `serf/messages.go` in
+github.com/hashicorp/serf). This node uses them to publish tags, send and receive events, answer queries, and leave without
+being reported as failed.
 """
 
 import sys
@@ -64,10 +64,10 @@ class Serf(gossip.Delegate):
         if kind == QUERY:
             self.answer(fields)
         if kind != QUERY or not fields[b"Flags"] & NO_BROADCAST:
-            self.pool.broadcast(message.data)  # in Serf the receivers pass messages on
+            self.pool.broadcast(message.data)  # in Serf, receivers forward messages
 
     def answer(self, query: dict[bytes, Any]) -> None:
-        """Acknowledges a query if that is wanted, and answers those named `ping`. Filters are not looked at."""
+        """Acknowledges a query if that is wanted, and answers those named `ping`. Filters are ignored."""
         answer = {"LTime": query[b"LTime"], "ID": query[b"ID"], "From": self.name}
         answers = [{**answer, "Flags": ACK, "Payload": None}] if query[b"Flags"] & ACK else []
         if query[b"Name"] == b"ping":
@@ -97,7 +97,7 @@ serf = Serf(name)
 config = gossip.PoolConfig.lan(
     1,
     framing="bare",
-    broadcast_mode="plain",  # Serf's agents do not understand relayed ones
+    broadcast_mode="plain",  # Serf's agents don't understand relayed broadcasts
     meta=tags(role="python"),
     delegate_protocol_version=5,
     delegate_protocol_min=2,

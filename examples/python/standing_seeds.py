@@ -3,7 +3,7 @@
     standing_seeds.py ada 7946 127.0.0.1:7946 127.0.0.1:7947
     standing_seeds.py ben 7947 127.0.0.1:7946 127.0.0.1:7947
 
-All have the same seeds; that one of them is the own address does no harm.
+All nodes use the same seeds, which may include their own address.
 """
 
 import sys

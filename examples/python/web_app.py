@@ -20,7 +20,7 @@ from starlette.routing import Route
 
 
 def application(node: aio.Gossip, pool: aio.Pool, heard: deque[str]) -> Starlette:
-    """What is served: the members, the latest messages, the metrics."""
+    """Serves the members, the latest messages and the metrics."""
 
     async def members(request: Request) -> JSONResponse:
         return JSONResponse(
@@ -60,7 +60,7 @@ async def main(name: str, *seeds: str) -> None:
     async with aio.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)) as node:
         pool = node.register_pool(gossip.PoolConfig.local(1, meta=b"role=web"))
         listening = asyncio.create_task(listen(pool))
-        # Before the join: members that see this node may ask it at once.
+        # Before the join: members may connect as soon as they see this node.
         listener = node.listen_tcp()
         if seeds:
             await pool.join(seeds, timeout=10)

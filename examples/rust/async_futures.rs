@@ -1,6 +1,6 @@
 //! The futures of a pool run on any executor: here on that of the crate `futures`, without tokio.
 //!
-//! `cargo run --bin async_futures`; a node joins another one, and prints who is there.
+//! `cargo run --bin async_futures`; a node joins another one, and prints the members.
 
 use std::time::Duration;
 

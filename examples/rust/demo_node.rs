@@ -1,7 +1,7 @@
 //! The Rust node of `make demo`: two pools, a muxed service, an HTTP service and a
-//! datagram service on one port, told what to do by lines on standard input.
+//! datagram service on one port, controlled by commands on standard input.
 //!
-//! `demo_node NAME`; prints one JSON object a line for everything that happens.
+//! `demo_node NAME`; prints one line of JSON for each event.
 
 use std::error::Error;
 use std::io::{self, BufRead, BufReader, Write};
@@ -73,7 +73,7 @@ fn serve_echo(listener: &Listener, name: &str) {
     }
 }
 
-/// Answers every HTTP request on the native listener alike.
+/// Answers every HTTP request on the native listener with the same page.
 fn serve_http(listener: &Listener, name: &str) {
     while let Ok((stream, _)) = listener.accept(None) {
         let answer = |mut stream: TcpStream| -> io::Result<()> {
@@ -89,7 +89,7 @@ fn serve_http(listener: &Listener, name: &str) {
     }
 }
 
-/// Answers datagrams of the application; answers to ours are reported.
+/// Answers datagrams, and reports the answers to this node's datagrams.
 fn serve_datagrams(packets: &Packets, name: &str) {
     while let Ok(packet) = packets.recv(None) {
         let text = String::from_utf8_lossy(&packet.bytes).into_owned();

@@ -9,8 +9,8 @@
  *     }
  *
  * nginx binds the port, as root, and keeps it over reloads. The node lives in the first worker, because threads do not
- * survive a fork. After a reload the next worker waits until that one has ended its node; what arrives meanwhile waits
- * in the sockets, and the others notice nothing. All workers show the page, from shared memory.
+ * survive a fork. After a reload the next worker waits until the old one has shut its node down. Traffic is queued
+ * in the sockets meanwhile, so other members see only a restart. All workers show the page, from shared memory.
  */
 #include <ngx_config.h>
 #include <ngx_core.h>
@@ -36,7 +36,7 @@ static ngx_event_t retry = {.data = &no_connection, .cancelable = 1};
 static gossip_t *node;
 static gossip_pool_t *pool;
 static gossip_queue_t *queue;
-static size_t received; /* messages, of which the last are kept */
+static size_t received; /* the number of messages; the latest are kept */
 static u_char messages[MESSAGES][TEXT];
 
 /* Names and messages may contain any bytes: control characters become blanks, so that each is one line. */

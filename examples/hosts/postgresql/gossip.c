@@ -122,8 +122,8 @@ static void warn(gossip_status_t status, gossip_error_t *err)
     gossip_error_free(err);
 }
 
-/* Sends some messages, so that events and signals have their turn between them; true if there may be more. What the
- * library has no room for now is put back. */
+/* Sends some messages, but not all, so that events and signals aren't delayed. Returns true if there may be more.
+ * Messages that don't fit in the broadcast queue are put back. */
 static bool send_outbox(void)
 {
     SPITupleTable *rows;

@@ -8,11 +8,11 @@
  *     GOSSIP.SEND text             to every other member
  *     GOSSIP.JOIN seed [seed ...]  adds seeds, and keeps trying to join them
  *
- * The arguments of the module are the keys of a node and its pool (docs/configuration.md). What comes in is published:
+ * The arguments of the module are the keys of a node and its pool (docs/configuration.md). The module publishes
  * messages in the channel gossip:messages, members in gossip:members, as "join red 10.0.0.2:7946".
  *
  * Redis has one thread that may call its functions, so everything comes through a queue, whose descriptor is in the
- * loop of the server. The node is made when the module is loaded: by then the server is a daemon if it wants to be one.
+ * loop of the server. The node is made when the module is loaded: by then the server has already daemonised.
  * The children that write snapshots hold neither its port nor its connections.
  */
 #include "redismodule.h"
