@@ -373,15 +373,24 @@ fn the_code_in_the_manual_compiles_and_its_program_runs() {
     let blocks = manual.split("```c\n").skip(1).filter_map(|rest| rest.split("```").next());
     let blocks: Vec<_> = blocks.filter(|block| !block.contains("uv_")).collect();
     assert!(blocks.len() > 4, "only {} blocks found", blocks.len());
-    let headers = ["sys/epoll.h", "sys/socket.h", "unistd.h"];
+    let headers = ["gossip/gossip.h", "string.h", "sys/socket.h", "unistd.h"];
     let includes = headers.map(|header| format!("#include <{header}>\n")).concat();
     let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join("manual.c");
-    // The first block is a program, and the others add functions to it.
+    // One block is the event loop, and the others add functions to it.
     fs::write(&source, format!("#define _GNU_SOURCE\n{includes}{}", blocks.concat()))
         .expect("it can be written");
     let program = compile(source.to_str().expect("the path is text"));
 
-    run(Command::new(program).args(["blue", "0"]));
+    let mut ada = Chatter::start(&program, &["ada", "0"]);
+    let addr = ada.hears("ada joined at ").split_off("ada joined at ".len());
+    ada.hears("message: hello");
+    let mut bob = Chatter::start(&program, &["bob", "0", &addr]);
+    // One greeting is bob's own.
+    bob.hears("message: hello");
+    bob.hears("message: hello");
+    bob.obeys_sigterm();
+    ada.hears("bob is gone: left");
+    ada.obeys_sigterm();
 }
 
 #[test]

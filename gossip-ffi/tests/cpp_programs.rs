@@ -247,6 +247,28 @@ fn the_example_in_the_header_compiles() {
 }
 
 #[test]
+fn the_fragments_in_the_manual_compile() {
+    if !has("g++", "the fragments in cpp.md") {
+        return;
+    }
+    let manual = fs::read_to_string(root().join("docs/cpp.md")).expect("docs/cpp.md is there");
+    let blocks = manual.split("```cpp\n").skip(1).filter_map(|rest| rest.split("```").next());
+    // tests/demo runs the program, and loops.rs checks the fragment for asio.
+    let fragments = blocks.filter(|block| !block.contains("int main") && !block.contains("async_wait"));
+    let scopes: Vec<_> = fragments.map(|fragment| format!("{{\n{fragment}}}\n")).collect();
+    assert!(scopes.len() > 2, "only {} fragments found", scopes.len());
+    let text = format!(
+        "#include <gossip/gossip.hpp>\n#include <iostream>\nusing namespace std::chrono_literals;\n\
+         void f(gossip::node &node, gossip::pool &pool, gossip::texts &seeds) {{\n{}}}\n",
+        scopes.concat()
+    );
+
+    let mut check = Command::new("g++");
+    check.args(["-std=c++17", "-fsyntax-only"]).arg("-I").arg(include_dir());
+    run(check.arg(written("manual.cpp", &text)));
+}
+
+#[test]
 fn the_chat_tells_who_is_there_and_what_they_say() {
     if !has("g++", "the chat") {
         return;

@@ -113,7 +113,7 @@ fn the_functions_and_tests_that_pages_name_exist() {
     let mut seen = 0;
     for (file, section) in [
         ("docs/concepts.md", "\n## Names in each language"),
-        ("docs/security.md", "\n## What protects the node"),
+        ("gossip-core/tests/docs/security.md", "\n## What protects the node"),
     ] {
         let page = read(file);
         let (_, rest) = page.split_once(section).unwrap();
@@ -131,4 +131,15 @@ fn the_functions_and_tests_that_pages_name_exist() {
         }
     }
     assert!(seen > 60, "only {seen} words seen");
+}
+
+#[test]
+fn every_claim_about_security_has_a_test() {
+    let (page, tests) = (read("docs/security.md"), read("gossip-core/tests/docs/security.md"));
+    let section = page.split("\n## ").find(|section| section.starts_with("What protects the node")).unwrap();
+    let claims: Vec<_> = section.lines().filter_map(|line| line.strip_prefix("- ")).collect();
+    let tested: Vec<_> =
+        tests.lines().filter_map(|row| row.strip_prefix("| ")?.split(" | ").next()).skip(2).collect();
+
+    assert_eq!(claims, tested);
 }
