@@ -8,11 +8,12 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
+from unittest import mock
 
 import gossip
 import pytest
 from gossip import aio
-from loops import Main, until
+from loops import Main, cancelled, until
 from support import DEADLINE, config, need, pool_config
 from test_lifecycle import run as run_script
 
@@ -37,6 +38,30 @@ def test_a_block_that_a_cancel_scope_ends_says_goodbye_and_frees_its_port(inner:
     if inner == "server":
         need("uvicorn")
     asyncio.run(main())
+
+
+def test_the_end_of_the_block_also_leaves_synchronous_pools() -> None:
+    async def main() -> None:
+        async with aio.Gossip(config("witness")) as witness:
+            pool = witness.register_pool(pool_config())
+            left = pool.events(gossip.MemberLeft)
+            async with aio.Gossip(config("a")) as node:
+                node.sync.register_pool(pool_config())
+                await pool.join([node.address])
+            assert not (await asyncio.wait_for(left.get(), DEADLINE)).failed
+
+    asyncio.run(main())
+
+
+def test_a_listener_that_was_wrapped_before_a_fork_is_unwatched_in_the_child(node: gossip.Gossip) -> None:
+    async def main(listener: aio.Listener) -> None:
+        await cancelled(listener.accept())
+        assert not asyncio.get_running_loop().remove_reader(listener.sync)
+
+    with node.listen_tcp() as sync:
+        with mock.patch("os.getpid", return_value=os.getppid()):
+            listener = aio.Listener(sync)
+        asyncio.run(main(listener))
 
 
 # https://github.com/python/cpython/pull/117029

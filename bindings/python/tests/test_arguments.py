@@ -4,6 +4,7 @@ import asyncio
 import warnings
 from collections.abc import Callable
 from typing import Any
+from unittest import mock
 
 import gossip
 import pytest
@@ -212,6 +213,30 @@ def test_a_name_is_looked_up_among_the_members_first(make_node: MakeNode) -> Non
             assert await pool.send_reliable("localhost", b"stream") is gossip.Delivery.ACKNOWLEDGED
 
     asyncio.run(main())
+
+
+def test_a_member_with_a_slash_in_its_name_is_a_seed_and_a_target(make_node: MakeNode) -> None:
+    a, b = (make_node(name).register_pool(pool_config()) for name in ("a", "shop/web"))
+
+    assert a.join([b.local_node], timeout=20).joined == (b.local_node.address,)
+    assert a.doctor(b.local_node, timeout=20).address == b.local_node.address
+
+
+def test_a_coroutine_sends_to_an_ip_address_without_a_thread() -> None:
+    async def main() -> None:
+        async with aio.Gossip(config("a")) as node:
+            pool = node.register_pool(pool_config())
+            with mock.patch("threading.Thread.start", side_effect=AssertionError):
+                assert await pool.ping("{}:{}".format(*node.address), timeout=20) > 0
+
+    asyncio.run(main())
+
+
+def test_a_shutdown_with_an_invalid_timeout_changes_nothing(node: gossip.Gossip) -> None:
+    with pytest.raises(ValueError, match="timeout"):
+        node.shutdown(-1)
+
+    assert node.state == "running"
 
 
 def test_a_simulated_node_finds_members_by_name() -> None:

@@ -42,6 +42,22 @@ def test_a_quick_restart_and_a_suspicion_are_reported() -> None:
         assert usual.drain() == []
 
 
+def test_wait_for_notices_a_refutation() -> None:
+    with Simulation(1) as sim:
+        a, b = joined(sim, 2, LOCAL)
+        b.pause()
+        sim.wait(a.wait_for(lambda pool: pool.member("n001").state is gossip.MemberState.SUSPECT))
+        sim.call_later(0.1, b.resume)
+
+        sim.wait(a.wait_for(lambda pool: pool.member("n001").state is gossip.MemberState.ALIVE))
+
+
+def test_wait_for_checks_its_condition_once_more_at_the_timeout(node: gossip.Gossip) -> None:
+    answers = iter([False, True])
+
+    node.register_pool(pool_config()).wait_for(lambda pool: next(answers), timeout=0.05)
+
+
 def test_a_state_names_its_sender(make_node: MakeNode) -> None:
     a, watcher = make_node("a"), Watcher()
     a.register_pool(pool_config()).set_local_state(b"warm")

@@ -328,6 +328,21 @@ def test_packets_wait_like_a_socket(node: gossip.Gossip) -> None:
         assert packets.recvfrom() == (b"one", other.getsockname())
 
 
+def test_packets_receive_into_a_buffer_and_without_waiting(node: gossip.Gossip) -> None:
+    buffer = bytearray(4)
+    with node.packets() as packets:
+        packets.settimeout(DEADLINE)
+        with pytest.raises(BlockingIOError):
+            packets.recv(100, socket.MSG_DONTWAIT)
+        assert packets.sendto(memoryview(b"h.e.l.l.o")[::2], node.address) == 5
+        packets.sendto(b"xyz", node.address)
+
+        assert (packets.recvfrom_into(buffer), buffer) == ((4, node.address), bytearray(b"hell"))
+        assert (packets.recv_into(buffer, 2), buffer) == (2, bytearray(b"xyll"))
+    with pytest.raises(gossip.ClosedError, match="the port is closed"):
+        packets.sendto(b"late", node.address)
+
+
 def test_what_looks_like_gossip_is_not_sent(node: gossip.Gossip) -> None:
     with node.packets() as packets, pytest.raises(ValueError, match="0xfe"):
         packets.sendto(b"\xfe\x01", node.address)

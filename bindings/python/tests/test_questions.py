@@ -62,6 +62,35 @@ def test_a_merge_is_refused(make_node: MakeNode, refusal: str, caplog: pytest.Lo
     assert ("notify_merge raised" in caplog.text) == (refusal != "rejects")
 
 
+def test_questions_continue_after_a_reason_with_invalid_utf8(make_node: MakeNode) -> None:
+    class Guard(gossip.Delegate):
+        def notify_alive(self, member: gossip.Member) -> None:
+            if member.name == "b":
+                name = b"\xff".decode(errors="surrogateescape")
+                raise gossip.Rejected(f"{name} is unknown")
+
+    a = make_node("a").register_pool(pool_config(), Guard())
+    for name in "bc":
+        make_node(name).register_pool(pool_config()).join([a._node.address], timeout=DEADLINE)
+
+    a.wait_for(lambda pool: "c" in pool, timeout=DEADLINE)
+
+
+def test_a_failed_question_gets_its_default_immediately(make_node: MakeNode, caplog: pytest.LogCaptureFixture) -> None:
+    class Broken(gossip.Delegate):
+        def local_state(self, join: bool) -> bytes:
+            raise ValueError("no state")
+
+    recorder = Recorder()
+    a = make_node("a").register_pool(pool_config(query_timeout=2 * DEADLINE, tcp_timeout=3 * DEADLINE), Broken())
+    a.set_local_state(b"published")
+    make_node("b").register_pool(pool_config(), recorder).join([a._node.address], timeout=DEADLINE)
+
+    assert recorder.wait_for("merge_remote_state")[0] == b"published"
+    # The record keeps the traceback, and with it the question.
+    assert any(record.exc_info for record in caplog.records)
+
+
 def test_the_state_for_others_is_asked_for(make_node: MakeNode) -> None:
     class State(gossip.Delegate):
         def local_state(self, join: bool) -> bytes | None:

@@ -17,6 +17,7 @@ __all__ = [
     "check_id",
     "count",
     "direct",
+    "is_address",
     "joined",
     "limit",
     "name_of",
@@ -109,6 +110,17 @@ def direct(target: Target) -> Peer | str:
         return b"", (str(ip_address(host)), port)
     except ValueError:
         return f"{host}:{port}"
+
+
+def is_address(text: str) -> bool:
+    """Whether the text is an IP address, with or without `name/` and a port."""
+    from ipaddress import ip_address
+
+    try:
+        ip_address(split(text.rpartition("/")[2])[0])
+    except ValueError:
+        return False
+    return True
 
 
 def name_of(name: str) -> bytes:

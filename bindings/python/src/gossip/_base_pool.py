@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from . import _core
-from ._address import Endpoint, Peer, Target, as_bytes, direct, name_of
+from ._address import Endpoint, Peer, Target, as_bytes, direct, is_address, name_of
 from ._caller import HookCaller
 from ._config import PoolConfig
 from ._keyring import Keyring
@@ -220,7 +220,7 @@ class BasePool:
 
     def _known(self, name: str) -> Member | None:
         """Finds a member by name, including dead members that are still remembered."""
-        if (member := self.find(name)) is None:
+        if (member := self.find(name)) is None and not is_address(name):
             with suppress(UnknownMemberError):
                 return self.explain(name).member
         return member

@@ -74,13 +74,17 @@ class HookCaller:
         """Handles an exception of the hook."""
         hook, _, _, answer = call
         if answer is not None and isinstance(error, Rejected):
-            answer.refuse(str(error))
+            # The reason may quote a member's name, which need not be valid UTF-8.
+            answer.refuse(str(error).encode(errors="backslashreplace").decode())
             return
         self.errors += 1
         try:
             self.report(call, error)
         finally:
-            if answer is not None and hook in _VERDICTS:
+            # A dropped answer gives the default too, but a traceback can keep it until the timeout.
+            if answer is not None and hook == "allow_tcp_ping":
+                answer.admit()
+            elif answer is not None:
                 answer.refuse(f"{hook} raised {type(error).__name__}")
 
     def report(self, call: Call, error: BaseException) -> None:

@@ -80,7 +80,11 @@ class BaseMap(MutableMapping[str, bytes]):
     @overload
     def pop(self, key: str, /, default: T) -> bytes | T: ...
     def pop(self, key: str, /, default: object = _REQUIRED) -> object:
-        """Deletes an entry, and returns its value. This isn't atomic: two members can pop the same entry."""
+        """Deletes an entry, and returns its value. This isn't atomic: two members can pop the same entry.
+
+        With a `default`, it also deletes an entry that hasn't arrived yet. Like `del`, it then uses space in the map
+        even if the key is missing.
+        """
         value = self[key] if default is _REQUIRED else self.get(key, default)
         self._pool.remove(key, self._is_own)
         return value

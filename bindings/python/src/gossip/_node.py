@@ -194,8 +194,8 @@ class Gossip(BaseNode, EventSource):
         """
         if self._ended:
             return
-        self._closed = True
         wait, begun = limit(timeout), monotonic()
+        self._closed = True
         try:
             # Before the listeners: what waits in them goes to the next node over the same sockets.
             self._core.shutdown(wait)

@@ -48,13 +48,24 @@ class Packets(QueueSocket[tuple[bytes, Any]]):
         return packets
 
     def recv(self, bufsize: int = 65535, flags: int = 0, /) -> bytes:
-        """Waits for a datagram, within this socket's timeout."""
+        """Waits for a datagram, within this socket's timeout. The only flag that has an effect is `MSG_DONTWAIT`."""
         return self.recvfrom(bufsize, flags)[0]
 
     def recvfrom(self, bufsize: int = 65535, flags: int = 0, /) -> tuple[bytes, Any]:
         """Like `recv`, but also returns the sender's address."""
-        data, address = self._next(self.gettimeout())
+        data, address = self._next(0 if flags & socket.MSG_DONTWAIT else self.gettimeout())
         return data[:bufsize], address
+
+    def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
+        """Like `recv`, but writes into a buffer, and returns the number of bytes."""
+        return self.recvfrom_into(buffer, nbytes, flags)[0]
+
+    def recvfrom_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> tuple[int, Any]:
+        """Like `recv_into`, but also returns the sender's address."""
+        with memoryview(buffer).cast("B") as view:
+            data, address = self.recvfrom(min(nbytes or len(view), len(view)), flags)
+            view[: len(data)] = data
+        return len(data), address
 
     def sendto(self, data: Any, /, *args: Any) -> int:
         """Sends a datagram from the gossip port: `sendto(data, target)`.
@@ -66,7 +77,7 @@ class Packets(QueueSocket[tuple[bytes, Any]]):
         if isinstance(source := self._source, ClosedSource):
             raise ClosedError("the port is closed")
         cast(_core.Packets, source).send_to(data, _resolve(_target(target)))
-        return len(memoryview(data).cast("B"))
+        return memoryview(data).nbytes
 
     def __iter__(self) -> Iterator[Packet]:
         """Receives datagrams until the socket is closed."""

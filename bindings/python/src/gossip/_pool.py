@@ -1,6 +1,7 @@
 """The synchronous API of a pool."""
 
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
@@ -13,7 +14,7 @@ from ._dispatcher import HOOKS_END, Serving
 from ._events import CHANGES, Call, Event, event, hooks_of, message
 from ._late import Late
 from ._migration import MigrationProgress, MigrationReport, Step, progress_of
-from ._requests import complete, seed_of, seeds_of, unmet, wanted, wanted_of
+from ._requests import complete, recheck_in, seed_of, seeds_of, unmet, wanted, wanted_of
 from ._source import EventSource
 from ._subscription import Subscription
 from ._types import Buffer, Delivery, JoinResult, Member, Message
@@ -238,15 +239,15 @@ class Pool(BasePool, EventSource):
         wanted = wanted_of(condition)
         deadline = deadline_of(limit(timeout))
         with self.events(*CHANGES, maxsize=1, snapshot=False) as changes:
-            while not wanted(self):
-                try:
-                    # Also if events never stop coming.
-                    if left(deadline) == 0 and not changes.ended:
-                        raise TimeoutError
-                    changes.get(left(deadline))
-                    changes.drain()
-                except TimeoutError:
-                    raise TimeoutError(unmet(condition, len(self), timeout)) from None
+            while True:
+                pause = recheck_in(condition, self)
+                if wanted(self):
+                    return
+                if (rest := left(deadline)) == 0 and not changes.ended:
+                    raise TimeoutError(unmet(condition, len(self), timeout))
+                with suppress(TimeoutError):
+                    changes.get(min((wait for wait in (rest, pause) if wait is not None), default=None))
+                changes.drain()
 
     def __repr__(self) -> str:
         return f"<gossip.Pool {self.id} of {self._node.node_name!r}>"

@@ -5,10 +5,10 @@ from typing import Any, TypeAlias, TypeVar
 
 from ._address import Endpoint, Seconds, as_bytes, joined, seconds
 from ._migration import MigrationKind, MigrationReport, Step
-from ._types import Buffer, Member
+from ._types import Buffer, Member, MemberState
 from .errors import MigrationError
 
-__all__ = ["complete", "seed_of", "seeds_of", "unmet", "wanted", "wanted_of"]
+__all__ = ["complete", "recheck_in", "seed_of", "seeds_of", "unmet", "wanted", "wanted_of"]
 
 T = TypeVar("T")
 
@@ -26,10 +26,23 @@ def seeds_of(seeds: Iterable[Endpoint | Member]) -> list[str]:
 def seed_of(seed: Endpoint | Member) -> str:
     """A seed as the core reads it; text goes as it is, so that `name/host:port` works."""
     if isinstance(seed, Member):
-        return f"{seed.name}/{seed.endpoint}"
+        # The format can't express a name with a slash or with invalid UTF-8.
+        return f"{seed.name}/{seed.endpoint}" if _is_plain(seed.name) else seed.endpoint
     if isinstance(seed, str):
         return seed
     return joined(seed)
+
+
+def _is_plain(name: str) -> bool:
+    return "/" not in name and name.encode(errors="replace").decode() == name
+
+
+def recheck_in(condition: object, members: Iterable[Member]) -> float | None:
+    """Returns how long `wait_for` may wait for an event. No event reports that a suspect is alive again.
+
+    Call it before the condition, so that a refutation between the two isn't missed.
+    """
+    return 0.2 if callable(condition) and any(member.state is MemberState.SUSPECT for member in members) else None
 
 
 def wanted_of(condition: "int | Callable[[T], object]") -> "Callable[[T], object]":

@@ -169,8 +169,9 @@ class Gossip(BaseNode, EventSource):
         If some pools fail to leave, the first error is raised after all have finished.
         """
         wait = limit(self.config.leave_timeout if timeout is None else timeout)
-        pools = self.pools.values()
-        outcomes = await asyncio.gather(*(pool.leave(wait) for pool in pools), return_exceptions=True)
+        # This includes pools that were registered through `sync`.
+        leaves = [self._calls.run(self._calls.core.leave, pool._core, wait) for pool in self._sync.pools.values()]
+        outcomes = await asyncio.gather(*leaves, return_exceptions=True)
         for outcome in outcomes:
             # One that has left already is no reason to complain.
             if isinstance(outcome, BaseException) and not isinstance(outcome, NotJoinedError):

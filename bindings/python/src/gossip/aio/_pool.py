@@ -3,16 +3,17 @@
 import asyncio
 import socket
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from time import monotonic
 from typing import Literal, overload
 
-from .._address import Endpoint, Peer, Seconds, Target, as_bytes, limit, seconds
+from .._address import Endpoint, Peer, Seconds, Target, as_bytes, is_address, limit, seconds
 from .._base_pool import BasePool
 from .._diagnosis import Diagnosis
 from .._events import CHANGES
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._pool import Pool as SyncPool
-from .._requests import complete, seed_of, seeds_of, unmet, wanted, wanted_of
+from .._requests import complete, recheck_in, seed_of, seeds_of, unmet, wanted, wanted_of
 from .._types import Buffer, Delivery, JoinResult, Member, Message
 from .._wait import deadline_of, left
 from ._calls import Calls
@@ -252,8 +253,13 @@ class Pool(BasePool, EventSource):
         scope = asyncio.timeout(limit(timeout))
         try:
             async with scope, self.events(*CHANGES, maxsize=1, snapshot=False) as changes:
-                while not wanted(self):
-                    await changes.get()
+                while True:
+                    pause = recheck_in(condition, self)
+                    if wanted(self):
+                        return
+                    with suppress(TimeoutError):
+                        async with asyncio.timeout(pause):
+                            await changes.get()
                     changes.drain()
         except TimeoutError:
             if scope.expired():
@@ -264,7 +270,7 @@ class Pool(BasePool, EventSource):
         return self._sync
 
     async def _peer(self, target: Target, timeout: float | None) -> Peer:
-        if isinstance(target, str) and self.find(target) is None:
+        if isinstance(target, str) and self.find(target) is None and not is_address(target):
             # Only the pool's task knows the names of dead members, and it may be busy.
             self._calls.bind()
             found = await threaded(self._direct, target)

@@ -38,7 +38,7 @@ class Watch:
         if self._loop is not loop:
             if self._loop is not None and not self._loop.is_closed():
                 raise RuntimeError(f"{self._what} belongs to {self._loop!r}, it cannot be used in {loop!r}")
-            self._loop, self._watched = loop, -1
+            self._loop, self._watched, self._process = loop, -1, os.getpid()
             self._waiting.clear()
         return loop
 
