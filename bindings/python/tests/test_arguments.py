@@ -43,13 +43,13 @@ NO_DELEGATES = [
     ("delegate", "not str"),
     (with_method("notify_join", lambda self: None), r"Own.notify_join must take \(self, member\)"),
     (type("Own", (gossip.Delegate,), {"notify_join": 5})(), "must be a function, not int"),
-    (with_method("notify_joined"), "is notify_join meant"),
-    (with_method("notify_member_joined"), "is notify_join meant"),
-    (with_method("notify_left"), "is notify_leave meant"),
-    (with_method("notify_message"), "is notify_msg meant"),
-    (with_method("notify_mesage"), "is notify_msg meant"),
-    (with_method("notify_updated"), "is notify_update meant"),
-    (with_method("merge_remote_sate"), "is merge_remote_state meant"),
+    (with_method("notify_joined"), "did you mean notify_join"),
+    (with_method("notify_member_joined"), "did you mean notify_join"),
+    (with_method("notify_left"), "did you mean notify_leave"),
+    (with_method("notify_message"), "did you mean notify_msg"),
+    (with_method("notify_mesage"), "did you mean notify_msg"),
+    (with_method("notify_updated"), "did you mean notify_update"),
+    (with_method("merge_remote_sate"), "did you mean merge_remote_state"),
 ]
 
 
@@ -90,7 +90,7 @@ def test_own_methods_of_a_delegate_are_no_mistake(node: gossip.Gossip) -> None:
     node.register_pool(pool_config(2), Duck())  # type: ignore[arg-type]
     # `notify_broadcasts_lost` came later than programs that have this one.
     for id, name in enumerate(("notify_slack", "notify_broadcast"), 3):
-        with pytest.warns(UserWarning, match=f"{name} is no hook, nothing calls it"):
+        with pytest.warns(UserWarning, match=f"{name} is not a hook and is never called"):
             node.register_pool(pool_config(id), with_method(name))
 
 
@@ -107,20 +107,20 @@ untyped: Any = gossip
         (lambda node: untyped.aio.Gossip("ada"), "config must be a Config, .*, not str"),
         (lambda node: node.register_pool(1), r"PoolConfig.lan\(1\), not int"),
         (lambda node: node.register_pool(node.config), "must be a PoolConfig, .*, not Config"),
-        (lambda node: node.events("MemberLeft"), "'MemberLeft' is no kind of event"),
-        (lambda node: node.events([gossip.MemberLeft]), "no kind of event"),
+        (lambda node: node.events("MemberLeft"), "must be a class .*, not 'MemberLeft'"),
+        (lambda node: node.events([gossip.MemberLeft]), "kind of event must be a class"),
         (lambda node: node.events(maxsize="9"), "maxsize must be int, not str"),
-        (lambda node: node.pool(1).join(None), "seeds must be several"),
-        (lambda node: node.pool(1).join(node.address), "seeds must be several"),
-        (lambda node: node.pool(1).join([("127.0.0.1", "7946")]), "an endpoint is"),
-        (lambda node: node.pool(1).ping(None), "an endpoint is .*, not NoneType"),
-        (lambda node: node.pool(1).send(5, b""), "an endpoint is .*, not int"),
-        (lambda node: node.pool(1).explain(node.address), "a member's name is str, not tuple"),
+        (lambda node: node.pool(1).join(None), "seeds must be a list"),
+        (lambda node: node.pool(1).join(node.address), "seeds must be a list"),
+        (lambda node: node.pool(1).join([("127.0.0.1", "7946")]), "an endpoint must be"),
+        (lambda node: node.pool(1).ping(None), "an endpoint must be .*, not NoneType"),
+        (lambda node: node.pool(1).send(5, b""), "an endpoint must be .*, not int"),
+        (lambda node: node.pool(1).explain(node.address), "a member's name must be str, not tuple"),
         (lambda node: node.pool(1).wait_for("3"), "a number of members or a function, not str"),
         (lambda node: untyped.Config(bind_addr=b"127.0.0.1"), "bind_addr must be a sequence, not bytes"),
-        (lambda node: untyped.PoolConfig.lan(1, seeds=[None]), "seeds must be texts, not NoneType"),
+        (lambda node: untyped.PoolConfig.lan(1, seeds=[None]), "seeds must contain str, not NoneType"),
         (lambda node: untyped.PoolConfig.lan(1, meta="role=web"), "meta must be bytes, not str"),
-        (lambda node: untyped.PoolConfig.lan(1, keys=b"k" * 16), "keys must be several"),
+        (lambda node: untyped.PoolConfig.lan(1, keys=b"k" * 16), "keys must be a list"),
     ],
 )
 def test_a_wrong_type_is_named(node: gossip.Gossip, call: Callable[[Any], object], told: str) -> None:
@@ -178,16 +178,16 @@ def test_a_wait_in_vain_says_how_many_members_there_are(node: gossip.Gossip) -> 
     pool = node.register_pool(pool_config())
     pool.wait_for(1, timeout=10)
 
-    with pytest.raises(TimeoutError, match=r"1 of 3 members are there after 0\.05 s"):
+    with pytest.raises(TimeoutError, match=r"timed out after 0\.05 s with 1 of 3 members"):
         pool.wait_for(3, timeout=0.05)
-    with pytest.raises(TimeoutError, match=r"the condition does not hold after 0\.05 s; 1 members are there"):
+    with pytest.raises(TimeoutError, match=r"after 0\.05 s: the condition is still false \(members: 1\)"):
         pool.wait_for(lambda pool: False, timeout=0.05)
 
     async def main() -> None:
         async with aio.Gossip(config("b")) as other:
             pool = other.register_pool(pool_config())
             await pool.wait_for(1, timeout=10)
-            with pytest.raises(TimeoutError, match="1 of 3 members are there"):
+            with pytest.raises(TimeoutError, match="with 1 of 3 members"):
                 await pool.wait_for(3, timeout=0.05)
 
     asyncio.run(main())
@@ -251,7 +251,7 @@ def test_a_simulated_node_finds_members_by_name() -> None:
         sim.run_until(lambda: sim.all_see(a, gossip.MemberState.DEAD))
         with pytest.raises(TimeoutError):
             sim.wait(b.ping("n000"))
-        with pytest.raises(ValueError, match="no IP address and no member"):
+        with pytest.raises(ValueError, match="must be an IP address, a member or a node"):
             b.ping("n009")
 
 

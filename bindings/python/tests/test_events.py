@@ -118,7 +118,7 @@ def test_kinds_may_be_chosen_and_come_in_one_order(make_node: MakeNode) -> None:
         case RemoteState(data=state), PingCompleted(payload=payload, rtt=rtt), Message(data=data):
             assert (state, payload, data) == (b"state of b", b"ack of b", b"hello")
             assert 0 < rtt < DEADLINE
-    with pytest.raises(TypeError, match="no kind of event"):
+    with pytest.raises(TypeError, match="kind of event must be a class"):
         a.events(int)  # type: ignore[type-var]
 
 

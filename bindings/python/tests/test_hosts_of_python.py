@@ -66,6 +66,6 @@ def test_a_subinterpreter_is_refused() -> None:
     ended = run(IN_ANOTHER)
 
     first, second = ended.stdout.splitlines()
-    assert first.startswith("gossip can't be imported in a subinterpreter"), ended.stderr
+    assert first.startswith("gossip cannot be imported in a subinterpreter"), ended.stderr
     assert second == "the main one has it"
     assert ended.returncode == 0

@@ -149,7 +149,7 @@ def test_a_node_that_can_not_log_says_so(caplog: pytest.LogCaptureFixture) -> No
 
     _logging._set(Node(), 3, None)  # type: ignore[arg-type]
 
-    assert "ada can not log here: no thread for it" in caplog.text
+    assert "ada could not set its log level: no thread for it" in caplog.text
 
 
 def test_a_new_node_does_not_hide_a_new_level_from_the_others(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -72,7 +72,7 @@ def test_a_join_that_reaches_nobody_says_why(node: gossip.Gossip, make_node: Mak
 def test_a_single_text_is_no_list_of_seeds(node: gossip.Gossip) -> None:
     pool = node.register_pool(pool_config())
 
-    with pytest.raises(TypeError, match="not one"):
+    with pytest.raises(TypeError, match="not a single seed"):
         pool.join("127.0.0.1:7946")
 
 

@@ -173,7 +173,7 @@ def test_what_cannot_be_is_refused_and_changes_nothing(make_node: MakeNode) -> N
         with pytest.raises(kind, match=text):
             pool.migrate(**wanted)
 
-    refused(TypeError, "none of them", secret)
+    refused(TypeError, "must be given, not none", secret)
     refused(TypeError, "key and label", secret, key=NEW, label="x")
     refused(TypeError, "label must be bytes, not int", secret, label=3)
     refused(ValueError, "'all', must be one of accept, speak, require", secret, label="x", until="all")

@@ -92,7 +92,7 @@ def test_another_version_of_the_compiled_part_is_refused(tmp_path: Path) -> None
     )  # fmt: skip
 
     assert ended.returncode != 0
-    assert "install it anew" in ended.stderr
+    assert "reinstall it" in ended.stderr
 
 
 def test_the_package_says_that_it_is_typed() -> None:

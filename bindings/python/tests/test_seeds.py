@@ -59,7 +59,7 @@ def test_what_can_be_no_seed_is_refused(node: gossip.Gossip) -> None:
 
     with pytest.raises(gossip.ConfigError):
         pool.add_seeds(["10.0.0.1:70000"])
-    with pytest.raises(TypeError, match="several"):
+    with pytest.raises(TypeError, match="must be a list"):
         pool.add_seeds("10.0.0.1")
     idle = gossip.Gossip(config("b"))
     try:

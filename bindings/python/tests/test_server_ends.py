@@ -67,10 +67,10 @@ def starlette() -> Any:
 @pytest.mark.parametrize(
     ("make", "told"),
     [
-        (lambda: refusing, "the application did not start: its log says why"),
+        (lambda: refusing, "the application did not start: see uvicorn's log"),
         (lambda: raising, "the application did not start: ValueError.'no database'"),
         (starlette, "the application did not start: ValueError.'no database'"),
-        (lambda: "no_such_module:app", "can't load the application 'no_such_module:app'"),
+        (lambda: "no_such_module:app", "cannot load the application 'no_such_module:app'"),
     ],
 )
 def test_an_application_that_does_not_start_is_one_error(

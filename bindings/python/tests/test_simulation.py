@@ -232,15 +232,16 @@ def test_a_restart_is_a_new_process_with_a_new_application() -> None:
 
     b.crash()
     assert task.done and not timer.pending
-    with pytest.raises(gossip.ClosedError, match="n001 crashed before the end"):
+    with pytest.raises(gossip.ClosedError, match="n001 crashed before the task was done"):
         task.result()
     sim.advance(2)
     b.restart()
 
     assert b.delegate is not old and old.ticks >= 5
-    sim.advance(0.5)
+    # Otherwise the other members may reconnect to it.
+    with sim.isolate(b):
+        sim.advance(0.5)
     assert [member.name for member in b] == ["n001"]
-    # Of itself; it may have heard meanwhile that it is held dead, and said otherwise.
     (heard,) = b.heard
     assert isinstance(heard.event, gossip.MemberJoined) and heard.event.member.name == "n001"
     sim.wait(b.join([a]))
@@ -262,7 +263,7 @@ def test_commands_take_virtual_time_and_end_as_those_of_a_pool() -> None:
 
     update = b.update_node(b"role=web")
     assert not update.done
-    with pytest.raises(RuntimeError, match="under way"):
+    with pytest.raises(RuntimeError, match="not done yet"):
         update.result()
     assert sim.wait(update) is None
     assert a.member("n001").meta == b"role=web"
@@ -304,7 +305,7 @@ def test_nodes_look_as_pools_do() -> None:
     assert (a.id, a.config.id, a.name, a.address) == (9, 9, "n000", ("10.0.0.1", 7946))
     assert len(a) == 2 and b in a and "n001" in a and a.member("n001") in a and "x" not in a
     assert a.find("x") is None and a.local_node.meta == b"m"
-    with pytest.raises(gossip.UnknownMemberError, match="n000 knows no member 'x'"):
+    with pytest.raises(gossip.UnknownMemberError, match="n000 has no member 'x'"):
         a.member("x")
     assert list(sim.nodes) == ["n000", "n001"] and sim.nodes["n000"] is a
     assert "n000 up" in repr(a) and "2 nodes" in repr(sim)

@@ -142,7 +142,7 @@ def test_an_answer_that_makes_no_sense_comes_out_of_advance() -> None:
     sim.spawn(2, LOCAL, delegate=lambda node: Vague())
     sim.join_all()
 
-    with pytest.raises(TypeError, match="notify_alive returns None or raises Rejected"):
+    with pytest.raises(TypeError, match="notify_alive must return None or raise Rejected"):
         sim.advance(1)
 
 
@@ -295,7 +295,7 @@ def test_time_does_not_pass_inside_of_hooks() -> None:
 
     def wait() -> None:
         for attempt in (lambda: sim.advance(1), lambda: sim.wait(node.ping(node))):
-            with pytest.raises(RuntimeError, match="cannot wait, plan with call_later") as error:
+            with pytest.raises(RuntimeError, match="already advancing; .* use call_later") as error:
                 attempt()
             caught.append(error.value)
 
@@ -313,24 +313,24 @@ MISUSES: dict[str, tuple[Callable[[Simulation, Node, Node], object], type[Except
     "seed": (lambda sim, a, b: Simulation(-1), ValueError, "seed is -1, must be from 0 to"),
     "seed type": (lambda sim, a, b: Simulation("1"), TypeError, "seed must be int"),  # type: ignore[arg-type]
     "count": (lambda sim, a, b: sim.spawn(0), ValueError, "count is 0, must be 1 or more"),
-    "name": (lambda sim, a, b: sim.spawn_one("n000"), ValueError, "'n000' is there already"),
+    "name": (lambda sim, a, b: sim.spawn_one("n000"), ValueError, "'n000' is in use"),
     "config": (lambda sim, a, b: sim.spawn(1, LOCAL.replace(udp_buffer_size=1)), ValueError, "udp_buffer_size"),
     "delegate": (
         lambda sim, a, b: sim.spawn(delegate=gossip.Delegate()),  # type: ignore[arg-type]
         TypeError,
-        "must make a Delegate for each node",
+        "creates a Delegate for each node",
     ),
     "span": (lambda sim, a, b: sim.advance(-1), ValueError, "span is -1, must be 0 or more seconds"),
     "long span": (lambda sim, a, b: sim.advance(float("inf")), ValueError, "span is inf, must be at most"),
     "every": (lambda sim, a, b: sim.run_until(sim.agreed, every=0), ValueError, "every is 0, must be more"),
     "condition": (lambda sim, a, b: sim.run_until(True), TypeError, "a function or a task"),  # type: ignore[arg-type]
-    "timer": (lambda sim, a, b: sim.call_later(1, 2), TypeError, "calls a function"),  # type: ignore[arg-type]
-    "one group": (lambda sim, a, b: sim.partition([a, b]), ValueError, "two groups or more"),
-    "twice": (lambda sim, a, b: sim.partition([a], [a, b]), ValueError, "in one group only"),
-    "other": (lambda sim, a, b: sim.isolate(STRANGER), ValueError, "stranger is part of another simulation"),
-    "seed of other": (lambda sim, a, b: a.join([STRANGER]), ValueError, "part of another simulation"),
-    "one seed": (lambda sim, a, b: a.join(b), TypeError, "seeds must be several"),
-    "host name": (lambda sim, a, b: a.join(["example.com"]), ValueError, "no IP address"),
+    "timer": (lambda sim, a, b: sim.call_later(1, 2), TypeError, "must call a function"),  # type: ignore[arg-type]
+    "one group": (lambda sim, a, b: sim.partition([a, b]), ValueError, "two or more groups"),
+    "twice": (lambda sim, a, b: sim.partition([a], [a, b]), ValueError, "more than one group"),
+    "other": (lambda sim, a, b: sim.isolate(STRANGER), ValueError, "stranger must be a node of this simulation"),
+    "seed of other": (lambda sim, a, b: a.join([STRANGER]), ValueError, "a node of this simulation"),
+    "one seed": (lambda sim, a, b: a.join(b), TypeError, "seeds must be a list"),
+    "host name": (lambda sim, a, b: a.join(["example.com"]), ValueError, "must be an IP address"),
     "port": (lambda sim, a, b: a.send("10.0.0.1:0", b""), ValueError, "port from 1 to 65535"),
     "large": (lambda sim, a, b: a.broadcast(b"x" * 5000), gossip.MessageTooLargeError, "at most"),
     "meta": (lambda sim, a, b: a.update_node(b"x" * 513), gossip.MessageTooLargeError, "at most 512 fit"),

@@ -158,9 +158,10 @@ before = set(sys.modules)
 import gossip
 here = set(sys.modules) - before
 slow = here & {'asyncio', 'dataclasses', 'inspect', 'ipaddress', 'logging', 'selectors', 'socket', 'ssl', 'traceback'}
+slow |= here & {'datetime', 'resource', 'select'}
 assert not slow, slow
 ours = {name.partition('.')[2] for name in here if name.startswith('gossip.')}
-late = ours & {'_diagnosis', '_dial', '_inherit', '_listener', '_logging', '_packets', '_share', '_socket'}
+late = ours & {'_diagnosis', '_dial', '_inherit', '_listener', '_logging', '_map', '_packets', '_share', '_socket'}
 assert not late, late
 """
     # Without what the site imports for itself.

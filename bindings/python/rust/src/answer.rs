@@ -1,4 +1,4 @@
-//! `_core.Answer`: the right to answer one question of a pool, once.
+//! `_core.Answer`: answers one question of a pool.
 
 use bytes::Bytes;
 use gossip_core::{Answer as CoreAnswer, Reply};
@@ -29,12 +29,12 @@ impl Answer {
 
 #[pymethods]
 impl Answer {
-    /// Yes.
+    /// Answers yes.
     fn admit(&self) -> PyResult<()> {
         self.give(CoreAnswer::admit)
     }
 
-    /// No; the reason is logged. For `local_state`, the published state is used.
+    /// Answers no, and logs the reason. For `local_state`, the published state is used.
     fn refuse(&self, reason: &str) -> PyResult<()> {
         self.give(|answer| answer.refuse(reason))
     }
@@ -44,7 +44,7 @@ impl Answer {
         self.give(|answer| answer.give(Reply::State(Bytes::from(state.0))))
     }
 
-    /// Seconds for which an answer is still of use.
+    /// Seconds until the pool uses the default.
     fn time_left(&self) -> PyResult<f64> {
         Ok(self.answer.get()?.lock().as_ref().map_or(0.0, |answer| answer.time_left().as_secs_f64()))
     }

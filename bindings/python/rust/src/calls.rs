@@ -78,7 +78,7 @@ impl Results {
     }
 }
 
-/// The calls that someone waits for.
+/// The pending calls.
 #[derive(Default)]
 struct Open {
     last: u64,
@@ -149,7 +149,7 @@ impl Calls {
         Ok(Self { inner: Owned::new(Inner { ended, open: Mutex::default() }) })
     }
 
-    /// A socket of the caller's that is readable while a call has ended. Only to be watched.
+    /// A socket that is readable while results are queued. The caller owns it, and must only watch it.
     fn face(&self) -> PyResult<RawFd> {
         let pending = self.inner.get()?.ended.0.lock();
         let (_, reader) =
@@ -195,7 +195,7 @@ impl Calls {
         Ok(())
     }
 
-    /// How many calls are under way.
+    /// The number of pending calls.
     fn open(&self) -> PyResult<usize> {
         Ok(self.inner.get()?.open.lock().calls.len())
     }

@@ -1,5 +1,4 @@
-//! Values across the border: plain tuples, `str`, `bytes` and numbers, from which the
-//! Python half builds its dataclasses.
+//! Converts values to and from tuples, `str`, `bytes` and numbers. The Python half builds its dataclasses from them.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -10,7 +9,7 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyString, PyTuple};
 
-/// The longest wait that is told apart from waiting without limit.
+/// The longest timeout of a call.
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
 /// A duration of `seconds`, which Python has checked; `None` and longer waits are a day.
@@ -40,7 +39,7 @@ impl<'a, 'py> FromPyObject<'a, 'py> for Address {
         let ip = host.parse().map(|ip: IpAddr| SocketAddr::new(ip, port));
         // With the number of an interface: fe80::1%2.
         let addr = ip.or_else(|_| format!("[{host}]:{port}").parse());
-        Ok(Self(addr.map_err(|_| PyValueError::new_err(format!("{host:?} is no IP address")))?))
+        Ok(Self(addr.map_err(|_| PyValueError::new_err(format!("{host:?} must be an IP address")))?))
     }
 }
 

@@ -18,7 +18,7 @@ type Words = (Vec<&'static str>, Vec<&'static str>, Vec<&'static str>, Vec<(&'st
 /// A check's kind, result, seconds, the system's error number, and what happened.
 type CheckRow = (&'static str, &'static str, Option<f64>, Option<i32>, String);
 
-/// The words in which explanations and diagnoses are told.
+/// The names that explanations and diagnoses use.
 #[pyfunction]
 pub(crate) fn words() -> Words {
     (

@@ -6,7 +6,7 @@ use pyo3::prelude::*;
 
 use crate::{convert, wait};
 
-/// The descriptor of a blocking connection to `to`, on which the listener `id` is announced already.
+/// Connects to `to`, sends the listener `id`, and returns a blocking file descriptor.
 #[pyfunction]
 #[pyo3(signature = (to, id, timeout))]
 pub(crate) fn dial(py: Python<'_>, to: String, id: Option<u16>, timeout: Option<f64>) -> PyResult<RawFd> {

@@ -40,7 +40,7 @@ pub(crate) fn new(class: &str, args: impl PyErrArguments + 'static) -> PyErr {
     })
 }
 
-/// A name that could not be looked up, as `socket` says it.
+/// A `socket.gaierror`, for a name that could not be resolved.
 fn not_found(text: String) -> PyErr {
     Python::attach(|py| {
         let class = py.import("socket").and_then(|socket| socket.getattr("gaierror"));
@@ -52,7 +52,7 @@ fn not_found(text: String) -> PyErr {
     })
 }
 
-/// What Python raises for an error of the core.
+/// Converts an error of the core.
 pub(crate) fn to_python(error: Error) -> PyErr {
     if exit::is_left_behind() {
         return left_behind();
@@ -80,7 +80,7 @@ pub(crate) fn config(error: CoreConfigError) -> PyErr {
     refused(error.problems())
 }
 
-/// The same for the problems of several checks, of which there is one at least.
+/// One `ConfigError` for one or more problems.
 pub(crate) fn refused<'a>(problems: impl Iterator<Item = &'a Problem>) -> PyErr {
     let mut rows = problems.map(|problem| (problem.field, problem.value.clone(), problem.rule.clone()));
     let (field, value, rule) = rows.next().unwrap_or_default();
@@ -92,7 +92,7 @@ pub(crate) fn forked() -> PyErr {
     new(
         "ForkedError",
         "this object belongs to the parent process, and its threads did not survive the fork; \
-         make the Gossip in the child",
+         create the node in the child",
     )
 }
 
@@ -101,9 +101,9 @@ pub(crate) fn interrupted() -> PyErr {
     new("InterruptError", "ended by an Interrupt")
 }
 
-/// A defect of the library.
+/// A bug in the library.
 pub(crate) fn internal(reason: &str) -> PyErr {
-    new("InternalError", format!("{reason} (this is a defect of the library; please report it)"))
+    new("InternalError", format!("internal error: {reason}; please report this bug"))
 }
 
 /// An invalid key, or one that can't be removed.
@@ -116,7 +116,7 @@ pub(crate) fn left_behind() -> PyErr {
     PySystemExit::new_err(())
 }
 
-/// What Python's sockets raise once they are closed.
+/// The error of a closed Python socket.
 pub(crate) fn bad_descriptor(text: &str) -> PyErr {
     if exit::is_left_behind() {
         return left_behind();
@@ -148,7 +148,7 @@ fn net(error: NetError, text: String) -> PyErr {
     }
 }
 
-/// A configuration value that only the attempt shows to be wrong.
+/// A setting that turned out to be invalid when it was used.
 fn rule(field: &'static str, text: String) -> PyErr {
     new("ConfigError", (field, "unusable", text))
 }

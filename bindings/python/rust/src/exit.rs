@@ -25,11 +25,10 @@ pub(crate) fn serves_delegate() {
     SERVES_DELEGATE.set(true);
 }
 
-/// Whether the interpreter ends, and this is another thread, which may still use the nodes that are closed now. Those
-/// that serve delegates end by themselves.
+/// Whether another thread is running the interpreter's exit. It is false for delegate threads, which end by themselves.
 ///
-/// Such a thread is ended by an exception, which frees what it holds: callbacks of `atexit` may wait for that. What
-/// returns to an interpreter that is being taken down is stopped by pyo3 (`PyEval_RestoreThread` in pyo3-ffi).
+/// An exception then ends this thread and releases its locks, for which `atexit` callbacks may be waiting. pyo3 stops
+/// threads that return during finalisation (`PyEval_RestoreThread` in pyo3-ffi).
 pub(crate) fn is_left_behind() -> bool {
     EXITING.get().is_some_and(|ending| *ending != thread::current().id()) && !SERVES_DELEGATE.get()
 }

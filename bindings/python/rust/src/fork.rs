@@ -1,8 +1,7 @@
 //! Objects in a forked child.
 //!
-//! A forked child has the parent's memory but none of its threads: whatever waits for
-//! one waits for ever. So every object remembers in which process it was made, and
-//! answers elsewhere with `ForkedError` before it touches a lock.
+//! A forked child has the parent's memory but not its threads, so waiting for one would hang. Every object records
+//! the process that created it, and raises `ForkedError` in any other before it takes a lock.
 
 use std::mem;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
@@ -14,7 +13,7 @@ use crate::errors;
 /// How many forks lie between the first process and this one.
 static GENERATION: AtomicU32 = AtomicU32::new(0);
 
-/// For `os.register_at_fork`: from now on the objects of the parent answer no more.
+/// For `os.register_at_fork`: makes the parent's objects raise `ForkedError`.
 #[pyfunction]
 pub(crate) fn after_fork_in_child() {
     GENERATION.fetch_add(1, Relaxed);

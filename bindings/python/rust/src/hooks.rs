@@ -1,4 +1,4 @@
-//! The delegate of a pool of Python's: event queues, which the pool fills and Python's threads empty.
+//! The core's delegate for Python: event queues, which the pool fills and Python threads read.
 
 use std::mem;
 use std::sync::Arc;
@@ -6,11 +6,11 @@ use std::sync::Arc;
 use gossip_core::{Asks, Delegate, EventKinds, Events, QueueStats, SubscribeOptions, Subscriber};
 use parking_lot::Mutex;
 
-/// The queues of a pool from its beginning.
+/// The queues that are subscribed before the pool starts.
 #[derive(Default)]
 pub(crate) struct Hooks {
     asks: Asks,
-    /// What the application's delegate is told, for the metrics.
+    /// The delegate's event queue, for the metrics.
     told: Option<Arc<Events>>,
     /// Taken by the pool.
     subscribers: Mutex<Vec<Subscriber>>,
@@ -35,7 +35,7 @@ impl Hooks {
         self.subscribers.get_mut().push(Subscriber::new(Arc::clone(events), options, Asks::default()));
     }
 
-    /// The delegate to register; without any queue there is none.
+    /// The delegate to register, or `None` if there are no queues.
     pub(crate) fn into_delegate(mut self) -> Option<Arc<dyn Delegate>> {
         if self.subscribers.get_mut().is_empty() { None } else { Some(Arc::new(self)) }
     }

@@ -1,8 +1,7 @@
-//! `_core.Sockets`: sockets of Python's on their way to a node.
+//! `_core.Sockets`: passes Python's sockets to a node.
 //!
-//! A number is no proof that a descriptor is open and ours to take. So Python passes
-//! descriptors as processes do, through a UNIX socket: what comes out are duplicates that
-//! no other part knows of, and no unsafe code is needed.
+//! Taking ownership of a raw file descriptor needs unsafe code. So Python sends each one through a UNIX socket, and
+//! this module receives a duplicate that it owns.
 
 use std::io::IoSliceMut;
 use std::mem::MaybeUninit;
@@ -31,7 +30,7 @@ pub(crate) struct Sockets {
 }
 
 impl Sockets {
-    /// What has been taken so far.
+    /// Removes and returns the sockets received so far.
     pub(crate) fn collected(&self) -> CoreSockets {
         std::mem::take(&mut *self.taken.lock())
     }
@@ -46,14 +45,13 @@ impl Sockets {
         Ok(Self { way, entrance: Mutex::new(Some(entrance)), taken: Mutex::default() })
     }
 
-    /// The end into which Python puts descriptors, one at a time. It belongs to the caller,
-    /// who asks once.
+    /// The socket on which Python sends file descriptors, one at a time. The caller owns it.
     fn entrance(&self) -> PyResult<RawFd> {
         let entrance = self.entrance.lock().take();
-        entrance.map(Socket::into_raw_fd).ok_or_else(|| PyValueError::new_err("it was asked for before"))
+        entrance.map(Socket::into_raw_fd).ok_or_else(|| PyValueError::new_err("entrance must be called once"))
     }
 
-    /// Takes out the descriptor that was put in last.
+    /// Receives the file descriptor that was sent last.
     fn take(&self) -> PyResult<()> {
         let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
         let mut ancillary = RecvAncillaryBuffer::new(&mut space);
@@ -79,7 +77,7 @@ impl Sockets {
         match socket.r#type()? {
             Type::STREAM => taken.tcp.push(TcpListener::from(socket)),
             Type::DGRAM => taken.udp.push(UdpSocket::from(socket)),
-            _ => return Err(PyValueError::new_err("a socket is neither for streams nor for datagrams")),
+            _ => return Err(PyValueError::new_err("sockets must be TCP or UDP sockets")),
         }
         Ok(())
     }

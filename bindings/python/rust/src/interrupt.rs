@@ -1,4 +1,4 @@
-//! `_core.Interrupt`: ends what another thread waits for.
+//! `_core.Interrupt`: interrupts the blocking calls of another thread.
 
 use gossip_core::Interrupt as CoreInterrupt;
 use pyo3::prelude::*;
@@ -25,25 +25,25 @@ impl Interrupt {
     }
 }
 
-/// Lets it end the waits of this thread from now on, or nothing, and gives back what did before.
+/// Sets or removes this thread's interrupt, and returns the previous one.
 #[pyfunction]
 #[pyo3(signature = (interrupt))]
 pub(crate) fn attach(interrupt: Option<PyRef<'_, Interrupt>>) -> Option<Interrupt> {
     CoreInterrupt::attach(interrupt.map(|interrupt| interrupt.0.clone())).map(Interrupt)
 }
 
-/// Fails if the waits of this thread have been ended; whether something may end them.
+/// Fails if this thread's interrupt is set. Returns whether the thread has an interrupt.
 #[pyfunction]
 pub(crate) fn check_interrupt() -> PyResult<bool> {
     check().map(|()| is_attached())
 }
 
-/// Whether something may end the waits of this thread.
+/// Whether this thread has an interrupt.
 pub(crate) fn is_attached() -> bool {
     current().is_some()
 }
 
-/// Fails if the waits of this thread have been ended.
+/// Fails if this thread's interrupt is set.
 pub(crate) fn check() -> PyResult<()> {
     match current() {
         Some(interrupt) if interrupt.is_raised() => Err(errors::interrupted()),

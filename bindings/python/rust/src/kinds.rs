@@ -25,7 +25,7 @@ const KINDS: &[(&str, EventKind)] = &[
     ("notify_shutdown", EventKind::Ended),
 ];
 
-/// Hooks that need no kind: questions, and that events were dropped, which a queue always tells.
+/// Hooks that need no kind: questions, and overflows, which a queue always reports.
 const OTHERS: [&str; 5] =
     ["notify_overflow", "local_state", "notify_alive", "notify_merge", "allow_tcp_ping"];
 
@@ -35,7 +35,7 @@ pub(crate) fn named(names: &[String]) -> PyResult<EventKinds> {
         match KINDS.iter().find(|(known, _)| known == name) {
             Some((_, kind)) => Ok(kinds.with(*kind)),
             None if OTHERS.contains(&name.as_str()) => Ok(kinds),
-            None => Err(PyValueError::new_err(format!("{name:?} is no kind of event"))),
+            None => Err(PyValueError::new_err(format!("{name:?} must name a hook"))),
         }
     })
 }

@@ -1,10 +1,9 @@
 //! `gossip._core`: the Rust half of `import gossip`.
 //!
-//! Small and private: names, defaults, documentation, dataclasses and the delegate's
-//! thread are Python, in `src/gossip`. Two laws hold everywhere here. No Rust thread
-//! ever attaches to the interpreter: Rust queues, Python pulls. And Rust keeps no
-//! Python object but the classes that it raises, so nothing of Python's can outlive the
-//! interpreter or leak in a cycle.
+//! It is private. The public API, its defaults and the delegate's threads are in `src/gossip`. Two rules apply:
+//!
+//! - No Rust thread attaches to the interpreter. Rust fills queues, and Python reads them.
+//! - Rust keeps no Python object except the exception classes, so none can outlive the interpreter or leak in a cycle.
 
 #![forbid(unsafe_code)]
 
@@ -36,7 +35,7 @@ mod wait;
 
 use pyo3::prelude::pymodule;
 
-// Tested with the GIL alone, so an interpreter that can do without turns it on.
+// Only tested with the GIL, so the import makes a free-threaded interpreter turn it on.
 #[pymodule(gil_used = true)]
 mod _core {
     use pyo3::prelude::{Bound, PyModule, PyModuleMethods, PyResult};

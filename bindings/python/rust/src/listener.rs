@@ -1,4 +1,4 @@
-//! `_core.Listener`: connections for the application, behind a readable descriptor.
+//! `_core.Listener`: connections for the application.
 
 use std::net::{SocketAddr, TcpStream};
 use std::os::fd::{IntoRawFd, RawFd};
@@ -14,7 +14,7 @@ use crate::fork::Owned;
 use crate::stats::{Numbers, numbers};
 use crate::wait;
 
-/// A listener; closed when it is let go.
+/// A listener; closed when it is dropped.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct Listener {
     listener: Owned<CoreListener>,
@@ -41,14 +41,12 @@ impl Listener {
 
 #[pymethods]
 impl Listener {
-    /// A socket of the caller's that is readable while a connection waits, and once the
-    /// listener is closed.
+    /// A socket that is readable while a connection is queued, and after the end. The caller owns it.
     fn face(&self) -> PyResult<RawFd> {
         Ok(self.listener.get()?.readiness_socket()?.try_clone_to_owned()?.into_raw_fd())
     }
 
-    /// The descriptor of a connection, blocking and the caller's alone, and the peer's
-    /// address; `None` if no connection waits.
+    /// A connection's blocking file descriptor, which the caller owns, and the peer's address, if one is queued.
     fn take<'py>(&self, py: Python<'py>) -> PyResult<Option<Accepted<'py>>> {
         let listener = self.listener.get()?;
         to_python(py, wait::at_once(|| listener.accept(Some(Duration::ZERO)))?)
@@ -79,7 +77,7 @@ impl Listener {
         self.listener.get()?.set_backlog(backlog).map_err(errors::config)
     }
 
-    /// Frees the name, closes what waits, and wakes everyone in an accept.
+    /// Frees the name, closes the queued connections, and wakes all waiting threads.
     fn close(&self, py: Python<'_>) -> PyResult<()> {
         let listener = self.listener.get()?;
         py.detach(|| listener.close());

@@ -1,4 +1,4 @@
-//! `_core.Log`: what nodes log, as a queue from which one thread of Python's pulls.
+//! `_core.Log`: a queue of log records, which one Python thread reads.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -12,7 +12,7 @@ use crate::errors;
 use crate::exit;
 use crate::fork::Owned;
 
-/// Records that wait; more are dropped and counted.
+/// The limit of queued records. Further ones are dropped and counted.
 const WAITING_MAX: usize = 4096;
 
 /// Node, level, target, message, fields, pool, and seconds since 1970.
@@ -31,7 +31,7 @@ struct Inner {
 }
 
 impl Log {
-    /// A sink that puts what the node of this name logs into the queue, and never waits.
+    /// A sink that queues the records of this node, and never waits.
     pub(crate) fn sink(&self, node: &str) -> PyResult<LogSink> {
         let inner = self.inner.get()?;
         let (sender, lost, node) = (inner.sender.clone(), Arc::clone(&inner.lost), Arc::from(node));
@@ -51,8 +51,8 @@ impl Log {
         Self { inner: Owned::new(Inner { sender, receiver, lost: Arc::default() }) }
     }
 
-    /// Waits up to `timeout` seconds for records, takes up to `limit`, and tells how many were
-    /// dropped since the last call. For a thread that serves no signals.
+    /// Waits up to `timeout` seconds for records. Returns up to `limit`, and the number dropped since the last call.
+    /// It doesn't check for signals.
     fn take(&self, py: Python<'_>, limit: usize, timeout: f64) -> PyResult<(Vec<Row>, u64)> {
         let inner = self.inner.get()?;
         let wait = Duration::try_from_secs_f64(timeout).unwrap_or_default();

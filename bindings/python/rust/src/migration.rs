@@ -12,13 +12,12 @@ use pyo3::types::{PyDict, PyTuple};
 use crate::convert::{self, Payload};
 use crate::tables::aes_key;
 
-/// A migration as Python asks for it: kind and what it leads to, the last step, whether members that
-/// take no requests, and lost ones, are passed over, and whether a key may be sent.
+/// Kind, key or label, last step, `by_hand`, `without_lost` and `send_key`.
 #[derive(FromPyObject)]
 pub(crate) struct Wanted(String, Payload, String, bool, bool, bool);
 
 impl Wanted {
-    /// The same as the core takes it.
+    /// Converts it for the core.
     pub(crate) fn read(self) -> PyResult<(Migration, MigrationOptions)> {
         let Self(kind, to, until, by_hand, without_lost, send_key) = self;
         let to = match MigrationKind::ALL.into_iter().find(|known| known.name() == kind) {
@@ -26,10 +25,10 @@ impl Wanted {
             Some(MigrationKind::Key) => Migration::Key(aes_key(&to)?.never_sent()),
             Some(MigrationKind::Encryption) => Migration::Encryption(aes_key(&to)?),
             Some(MigrationKind::Label) => Migration::Label(Bytes::from(to.0)),
-            None => return Err(PyValueError::new_err(format!("{kind:?} is no kind of migration"))),
+            None => return Err(PyValueError::new_err(format!("{kind:?} must name a migration"))),
         };
         let until = Step::ALL.into_iter().find(|step| step.name() == until);
-        let until = until.ok_or_else(|| PyValueError::new_err("until is no step of a migration"))?;
+        let until = until.ok_or_else(|| PyValueError::new_err("until must be a step of a migration"))?;
         Ok((to, MigrationOptions { until, by_hand, without_lost }))
     }
 }

@@ -26,10 +26,10 @@ use crate::stats::{self, Numbers, numbers};
 use crate::tables::{self, Values};
 use crate::wait;
 
-/// A queue of Python's, and what it wants.
+/// A subscription, and its kinds of events.
 type Queue = (Weak<CoreEvents>, EventKinds);
 
-/// The node. Made bound, not yet serving.
+/// The node. The constructor binds the port, but doesn't start it.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct Gossip {
     node: Owned<CoreGossip>,
@@ -180,8 +180,7 @@ impl Gossip {
         stats::port(py, &stats)
     }
 
-    /// Each open listener by its name, and the numbers of its queue; then those of the
-    /// packet receiver, if there is one.
+    /// The queue counters of each open listener by name, and of the packet receiver if there is one.
     fn queue_stats(&self) -> PyResult<QueueNumbers> {
         let node = self.node.get()?;
         let (listeners, packets) = wait::at_once(|| (node.listener_stats(), node.packet_stats()))?;
@@ -215,7 +214,7 @@ impl Gossip {
         wait::detached(py, || node.set_log(level, sink))
     }
 
-    /// Records that were given on, and that were dropped.
+    /// The numbers of delivered and dropped records.
     fn log_stats(&self) -> PyResult<(u64, u64)> {
         let node = self.node.get()?;
         let stats = wait::at_once(|| node.log_stats())?;
@@ -230,7 +229,7 @@ impl Gossip {
     }
 }
 
-/// Forgets queues that are closed or let go, and returns the others.
+/// Forgets queues that are closed or dropped, and returns the others.
 fn open(queues: &mut Option<Vec<Queue>>) -> Vec<(Arc<CoreEvents>, EventKinds)> {
     let Some(queues) = queues else { return Vec::new() };
     let all = std::mem::take(queues).into_iter();
@@ -241,8 +240,8 @@ fn open(queues: &mut Option<Vec<Queue>>) -> Vec<(Arc<CoreEvents>, EventKinds)> {
     open
 }
 
-/// Questions that wait for Python; for more, the default is taken.
+/// The limit of queued questions. Further ones get the default answer.
 const QUESTIONS_MAX: usize = 4096;
 
-/// Those of each listener, by its name, and of the packet receiver.
+/// The counters of each listener, by its name, and of the packet receiver.
 type QueueNumbers = (Vec<(String, Numbers)>, Option<Numbers>);

@@ -1,4 +1,4 @@
-//! `_core.Packets`: the application's datagrams, behind a readable descriptor.
+//! `_core.Packets`: the application's datagrams.
 
 use std::os::fd::{IntoRawFd, RawFd};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::fork::Owned;
 use crate::stats::{Numbers, numbers};
 use crate::wait;
 
-/// The packet receiver; closed when it is let go.
+/// The packet receiver; closed when it is dropped.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct Packets {
     packets: Owned<CorePackets>,
@@ -36,13 +36,12 @@ impl Packets {
 
 #[pymethods]
 impl Packets {
-    /// A socket of the caller's that is readable while a datagram waits, and once the
-    /// receiver is closed.
+    /// A socket that is readable while a datagram is queued, and after the end. The caller owns it.
     fn face(&self) -> PyResult<RawFd> {
         Ok(self.packets.get()?.readiness_socket()?.try_clone_to_owned()?.into_raw_fd())
     }
 
-    /// A datagram and its sender's address; `None` if none waits.
+    /// A datagram and its sender's address; `None` if none is queued.
     fn take<'py>(&self, py: Python<'py>) -> PyResult<Option<Received<'py>>> {
         let packets = self.packets.get()?;
         to_python(py, wait::at_once(|| packets.recv(Some(Duration::ZERO)))?)
@@ -69,7 +68,7 @@ impl Packets {
         Ok(numbers(self.packets.get()?.stats()))
     }
 
-    /// Drops what waits, and wakes everyone in a receive.
+    /// Drops the queued datagrams, and wakes all waiting threads.
     fn close(&self, py: Python<'_>) -> PyResult<()> {
         let packets = self.packets.get()?;
         py.detach(|| packets.close());

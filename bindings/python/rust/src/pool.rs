@@ -24,7 +24,7 @@ use crate::stats;
 use crate::tables::aes_key;
 use crate::wait;
 
-/// The members of one moment, with which those of a later one are compared.
+/// A snapshot of the members, for comparison with a later one.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct View(Arc<CoreView>);
 
@@ -162,7 +162,7 @@ impl Pool {
         wait::at_once(|| pool.max_broadcast_size())
     }
 
-    /// Sends a datagram if that needs no answer of the pool's task; false if it does, and nothing is sent.
+    /// Sends a datagram if that is possible without waiting. Otherwise it returns false.
     fn send_at_once(&self, to: Peer, message: Payload) -> PyResult<bool> {
         let pool = self.pool.get()?;
         wait::at_once(|| pool.send_at_once(&to.into(), &message.0.into()))?.map_err(errors::to_python)
@@ -193,7 +193,7 @@ impl Pool {
     /// The time of day, in seconds since 1970, so many seconds after the start of the node.
     fn wall_clock(&self, received: f64) -> PyResult<f64> {
         let received = Duration::try_from_secs_f64(received)
-            .map_err(|_| PyValueError::new_err(format!("received is {received}, no time after the start")))?;
+            .map_err(|_| PyValueError::new_err(format!("received is {received}, must be 0 or more")))?;
         let time = self.pool.get()?.wall_clock(Time::ZERO + received);
         Ok(map::unix_time(time))
     }
@@ -232,7 +232,7 @@ impl Pool {
         }
     }
 
-    /// `progress` is called on this thread; what it raises breaks the migration off.
+    /// `progress` is called on this thread, and can stop the migration with an exception.
     fn migrate<'py>(
         &self,
         py: Python<'py>,
@@ -346,7 +346,7 @@ impl Pool {
     }
 }
 
-/// Fills a queue with what happens in the pool. If that has ended, it is as if it had ended right after.
+/// Subscribes a queue. If the pool has ended, the queue behaves as if that had happened right afterwards.
 pub(crate) fn subscribe(
     pool: &CorePool,
     events: &Arc<CoreEvents>,

@@ -16,13 +16,13 @@ use crate::notice::{self, Source};
 use crate::stats::{Numbers, numbers};
 use crate::wait;
 
-/// A queue of events; closed when it is let go.
+/// A queue of events; closed when it is dropped.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct Events {
     queue: Owned<Closing>,
 }
 
-/// Closes the queue when Python lets it go.
+/// Closes the queue when Python drops it.
 struct Closing(Arc<CoreEvents>);
 
 impl Drop for Closing {
@@ -77,12 +77,12 @@ impl Events {
         self.wait(py, limit, None, false)
     }
 
-    /// A descriptor that is readable while there is something to take. Only to be watched.
+    /// A file descriptor that is readable while events are queued. The caller must only watch it.
     fn fileno(&self) -> PyResult<RawFd> {
         Ok(self.queue()?.readiness()?.as_raw_fd())
     }
 
-    /// Events accepted, dropped, waiting now, and how many may wait.
+    /// The fields of `gossip.QueueStats`.
     fn stats(&self) -> PyResult<Numbers> {
         Ok(numbers(self.queue()?.stats()))
     }
@@ -92,7 +92,7 @@ impl Events {
         Ok(self.queue()?.states())
     }
 
-    /// Ends the queue: what is in it can still be taken.
+    /// Ends the queue. The remaining events can still be read.
     fn close(&self) -> PyResult<()> {
         self.queue()?.close();
         Ok(())

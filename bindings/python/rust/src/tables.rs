@@ -1,5 +1,4 @@
-//! Configurations as their tables of keys: read by the Python dataclasses, so that
-//! names, defaults and rules are stated once, in the core.
+//! The core's tables of configuration keys. The Python dataclasses use them for conversion and validation.
 
 use gossip_core::{
     CONFIG_KEYS, Config, ConfigError, Key as AesKey, Keyring, KeyringError, POOL_KEYS, PoolConfig, Problem,
@@ -30,7 +29,7 @@ pub(crate) fn pool_keys(preset: &str) -> PyResult<Vec<Row>> {
         "lan" => PoolConfig::lan(0),
         "wan" => PoolConfig::wan(0),
         "local" => PoolConfig::local(0),
-        _ => return Err(PyValueError::new_err(format!("{preset:?} is no preset: lan, wan or local"))),
+        _ => return Err(PyValueError::new_err(format!("{preset:?} must be lan, wan or local"))),
     };
     Ok(rows(POOL_KEYS, &config))
 }

@@ -12,10 +12,10 @@ use pyo3::prelude::*;
 use crate::errors;
 use crate::interrupt;
 
-/// How long a wait goes on before it looks for signals: what Ctrl-C costs at most.
+/// How often a wait checks for signals.
 const SLICE: Duration = Duration::from_millis(50);
 
-/// What a call of the core ends with.
+/// Receives the result of a call.
 type Done = Box<dyn FnOnce(Result<Response, Error>) + Send>;
 
 /// Runs `work`, which is short, without holding the interpreter.
@@ -27,9 +27,8 @@ where
     flatten(py.detach(|| caught(work)))
 }
 
-/// Runs `work`, which may take its time, on a thread of its own, and waits for it a
-/// slice at a time, so that Ctrl-C and other signals are served. After an interrupt the
-/// core breaks the work off; what it can't break off goes on by itself until its own time limit.
+/// Runs blocking `work` in a new thread, and handles signals while it waits. An interruption aborts the work if the
+/// core can do that; otherwise the work continues until its own timeout.
 pub(crate) fn interruptible<T>(
     py: Python<'_>,
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
@@ -61,8 +60,7 @@ where
     flatten(received(py, &receiver, |py| py.check_signals())?)
 }
 
-/// Waits for the answer to the call that `begin` begins, so that Ctrl-C and other signals are
-/// served. After an interrupt nothing of it goes on.
+/// Starts a call, and handles signals while it waits for the result. An interruption aborts the call.
 pub(crate) fn called(
     py: Python<'_>,
     begin: impl FnOnce(Done) -> Result<Call, Error> + Send,
@@ -97,11 +95,9 @@ pub(crate) fn heard<N: Send>(
     Ok(answer)
 }
 
-/// What a queue brings within `timeout` seconds, which Python has checked, waiting a slice at a time
-/// in a thread that serves signals or may be interrupted.
-///
-/// `take` waits as long as it is told; `None` is for ever.
-#[expect(clippy::disallowed_methods, reason = "no time of the core's: how long the application waits")]
+/// Waits up to `timeout` seconds for an item of a queue. If the thread handles signals or has an interrupt, it calls
+/// `take` with short timeouts. `None` means no limit.
+#[expect(clippy::disallowed_methods, reason = "measures the application's wait, not protocol time")]
 pub(crate) fn taken<T: Send>(
     py: Python<'_>,
     timeout: Option<f64>,
@@ -109,7 +105,7 @@ pub(crate) fn taken<T: Send>(
     take: impl Fn(Option<Duration>) -> Result<T, WaitError> + Sync,
 ) -> PyResult<Result<T, WaitError>> {
     let begun = Instant::now();
-    // Longer than can be counted is for ever.
+    // A timeout that is too long to represent means no limit.
     let timeout = timeout.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
     let is_sliced = serves_signals || interrupt::is_attached();
     loop {
@@ -141,7 +137,7 @@ fn served(py: Python<'_>) -> PyResult<()> {
     interrupt::check()
 }
 
-/// Waits for what comes, and looks with `serve` whether to go on after each slice.
+/// Waits for a result, and calls `serve` after each slice. An error of `serve` ends the wait.
 fn received<T: Send>(
     py: Python<'_>,
     receiver: &Receiver<T>,
@@ -170,7 +166,7 @@ pub(crate) fn panic() -> PyResult<()> {
     at_once(|| panic!("on purpose"))
 }
 
-/// Runs `work`; a panic in it is a text.
+/// Runs `work`, and returns the message of a panic as the error.
 pub(crate) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     // The core's handles share state only through locks and channels, which stay whole.
     catch_unwind(AssertUnwindSafe(work)).map_err(|panic| message(&*panic).to_owned())

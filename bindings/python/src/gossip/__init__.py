@@ -1,14 +1,14 @@
 """Gossip pools and your own protocols on one port.
 
 A node joins up to 256 gossip pools, each wire-compatible with HashiCorp's memberlist,
-and shares the same TCP and UDP port with whatever the program itself speaks: HTTP, a
-private protocol, datagrams, as ordinary sockets.
+and shares its TCP and UDP port with your own protocols, such as HTTP. You serve them with
+ordinary sockets.
 """
 
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-# Before the compiled part is loaded: it is no good in a subinterpreter.
+# First, because the compiled part must not be loaded in a subinterpreter.
 from . import _interpreter  # noqa: F401
 
 # isort: split
@@ -38,7 +38,6 @@ from ._events import (
     SeedsTried,
 )
 from ._keyring import Keyring
-from ._map import MapEntry, OwnMap, SharedMap
 from ._migration import MigrationKind, MigrationProgress, MigrationReport, Missing, Step, Trouble
 from ._node import Gossip
 from ._pool import Pool
@@ -98,6 +97,7 @@ if TYPE_CHECKING:
     from ._inherit import sockets_from_systemd
     from ._interrupt import Interrupt
     from ._listener import Listener, TLSListener
+    from ._map import MapEntry, OwnMap, SharedMap
     from ._packets import Packets
     from ._share import SharedListener
     from ._signals import exit_on_signals
@@ -195,11 +195,10 @@ __all__ = [
 __version__ = "0.1.0"
 
 if _core.__version__ != __version__:
-    raise ImportError(f"gossip {__version__} found a compiled part of version {_core.__version__}; install it anew")
+    raise ImportError(f"gossip {__version__} found a compiled part of version {_core.__version__}; reinstall it")
 
 
-# Imported when they are first asked for: a program that only wants to know the members needs no
-# sockets, and `socket`, `ssl` and the words of the doctor are a quarter of the import.
+# Imported on first use. Many programs need no sockets, map or diagnoses, which would slow the import down.
 _LATE = {
     "Check": "_diagnosis",
     "CheckKind": "_diagnosis",
@@ -209,9 +208,12 @@ _LATE = {
     "Finding": "_diagnosis",
     "Interrupt": "_interrupt",
     "Listener": "_listener",
+    "MapEntry": "_map",
+    "OwnMap": "_map",
     "Packets": "_packets",
     "PathState": "_diagnosis",
     "SharedListener": "_share",
+    "SharedMap": "_map",
     "TLSListener": "_listener",
     "UnansweredProbe": "_diagnosis",
     "dial": "_dial",

@@ -1,11 +1,15 @@
 """Addresses, ids and durations as users write them."""
 
-import math
-from datetime import timedelta
-from typing import TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
 from ._types import Buffer, HostPort, Member
 from .errors import RegistrationError
+
+if TYPE_CHECKING:
+    from datetime import timedelta
+else:
+    # The same class. In Python 3.11, `datetime` first runs a whole implementation that it then discards.
+    from _datetime import timedelta
 
 __all__ = [
     "DEFAULT_PORT",
@@ -47,7 +51,8 @@ def seconds(value: Seconds, name: str = "timeout") -> float:
         value = value.total_seconds()
     if isinstance(value, bool) or not isinstance(value, int | float):
         raise TypeError(f"{name} must be seconds or a timedelta, not {type(value).__name__}")
-    if math.isnan(value) or value < 0:
+    # NaN fails this too.
+    if not value >= 0:
         raise ValueError(f"{name} is {value}, must be 0 or more seconds")
     return float(value)
 
@@ -71,13 +76,13 @@ def split(endpoint: Endpoint) -> HostPort:
     if isinstance(endpoint, tuple) and len(endpoint) == 2:
         host, port = endpoint
         if not isinstance(host, str) or isinstance(port, bool) or not isinstance(port, int):
-            raise TypeError(f"an endpoint is 'host:port' or (host, port), not {endpoint!r}")
+            raise TypeError(f"an endpoint must be 'host:port' or (host, port), not {endpoint!r}")
     elif isinstance(endpoint, str):
         host, port = _split_text(endpoint)
     else:
-        raise TypeError(f"an endpoint is 'host:port' or (host, port), not {type(endpoint).__name__}")
+        raise TypeError(f"an endpoint must be 'host:port' or (host, port), not {type(endpoint).__name__}")
     if not host or not 0 < port < 65536:
-        raise ValueError(f"endpoint {endpoint!r} needs a host and a port from 1 to 65535")
+        raise ValueError(f"endpoint {endpoint!r} must have a host and a port from 1 to 65535")
     return host, port
 
 
@@ -87,12 +92,12 @@ def _split_text(text: str) -> HostPort:
         return text, DEFAULT_PORT
     host, colon, port = text.rpartition(":") if text.rfind(":") > bracket else (text, "", "")
     if colon and not (port.isascii() and port.isdigit()):
-        raise ValueError(f"endpoint {text!r} has no number as port")
+        raise ValueError(f"endpoint {text!r} has no number as port; write it like 10.0.0.1:7946")
     return host.removeprefix("[").removesuffix("]"), int(port) if colon else DEFAULT_PORT
 
 
 def joined(endpoint: Endpoint) -> str:
-    """An endpoint as text, as the core reads it."""
+    """Formats an endpoint for the core."""
     host, port = split(endpoint)
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
@@ -126,7 +131,7 @@ def is_address(text: str) -> bool:
 def name_of(name: str) -> bytes:
     """Encodes a member's name for the wire."""
     if not isinstance(name, str):
-        raise TypeError(f"a member's name is str, not {type(name).__name__}")
+        raise TypeError(f"a member's name must be str, not {type(name).__name__}")
     return name.encode("utf-8", "surrogateescape")
 
 
@@ -136,11 +141,11 @@ def as_bytes(text: str | Buffer) -> Buffer:
 
 
 def check_id(id: int) -> int:
-    """A listener id; those that begin with 0xFE belong to pools."""
+    """Checks a listener id. Ids that start with 0xFE are reserved for pools."""
     if isinstance(id, bool) or not isinstance(id, int):
         raise TypeError(f"a listener id must be int, not {type(id).__name__}")
     if not 0 <= id <= 0xFFFF:
         raise RegistrationError(f"listener id {id} is out of range, must be from 0 to 65535")
     if id >> 8 == 0xFE:
-        raise RegistrationError(f"listener id {id:#06x} lies in the range reserved for pools")
+        raise RegistrationError(f"listener id {id:#06x} is reserved for pools; choose one outside 0xfe00 to 0xfeff")
     return id

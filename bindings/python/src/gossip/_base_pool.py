@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from . import _core
@@ -11,15 +10,16 @@ from ._caller import HookCaller
 from ._config import PoolConfig
 from ._keyring import Keyring
 from ._late import Late
-from ._map import SharedMap
 from ._requests import seeds_of
 from ._types import Buffer, Member, PoolStats
 from .errors import UnknownMemberError
 
 if TYPE_CHECKING:
-    from . import _diagnosis
+    import datetime
+
+    from . import _diagnosis, _map
 else:
-    _diagnosis = Late(f"{__package__}._diagnosis")
+    datetime, _diagnosis, _map = Late("datetime"), Late(f"{__package__}._diagnosis"), Late(f"{__package__}._map")
 
 __all__ = ["BasePool"]
 
@@ -34,6 +34,7 @@ class BasePool:
         self._config = config
         self._core = core
         self._caller = caller
+        self._map: _map.SharedMap | None = None
         self._seen: tuple[_core.View | None, dict[str, Member]] = None, {}
 
     @property
@@ -47,9 +48,11 @@ class BasePool:
         return self._config
 
     @property
-    def map(self) -> SharedMap:
+    def map(self) -> "_map.SharedMap":
         """The shared map. Its methods raise `ConfigError` unless `PoolConfig.map_size` is set."""
-        return SharedMap(self._core)
+        if self._map is None:
+            self._map = _map.SharedMap(self._core)
+        return self._map
 
     @property
     def keyring(self) -> Keyring:
@@ -58,7 +61,7 @@ class BasePool:
 
     @property
     def local_node(self) -> Member:
-        """This node, as the others see it."""
+        """This node, as other members see it."""
         return Member._from_core(self._core.local_node())
 
     @property
@@ -112,9 +115,9 @@ class BasePool:
         """
         self._core.add_seeds(seeds_of(seeds))
 
-    def wall_clock(self, received: float) -> datetime:
+    def wall_clock(self, received: float) -> "datetime.datetime":
         """Converts `Message.received` to UTC, using the current setting of the system clock."""
-        return datetime.fromtimestamp(self._core.wall_clock(received), UTC)
+        return datetime.datetime.fromtimestamp(self._core.wall_clock(received), datetime.UTC)
 
     def explain(self, member: Member | str, /) -> "_diagnosis.Explanation":
         """Explains why this node considers a member alive, suspect or dead. Nothing is sent.
@@ -158,7 +161,7 @@ class BasePool:
         `Delegate.allow_tcp_ping` decides case by case.
         """
         if isinstance(names, str | bytes):
-            raise TypeError("names must be several, such as ['b'], not one")
+            raise TypeError("names must be a list, such as ['b'], not a single name")
         self._core.disable_tcp_pings_for([name_of(name) for name in names])
 
     def accept_label(self, label: str | Buffer) -> None:

@@ -45,7 +45,7 @@ class HookCaller:
         elif hook == "notify_overflow" and hook not in self.hooks:
             from ._logging import delegates, safely
 
-            text = "pool %d: %d messages dropped, the delegate does not keep up"
+            text = "pool %d: %d events were dropped because the hooks are too slow; raise message_queue_depth"
             return safely(delegates.warning, text, self.pool_id, *args)
         method = getattr(self._delegate, hook)
         return method(event(call)) if hook in _WHOLE else method(*_arguments(hook, args))
@@ -57,7 +57,7 @@ class HookCaller:
             return
         match hook, reply:
             case "local_state", None:
-                answer.refuse("no state of its own")
+                answer.refuse("the hook returned no state")
             case "local_state", _:
                 answer.state(reply)
             case ("allow_tcp_ping", True) | ("notify_alive" | "notify_merge", None):
@@ -66,7 +66,7 @@ class HookCaller:
                 answer.refuse("no tcp ping")
             case _ if hook in _VERDICTS:
                 # A hook that returns False means no, so this must never count as yes.
-                raise TypeError(f"{hook} returns None or raises Rejected, it must not return {reply!r}")
+                raise TypeError(f"{hook} must return None or raise Rejected, not return {reply!r}")
             case _:
                 raise TypeError(f"{hook} must not return {reply!r}")
 
@@ -91,7 +91,7 @@ class HookCaller:
         """Logs an exception of the hook."""
         from ._logging import delegates, safely
 
-        safely(lambda: delegates.error("pool %d: %s raised", self.pool_id, call[0], exc_info=error))
+        safely(lambda: delegates.error("pool %d: %s raised an exception", self.pool_id, call[0], exc_info=error))
 
 
 def _arguments(hook: str, args: tuple[Any, ...]) -> tuple[Any, ...]:

@@ -1,6 +1,6 @@
 """The keywords of presets and of `replace`, for type checkers.
 
-They are those of the constructors: a test compares them.
+A test compares them with the fields of the configurations.
 """
 
 from collections.abc import Sequence

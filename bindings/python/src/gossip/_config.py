@@ -5,13 +5,18 @@ does all validation.
 """
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, NamedTuple, Self, TypeAlias, Unpack, final
+from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeAlias, Unpack, final
 
 from . import _core
 from ._address import Endpoint, Seconds, joined, seconds
-from ._changes import ConfigChanges, PoolChanges, PresetChanges
+from ._late import Late
 from ._record import record
 from .errors import ConfigError, KeyringError
+
+if TYPE_CHECKING:
+    from . import _changes
+else:
+    _changes = Late(f"{__package__}._changes")
 
 __all__ = ["Config", "PoolConfig", "Unset"]
 
@@ -26,7 +31,7 @@ class Key(NamedTuple):
     default: str
 
     def to_text(self, value: Any) -> str:
-        """The value in the form that the core reads."""
+        """Formats a value for the core."""
         match self.kind:
             case "flag" if isinstance(value, bool):
                 return str(value).lower()
@@ -42,11 +47,11 @@ class Key(NamedTuple):
         raise TypeError(f"{self.name} must be {wanted}, not {type(value).__name__}")
 
     def _item(self, item: Any) -> str:
-        # Programs that join `node.address` write it here as well. Addresses and networks of `ipaddress` are texts.
+        # A seed may be a tuple such as `node.address`. Objects of `ipaddress` are converted to text.
         if self.name == "seeds" and isinstance(item, tuple):
             return joined(item)
         if item is None or isinstance(item, int | float | bytes | bytearray | Sequence) and not isinstance(item, str):
-            raise TypeError(f"{self.name} must be texts, not {type(item).__name__}")
+            raise TypeError(f"{self.name} must contain str, not {type(item).__name__}")
         return str(item)
 
     def _millis(self, value: Any) -> int:
@@ -67,7 +72,7 @@ class Key(NamedTuple):
                 return int(text)
             case "duration":
                 return int(text) / 1000
-        raise TypeError(f"{self.name} is {self.kind}, not one value")
+        raise TypeError(f"{self.name} must be a flag, count or duration, not {self.kind}")
 
 
 class Unset(int):
@@ -86,7 +91,7 @@ Problem: TypeAlias = tuple[str | None, str | None, str]
 
 
 def _normalize(config: Any, keys: list[Key], problems: list[Problem]) -> list[tuple[str, str]]:
-    """Makes durations floats and sequences tuples; each key with its text, or a problem."""
+    """Converts durations to floats and sequences to tuples. Returns the keys as text, and appends to `problems`."""
     texts = []
     for key in keys:
         value: Any = getattr(config, key.name)
@@ -107,15 +112,15 @@ def _normalize(config: Any, keys: list[Key], problems: list[Problem]) -> list[tu
 
 
 def _refuse(problems: list[Problem], check: Callable[[], object]) -> None:
-    """Raises `ConfigError` if there are problems, or if the check finds some: all in one."""
+    """Raises one `ConfigError` for the given problems and those that `check` finds."""
     refused = [field for field, _, _ in problems if field]
     try:
         check()
     except ConfigError as error:
-        # The core has checked the rest against the defaults of what was refused before.
+        # The core used defaults for the refused fields, so conflicts with them would only confuse.
         problems.extend(problem for problem in error.problems if not any(field in problem[2] for field in refused))
     except KeyringError as error:
-        # Alone it is an error of its own.
+        # Without other problems, it stays a `KeyringError`.
         if not problems:
             raise
         problems.append(("keys", None, str(error)))
@@ -177,7 +182,7 @@ class Config:
             problems.append(("leave_timeout", f"{self.leave_timeout} s", "must be 0 or more seconds"))
         _refuse(problems, lambda: _core.check_config(values))
 
-    def replace(self, **changes: Unpack[ConfigChanges]) -> Self:
+    def replace(self, **changes: "Unpack[_changes.ConfigChanges]") -> Self:
         """A copy with some fields changed."""
         from dataclasses import replace
 
@@ -235,21 +240,21 @@ class PoolConfig:
     enable_compression: bool = True
     """Compress messages if that makes them smaller."""
     protocol_version: int = 2
-    """Protocol version spoken."""
+    """The memberlist protocol version that this node speaks."""
     delegate_protocol_version: int = 0
-    """Version of the application's own protocol that is spoken."""
+    """The version of the application's own protocol that this node speaks."""
     delegate_protocol_min: int = 0
-    """Lowest version of it that is understood."""
+    """The lowest version of that protocol that this node understands."""
     delegate_protocol_max: int = 0
-    """Highest version of it that is understood."""
+    """The highest version of that protocol that this node understands."""
     meta: bytes = b""
     """Metadata announced at the start, at most 512 bytes."""
     probe_interval: Seconds = 1.0
     """Period in which one member is probed: the time scale of failure detection."""
     probe_timeout: Seconds = 0.5
-    """Wait for a direct ack before others are asked to probe."""
+    """How long to wait for a direct ack before other members are asked to probe."""
     indirect_checks: int = 3
-    """Members asked to probe a silent one."""
+    """How many members are asked to probe a member that doesn't respond."""
     disable_tcp_pings: bool = False
     """Never ping silent members over TCP."""
     awareness_max_multiplier: int = 8
@@ -257,7 +262,7 @@ class PoolConfig:
     suspicion_mult: int = 4
     """Multiplies the time a suspect has to refute."""
     suspicion_max_timeout_mult: int = 6
-    """How much longer that time is without confirmations."""
+    """Multiplies that time again if no other member confirms the suspicion."""
     retransmit_mult: int = 4
     """Multiplies the number of times a broadcast is sent."""
     gossip_interval: Seconds = 0.2
@@ -267,7 +272,7 @@ class PoolConfig:
     gossip_to_the_dead_time: Seconds = 30.0
     """How long dead members are remembered and still receive gossip, so that they can refute."""
     push_pull_interval: Seconds = 30.0
-    """Base period of the full exchange of state with a random member."""
+    """The base interval of the push/pull with a random member."""
     tcp_timeout: Seconds = 10.0
     """The time limit for each of connecting, writing and reading over TCP."""
     seeds: str | Sequence[Endpoint] = ()
@@ -309,7 +314,7 @@ class PoolConfig:
     message_queue_depth: int = 4096
     """The limit of messages queued for the delegate. Further ones are dropped and counted."""
     query_timeout: Seconds = 1.0
-    """How long a delegate may take to answer before the default is taken."""
+    """How long a delegate may take to answer before the default is used."""
     metric_labels: str | Sequence[str] = ()
     """Labels `name=value` added to each line of the pool's metrics, at most 16."""
     queue_check_interval: Seconds = 30.0
@@ -323,27 +328,27 @@ class PoolConfig:
             problems.append(("id", str(self.id), "must be from 0 to 255"))
         object.__setattr__(self, "meta", _bytes(self.meta, "meta must be bytes"))
         if isinstance(self.keys, str | bytes | bytearray | memoryview) or not isinstance(self.keys, Iterable):
-            raise TypeError(f"keys must be several, such as [key], not {type(self.keys).__name__}")
-        object.__setattr__(self, "keys", tuple(_bytes(key, "keys must each be bytes") for key in self.keys))
+            raise TypeError(f"keys must be a list, such as [key], not {type(self.keys).__name__}")
+        object.__setattr__(self, "keys", tuple(_bytes(key, "each key must be bytes") for key in self.keys))
         values = _normalize(self, _POOL_TEXTS, problems)
         _refuse(problems, lambda: _core.check_pool(self.id & 255, values, self.meta, self.keys))
 
     @classmethod
-    def lan(cls, id: int, /, **changes: Unpack[PresetChanges]) -> Self:
+    def lan(cls, id: int, /, **changes: "Unpack[_changes.PresetChanges]") -> Self:
         """memberlist's conservative preset for a local network."""
         return cls(id=id, **changes)
 
     @classmethod
-    def wan(cls, id: int, /, **changes: Unpack[PresetChanges]) -> Self:
+    def wan(cls, id: int, /, **changes: "Unpack[_changes.PresetChanges]") -> Self:
         """memberlist's preset for wide-area networks, with longer intervals and timeouts."""
         return cls(id=id, **{**_preset("wan"), **changes})
 
     @classmethod
-    def local(cls, id: int, /, **changes: Unpack[PresetChanges]) -> Self:
+    def local(cls, id: int, /, **changes: "Unpack[_changes.PresetChanges]") -> Self:
         """memberlist's preset for one machine: fast, and few retransmissions."""
         return cls(id=id, **{**_preset("local"), **changes})
 
-    def replace(self, **changes: Unpack[PoolChanges]) -> Self:
+    def replace(self, **changes: "Unpack[_changes.PoolChanges]") -> Self:
         """A copy with some fields changed."""
         from dataclasses import replace
 

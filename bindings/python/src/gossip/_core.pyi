@@ -1,4 +1,4 @@
-"""The Rust half: private, small, without defaults."""
+"""The compiled part. It is private, and its arguments have no defaults."""
 
 from collections.abc import Callable, Sequence
 from typing import Any, final, type_check_only
@@ -10,13 +10,12 @@ _Address = tuple[str, int]
 _Buffer = bytes | bytearray | memoryview
 _Row = tuple[str, str, str, str, str]
 _Numbers = tuple[int, int, int, int]
-# The name of its hook, the pool, the hook's arguments, and the right to answer.
+# The name of its hook, the pool, the hook's arguments, and the `Answer` of a question.
 _Call = tuple[str, int, tuple[Any, ...], Any]
 _Spec = tuple[int, _Values, _Buffer, Sequence[_Buffer]]
 # Hook, host, life, the hook's arguments, the question's number.
 _SimEvent = tuple[str, int, int, tuple[Any, ...], int | None]
-# Kind and what it leads to, the last step, and whether members that take no requests, and lost ones,
-# are passed over.
+# Kind, key or label, last step, `by_hand`, `without_lost`, `send_key`.
 _Wanted = tuple[str, _Buffer, str, bool, bool, bool]
 _Traffic = tuple[int, int, int, int, int, int, int, int]
 
@@ -191,7 +190,7 @@ class Sockets:
     def entrance(self) -> int: ...
     def take(self) -> None: ...
 
-# The number of a call, what it brought, the exception if it failed, and whether it has ended.
+# The number of a call, its value, the exception if it failed, and whether it has ended.
 _Ended = tuple[int, Any, BaseException | None, bool]
 
 @final

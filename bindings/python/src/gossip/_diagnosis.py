@@ -35,7 +35,7 @@ class PathState(StrEnum):
     RELAYED = "relayed"
     """Other members can reach it, but this node can't."""
     STREAM_ONLY = "stream_only"
-    """TCP gets through, datagrams do not."""
+    """It can only be reached over TCP."""
     CUT = "cut"
     """It can't be reached at all."""
 
@@ -148,9 +148,9 @@ class CheckKind(StrEnum):
     TCP_IN = "tcp_in"
     """TCP connections from the peer have arrived."""
     UDP = "udp"
-    """Small datagrams there and back."""
+    """Small datagrams arrive in both directions."""
     UDP_FULL = "udp_full"
-    """Datagrams of the full size (`udp_buffer_size`) there, small ones back."""
+    """Datagrams of `udp_buffer_size` bytes reach the peer."""
     UDP_IN = "udp_in"
     """Datagrams from the peer have arrived."""
     HELPERS = "helpers"
@@ -175,10 +175,10 @@ class CheckResult(StrEnum):
 @final
 @record()
 class Check:
-    """One thing that was tried."""
+    """One test of `doctor`."""
 
     kind: CheckKind
-    """What was tried."""
+    """Which test it was."""
     result: CheckResult
     """Whether it worked."""
     took: float | None
@@ -190,7 +190,7 @@ class Check:
 
 
 class Finding(StrEnum):
-    """A conclusion; `meaning` is a sentence that says what to look at.
+    """A conclusion of `doctor`. `meaning` explains it, and says what to check.
 
     >>> import gossip
     >>> print(gossip.Finding.UDP_BLOCKED, "-", gossip.Finding.UDP_BLOCKED.meaning[:40])
@@ -198,49 +198,49 @@ class Finding(StrEnum):
     """
 
     HEALTHY = "healthy"
-    """Everything that could be tried works."""
+    """Everything that can be tested works."""
     CANNOT_SEND = "cannot_send"
     """The system of this node refuses to send datagrams there."""
     UNREACHABLE = "unreachable"
-    """Neither this node nor any member asked gets an answer from it."""
+    """The peer responds neither to this node nor to other members."""
     CUT_OFF = "cut_off"
-    """No member that was asked answers this node either."""
+    """No other member responds to this node either."""
     NOT_LISTENING = "not_listening"
     """The host answers, but nothing listens on that port."""
     TCP_OUT_BLOCKED = "tcp_out_blocked"
-    """No TCP connection from here to there, while something else reaches it."""
+    """The peer is reachable, but no TCP connection to it can be made."""
     TCP_SILENT = "tcp_silent"
     """The peer accepts TCP connections, but never responds on them."""
     UDP_OUT_BLOCKED = "udp_out_blocked"
-    """Datagrams from here to there are lost: those from there arrive."""
+    """Datagrams from the peer arrive, but datagrams to it are lost."""
     UDP_BLOCKED = "udp_blocked"
     """Datagrams are lost, in an unknown direction or in both."""
     UDP_BLOCKED_HERE = "udp_blocked_here"
-    """No member that was asked by datagram answers this node: its own UDP is blocked."""
+    """No member responds over UDP, so UDP is blocked at this node."""
     UDP_LOSSY = "udp_lossy"
-    """Some small datagrams are lost, some not."""
+    """Some pings are lost."""
     LARGE_DATAGRAMS_LOST = "large_datagrams_lost"
-    """Small datagrams arrive, those of the full size do not: the path's MTU is smaller."""
+    """Small datagrams arrive, but `udp_buffer_size` exceeds the MTU of the path."""
     LABEL_MISMATCH = "label_mismatch"
     """The peer doesn't use this pool's label."""
     OTHER_POOL = "other_pool"
     """The peer closes the connection without a response: its label, pool id or framing differs."""
     KEY_MISMATCH = "key_mismatch"
-    """It encrypts with a key that this pool does not have, or the other way round."""
+    """The peer and this node have different keys."""
     KEYS_MISSING_HERE = "keys_missing_here"
-    """It encrypts, this pool has no keys or does not use them."""
+    """The peer encrypts, but this node has no keys or doesn't use them."""
     KEYS_MISSING_THERE = "keys_missing_there"
-    """This pool encrypts, it has no keys or does not use them."""
+    """This node encrypts, but the peer has no keys or doesn't use them."""
     NOT_MEMBERLIST = "not_memberlist"
-    """Something answers that does not speak memberlist's protocol."""
+    """Another program responds at that address."""
     OTHER_NAME = "other_name"
-    """A node of another name has that address."""
+    """A node with another name responds at that address."""
     VERSION_MISMATCH = "version_mismatch"
-    """It and this node understand no common protocol version."""
+    """The peer and this node have no protocol version in common."""
     DATAGRAMS_REFUSED = "datagrams_refused"
-    """Datagrams from it arrive, and cannot be read."""
+    """Datagrams from the peer arrive, but can't be read."""
     NOT_ALLOWED = "not_allowed"
-    """Its address is outside of `cidrs_allowed`."""
+    """The peer's address is outside `cidrs_allowed`."""
     NOT_LISTED = "not_listed"
     """The peer responds, but doesn't list this node as a member."""
     ADDRESS_LOST = "address_lost"
@@ -248,7 +248,7 @@ class Finding(StrEnum):
 
     @property
     def meaning(self) -> str:
-        """A sentence that says what it means and what to look at."""
+        """A sentence that explains the finding, and says what to check."""
         return _meanings()[self.value]
 
 

@@ -1,4 +1,4 @@
-"""Connections to others: plain sockets."""
+"""Connects to the listeners of other nodes."""
 
 import socket
 

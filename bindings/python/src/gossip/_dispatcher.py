@@ -54,13 +54,13 @@ class Dispatcher:
             thread.last = self
 
     def wait(self, deadline: float) -> None:
-        """Waits until the threads have ended, but not for the calling one."""
+        """Waits until the threads have ended. In a hook, it returns immediately."""
         if threading.current_thread() not in self._threads:
             for thread in self._threads:
                 thread.join(max(0.0, deadline - monotonic()))
 
     def wait_merged(self, timeout: float) -> None:
-        """Waits until the states that have arrived so far are merged; in a hook it would wait for itself."""
+        """Waits until the states that have arrived so far are merged. In a hook, it returns immediately."""
         if self._told is None or serving.get() in self._threads:
             return
         states, deadline = self._told.states(), monotonic() + timeout
@@ -83,14 +83,14 @@ class Dispatcher:
 
 
 class _Lane(threading.Thread):
-    """Calls hooks for what comes out of one queue."""
+    """Calls the hooks for the items of one queue."""
 
     def __init__(self, queue: _core.Events, serve: Callable[[Call], None], name: str) -> None:
         super().__init__(name=name, daemon=True)
         self._queue = queue
         self._serve = weakref.WeakMethod(serve)
         self.last: Dispatcher | None = None
-        """Kept to the end, once the queue is closed."""
+        """Keeps the dispatcher alive until the closed queue is empty."""
 
     def run(self) -> None:
         """Serves until the queue is closed and empty, or the dispatcher is gone."""

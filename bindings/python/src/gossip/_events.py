@@ -38,7 +38,7 @@ class MemberLeft:
 @final
 @record()
 class MemberUpdated:
-    """A node changed its metadata."""
+    """A member has changed its metadata."""
 
     pool_id: int
     """The id of the pool."""
@@ -78,7 +78,7 @@ class MemberConflict:
     member: Member
     """The member that keeps the name."""
     other: Member
-    """The claimant."""
+    """The node that was refused."""
 
 
 @final
@@ -177,7 +177,7 @@ class SeedsTried:
     pool_id: int
     """The pool that they were added to."""
     result: JoinResult
-    """Which were reached, and why others were not."""
+    """The seeds that were reached, and the reasons for those that failed."""
 
 
 @final
@@ -205,7 +205,7 @@ class PingCompleted:
     pool_id: int
     """The id of the pool."""
     member: Member
-    """Who answered."""
+    """The member that responded."""
     rtt: float
     """Seconds from the ping to its answer."""
     payload: bytes
@@ -224,10 +224,10 @@ class Overflow:
 @final
 @record()
 class PoolEnded:
-    """The pool has ended: its last event."""
+    """The pool has been shut down. This is its last event."""
 
     pool_id: int
-    """Which pool."""
+    """The id of the pool."""
 
 
 Kept: TypeAlias = (
@@ -300,7 +300,7 @@ def hooks_of(kinds: tuple[type, ...]) -> list[str]:
     """Returns the names by which the core knows these kinds of events."""
     for kind in kinds:
         if not isinstance(kind, type) or kind not in _HOOKS:
-            raise TypeError(f"{kind!r} is no kind of event, which is a class such as gossip.MemberLeft")
+            raise TypeError(f"a kind of event must be a class such as gossip.MemberLeft, not {kind!r}")
     return [_HOOKS[kind] for kind in kinds]
 
 

@@ -7,10 +7,7 @@ __all__ = ["refuse_green_threads"]
 
 
 def refuse_green_threads() -> None:
-    """Raises where a node would stop the whole program at its first wait.
-
-    The library waits in threads of its own. Where these are greenlets, no other greenlet runs meanwhile.
-    """
+    """Raises `RuntimeError` if threads are greenlets. The library's first wait would then block the whole program."""
     gevent: Any = sys.modules.get("gevent.monkey")
     eventlet: Any = sys.modules.get("eventlet.patcher")
     if gevent is not None and gevent.is_module_patched("threading"):
@@ -20,6 +17,6 @@ def refuse_green_threads() -> None:
     else:
         return
     raise RuntimeError(
-        f"{patch} has replaced the threads of this program, and a node needs real ones: make the node in a process "
-        f"of its own, or leave threads as they are: {patch}.{rest}"
+        f"{patch} has replaced the threads of this program, but a node needs real ones; "
+        f"create the node in another process, or call {patch}.{rest}"
     )

@@ -22,9 +22,9 @@ def overridden(delegate: object) -> list[str]:
 
 
 def own_hooks(delegate: object, *idle: type) -> dict[str, Any]:
-    """The hooks of a delegate by name, without those of the classes `idle`, which do nothing.
+    """Returns the hooks of a delegate by name, except those that it inherits from the classes in `idle`.
 
-    `TypeError` for what can't be a delegate, and for hooks that could never be called.
+    Raises `TypeError` if the object isn't a delegate, or a hook could never be called.
     """
     if isinstance(delegate, type):
         raise TypeError(f"delegate must be an object, not the class {delegate.__name__}; write {delegate.__name__}()")
@@ -53,13 +53,13 @@ def _named(delegate: object, hook: str) -> str:
 
 
 def _check_call(what: str, name: str, hook: Any) -> None:
-    """Raises unless the hook takes its arguments."""
+    """Raises `TypeError` unless the hook accepts its arguments."""
     if not callable(hook):
         raise TypeError(f"{what} must be a function, not {type(hook).__name__}")
     try:
         signature = inspect.signature(hook)
     except (TypeError, ValueError):
-        # Of some built-in functions it is not known.
+        # Some built-in functions have no signature.
         return
     _, *arguments = inspect.signature(getattr(Delegate, name)).parameters
     try:
@@ -72,16 +72,16 @@ def _check_spelling(delegate: object, own: dict[str, Any]) -> None:
     """Raises `TypeError` for a method whose name looks like a misspelt hook."""
     cls = type(delegate)
     methods = [name for name in dir(cls) if name not in HOOKS and callable(getattr(cls, name, None))]
-    # What the class calls itself is a helper, whatever its name.
+    # A method that the class itself calls is a helper, whatever its name.
     used = {name for base in cls.__mro__ for value in vars(base).values() for name in _names(value)}
     for name in methods:
         if name in used:
             continue
         if (meant := _meant(name, own)) is not None:
-            raise TypeError(f"{_named(delegate, name)} is no hook, nothing calls it; is {meant} meant?")
+            raise TypeError(f"{_named(delegate, name)} is not a hook and is never called; did you mean {meant}?")
         if name.startswith("notify_"):
-            told = ", ".join(hook for hook in HOOKS if hook.startswith("notify_"))
-            text = f"{_named(delegate, name)} is no hook, nothing calls it; there are {told}"
+            known = ", ".join(hook for hook in HOOKS if hook.startswith("notify_"))
+            text = f"{_named(delegate, name)} is not a hook and is never called; the hooks are {known}"
             warnings.warn(text, UserWarning, stacklevel=5)
 
 
@@ -91,7 +91,7 @@ def _names(value: Any) -> tuple[str, ...]:
 
 
 def _meant(name: str, own: dict[str, Any]) -> str | None:
-    """The hook that a method's name resembles, unless the delegate has that, too."""
+    """Returns the hook that a method's name resembles, unless the delegate overrides that hook."""
     if name.startswith("_"):
         return None
     from difflib import get_close_matches

@@ -12,7 +12,7 @@ from .errors import ConfigError
 __all__ = ["adopt", "sockets_from_systemd"]
 
 FIRST = 3
-"""The first descriptor that systemd passes, by its protocol."""
+"""The first file descriptor that systemd passes."""
 
 
 def sockets_from_systemd(*, unset: bool = True) -> list[socket.socket]:
@@ -37,7 +37,7 @@ def sockets_from_systemd(*, unset: bool = True) -> list[socket.socket]:
                 continue
             for opened in passed:
                 opened.detach()
-            rule = f"promises descriptor {descriptor}, which cannot be used: {error.strerror}"
+            rule = f"but file descriptor {descriptor} cannot be used: {error.strerror}"
             raise ConfigError("LISTEN_FDS", count, rule) from None
     for opened in passed:
         opened.set_inheritable(False)
@@ -51,8 +51,8 @@ def adopt(config: Config, sockets: list[socket.socket]) -> _core.Gossip:
     """Creates a node on bound sockets. They are unchanged if that fails."""
     for given in sockets:
         if not isinstance(given, socket.socket):
-            raise TypeError(f"sockets must be of socket.socket, not {type(given).__name__}")
-    # The mode of the socket itself: all copies share it, and a running node may have one.
+            raise TypeError(f"sockets must contain socket.socket objects, not {type(given).__name__}")
+    # All copies of a socket share the blocking mode, and a running node may hold a copy.
     modes = [os.get_blocking(given.fileno()) for given in sockets]
     try:
         core = _core.Gossip(config._values(), _collect(sockets))
@@ -66,7 +66,7 @@ def adopt(config: Config, sockets: list[socket.socket]) -> _core.Gossip:
 
 
 def _collect(sockets: Iterable[socket.socket]) -> _core.Sockets:
-    """Duplicates of these sockets, on their way to a node."""
+    """Duplicates the sockets for the core."""
     collected = _core.Sockets()
     with socket.socket(fileno=collected.entrance()) as entrance:
         for given in sockets:
@@ -78,5 +78,5 @@ def _collect(sockets: Iterable[socket.socket]) -> _core.Sockets:
 def _number(name: str) -> int:
     text = os.environ[name]
     if not (text.isascii() and text.isdigit()):
-        raise ConfigError(name, repr(text), "must be a number that is not negative")
+        raise ConfigError(name, repr(text), "must be a whole number, 0 or more")
     return int(text)

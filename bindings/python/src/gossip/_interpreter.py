@@ -16,13 +16,13 @@ def _is_main() -> bool:
     try:
         interpreters = import_module("_xxsubinterpreters")
     except ImportError:
-        # Without this module there are those of embedding programs only.
+        # Without this module, only an embedding program can create subinterpreters.
         return True
     return int(interpreters.get_current()) == int(interpreters.get_main())
 
 
 if not _is_main():
     raise ImportError(
-        "gossip can't be imported in a subinterpreter; with mod_wsgi set WSGIApplicationGroup %{GLOBAL}, "
+        "gossip cannot be imported in a subinterpreter; with mod_wsgi set WSGIApplicationGroup %{GLOBAL}, "
         "which runs the application in the main one"
     )

@@ -41,7 +41,7 @@ def opened(node: OpenNode) -> None:
 
 
 def _prepare() -> None:
-    """Once in each process: makes sure that its end closes the nodes."""
+    """Registers the exit handlers, once in each process."""
     global _prepared
     if _prepared:
         return

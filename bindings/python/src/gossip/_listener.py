@@ -22,10 +22,9 @@ __all__ = ["Listener", "TLSListener"]
 class Listener(QueueSocket[tuple[int, Any]]):
     """A listening socket on the port of the node.
 
-    It is a `socket.socket`, so servers that take one run on it: `http.server`,
-    `socketserver`, `asyncio.start_server(sock=...)`. Accepted connections are plain
-    sockets; an id's two bytes are consumed. uvloop, which would call
-    the system's `accept` on the bare descriptor, is refused: see `gossip.aio.start_server`.
+    It is a `socket.socket`, so it works with `http.server`, `socketserver` and `asyncio.start_server(sock=...)`.
+    Accepted connections are plain sockets, from which the two bytes of an id have been read. With uvloop, use
+    `gossip.aio.start_server`.
     """
 
     def __init__(
@@ -130,7 +129,7 @@ class TLSListener(Listener):
 
     def __init__(self, listener: Listener, context: "ssl.SSLContext") -> None:
         socket.socket.__init__(self, fileno=listener.detach())
-        # The queue and the address go along; the old object is closed, as `detach` leaves it.
+        # This object takes over the queue and the address. `detach` has closed the old one.
         self.__dict__.update(vars(listener))
         self._context = context
 
@@ -147,8 +146,8 @@ class TLSListener(Listener):
                 secure = self._context.wrap_socket(connection, server_side=True, do_handshake_on_connect=False)
             except BaseException as error:
                 connection.close()
-                # A peer that is gone already is nothing that the accepting program has to know. It is an `SSLError`
-                # with this number if the peer had sent something.
+                # Skip peers that have already disconnected. If one had sent data, the error is an `SSLError` with
+                # `ENOTCONN`.
                 if not isinstance(error, ConnectionError) and getattr(error, "errno", None) != errno.ENOTCONN:
                     raise
             else:
@@ -156,6 +155,4 @@ class TLSListener(Listener):
 
     def share(self) -> NoReturn:
         """Raises `TypeError`, because other processes would get the connections without TLS."""
-        raise TypeError(
-            "a listener that speaks TLS can't be shared: share the plain one, and let each worker wrap the connections"
-        )
+        raise TypeError("a TLS listener cannot be shared; share the plain one, and wrap connections in each worker")

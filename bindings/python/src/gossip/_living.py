@@ -12,21 +12,21 @@ T = TypeVar("T")
 class Living(Generic[T]):
     """A set that keeps nothing alive.
 
-    Unlike a `WeakSet`, one can go through it while other threads, finalizers and signal handlers change it.
+    Unlike a `WeakSet`, it can be iterated over while other threads, finalizers and signal handlers change it.
     """
 
     def __init__(self) -> None:
         self._refs: set[ref[T]] = set()
 
     def add(self, item: T) -> None:
-        """Adds an object, until it is gone."""
+        """Adds an object."""
         self._refs.add(ref(item, self._refs.discard))
 
     def clear(self) -> None:
-        """Forgets all."""
+        """Removes all objects."""
         self._refs.clear()
 
     def __iter__(self) -> Iterator[T]:
         """Iterates over a snapshot."""
-        # `copy` is one step for other threads, unlike a loop.
+        # Unlike a loop, `copy` is atomic.
         return iter([item for each in self._refs.copy() if (item := each()) is not None])

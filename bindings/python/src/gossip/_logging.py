@@ -37,7 +37,7 @@ _bridge: "_Bridge | None" = None
 
 
 class _Bridge:
-    """The thread that pulls, and the nodes whose level it sets."""
+    """The thread that reads the records, and the nodes whose log level it sets."""
 
     def __init__(self) -> None:
         self.log = _core.Log()
@@ -65,12 +65,12 @@ class _Bridge:
             _set(node, level, self.log)
 
     def pull(self, timeout: float) -> bool:
-        """Waits for records and hands them over; whether there were any."""
+        """Waits for records, and passes them to `logging`. Returns whether there were any."""
         rows, lost = undisturbed(self.log.take, 256, timeout)
         for row in rows:
             safely(_hand_over, row)
         if lost:
-            safely(nodes.warning, "%d records dropped: handlers are too slow", lost)
+            safely(nodes.warning, "%d log records were dropped because the handlers are too slow; log less", lost)
         return bool(rows)
 
 
@@ -102,7 +102,7 @@ def flush() -> None:
 
 
 def _in_child() -> None:
-    """In a forked child: its nodes get a thread of their own."""
+    """Makes a forked child start its own thread."""
     global _bridge, _lock
     _bridge, _lock = None, threading.Lock()
 
@@ -113,11 +113,11 @@ os.register_at_fork(after_in_child=_in_child)
 def _set(node: BaseNode, level: int, log: _core.Log) -> None:
     try:
         undisturbed(node._core.set_log, level, log)
-    # It has ended meanwhile.
+    # The node has been shut down meanwhile.
     except ClosedError:
         pass
     except Exception as error:
-        safely(nodes.warning, "%s can not log here: %s", node.node_name, error)
+        safely(nodes.warning, "%s could not set its log level: %s", node.node_name, error)
 
 
 def _wanted() -> int:

@@ -29,7 +29,7 @@ class MigrationKind(StrEnum):
 
 
 class Step(StrEnum):
-    """The steps of a migration, in their order; each is taken by every member before the next."""
+    """The steps of a migration, in order. Every member completes a step before the next one starts."""
 
     ACCEPT = "accept"
     """Members accept the new key or label as well as the old one."""
@@ -102,11 +102,11 @@ class MigrationReport:
     """The result of a migration. `str()` gives a summary."""
 
     kind: MigrationKind
-    """What was to change."""
+    """The setting that the migration changes."""
     reached: Step | None
-    """The last step that every member has taken; `None` if not even the first."""
+    """The last step that every member has completed, or `None`."""
     until: Step
-    """The step that was to be reached."""
+    """The last step that was requested."""
     members: tuple[str, ...]
     """The members that have completed the step `reached`, including this node."""
     by_hand: tuple[str, ...]

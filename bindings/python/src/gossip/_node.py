@@ -1,6 +1,5 @@
 """The node that owns the port."""
 
-import resource
 import warnings
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
@@ -58,7 +57,7 @@ class Gossip(BaseNode, EventSource):
     """
 
     _closed = True
-    # Nothing is left to end: not the same as closed, for a shutdown can be cut short.
+    # Whether the shutdown has finished. After a timeout, a node is closed but hasn't ended.
     _ended = True
 
     def __init__(self, config: Config | None = None, /, *, sockets: "Iterable[socket.socket] | None" = None) -> None:
@@ -174,7 +173,7 @@ class Gossip(BaseNode, EventSource):
         return self._listener(self._core.listen_tcp(self._backlog(backlog)))
 
     def packets(self) -> "gossip.Packets":
-        """A socket for the datagrams that are not gossip."""
+        """Returns a socket for the datagrams that aren't gossip."""
         from ._packets import Packets
 
         return self._track(Packets(self._core.packets(), self.address))
@@ -197,7 +196,7 @@ class Gossip(BaseNode, EventSource):
         wait, begun = limit(timeout), monotonic()
         self._closed = True
         try:
-            # Before the listeners: what waits in them goes to the next node over the same sockets.
+            # Before the listeners are closed, so that their queued connections go to the next node on the same sockets.
             self._core.shutdown(wait)
             self._ended = True
         finally:
@@ -225,7 +224,7 @@ class Gossip(BaseNode, EventSource):
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None, /
     ) -> None:
         if self._closed:
-            # One that was cut short is finished.
+            # Finishes a shutdown that was interrupted.
             return self.close()
         try:
             self._leave_gracefully()
@@ -247,13 +246,15 @@ class Gossip(BaseNode, EventSource):
         return f"<gossip.Gossip {self._config.name!r} {state}>"
 
     def __reduce__(self) -> Any:
-        raise TypeError("a Gossip node owns a port and cannot be pickled; make one in each process")
+        raise TypeError("a Gossip node owns a port and cannot be pickled; create one in each process")
 
     def _backlog(self, chosen: int | None) -> int | None:
         """Chooses the backlog of a listener."""
         least = self._config.listener_backlog
         if chosen is not None or not isinstance(least, Unset):
             return chosen
+        import resource
+
         files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
         return BACKLOG if files < 0 else max(least, min(BACKLOG, files // 2))
 
@@ -275,12 +276,12 @@ class Gossip(BaseNode, EventSource):
         self.leave(timeout)
 
     def _forget(self, pool: Pool) -> None:
-        """The pool has been shut down by itself."""
+        """Removes a pool that has been shut down on its own."""
         if self._pools.get(pool.id) is pool:
             del self._pools[pool.id]
 
     def _disown(self) -> None:
-        """In a forked child: there is nothing to close here."""
+        """Marks the parent's node as closed in a forked child."""
         self._closed = self._ended = True
 
 

@@ -42,7 +42,7 @@ class Packets(QueueSocket[tuple[bytes, Any]]):
     def recv_many(self, limit: int = 64, timeout: Seconds | None = None) -> list[Packet]:
         """Waits like `get`, and returns up to `limit` queued datagrams."""
         packets = [self.get(timeout)]
-        with contextlib.suppress(OSError):  # closed meanwhile: these came before that
+        with contextlib.suppress(OSError):  # if it was closed meanwhile, return the earlier datagrams
             while len(packets) < limit and (taken := self._source.take()) is not None:
                 packets.append(Packet(data=taken[0], address=host_port(taken[1])))
         return packets
@@ -95,7 +95,7 @@ class Packets(QueueSocket[tuple[bytes, Any]]):
 
 
 def _target(target: Any) -> Target:
-    """A target, also from the four values of an IPv6 socket address."""
+    """Converts an IPv6 socket address with four values to a target."""
     if isinstance(target, tuple) and len(target) > 2:
         return host_port(target)
     known: Any = target
@@ -103,13 +103,13 @@ def _target(target: Any) -> Target:
 
 
 def host_port(address: tuple[Any, ...]) -> HostPort:
-    """Host and port of a socket address, for a link-local one with its interface."""
+    """Returns the host and port of a socket address. A link-local host includes its interface."""
     host, port, *rest = address
     return (f"{host}%{rest[1]}" if len(rest) > 1 and rest[1] else host), port
 
 
 def _resolve(target: Target) -> HostPort:
-    """The IP address and port of a target; a name of both families gives its IPv4 address."""
+    """Returns the IP address and port of a target, preferring IPv4."""
     if isinstance(target, Member):
         return target.address
     host, port = split(target)

@@ -1,4 +1,4 @@
-"""Frozen dataclasses with slots, whose methods are compiled when one of them is first wanted.
+"""Frozen dataclasses with slots, whose methods are compiled on first use.
 
 `dataclasses` writes and compiles six methods for each class. For all classes of this package
 that takes as long as the rest of the import, and a program uses few of them.
@@ -26,7 +26,7 @@ _COMPILED = (
     "__dataclass_params__",
     *(["__replace__"] if sys.version_info >= (3, 13) else []),
 )
-"""What `dataclasses` adds to a class."""
+"""The attributes that `dataclasses` adds to a class."""
 
 
 class _Pending:
@@ -62,7 +62,7 @@ def record(
                 written[hidden] = dataclasses.field(default=default, repr=False)
             for name in uncompared:
                 written[name] = dataclasses.field(default=body[name], compare=False)
-            # Of a copy: two threads may want the methods at the same time.
+            # Compiles a copy, because two threads may get here at the same time.
             copy: Any = type(owner.__name__, owner.__bases__, written)
             made = dataclasses.dataclass(frozen=True, slots=True, kw_only=kw_only)(copy)
             for name in _COMPILED:

@@ -14,17 +14,17 @@ T = TypeVar("T")
 
 
 def seeds_of(seeds: Iterable[Endpoint | Member]) -> list[str]:
-    """The seeds of a join as the core reads them."""
+    """Formats the seeds of a join for the core."""
     is_address = isinstance(seeds, tuple) and len(seeds) == 2 and isinstance(seeds[1], int)
     if isinstance(seeds, str | bytes | Member) or is_address:
-        raise TypeError("seeds must be several, such as ['10.0.0.1:7946'], not one")
+        raise TypeError("seeds must be a list, such as ['10.0.0.1:7946'], not a single seed")
     if not isinstance(seeds, Iterable):
-        raise TypeError(f"seeds must be several, such as ['10.0.0.1:7946'], not {type(seeds).__name__}")
+        raise TypeError(f"seeds must be a list, such as ['10.0.0.1:7946'], not {type(seeds).__name__}")
     return [seed_of(seed) for seed in seeds]
 
 
 def seed_of(seed: Endpoint | Member) -> str:
-    """A seed as the core reads it; text goes as it is, so that `name/host:port` works."""
+    """Formats a seed for the core. Text is passed on unchanged, so that `name/host:port` works."""
     if isinstance(seed, Member):
         # The format can't express a name with a slash or with invalid UTF-8.
         return f"{seed.name}/{seed.endpoint}" if _is_plain(seed.name) else seed.endpoint
@@ -59,8 +59,8 @@ def unmet(condition: object, members: int, timeout: Seconds | None) -> str:
     """Returns the message for a timeout of `wait_for`."""
     after = f"after {0.0 if timeout is None else seconds(timeout):g} s"
     if isinstance(condition, int):
-        return f"{members} of {condition} members are there {after}"
-    return f"the condition does not hold {after}; {members} members are there"
+        return f"timed out {after} with {members} of {condition} members"
+    return f"timed out {after}: the condition is still false (members: {members})"
 
 
 Wanted: TypeAlias = tuple[str, Buffer, str, bool, bool, bool]
@@ -80,15 +80,15 @@ def wanted(
     given = {"key": key, "encryption": encryption, "label": None if label is None else as_bytes(label)}
     named = [(kind, to) for kind, to in given.items() if to is not None]
     if len(named) != 1:
-        names = " and ".join(kind for kind, _ in named) or "none of them"
-        raise TypeError(f"a pool moves to one of key, encryption and label; {names} was given")
+        names = " and ".join(kind for kind, _ in named) or "none"
+        raise TypeError(f"exactly one of key, encryption and label must be given, not {names}")
     try:
         last = Step(until)
     except ValueError:
         raise ValueError(f"until is {until!r}, must be one of {', '.join(Step)}") from None
     [(kind, to)] = named
     if not send_key and kind == MigrationKind.LABEL:
-        raise TypeError("send_key is for keys, not for labels")
+        raise TypeError("send_key must not be used with label")
     try:
         memoryview(to).release()
     except TypeError:

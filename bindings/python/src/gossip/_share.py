@@ -1,8 +1,7 @@
 """Listeners that worker processes share.
 
-The process that owns the node accepts, and passes each connection through a pair of
-UNIX sockets, whose other end any number of workers hold: one that is free takes the next.
-So only one process gossips, and workers need no port, no node and no threads of ours.
+The process that owns the node accepts each connection, and passes it through a pair of UNIX sockets. All workers hold
+the other end, and the next free worker receives the connection. So workers need no port, node or library thread.
 """
 
 import errno
@@ -49,20 +48,20 @@ class SharedListener(socket.socket):
 
     @classmethod
     def from_fd(cls, fd: int, /) -> "SharedListener":
-        """The listener behind an inherited descriptor, which belongs to the new object.
+        """Creates a listener from an inherited file descriptor, and takes ownership of it.
 
-        Addresses of the port are then not known: `getsockname` gives `("", 0)`.
+        The node's address is unknown, so `getsockname` returns `("", 0)`.
         """
         return cls(fd, ("", 0), None)
 
     @property
     def id(self) -> int | None:
-        """The id that its connections begin with; `None` for the native listener."""
+        """The id with which its connections start, or `None`."""
         return self._id
 
     @property
     def address(self) -> HostPort:
-        """The address of the port of the node."""
+        """The address to which the node is bound."""
         host, port, *_ = self._address
         return host, port
 
@@ -77,7 +76,7 @@ class SharedListener(socket.socket):
         return socket.SOCK_STREAM
 
     def getsockname(self) -> Any:
-        """The address of the port of the node."""
+        """The address to which the node is bound."""
         return self._address
 
     def setblocking(self, flag: bool, /) -> None:
@@ -87,7 +86,7 @@ class SharedListener(socket.socket):
         super().setblocking(flag)
 
     def listen(self, backlog: int = 0, /) -> None:
-        """Does nothing: it listens already."""
+        """Does nothing, because the socket is already listening."""
 
     def accept(self) -> tuple[socket.socket, Any]:
         """Waits for a connection, within this socket's timeout."""
@@ -96,7 +95,7 @@ class SharedListener(socket.socket):
             self._ended()
         connection = socket.socket(fileno=descriptor)
         connection.set_inheritable(False)
-        # As the standard library's accept leaves it.
+        # As the standard library's accept does.
         connection.settimeout(socket.getdefaulttimeout())
         host, *numbers = name.decode().split()
         return connection, (host, *map(int, numbers))
@@ -143,14 +142,14 @@ class SharedListener(socket.socket):
                 return name, int.from_bytes(rights[0][2][:_INT], sys.byteorder) if rights else None
 
     def _is_empty(self) -> bool:
-        """Whether no connection waits."""
+        """Whether no connection is queued."""
         try:
             return not self.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
         except (BlockingIOError, ConnectionResetError):
             return True
 
     def _ended(self) -> NoReturn:
-        """The end stays readable: an event loop that watches on would spin."""
+        """Raises `EBADF`, and makes an event loop stop watching the socket, which stays readable."""
         if asyncio := sys.modules.get("asyncio"):
             with suppress(RuntimeError):
                 asyncio.get_running_loop().remove_reader(self.fileno())
@@ -168,7 +167,7 @@ class SharedListener(socket.socket):
 
 
 EXHAUSTED = {errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM, errno.ETOOMANYREFS, errno.EMSGSIZE}
-"""Errors that pass when the process or the system has room again."""
+"""Errors from a temporary lack of file descriptors or memory."""
 
 PAUSE = 0.1
 """Seconds until the next try."""
@@ -177,7 +176,7 @@ PAUSE = 0.1
 _FLAGS = socket.MSG_DONTWAIT | getattr(socket, "MSG_CMSG_CLOEXEC", 0)
 
 _INT = 4
-"""Bytes of a descriptor."""
+"""The size of a file descriptor, in bytes."""
 
 _RECORD = 128
 """Bytes that accompany a connection: the peer's address as text, padded with spaces.
@@ -200,9 +199,9 @@ _entrances: Living[socket.socket] = Living()
 
 
 def share(listener: _Accepting, ended: Callable[[], object] = lambda: None) -> SharedListener:
-    """The end of a new pair that workers hold, and a thread that feeds the other one.
+    """Creates a socket pair and a thread that passes connections into it. Returns the workers' end.
 
-    That thread calls `ended` once the listener is closed, before it tells the workers.
+    When the listener is closed, the thread calls `ended` before the workers notice.
     """
     entrance, exit = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
     entrance.setblocking(True)
@@ -215,11 +214,11 @@ def share(listener: _Accepting, ended: Callable[[], object] = lambda: None) -> S
 
 
 def _feed(listener: _Accepting, entrance: socket.socket, ended: Callable[[], object]) -> None:
-    """Passes connections on, until the listener is closed or no worker is left to take them."""
+    """Passes connections on, until the listener is closed or no worker is left."""
     with entrance:
         while True:
             try:
-                # Without the time limit of the listener: that is for those who accept from it.
+                # The listener's timeout only applies to the program's own calls.
                 connection, address = listener._accept(None)
             except OSError as error:
                 if error.errno == errno.EBADF:
@@ -233,7 +232,7 @@ def _feed(listener: _Accepting, entrance: socket.socket, ended: Callable[[], obj
 
 
 def _pass_on(entrance: socket.socket, connection: socket.socket, name: bytes) -> bool:
-    """Gives a connection to the workers; false if there are none any more."""
+    """Passes a connection to the workers. Returns false if no worker is left."""
     while True:
         try:
             socket.send_fds(entrance, [name], [connection.fileno()])
@@ -244,14 +243,14 @@ def _pass_on(entrance: socket.socket, connection: socket.socket, name: bytes) ->
                     entrance.recv(4096)
             return True
         except OSError as error:
-            # Linux lets ordinary users have as many descriptors on their way as a process may have open.
+            # For ordinary users, Linux limits the file descriptors in transit to `RLIMIT_NOFILE`.
             if error.errno not in EXHAUSTED:
                 return False
             sleep(PAUSE)
 
 
 def _in_child() -> None:
-    # Or the workers that were forked would never see the end.
+    # Otherwise forked workers would never notice that the listener is closed.
     for entrance in _entrances:
         with suppress(OSError):
             entrance.close()

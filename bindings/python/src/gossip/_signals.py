@@ -11,12 +11,12 @@ _LAST = {
     (f"{__package__}._lifecycle", "_at_exit"),
     (f"{__package__}._lifecycle", "_leave_gracefully"),
 }
-"""Functions with which a process ends anyway."""
+"""Functions that run when the process is already exiting."""
 _LONG = {("threading", "_shutdown"), ("multiprocessing.process", "join")}
-"""Waits in them, for threads and processes that may never end."""
+"""Functions that wait, during the exit, for threads and processes that may never end."""
 
 _came = False
-"""A signal has come."""
+"""Whether a signal has arrived."""
 
 
 def exit_on_signals(*signals: int) -> None:
@@ -43,7 +43,7 @@ def _exit(number: int, frame: FrameType | None) -> None:
 
 
 def _ends(frame: FrameType | None) -> bool:
-    """Whether the process is about to end by itself, and nothing keeps it."""
+    """Whether the process is already exiting, and isn't waiting for anything."""
     while frame is not None:
         function = frame.f_globals.get("__name__"), frame.f_code.co_name
         if function in _LAST or function in _LONG:

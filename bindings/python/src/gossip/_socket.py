@@ -23,7 +23,7 @@ T = TypeVar("T")
 
 
 class Source(Protocol[T_co]):
-    """The queue, as the core has it."""
+    """A queue of the core."""
 
     def face(self) -> int: ...
     def take(self) -> T_co | None: ...
@@ -52,19 +52,19 @@ class ClosedSource:
 
 
 class QueueSocket(socket.socket, Generic[T]):
-    """A socket whose readiness says that something waits in a queue of the core."""
+    """A socket that is readable while a queue of the core has items."""
 
     def __init__(self, source: Source[T], address: HostPort, kind: socket.SocketKind) -> None:
         super().__init__(fileno=source.face())
         self._source: Source[T] | ClosedSource = source
         self._address = address
         self._kind = kind
-        # Held while the descriptor is read or closed; a signal's handler may close in between.
+        # Held while the file descriptor is read or closed. Reentrant, because a signal handler may call `close`.
         self._lock = threading.RLock()
 
     @property
     def address(self) -> HostPort:
-        """The address of the port of the node."""
+        """The address to which the node is bound."""
         return self._address[:2]
 
     @property
@@ -82,7 +82,7 @@ class QueueSocket(socket.socket, Generic[T]):
         return QueueStats(*self._source.stats())
 
     def getsockname(self) -> HostPort:
-        """The address of the port of the node."""
+        """The address to which the node is bound."""
         return self._address
 
     def setblocking(self, flag: bool, /) -> None:
@@ -98,13 +98,13 @@ class QueueSocket(socket.socket, Generic[T]):
                 self._source.close()
                 self._source = ClosedSource(self._source.stats())
             except ForkedError:
-                # The parent goes on with it; this process only forgets its descriptor.
+                # The parent still uses the queue, so the child only closes its file descriptor.
                 pass
         with self._lock:
             super().close()
 
     def _next(self, timeout: float | None) -> T:
-        """Takes the next item, with the waiting and the errors of a socket."""
+        """Returns the next item. It waits and fails like a socket."""
         if self.fileno() < 0:
             raise OSError(errno.EBADF, os.strerror(errno.EBADF))
         try:
@@ -132,14 +132,11 @@ class QueueSocket(socket.socket, Generic[T]):
 
 
 def refuse_uvloop(what: socket.socket) -> None:
-    """Raises where a server on uvloop is about to wait for ever.
-
-    uvloop accepts and receives on the descriptor by itself, and gets nothing there.
-    """
+    """Raises `RuntimeError` under uvloop, which would read the file descriptor directly and wait for ever."""
     asyncio = sys.modules.get("asyncio")
     loop = asyncio._get_running_loop() if asyncio else None
     if loop is not None and type(loop).__module__.partition(".")[0] == "uvloop":
         raise RuntimeError(
-            f"uvloop would accept on the bare descriptor of {what!r} and get nothing; "
+            f"uvloop cannot use {what!r}, because it reads the file descriptor directly; "
             "use gossip.aio.start_server, gossip.contrib.uvicorn.serve, or asyncio's own loop"
         )

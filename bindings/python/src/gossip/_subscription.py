@@ -1,4 +1,4 @@
-"""Queues of events that the application pulls from."""
+"""Queues of events that the application reads."""
 
 import contextlib
 from collections.abc import Callable, Iterator
@@ -92,7 +92,7 @@ class Subscription(Generic[T_co]):
         return QueueStats(*self._queue.stats())
 
     def __iter__(self) -> Iterator[T_co]:
-        """Takes events until the subscription has ended and is empty."""
+        """Yields events until the subscription has ended and is empty."""
         while (event := self._next(None)) is not None:
             yield event
 
@@ -108,10 +108,10 @@ class Subscription(Generic[T_co]):
         return f"<gossip.Subscription {'ended' if self.ended else 'open'}>"
 
     def __reduce__(self) -> tuple[object, ...]:
-        raise TypeError("a Subscription belongs to its process and cannot be pickled")
+        raise TypeError("a Subscription cannot be pickled; subscribe in each process")
 
     def _next(self, timeout: float | None) -> T_co | None:
-        """Waits for the next event; `None` at the end."""
+        """Waits for the next event. Returns `None` at the end."""
         deadline = deadline_of(timeout)
         while (calls := self._queue.take(1) or self._wait(deadline)) is not None:
             if not calls:

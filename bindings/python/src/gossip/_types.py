@@ -1,4 +1,4 @@
-"""The values that the library hands out: frozen, comparable, safe to keep."""
+"""The values that the library returns. They are frozen, comparable and safe to keep."""
 
 from collections.abc import Iterable, Mapping
 from enum import Enum, IntEnum
@@ -29,10 +29,9 @@ HostPort: TypeAlias = tuple[str, int]
 
 
 def blank(cls: Any) -> Any:
-    """Makes empty instances of a class, which are then filled and become instances of this frozen record.
+    """Returns a mutable twin of a frozen record. Fill an instance, then assign the record to its `__class__`.
 
-    Several times faster than its constructor, which has to set each field by way of
-    `object.__setattr__`.
+    That is several times faster than the record's constructor, which calls `object.__setattr__` for each field.
     """
     return type(cls.__name__, (), {"__slots__": cls.__slots__})
 
@@ -41,9 +40,9 @@ class MemberState(IntEnum):
     """The state of a member, as this node sees it."""
 
     ALIVE = 0
-    """Answers its pings, as far as is known."""
+    """Responds to pings, as far as this node knows."""
     SUSPECT = 1
-    """Did not answer someone's pings; dead unless it refutes in time."""
+    """Didn't respond to a probe. It is declared dead unless it refutes this in time."""
     DEAD = 2
     """Stopped responding, and didn't refute the suspicion."""
     LEFT = 3
@@ -54,7 +53,7 @@ class MemberState(IntEnum):
 
 
 _STATES = tuple(MemberState)
-"""By their numbers: faster than asking the class."""
+"""The states by number, which is faster than calling the class."""
 
 
 @final
@@ -80,7 +79,7 @@ class Member:
     incarnation: int = 0
     """A version number that the member raises when it changes its record or refutes a suspicion."""
     protocol: tuple[int, int, int] = (0, 0, 0)
-    """Protocol versions: lowest and highest understood, and spoken."""
+    """The lowest and highest protocol version that it understands, and the version that it speaks."""
     delegate_protocol: tuple[int, int, int] = (0, 0, 0)
     """The same three versions for the application's own protocol."""
 
@@ -100,8 +99,7 @@ class Member:
 
     @classmethod
     def _all_from_core(cls, fields: Iterable[Any], /) -> "list[Member]":
-        # Those of all members, one behind the other, and in one loop: a tuple and a call for each would cost
-        # as much again as to fill it. `zip` uses its tuple again if no caller keeps it.
+        # `fields` is flat, because a tuple and a call for each member would double the time. `zip` reuses its tuple.
         blank, states = _blank_member, _STATES
         members = []
         each = iter(fields)
@@ -147,11 +145,11 @@ class Origin:
     node: str
     """The name of the member that broadcast it."""
     instance: int
-    """A random number that this member took at its start."""
+    """A random number that the member chose when it started."""
     sequence: int
     """Counts its broadcasts since then, from 1. They arrive in any order."""
     name: bytes = b""
-    """The name under which it replaces older ones; empty for none."""
+    """The name under which it replaces older broadcasts, or empty."""
 
 
 @final
@@ -239,7 +237,7 @@ class QueueStats:
     accepted: int
     """How many were queued for the application."""
     dropped: int
-    """How many were dropped because the queue was full, or closed before they were taken."""
+    """How many were dropped because the queue was full, or closed before they were read."""
     pending: int
     """How many are queued now."""
     limit: int
@@ -266,9 +264,9 @@ class PoolStats:
     inbox_abandoned: int
     """Datagrams and connections that were still queued at shutdown."""
     send_dropped: int
-    """Datagrams not sent because the socket would not take them."""
+    """Datagrams not sent because the socket refused them."""
     refused: Mapping[str, int]
-    """Datagrams, messages and streams refused, by reason; reasons that occurred only."""
+    """Datagrams, messages and streams refused, for each reason that has occurred."""
     sources_refused: int
     """Datagrams and streams from addresses that are not allowed."""
     messages_received: int
@@ -282,21 +280,21 @@ class PoolStats:
     questions_defaulted: int
     """Questions that the delegate didn't answer in time."""
     callback_errors: int
-    """Hooks of the delegate that raised."""
+    """Exceptions raised by the delegate's hooks."""
     push_pulls: int
-    """Exchanges of state completed, both directions."""
+    """Push/pulls completed, incoming and outgoing."""
     push_pulls_refused: int
     """Incoming push/pulls refused because too many were in progress."""
     merges_refused: int
-    """States that were not merged: versions or the application forbade it."""
+    """States not merged because the versions were incompatible or the application refused."""
     streams_failed: int
-    """Streams that failed, both directions."""
+    """TCP exchanges that failed, incoming and outgoing."""
     streams_dropped: int
     """Incoming connections closed because the pool's queue was full."""
     streams_refused: int
     """Incoming connections closed because too many were open."""
     alives: int
-    """Alive messages that passed the rules."""
+    """Alive messages accepted."""
     suspicions: int
     """Suspicions begun."""
     deaths: int
@@ -316,33 +314,33 @@ class PoolStats:
     probes_failed: int
     """Probes that ended without any answer."""
     probes_saved_by_stream: int
-    """Probes that only TCP answered: datagrams to that node get lost."""
+    """Probes that were answered only over TCP."""
     timeouts_degraded: int
     """Suspicions that ran out before all expected confirmations came."""
     acks_unmatched: int
-    """Acks and nacks that nothing waits for."""
+    """Acks and nacks that matched no pending ping."""
     pings_misdirected: int
     """Pings for another node's name."""
     broadcasts_too_long: int
     """Membership updates that weren't forwarded because they don't fit into a datagram."""
     overflows: int
-    """Things not done because a bounded table was full."""
+    """Operations skipped because a table was full."""
     stalls: int
     """Times that the process was paused long enough to delay a timer by 50 ms."""
     broadcasts_queued: int
     """Broadcasts that are queued now."""
     members_alive: int
-    """Members alive, now."""
+    """The current number of alive members."""
     members_suspect: int
-    """Members suspect, now."""
+    """The current number of suspect members."""
     members_dead: int
-    """Dead members still remembered, now."""
+    """The number of dead members that are still remembered."""
     members_left: int
-    """Members that left and are still remembered, now."""
+    """The number of members that have left and are still remembered."""
     health_score: int
     """The current health score. 0 is healthy."""
     counters: Mapping[str, int]
-    """Every counter and gauge of the core by its name, also those that have no attribute here."""
+    """Every counter and gauge of the core by name, including those without an attribute here."""
 
 
 @final
@@ -363,9 +361,9 @@ class PortStats:
     packets_receiver_full: int
     """Datagrams dropped: the queue of the packet receiver was full."""
     packets_no_buffer: int
-    """Datagrams dropped: no buffer was left for their owner."""
+    """Datagrams dropped: no buffer was left for their pool or receiver."""
     receive_errors: int
-    """Errors of reading from a UDP socket."""
+    """Errors while reading from a UDP socket."""
     packets_sent: int
     """Datagrams sent."""
     bytes_sent: int
@@ -391,12 +389,12 @@ class PortStats:
     connections_unknown_pool: int
     """Connections closed: for a prefix pool that isn't here."""
     connections_pool_full: int
-    """Connections closed: their pool had too many waiting."""
+    """Connections closed: the queue of their pool was full."""
     connections_no_listener: int
     """Connections closed: not gossip, and there is no native listener."""
     connections_listener_full: int
     """Connections closed: the backlog of their listener was full."""
     accept_errors: int
-    """Errors of accepting."""
+    """Errors while accepting connections."""
     counters: Mapping[str, int]
-    """Every counter of the core by its name, also those that have no attribute here."""
+    """Every counter of the core by name, including those without an attribute here."""

@@ -9,7 +9,7 @@ __all__ = ["undisturbed"]
 P = ParamSpec("P")
 T = TypeVar("T")
 
-# Not `signal`, whose functions are in Python: a handler that raises at the beginning of one keeps it from its work.
+# Not `signal`, whose functions are in Python: a handler could raise before they change the mask.
 _signal: Any = import_module("_signal")
 _ALL = _signal.valid_signals()
 

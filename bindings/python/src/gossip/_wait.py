@@ -1,6 +1,5 @@
-"""Waiting as Python's sockets wait: for a time, and open to signals."""
+"""Waits that have a timeout, and that signals can interrupt."""
 
-import select
 import threading
 from time import monotonic
 
@@ -9,29 +8,31 @@ from . import _core
 __all__ = ["SLICE", "deadline_of", "left", "readable", "serves_signals"]
 
 SLICE = 0.2
-"""A signal that arrives just before the system call is served this many seconds later at most."""
+"""The longest delay, in seconds, for a signal that arrives just before the system call."""
 
 
 def deadline_of(timeout: float | None) -> float | None:
-    """When a wait of so many seconds ends."""
+    """Converts a timeout to a deadline."""
     return None if timeout is None else monotonic() + timeout
 
 
 def left(deadline: float | None) -> float | None:
-    """The seconds until then, 0 if it has passed."""
+    """Returns the seconds until the deadline, or 0 if it has passed."""
     return None if deadline is None else max(0.0, deadline - monotonic())
 
 
 def serves_signals() -> bool:
-    """Whether this is the thread in which Python serves signals."""
+    """Whether this is the thread in which Python runs signal handlers."""
     return threading.current_thread() is threading.main_thread()
 
 
 def readable(descriptor: int, deadline: float | None) -> None:
-    """Waits until the descriptor is readable; `TimeoutError` once the deadline has passed.
+    """Waits until the file descriptor is readable. Raises `TimeoutError` at the deadline.
 
-    Signals are served meanwhile, in the main thread as everywhere in Python, and an `Interrupt` ends the wait.
+    An `Interrupt` ends the wait, and in the main thread signal handlers run meanwhile.
     """
+    import select
+
     poll = select.poll()
     poll.register(descriptor, select.POLLIN)
     while True:

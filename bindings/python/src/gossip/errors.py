@@ -71,7 +71,7 @@ class ConfigError(GossipError, ValueError):
 def _sentence(field: str | None, value: str | None, rule: str) -> str:
     if field is None:
         return rule
-    # Where the rule names the part of the value that breaks it, the whole is not quoted besides.
+    # Don't repeat the value if the rule already quotes the invalid part.
     if not value or any(part and part in value for part in rule.split('"')[1::2]):
         return f"{field}: {rule}"
     shown = value if len(value) <= LONG else f"{value[:LONG]}..."
@@ -79,7 +79,7 @@ def _sentence(field: str | None, value: str | None, rule: str) -> str:
 
 
 LONG = 80
-"""Characters of a value that an error's text shows; the error has the rest."""
+"""How many characters of a value an error message shows."""
 
 
 class NotStartedError(GossipError, RuntimeError):
@@ -115,7 +115,7 @@ class UnknownMemberError(GossipError, LookupError):
 
 
 class JoinError(GossipError, ConnectionError):
-    """No seed could be reached; the pool is as it was."""
+    """No seed could be reached. The pool is unchanged."""
 
     failed: Mapping[str, str]
     """Each seed, and why it was not reached."""
@@ -202,7 +202,7 @@ class NotTakenError(GossipError, RuntimeError):
     """A reliable message reached the node, but its program didn't accept it and won't receive it."""
 
     reason: Refusal
-    """Why."""
+    """Why the receiver refused it."""
 
     def __init__(self, text: str, reason: str | Refusal) -> None:
         super().__init__(text, reason)
@@ -224,13 +224,12 @@ class Rejected(GossipError):
     """Raise this in `notify_alive` or `notify_merge` to refuse."""
 
     reason: str
-    """Why, for the log."""
+    """The reason, which is logged."""
 
     def __init__(self, reason: str = "the application refused") -> None:
         super().__init__(reason)
         self.reason = reason
 
 
-# A test that forgets imported modules imports the package again, and programs may have a copy of it: `except` catches
-# what any of them raises.
+# The package may be imported twice, or vendored. All copies share one set of classes, so that `except` works.
 globals().update(_core.raise_these({name: globals()[name] for name in __all__}))

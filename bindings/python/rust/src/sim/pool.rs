@@ -323,7 +323,7 @@ fn response(outcome: &Outcome) -> PyResult<Response> {
         Outcome::Sent(delivery) => Response::Sent(*delivery),
         Outcome::Examined(diagnosis) => Response::Examined(diagnosis.clone()),
         Outcome::Migrated(report) => Response::Migrated((**report).clone()),
-        Outcome::TimedOut => return Err(PyTimeoutError::new_err("no response before the timeout")),
+        Outcome::TimedOut => return Err(PyTimeoutError::new_err("no answer in time")),
         Outcome::Failed(error) => return Err(errors::send(error, error.to_string())),
         Outcome::Cancelled => return Err(errors::new("ClosedError", "cancelled by a later leave or join")),
     })

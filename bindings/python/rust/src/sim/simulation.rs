@@ -1,9 +1,7 @@
 //! `_core.Simulation`: the virtual world of the core, for `gossip.testing`.
 //!
-//! It has no thread: what happens, happens in [`Simulation::run`], on the caller's thread,
-//! without the interpreter, in slices between which signals are served. Hooks are not
-//! called from here: `run` returns when a node has heard something, Python calls its
-//! delegates, then lets time go on.
+//! Time only passes in [`Simulation::run`], on the caller's thread and without the GIL. `run` returns when a node has
+//! an event. Python then calls the hooks, and calls `run` again.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -26,7 +24,7 @@ use crate::tables::{self, Values};
 /// Subscriptions come and go, so the world reports every event, and the router selects.
 const EVERYTHING: EventKinds = EventKinds::ALL.with(EventKind::Suspected).with(EventKind::RemoteStateFrom);
 
-/// A world with guests of Python.
+/// A world whose hosts are controlled from Python.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct Simulation(SharedWorld);
 
@@ -149,14 +147,12 @@ impl Simulation {
         self.0.see(|scene| scene.world.now().as_nanos())
     }
 
-    /// Lets the alarm `number` be heard after so many nanoseconds.
+    /// Schedules the alarm `number` after `delay` nanoseconds.
     fn alarm(&self, delay: u64, number: u64) -> PyResult<()> {
         self.0.act(|scene| scene.world.alarm(Duration::from_nanos(delay), number))
     }
 
-    /// Lets time pass until `end`, or until there is something to call a hook for: its
-    /// name (`alarm` for an alarm), host, life, arguments, and the question's number.
-    /// Nothing of that: `end` is reached.
+    /// Advances time until there are events or alarms for Python, and returns them. The list is empty at `end`.
     fn run<'py>(&self, py: Python<'py>, end: u64) -> PyResult<Vec<Row<'py>>> {
         loop {
             let slice = py.detach(|| self.0.attempt(|scene| scene.slice(Time::from_nanos(end))));
@@ -168,7 +164,7 @@ impl Simulation {
         }
     }
 
-    /// Fails as a broken rule does, for the test of that.
+    /// Reports a violated invariant, for tests.
     fn fail(&self, what: &str) -> PyResult<()> {
         self.0.act(|scene| scene.world.fail(what))
     }
@@ -184,13 +180,13 @@ impl Simulation {
         self.0.see(|scene| values::traffic(&scene.world.traffic(scene.hosts[host])))
     }
 
-    /// The state that a host gives to another: its number.
+    /// The number of the state in which `observer` lists `subject`.
     fn state(&self, observer: usize, subject: usize) -> PyResult<Option<u8>> {
         let state = |scene: &Scene| scene.world.state(scene.hosts[observer], scene.hosts[subject]);
         self.0.see(|scene| state(scene).map(|state| state as u8))
     }
 
-    /// Whether all others that run give a host this state; `None`: have forgotten it.
+    /// Whether all other running hosts list `subject` in this state. `None` means that they don't list it.
     fn all_see(&self, subject: usize, state: Option<u8>) -> PyResult<bool> {
         self.0.see(|scene| match state {
             Some(state) => scene.world.all_see(scene.hosts[subject], values::state(state)),
@@ -206,12 +202,12 @@ impl Simulation {
         self.0.see(|scene| scene.world.agreed())
     }
 
-    /// Where views differ from the truth, in words.
+    /// Describes the member lists that are wrong.
     fn describe(&self) -> PyResult<String> {
         self.0.see(|scene| scene.world.describe())
     }
 
-    /// What was told since the record with this number: nanoseconds, and as `run` gives it.
+    /// The events from record `since` on, with their times in nanoseconds.
     fn journal<'py>(&self, py: Python<'py>, since: usize) -> PyResult<Vec<(u64, Row<'py>)>> {
         let records = self.0.see(|scene| scene.router.journal.get(since..).map(<[_]>::to_vec))?;
         let records = records.unwrap_or_default().into_iter();
@@ -222,8 +218,7 @@ impl Simulation {
         self.0.see(|scene| values::report(scene.world.report()))
     }
 
-    /// Seconds that things may take in a cluster of `nodes` of this configuration: the
-    /// shortest and the longest suspicion, spreading news, finding a crash, agreeing.
+    /// The fields of `gossip.testing.Bounds`, for a cluster of `nodes` with this host's configuration.
     fn bounds(&self, host: usize, nodes: usize) -> PyResult<(f64, f64, f64, f64, f64)> {
         self.0.see(|scene| {
             let tuning = scene.world.tuning(scene.hosts[host]);

@@ -75,7 +75,7 @@ impl SharedWorld {
             let id = scene.running(host)?;
             if scene.world.is_paused(id) {
                 let name = scene.world.name(id);
-                return Err(PyRuntimeError::new_err(format!("{name} is paused: resume it first")));
+                return Err(PyRuntimeError::new_err(format!("{name} is paused; resume it first")));
             }
             Ok(run(scene, id))
         })?
@@ -130,7 +130,7 @@ impl Scene {
             Some(&id) if self.world.is_up(id) => Ok(id),
             Some(&id) => Err(errors::new("ClosedError", format!("{} is down", self.world.name(id)))),
             None => {
-                Err(errors::new("NotStartedError", "the node starts after its delegate has been created"))
+                Err(errors::new("NotStartedError", "node is not started; use call_later in the delegate"))
             }
         }
     }
@@ -159,7 +159,9 @@ impl Scene {
 
 pub(crate) fn to_python(error: WorldError) -> PyErr {
     match error {
-        WorldError::Busy => PyRuntimeError::new_err("the simulation is advancing on another thread"),
+        WorldError::Busy => {
+            PyRuntimeError::new_err("a simulation must not be used while another thread advances it")
+        }
         WorldError::Failure(Failure { seed, at, what }) => {
             errors::new("ViolationError", (seed, at.since(Time::ZERO).as_secs_f64(), what))
         }
@@ -171,5 +173,5 @@ pub(crate) fn refused(error: CommandError) -> PyErr {
     errors::to_python(Error::Command(error))
 }
 
-/// Events between two looks for signals are at most the square of this: milliseconds.
+/// Signals are checked after at most the square of this many events, which takes milliseconds.
 const SLICE: usize = 64;

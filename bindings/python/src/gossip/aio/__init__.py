@@ -1,4 +1,4 @@
-"""The same library for `asyncio`: the names of `gossip`, with coroutines where it would wait.
+"""The API for `asyncio`. It has the same names as `gossip`, and methods that wait are coroutines.
 
     async with aio.Gossip(gossip.Config(name="a")) as node:
         pool = node.register_pool(gossip.PoolConfig.lan(1))
@@ -7,8 +7,8 @@
         async with await aio.start_server(serve, node.listen(0x0101)) as server:
             await server.serve_forever()
 
-A node belongs to one event loop, which watches descriptors: no thread of the library calls into it.
-Every coroutine may be cancelled. Values, configurations and errors are those of `gossip`.
+A node belongs to one event loop, and no thread of the library calls into that loop. You can cancel every coroutine.
+Import values, configurations and errors from `gossip`.
 """
 
 from ._delegate import Delegate

@@ -1,4 +1,4 @@
-"""Targets for coroutines: names are looked up without stopping the loop."""
+"""Resolves targets without blocking the event loop."""
 
 import asyncio
 import ipaddress
@@ -19,7 +19,7 @@ def literal(target: Target) -> HostPort:
     try:
         ipaddress.ip_address(host)
     except ValueError:
-        raise ValueError(f"{host!r} is no IP address; look it up with loop.getaddrinfo first") from None
+        raise ValueError(f"{host!r} is not an IP address; resolve it with loop.getaddrinfo first") from None
     return host, port
 
 

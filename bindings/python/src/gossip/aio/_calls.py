@@ -1,4 +1,4 @@
-"""Calls that take time: begun in the core, awaited here."""
+"""Starts calls in the core, and awaits their results."""
 
 import asyncio
 import os
@@ -27,12 +27,14 @@ class Calls:
         self._news: dict[int, Callable[[Any], object]] = {}
 
     def bind(self) -> asyncio.AbstractEventLoop:
-        """The running loop, from now on the only one."""
+        """Binds the node to the running loop, and returns the loop."""
         loop = asyncio.get_running_loop()
         if self._loop is None:
             self._loop = loop
         elif self._loop is not loop:
-            raise RuntimeError(f"this node belongs to {self._loop!r}, it cannot be used in {loop!r}")
+            raise RuntimeError(
+                f"this node belongs to {self._loop!r} and cannot be used in {loop!r}; create a node in each loop"
+            )
         return loop
 
     async def run(self, begin: Callable[..., int], *arguments: Any, news: Callable[[Any], object] | None = None) -> Any:
@@ -58,7 +60,7 @@ class Calls:
     def close(self) -> None:
         """Fails all pending calls with `ClosedError`."""
         if os.getpid() != self._process:
-            # The loop, and what it watches, are those of the parent, which goes on.
+            # A forked child shares the loop's selector with its parent, and must not change it.
             return self._face.close()
         futures, self._futures = self._futures, {}
         for future in futures.values():
@@ -97,7 +99,7 @@ class Calls:
             # A future can't hold a StopIteration.
             future.set_exception(RuntimeError(f"progress raised {error!r}"))
         except Exception as error:
-            # It comes out of the coroutine, which forgets the call.
+            # The coroutine raises it, and aborts the call.
             future.set_exception(error)
 
     def _rest(self) -> None:

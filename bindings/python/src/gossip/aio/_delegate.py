@@ -24,10 +24,10 @@ class Delegate:
         """A member has joined or rejoined. Also called for this node when it starts."""
 
     async def notify_leave(self, member: Member) -> None:
-        """A node is gone: `member.state` says whether it died or left."""
+        """A member has left or failed. `member.state` is `LEFT` or `DEAD`."""
 
     async def notify_update(self, member: Member) -> None:
-        """A node changed its metadata."""
+        """A member has changed its metadata."""
 
     async def notify_restart(self, member: Member) -> None:
         """A member runs in a new process, and has lost what it kept in memory."""

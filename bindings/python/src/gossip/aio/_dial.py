@@ -1,4 +1,4 @@
-"""Connections to others, for coroutines."""
+"""Connects to the listeners of other nodes, for asyncio."""
 
 import asyncio
 import socket
@@ -25,7 +25,7 @@ async def dial(target: Target, id: int | None = None) -> socket.socket:
         try:
             connection.setblocking(False)
             await loop.sock_connect(connection, address)
-            # The id must not wait for more to send.
+            # Sends the id immediately.
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             await loop.sock_sendall(connection, opening)
             return connection
@@ -35,7 +35,7 @@ async def dial(target: Target, id: int | None = None) -> socket.socket:
         except BaseException:
             connection.close()
             raise
-    raise failed or OSError(f"no address of {target!r} was found")
+    raise failed or OSError(f"resolve {target!r}: no address was found")
 
 
 async def open_connection(

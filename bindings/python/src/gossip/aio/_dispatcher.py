@@ -58,10 +58,10 @@ class Dispatcher:
             task.add_done_callback(lambda _: self._progress.set())
 
     def wait_merged(self, timeout: float) -> None:
-        """For the synchronous API, whose calls must not wait for this loop."""
+        """Does nothing, because synchronous calls must not wait for this loop."""
 
     async def merged(self, timeout: float) -> None:
-        """Waits until the states that have arrived so far are merged; in a hook it would wait for itself."""
+        """Waits until the states that have arrived so far are merged. In a hook, it returns immediately."""
         if self._told is None or serving.get() in self._tasks:
             return
         states = self._told.states()
@@ -72,12 +72,12 @@ class Dispatcher:
                     await self._progress.wait()
 
     def close(self) -> None:
-        """Ends the tasks when they have served what is queued. From any thread."""
+        """Makes the tasks end once their queues are empty. Thread-safe."""
         for queue in self._queues:
             queue.close()
 
     def wait(self, deadline: float) -> None:
-        """Does nothing: a thread can't wait for the loop, `ended` does."""
+        """Does nothing, because a thread must not wait for the loop. Await `ended` instead."""
 
     async def ended(self, timeout: float = HOOKS_END) -> None:
         """Waits for the tasks to empty their queues, then cancels them. Skips the calling hook's own task."""
@@ -100,5 +100,5 @@ class Dispatcher:
                 if call[0] == "merge_remote_state":
                     self._merged += 1
                     self._progress.set()
-            # Hooks that never wait must not keep the loop.
+            # Hooks that never wait must not starve other tasks.
             await asyncio.sleep(0)

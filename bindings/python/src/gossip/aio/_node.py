@@ -145,7 +145,7 @@ class Gossip(BaseNode, EventSource):
         return self._track(Listener(self._sync.listen_tcp(backlog=backlog)))
 
     def packets(self) -> Packets:
-        """The datagrams that are not gossip."""
+        """Returns a receiver for the datagrams that aren't gossip."""
         return self._track(Packets(self._sync.packets()))
 
     async def open_connection(
@@ -173,7 +173,7 @@ class Gossip(BaseNode, EventSource):
         leaves = [self._calls.run(self._calls.core.leave, pool._core, wait) for pool in self._sync.pools.values()]
         outcomes = await asyncio.gather(*leaves, return_exceptions=True)
         for outcome in outcomes:
-            # One that has left already is no reason to complain.
+            # It isn't an error if a pool has already left.
             if isinstance(outcome, BaseException) and not isinstance(outcome, NotJoinedError):
                 raise outcome
 
@@ -198,7 +198,7 @@ class Gossip(BaseNode, EventSource):
     async def _shutdown(self, timeout: Seconds | None) -> None:
         loop, wait = self._calls.bind(), limit(timeout)
         begun = loop.time()
-        # Not on the loop: callbacks that it waits for may themselves wait for that.
+        # In a thread, because it waits for hooks that may be waiting for the loop.
         await threaded(self._sync.shutdown, wait)
         left = HOOKS_END if wait is None else max(0.0, min(HOOKS_END, begun + wait - loop.time()))
         dispatchers = [pool._dispatcher for pool in self._pools.values() if pool._dispatcher]

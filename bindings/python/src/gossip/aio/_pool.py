@@ -66,10 +66,9 @@ class Pool(BasePool, EventSource):
         return JoinResult._from_core(found)
 
     async def leave(self, timeout: Seconds | None = 5.0) -> None:
-        """Notifies the other members that this node is leaving, so that they don't report a failure. You can `join`
-        again afterwards.
+        """Notifies the other members that this node is leaving, so that they don't report a failure.
 
-        If the call is cancelled, the notification still spreads.
+        You can `join` again afterwards. If the call is cancelled, the notification still spreads.
         """
         await self._calls.run(self._calls.core.leave, self._core, limit(timeout))
 
@@ -99,7 +98,7 @@ class Pool(BasePool, EventSource):
         """
         wait = limit(timeout)
         if wait == 0.0:
-            # Answered at once.
+            # This doesn't wait for room in the queue.
             self._sync.broadcast(message, name=name, timeout=0.0)
         else:
             await self._calls.run(self._calls.core.broadcast, self._core, as_bytes(name), message, wait)
@@ -124,7 +123,7 @@ class Pool(BasePool, EventSource):
             return await self.send_reliable(target, message, timeout=timeout)
         core, to = self._core, await self._peer(target, limit(timeout))
         if not core.send_at_once(to, message):
-            # The pool's task has to look at it, or has too much to send.
+            # The pool's task must check the message first, or its queue is full.
             self._calls.bind()
             await threaded(core.send_best_effort, to, message)
         return None

@@ -1,4 +1,4 @@
-"""What arrives, for coroutines: connections and datagrams."""
+"""Listeners and packet receivers for asyncio."""
 
 import asyncio
 import errno
@@ -32,7 +32,7 @@ class _Queue(Generic[S]):
     """A non-blocking socket for which tasks can wait."""
 
     def __init__(self, sync: S, /) -> None:
-        # On every loop: taking goes through the socket's own methods, never through the descriptor.
+        # Skips the check for uvloop, because this class only calls the socket's methods.
         socket.socket.setblocking(sync, False)
         self._sync = sync
         self._watch = Watch(sync.fileno, repr(sync))
@@ -44,7 +44,7 @@ class _Queue(Generic[S]):
 
     @property
     def address(self) -> HostPort:
-        """The address of the port of the node."""
+        """The address to which the node is bound."""
         return self._sync.address
 
     async def _next(self, take: Callable[[], T]) -> T:
@@ -75,7 +75,7 @@ class _Queue(Generic[S]):
 
 
 async def _each(take: Callable[[], Awaitable[T]]) -> AsyncIterator[T]:
-    """What `take` brings, one after the other, until the socket is closed."""
+    """Yields the results of `take` until the socket is closed."""
     while True:
         try:
             item = await take()
@@ -90,14 +90,13 @@ async def _each(take: Callable[[], Awaitable[T]]) -> AsyncIterator[T]:
 class Listener(_Queue[SyncListener | SharedListener]):
     """A listener on the port of the node, for coroutines of one loop.
 
-    `start_server` and `create_server` run on it; or accept from it, one by one or with
-    `async for`, which ends when the listener is closed. Made by `Gossip.listen` and
-    `Gossip.listen_tcp`, or from a listener of the synchronous API: `aio.Listener(listener)`.
+    Pass it to `start_server` or `create_server`, call `accept`, or use `async for`, which ends when the listener is
+    closed. `Gossip.listen` and `Gossip.listen_tcp` create one, and `aio.Listener(listener)` wraps a synchronous one.
     """
 
     @property
     def id(self) -> int | None:
-        """The id that its connections begin with; `None` for the native listener."""
+        """The id with which its connections start, or `None`."""
         return self._sync.id
 
     async def accept(self) -> tuple[socket.socket, Any]:
@@ -134,7 +133,7 @@ class Packets(_Queue[SyncPackets]):
         return self._sync.dropped
 
     async def recv(self) -> Packet:
-        """Waits for a datagram; `OSError` with `EBADF` once it is closed."""
+        """Waits for a datagram. Raises `OSError` with `EBADF` if the receiver or the node is closed."""
         data, address = await self._next(lambda: self._sync.recvfrom(65535))
         return Packet(data=data, address=host_port(address))
 

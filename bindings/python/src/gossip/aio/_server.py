@@ -1,4 +1,4 @@
-"""Servers on a listener, on every event loop."""
+"""Servers that run on a listener, with any event loop."""
 
 import asyncio
 import logging
@@ -22,11 +22,10 @@ Handler: TypeAlias = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awai
 
 @final
 class Server:
-    """A server that accepts from a listener; made by `start_server` and `create_server`.
+    """A server that accepts from a listener, created by `start_server` or `create_server`.
 
-    Used as `async with server:`, the end of the block stops it and closes its connections.
-    For a graceful end instead, `close()` and then `await wait_closed()`, which lets handlers
-    end by themselves. It also ends when the node does.
+    The end of an `async with` block stops it, and closes its connections. For a graceful shutdown, call `close()` and
+    then `await wait_closed()`, which lets the handlers finish. The server also ends when its node is shut down.
     """
 
     def __init__(
@@ -48,7 +47,7 @@ class Server:
 
     @property
     def listener(self) -> Listener:
-        """Where its connections come from."""
+        """The listener from which it accepts."""
         return self._listener
 
     def is_serving(self) -> bool:
@@ -69,15 +68,15 @@ class Server:
         self._listener.close()
 
     def close_clients(self) -> None:
-        """Closes every connection, after what is buffered for it has been sent."""
+        """Closes every connection, once its buffered data has been sent."""
         for transport in list(self._transports):
             transport.close()
-        # Those that are being set up, which with TLS takes as long as the client likes.
+        # Includes connections that are being set up, because a client can delay a TLS handshake.
         for connecting in self._connecting:
             connecting.cancel()
 
     async def wait_closed(self) -> None:
-        """Waits until nothing is accepted any more and every handler has ended."""
+        """Waits until the server has stopped accepting, and every handler has ended."""
         if not self._accepting.done():
             await asyncio.wait([self._accepting])
         while self._tasks:
@@ -103,14 +102,14 @@ class Server:
                 if error.errno not in EXHAUSTED:
                     raise
                 # As the servers of asyncio do.
-                text = "no connection can be accepted for lack of descriptors or memory; trying again"
+                text = "out of file descriptors or memory; accepting again in 1 s"
                 self._loop.call_exception_handler({"message": text, "exception": error})
                 await asyncio.sleep(1.0)
                 continue
             connecting = self._spawn(self._connect(connection))
             self._connecting[connecting] = connection
             connecting.add_done_callback(self._connected)
-            # A flood of connections must not keep those that are accepted from being served.
+            # A flood of connections must not starve the handlers.
             await asyncio.sleep(0)
 
     async def _connect(self, connection: Any) -> None:
@@ -151,7 +150,7 @@ class Server:
         except Exception as error:
             writer.transport.abort()
             self._loop.call_exception_handler(
-                {"message": "handler of a connection raised", "exception": error, "transport": writer.transport}
+                {"message": "connection handler raised an exception", "exception": error, "transport": writer.transport}
             )
 
     def __repr__(self) -> str:
@@ -165,10 +164,10 @@ async def create_server(
     ssl: tls.SSLContext | None = None,
     ssl_handshake_timeout: float | None = None,
 ) -> Server:
-    """Serves protocols on a listener, as `loop.create_server` does; also on uvloop.
+    """Serves a protocol on a listener, like `loop.create_server`. Also works on uvloop.
 
-    The listener belongs to the server, which closes it at its end. With `ssl` connections
-    speak TLS; a handshake may take `ssl_handshake_timeout` seconds, 60 by default.
+    The server closes the listener when it ends. With `ssl`, connections use TLS, and a handshake may take
+    `ssl_handshake_timeout` seconds, by default 60.
     """
     return Server(protocol_factory, listener, ssl, ssl_handshake_timeout)
 

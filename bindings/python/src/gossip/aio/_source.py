@@ -46,7 +46,7 @@ class EventSource:
         return self._wrap(self._source().events(*kinds, maxsize=maxsize, snapshot=snapshot))
 
     def _source(self) -> SyncSource:
-        """The same in the synchronous API."""
+        """Returns the same pool or node in the synchronous API."""
         raise NotImplementedError
 
     def _wrap(self, subscription: SyncSubscription[T]) -> Subscription[T]:

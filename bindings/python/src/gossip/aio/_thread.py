@@ -1,6 +1,6 @@
-"""Calls that wait, each on a thread of its own.
+"""Runs each blocking call in a new thread.
 
-An executor may be full of the program's own work, and takes nothing more once the main thread has ended.
+An executor may be busy with the program's own work, and refuses calls once the main thread has ended.
 """
 
 import asyncio
@@ -18,7 +18,7 @@ T = TypeVar("T")
 
 
 def threaded(call: Callable[..., T], /, *args: Any) -> asyncio.Future[T]:
-    """Calls it, and goes on when it is cancelled."""
+    """Calls a function in a new thread. The call continues if the future is cancelled."""
     outcome: Future[T] = Future()
     outcome.set_running_or_notify_cancel()
     run = copy_context().run
@@ -31,5 +31,5 @@ def _run(outcome: Future[T], call: Callable[..., T], *args: Any) -> None:
         outcome.set_result(call(*args))
     except BaseException as error:
         outcome.set_exception(error)
-        # The error knows this frame, and would be kept by it.
+        # Breaks the cycle between the exception and this frame.
         del outcome

@@ -1,4 +1,4 @@
-"""Waits that cancelling does not end."""
+"""Waits that can't be cancelled."""
 
 import asyncio
 import sys
@@ -15,7 +15,7 @@ async def unbroken(work: Coroutine[Any, Any, T], cancel: Callable[[], object] = 
     """Awaits `work` to its end. A cancellation calls `cancel` immediately, and is raised afterwards."""
     task = asyncio.get_running_loop().create_task(work)
     cancelled: asyncio.CancelledError | None = None
-    # A cancel scope of anyio cancels with each turn of the loop until its block has ended, unless it is told not to.
+    # Without a shield, a cancel scope of anyio cancels again in each turn of the loop.
     anyio: Any = sys.modules.get("anyio")
     with anyio.CancelScope(shield=True) if anyio else nullcontext():
         while not task.done():

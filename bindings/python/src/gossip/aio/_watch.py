@@ -1,8 +1,4 @@
-"""Where tasks wait: the only file that touches an event loop's readers.
-
-Nothing here is called from another thread. A descriptor becomes readable, the loop that
-watches it wakes a task, and the task takes what is there.
-"""
+"""Lets tasks wait for a file descriptor. Only the loop's thread calls this module."""
 
 import asyncio
 import os
@@ -17,10 +13,9 @@ BATCH = 64
 
 
 class Watch:
-    """Tasks of one loop that wait for one descriptor, served in the order of their coming.
+    """The tasks of one loop that wait for a file descriptor. They are woken in order.
 
-    The loop watches the descriptor only while a task waits, so a forgotten object is kept
-    by no loop, and one without readers costs nothing.
+    The loop only watches while a task waits, so it doesn't keep an unused object alive.
     """
 
     def __init__(self, descriptor: Callable[[], int], what: str) -> None:
@@ -33,11 +28,11 @@ class Watch:
         self._waiting: deque[asyncio.Future[None]] = deque()
 
     def bind(self) -> asyncio.AbstractEventLoop:
-        """The running loop, from now on the only one."""
+        """Binds this object to the running loop, and returns the loop."""
         loop = asyncio.get_running_loop()
         if self._loop is not loop:
             if self._loop is not None and not self._loop.is_closed():
-                raise RuntimeError(f"{self._what} belongs to {self._loop!r}, it cannot be used in {loop!r}")
+                raise RuntimeError(f"{self._what} belongs to {self._loop!r} and cannot be used in {loop!r}")
             self._loop, self._watched, self._process = loop, -1, os.getpid()
             self._waiting.clear()
         return loop
@@ -48,7 +43,7 @@ class Watch:
         return self._reads % BATCH == 0
 
     async def ready(self) -> None:
-        """Waits until the descriptor is readable, or until `wake`. May return too early."""
+        """Waits until the file descriptor is readable, or until `wake`. May return too early."""
         loop = self.bind()
         waiter: asyncio.Future[None] = loop.create_future()
         if self._watched < 0:
@@ -67,14 +62,14 @@ class Watch:
                 self._unwatch()
 
     def wake(self) -> None:
-        """Wakes every task, and lets go of the descriptor, which may be closed now."""
+        """Wakes every task, and stops watching, so that the file descriptor can be closed."""
         self._unwatch()
         for waiter in self._waiting:
             if not waiter.done():
                 waiter.set_result(None)
 
     def _ring(self) -> None:
-        # One item, one task; a task that is woken and does not take it leaves it to the next call.
+        # Wakes one task. If that task doesn't read the item, the loop calls this again.
         while self._waiting:
             waiter = self._waiting.popleft()
             if not waiter.done():
@@ -84,7 +79,7 @@ class Watch:
             self._unwatch()
 
     def _unwatch(self) -> None:
-        # What a forked child inherits of the loop watches for the parent, too.
+        # A forked child shares the loop's selector with its parent, and must not change it.
         is_mine = self._process == os.getpid()
         if is_mine and self._watched >= 0 and self._loop is not None and not self._loop.is_closed():
             self._loop.remove_reader(self._watched)

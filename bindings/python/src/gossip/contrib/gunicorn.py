@@ -23,13 +23,13 @@ __all__ = ["run"]
 
 
 class _Shared:
-    """A shared listener as gunicorn's sockets look."""
+    """Gives a shared listener the interface of gunicorn's sockets."""
 
     def __init__(self, shared: SharedListener) -> None:
         self.sock = shared
 
     def get_backlog(self) -> int:
-        """Unknown here."""
+        """Returns -1, which means unknown."""
         return -1
 
     def __getattr__(self, name: str) -> Any:
@@ -71,7 +71,7 @@ class _Arbiter(Arbiter):  # type: ignore[misc,unused-ignore]
         if not self._passed_on.is_set() and not self._ended.is_set():
             self._passed_on.set()
             os.kill(self._process, signal.SIGTERM)
-        # Workers that learn of the end by themselves complain.
+        # Workers log errors if they notice the end before the arbiter stops them.
         self._ended.wait()
 
     def stop(self, graceful: bool = True) -> None:

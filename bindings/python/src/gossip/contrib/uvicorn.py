@@ -23,14 +23,14 @@ __all__ = ["serve"]
 
 
 HANDSHAKE = 1.0
-"""Seconds that connections which are being set up have at the end, with TLS for their handshake."""
+"""Seconds that a shutdown waits for connections that are being set up, such as TLS handshakes."""
 
 TURNS = 4
-"""Turns of the loop until a new connection is known to it, watched, readable and read."""
+"""The turns that the loop needs to register, watch, poll and read a new connection."""
 
 
 class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
-    """uvicorn's server, with a listener in place of sockets."""
+    """uvicorn's server, with a listener instead of sockets."""
 
     def __init__(self, config: uvicorn.Config, listener: AnyListener) -> None:
         super().__init__(config)
@@ -44,7 +44,7 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
         yield
 
     def end(self, *_: object) -> None:
-        """Lets it end as after a signal."""
+        """Stops the server, as a signal would."""
         self._ending = True
 
     def drain(self) -> None:
@@ -69,14 +69,14 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
             await super().startup(sockets=[])
             has_failed = self.lifespan.should_exit
         except SystemExit:
-            # What newer versions raise; in a task it would end the program in the middle of the loop's turn.
+            # Newer versions raise this. In a task, it would abort the event loop.
             has_failed = True
         finally:
             config.loaded_app = application
         if has_failed:
-            reason = "its log says why" if self._failure is None else repr(self._failure)
+            reason = "see uvicorn's log" if self._failure is None else repr(self._failure)
             raise RuntimeError(f"the application did not start: {reason}") from self._failure
-        # Of several classes, which have these parameters in common.
+        # All protocol classes have these parameters.
         protocol_class: Any = config.http_protocol_class
 
         def protocol() -> asyncio.Protocol:
@@ -90,7 +90,7 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
         servers.append(server)
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
-        """Ends it. uvicorn closes idle connections first, so the last requests must have been read by then."""
+        """Stops the server. uvicorn closes idle connections first, so the last requests must have been read by then."""
         servers: list[Any] = self.servers
         for server in servers:
             if server._connecting:
@@ -100,7 +100,7 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
         await super().shutdown(sockets)
 
     def _watched(self, application: Any) -> Any:
-        """The application, for its lifespan alone: remembers what it raises, which uvicorn only logs."""
+        """Wraps the application to record an exception of its lifespan, which uvicorn only logs."""
 
         async def watched(scope: Any, receive: Any, send: Any) -> None:
             try:
@@ -175,5 +175,5 @@ def _loaded(config: uvicorn.Config) -> uvicorn.Config:
         if not config.loaded:
             config.load()
     except SystemExit:
-        raise RuntimeError(f"uvicorn can't load the application {config.app!r}; its log says why") from None
+        raise RuntimeError(f"uvicorn cannot load the application {config.app!r}; see its log") from None
     return config

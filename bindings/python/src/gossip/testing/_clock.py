@@ -45,7 +45,7 @@ class Clock:
     def run_to(self, end: int) -> None:
         """Advances to `end`, in nanoseconds."""
         if self._is_running:
-            raise RuntimeError("time is passing already: hooks and timers cannot wait, plan with call_later")
+            raise RuntimeError("the simulation is already advancing; in a hook, timer or task, use call_later or await")
         self._is_running = True
         try:
             while True:
@@ -65,7 +65,7 @@ class Clock:
         """Advances until the condition is true. Returns false if the limit comes first."""
         end, step = self.core.now() + nanos(limit, "limit"), nanos(every, "every")
         if step == 0:
-            raise ValueError("every is 0, must be more")
+            raise ValueError("every is 0, must be more than 0")
         while not condition():
             if (now := self.core.now()) >= end:
                 return False

@@ -145,11 +145,11 @@ class Cluster(ContextDecorator):
 
 
 def _introduce(nodes: list[Gossip], id: int, timeout: float) -> None:
-    """Returns when every node knows every other."""
+    """Joins the nodes, and waits until each lists all others."""
     pools = [node.pool(id) for node in nodes]
     for pool in pools[1:]:
         pool.join([nodes[0].address], timeout=timeout)
     wait_until(lambda: all(len(pool) == len(nodes) for pool in pools), timeout)
     counts = [len(pool) for pool in pools]
     if set(counts) != {len(nodes)}:
-        raise TimeoutError(f"{len(nodes)} nodes don't know each other after {timeout} s: they see {counts}")
+        raise TimeoutError(f"timed out after {timeout} s: the {len(nodes)} nodes list {counts} members")

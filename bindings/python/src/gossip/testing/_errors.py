@@ -14,9 +14,9 @@ class SimulationError(GossipError, AssertionError):
     seed: int
     """The seed of the simulation."""
     at: float
-    """When, in seconds of virtual time."""
+    """The virtual time of the failure, in seconds."""
     what: str
-    """What is wrong, in words."""
+    """A description of the failure."""
 
     def __init__(self, seed: int, at: float, what: str) -> None:
         super().__init__(seed, at, what)
@@ -64,7 +64,7 @@ def seeds(count: int = 1) -> range:
         return range(one, one + 1)
     if (many := _number("GOSSIP_SIM_SEEDS")) is not None:
         return range(many)
-    # Where it is no number, it holds the addresses that `gossip agent` joins.
+    # If it isn't a number, it lists the seeds of `gossip agent`.
     older = os.environ.get("GOSSIP_SEEDS", "").strip()
     return range(int(older) if older.isascii() and older.isdigit() else count)
 

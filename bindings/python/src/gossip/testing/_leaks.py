@@ -10,14 +10,14 @@ from ..errors import GossipError
 __all__ = ["LeakError", "check_leaks", "resources", "wait_until"]
 
 LOG_THREAD = "gossip-log"
-"""One for the process, which stays."""
+"""This thread runs until the process exits."""
 
 SETTLE = 5.0
-"""Threads end a moment after the call that ends them, in seconds."""
+"""Seconds that threads may take to end after a shutdown."""
 
 
 class LeakError(GossipError, AssertionError):
-    """Descriptors or threads outlived the cluster that they belonged to."""
+    """File descriptors or threads outlived the cluster that they belonged to."""
 
 
 def check_leaks(before: set[str]) -> None:
@@ -27,7 +27,7 @@ def check_leaks(before: set[str]) -> None:
 
 
 def resources() -> set[str]:
-    """Sockets and their like, and threads of the library, as the system lists them."""
+    """Lists the open sockets and pipes, and the library's threads."""
     found = {
         f"thread {thread.name} ({thread.native_id})"
         for thread in threading.enumerate()
@@ -60,7 +60,7 @@ def _listed(folder: str) -> list[str]:
 
 
 def wait_until(condition: Callable[[], bool], timeout: float) -> None:
-    """Until the condition holds, at most so long."""
+    """Waits until the condition is true, or the timeout expires."""
     end = time.monotonic() + timeout
     while not condition() and time.monotonic() < end:
         time.sleep(0.005)

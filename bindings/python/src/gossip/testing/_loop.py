@@ -18,7 +18,7 @@ T = TypeVar("T")
 Ts = TypeVarTuple("Ts")
 
 CANCELLATIONS = 8
-"""A task that survives this many is abandoned."""
+"""A task that survives this many cancellations is abandoned."""
 
 
 class Loop(asyncio.AbstractEventLoop):
@@ -145,7 +145,7 @@ class Loop(asyncio.AbstractEventLoop):
             self.run()
 
     def _timer_handle_cancelled(self, handle: asyncio.TimerHandle) -> None:
-        """It is looked at when it is due."""
+        """Does nothing, because `_due` skips cancelled timers."""
 
     def create_future(self) -> asyncio.Future[Any]:
         return asyncio.Future(loop=self)
@@ -157,7 +157,7 @@ class Loop(asyncio.AbstractEventLoop):
         return task
 
     def run_in_executor(self, executor: Any, func: Callable[[*Ts], T], *args: *Ts) -> asyncio.Future[T]:
-        """Calls the function at once: threads would make each run another one."""
+        """Calls the function immediately, because threads would make runs differ."""
         future: asyncio.Future[T] = self.create_future()
         try:
             future.set_result(func(*args))
@@ -166,7 +166,7 @@ class Loop(asyncio.AbstractEventLoop):
         return future
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
-        """Lets what went wrong come out of the simulation. Tasks that end with their process did not."""
+        """Makes the simulation raise the exception, unless the process has crashed."""
         if not self._is_closed:
             self._failure = self._failure or context.get("exception")
 

@@ -99,7 +99,7 @@ class Node(SimulatedPool):
         address that no node has had.
         """
         if elsewhere and self._moves == MOVES_MAX:
-            raise ValueError(f"{self.name} has moved {MOVES_MAX} times, there are no more addresses")
+            raise ValueError(f"{self.name} has used all {MOVES_MAX} of its addresses; spawn another node")
         self._moves += elsewhere
         self._kill()
         self._start(partial(self._clock.core.restart, self._index, elsewhere))
@@ -130,7 +130,7 @@ class Node(SimulatedPool):
     def member(self, name: str, /) -> Member:
         """Returns the member with this name, or raises `UnknownMemberError`."""
         if (member := self.find(name)) is None:
-            raise UnknownMemberError(f"{self.name} knows no member {name!r}")
+            raise UnknownMemberError(f"{self.name} has no member {name!r}")
         return member
 
     @property
@@ -201,5 +201,5 @@ class Node(SimulatedPool):
 
     def _log_unresolved(self) -> None:
         for seed in self._unresolved():
-            text = "%s: the seed %r is neither an IP address nor a node of the simulation"
+            text = "%s: the seed %r is neither an IP address nor a node of the simulation; check its spelling"
             logging.getLogger(f"gossip.pool.{self.id}").warning(text, self.name, seed)

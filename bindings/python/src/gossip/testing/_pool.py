@@ -231,7 +231,7 @@ class SimulatedPool(aio.Pool):
 
         def read() -> T:
             if loop.is_closed():
-                raise ClosedError(f"{self.name} crashed before the end")
+                raise ClosedError(f"{self.name} crashed before the task was done")
             return convert(self._pool.result(number))
 
         return Task(f"{what} of {self.name}", lambda: loop.is_closed() or self._pool.is_done(number), read)
@@ -275,7 +275,7 @@ class SimulatedPool(aio.Pool):
     def _seeds(self, seeds: "Iterable[Target]") -> list[str]:
         """Converts seeds to text."""
         if isinstance(seeds, str | bytes | Member | SimulatedPool):
-            raise TypeError("seeds must be several, such as [nodes[0]], not one")
+            raise TypeError("seeds must be a list, such as [nodes[0]], not a single seed")
         return [
             f"{seed.name}/{joined(self._resolve(seed)[1])}" if isinstance(seed, SimulatedPool) else seed_of(seed)
             for seed in seeds
@@ -294,7 +294,7 @@ class SimulatedPool(aio.Pool):
     def _resolve(self, target: Target) -> Peer:
         if isinstance(target, SimulatedPool):
             if target._clock is not self._clock:
-                raise ValueError(f"{target.name} is part of another simulation")
+                raise ValueError(f"{target.name} must be a node of this simulation")
             return name_of(target.name), target.address
         if not isinstance(found := self._direct(target), str):
             return found
@@ -305,10 +305,10 @@ class SimulatedPool(aio.Pool):
         try:
             ip_address(host)
         except ValueError:
-            raise ValueError(f"{host!r} is no IP address and no member or node of the simulation") from None
+            raise ValueError(f"{host!r} must be an IP address, a member or a node of the simulation") from None
         return name_of(name), (host, port)
 
 
 def _join_error(kind: type[JoinError], failed: dict[str, str]) -> JoinError:
     reasons = "; ".join(f"{seed}: {reason}" for seed, reason in failed.items())
-    return kind(f"no seed could be reached: {reasons}", list(failed.items()))
+    return kind(f"could not join: {reasons}", list(failed.items()))

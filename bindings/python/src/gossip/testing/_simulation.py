@@ -1,4 +1,4 @@
-"""The simulation: nodes, the network between them, and the time in which things happen."""
+"""The simulation: nodes, their network, and virtual time."""
 
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from contextlib import suppress
@@ -86,7 +86,7 @@ class Simulation:
 
     @property
     def nodes(self) -> Mapping[str, Node]:
-        """All nodes by name, in the order of spawning, those that are down included."""
+        """All nodes by name, in the order of spawning, including those that are down."""
         return MappingProxyType(self._by_name)
 
     # The scene
@@ -121,20 +121,20 @@ class Simulation:
         """Like `spawn`, but starts one node. The name defaults to that of the configuration, or to a number."""
         config = PoolConfig.lan(1) if config is None else config
         if delegate is not None and (isinstance(delegate, Delegate | aio.Delegate) or not callable(delegate)):
-            raise TypeError("delegate must make a Delegate for each node, such as a class, not be one")
+            raise TypeError("delegate must be a class or function that creates a Delegate for each node")
         if main is not None and not callable(main):
             raise TypeError(f"main must be a coroutine function, not {type(main).__name__}")
         index = len(self._nodes)
         name = name or config.name or f"n{index:03}"
         if name in self._by_name:
-            raise ValueError(f"a node named {name!r} is there already")
+            raise ValueError(f"the name {name!r} is in use; choose another")
         if index >= NODES_MAX:
-            raise ValueError(f"a simulation has at most {NODES_MAX} nodes")
+            raise ValueError(f"a simulation must have at most {NODES_MAX} nodes")
         node = Node(self, name, config, delegate, main)
 
         def start_host(hooks: list[str]) -> None:
             if index != len(self._nodes):
-                raise RuntimeError(f"the delegate of {name} spawned a node while it was made")
+                raise RuntimeError(f"the delegate of {name} must not spawn a node while it is being created")
             self._core.spawn(name_of(name), config._spec(), hooks)
             self._clock.handlers.append(node._handle)
             self._nodes.append(node)
@@ -156,16 +156,16 @@ class Simulation:
         """Sets the quality of the link from `source` to `target`."""
         self._core.set_quality_between(self._own(source), self._own(target), quality._row())
 
-    # Faults; those of one node are methods of `Node`
+    # Network faults; `Node` has the faults of a process
 
     def partition(self, *groups: Iterable[Node]) -> Cut:
         """Splits the network between the groups. Nodes in no group can reach all others."""
         indexes = [[self._own(node) for node in group] for group in groups]
         if len(indexes) < 2:
-            raise ValueError("a partition has two groups or more")
+            raise ValueError("a partition must have two or more groups")
         flat = [index for group in indexes for index in group]
         if len(set(flat)) < len(flat):
-            raise ValueError("a node can be in one group only")
+            raise ValueError("a node must not be in more than one group")
         return Cut(self._core, self._core.partition(indexes))
 
     def cut(self, source: Node, target: Node) -> Cut:
@@ -198,7 +198,7 @@ class Simulation:
         if not self._clock.run_until(_condition(condition), limit, every):
             seeds = sorted({seed for node in self._nodes for seed in node._unresolved()})
             hint = f"; these seeds are not nodes of the simulation: {', '.join(seeds)}" if seeds else ""
-            raise self._clock.unreached(f"{condition!r} does not hold after {limit} s{hint}")
+            raise self._clock.unreached(f"{condition!r} is still false after {limit} s{hint}")
         return (self._core.now() - start) / 1e9
 
     def run(self, coroutine: Coroutine[Any, Any, T], /) -> Task[T]:
@@ -229,7 +229,7 @@ class Simulation:
         return self._core.converged()
 
     def agreed(self) -> bool:
-        """Whether the nodes have converged, have identical member records, and suspect nobody."""
+        """Whether the nodes have converged, have identical member records, and suspect no member."""
         return self._core.agreed()
 
     def state(self, observer: Node, subject: Node) -> MemberState | None:
@@ -250,14 +250,14 @@ class Simulation:
     def bounds(self, node: Node | None = None) -> Bounds:
         """Computes time limits for a cluster of this size, from the configuration of `node` or the first node."""
         if not self._nodes:
-            raise ValueError("a simulation without nodes has no bounds")
+            raise ValueError("a simulation without nodes has no bounds; call spawn first")
         least, most, spread, detection, agreement = self._core.bounds(
             0 if node is None else self._own(node), len(self._nodes)
         )
         return Bounds(suspicion_min=least, suspicion_max=most, spread=spread, detection=detection, agreement=agreement)
 
     def report(self) -> Report:
-        """The run so far, summed up."""
+        """Returns a summary of the run so far."""
         elapsed, uptime, events, fingerprint, crashes, suspicions, false_alarms, traffic = self._core.report()
         return Report(
             seed=self._seed,
@@ -302,9 +302,9 @@ class Simulation:
 
     def _own(self, node: Node) -> int:
         if not isinstance(node, Node):
-            raise TypeError(f"a node of the simulation is meant, not {type(node).__name__}")
+            raise TypeError(f"the argument must be a node of the simulation, not {type(node).__name__}")
         if node._sim is not self:
-            raise ValueError(f"{node.name} is part of another simulation")
+            raise ValueError(f"{node.name} must be a node of this simulation")
         return node._index
 
 
@@ -312,7 +312,7 @@ def _condition(condition: Callable[[], object] | Task[Any]) -> Callable[[], obje
     if isinstance(condition, Task):
         return lambda: condition.done
     if not callable(condition):
-        raise TypeError(f"a condition is a function or a task, not {type(condition).__name__}")
+        raise TypeError(f"a condition must be a function or a task, not {type(condition).__name__}")
     return condition
 
 

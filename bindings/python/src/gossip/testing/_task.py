@@ -38,7 +38,7 @@ class Task(Coroutine[Any, Any, T], Generic[T]):
         Raises `RuntimeError` if the task isn't done, and `ClosedError` if its node has crashed.
         """
         if not self.done:
-            raise RuntimeError(f"{self!r} is under way: let time pass, or wait for it with Simulation.wait")
+            raise RuntimeError(f"{self!r} is not done yet; wait for it with Simulation.wait")
         return self._read()
 
     def cancel(self) -> None:
@@ -97,7 +97,7 @@ class CoroutineTask(Task[T]):
 
     def __init__(self, loop: Loop, coroutine: Coroutine[Any, Any, T], *, quiet: bool = False) -> None:
         if not isinstance(coroutine, Coroutine):
-            raise TypeError(f"expected a coroutine, such as main(node), not {type(coroutine).__name__}")
+            raise TypeError(f"the argument must be a coroutine, such as main(node), not {type(coroutine).__name__}")
         if loop.is_closed():
             coroutine.close()
             raise ClosedError(f"{loop.name} is down")
@@ -121,7 +121,7 @@ class CoroutineTask(Task[T]):
 
     def _outcome(self) -> T:
         if not self._has_ended:
-            raise ClosedError(f"{self._loop.name} crashed before the end")
+            raise ClosedError(f"{self._loop.name} crashed before the task was done")
         return self._task.result()
 
     def _schedule(self, loop: Loop, wake: Callable[[], None]) -> None:
@@ -135,7 +135,7 @@ class Timer:
 
     def __init__(self, loop: Loop, delay: Seconds, call: Callable[..., object], args: tuple[Any, ...]) -> None:
         if not callable(call):
-            raise TypeError(f"a timer calls a function, not {type(call).__name__}")
+            raise TypeError(f"a timer must call a function, not {type(call).__name__}")
         self._call: Callable[[], object] | None = lambda: call(*args)
         self._loop = loop
         loop.execute_later(delay, "a timer", self._fire)

@@ -11,7 +11,7 @@ from .._events import Event
 __all__ = ["Bounds", "Bursts", "Detection", "Heard", "Quality", "Report", "Tail", "Traffic", "nanos"]
 
 LONGEST = 1e9
-"""No time in a simulation is longer, in seconds."""
+"""The longest duration in a simulation, in seconds."""
 
 
 @final
@@ -22,7 +22,7 @@ class Tail:
     least: Seconds
     """The shortest latency, in seconds."""
     mean: Seconds
-    """The average of what is added to it, exponentially distributed, in seconds."""
+    """The mean of the additional latency, which is exponentially distributed, in seconds."""
 
 
 @final
@@ -44,7 +44,7 @@ class Bursts:
 @final
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Quality:
-    """How good a link is, in one direction. The default is a quiet local network."""
+    """The quality of a link, in one direction. The default is a quiet local network."""
 
     latency: Seconds | tuple[Seconds, Seconds] | Tail = (0.0002, 0.001)
     """The one-way delay in seconds: a constant, a range or a `Tail`. A varying delay also reorders packets."""
@@ -76,7 +76,7 @@ class Quality:
         return dataclasses.replace(self, **changes)
 
     def _row(self) -> tuple[Any, ...]:
-        """The values as the core takes them."""
+        """Converts the values for the core."""
         latency: tuple[float, float | None, float | None]
         match self.latency:
             case Tail(least=least, mean=mean):
@@ -84,7 +84,7 @@ class Quality:
             case (least, most):
                 latency = _time(least), _time(most), None
                 if _time(least) > _time(most):
-                    raise ValueError(f"latency is from {least} to {most} s, must not fall")
+                    raise ValueError(f"latency is from {least} to {most} s, but the lower bound must come first")
             case fixed:
                 latency = _time(fixed), None, None
         bursts = self.bursts and (self.bursts.begin, self.bursts.end, self.bursts.loss)
@@ -94,43 +94,43 @@ class Quality:
 @final
 @dataclass(frozen=True, slots=True)
 class Traffic:
-    """What was sent."""
+    """Counters of sent traffic."""
 
     datagrams: int
     """Datagrams sent."""
     datagram_bytes: int
     """Their bytes, prefixes included."""
     dropped: int
-    """Datagrams among them that cuts or links dropped."""
+    """Datagrams lost to partitions or packet loss."""
     doubled: int
-    """Datagrams among them that arrived twice."""
+    """Datagrams that arrived twice."""
     corrupted: int
-    """Datagrams among them that were damaged on the way."""
+    """Datagrams that were damaged on the way."""
     unroutable: int
-    """Datagrams among them that went where no node is."""
+    """Datagrams sent to an address without a node."""
     streams: int
-    """Streams dialed."""
+    """TCP connections opened."""
     stream_bytes: int
-    """Bytes written on streams, in either role."""
+    """Bytes written to TCP connections, by either end."""
 
 
 @final
 @dataclass(frozen=True, slots=True)
 class Detection:
-    """A crash, and when it was found."""
+    """A crash, and when it was detected."""
 
     node: str
     """The name of the node that crashed."""
     at: float
-    """When, in seconds of virtual time."""
+    """The virtual time, in seconds."""
     after: tuple[float, ...]
-    """Seconds from the crash until another declared it dead, shortest first."""
+    """Seconds from the crash until each other node declared it dead, shortest first."""
 
 
 @final
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Report:
-    """A run so far, summed up. Runs of one seed and one scenario have equal reports."""
+    """A summary of a run. Runs with the same seed and scenario have equal reports."""
 
     seed: int
     """The seed of the simulation."""
@@ -145,30 +145,30 @@ class Report:
     fingerprint: int
     """A hash over all events, their times and bytes: the trace of the run as one number."""
     detections: Sequence[Detection]
-    """Each crash and who found it when, in the order of crashing."""
+    """Each crash and its detection times, in order."""
     suspicions: int
-    """Suspicions of nodes that were up and awake, each observer counted."""
+    """How often a node suspected another that was running and not paused."""
     false_alarms: int
-    """Nodes that were up and awake but declared dead, each observer counted."""
+    """How often a node declared another dead that was running and not paused."""
     traffic: Traffic
-    """What all nodes sent together."""
+    """The traffic of all nodes."""
 
 
 @final
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bounds:
-    """How long things may take, computed from the configuration and the number of nodes, in seconds."""
+    """Time limits, computed from the configuration and the number of nodes, in seconds."""
 
     suspicion_min: float
     """The shortest time that a suspect has to refute."""
     suspicion_max: float
-    """The longest, without confirmations by others."""
+    """The longest such time, which applies if no member confirms the suspicion."""
     spread: float
-    """A broadcast reaches everybody who can be reached."""
+    """Until a broadcast has arrived at all reachable members."""
     detection: float
-    """Everybody has found a crash, in an otherwise healthy network."""
+    """Until all members have detected a crash, in an otherwise healthy network."""
     agreement: float
-    """All views agree, once all faults have ended."""
+    """Until all member lists agree, after the last fault has ended."""
 
 
 @final
@@ -177,7 +177,7 @@ class Heard:
     """An event of a node, recorded whether or not its application listens."""
 
     at: float
-    """When, in seconds of virtual time."""
+    """The virtual time, in seconds."""
     node: str
     """The name of the node."""
     event: Event
