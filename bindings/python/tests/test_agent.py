@@ -200,7 +200,7 @@ def test_keys_are_changed_by_fingerprint_and_never_shown(agent: StartAgent, tmp_
     refused = a.tell("keys", "remove", new)
     assert refused.returncode == 1 and "primary" in refused.stderr
     assert keys("remove", old) == [(new, True)]
-    assert "no keys of pool 1 begin with fingerprint 'ffff'" in a.tell("keys", "use", "ffff").stderr
+    assert "no keys of pool 1 match the fingerprint 'ffff'" in a.tell("keys", "use", "ffff").stderr
     assert a.tell("keys", "install", key_file(tmp_path, KEYS[2], mode=0o644)).returncode == 2
     for key in KEYS[:2]:
         assert base64.b64encode(key).decode() not in a.tell("keys", "list").stdout

@@ -70,7 +70,7 @@ def test_one_call_rotates_the_key_of_every_member_and_writes_it_to_the_key_files
         reload(each)
     key_file(tmp_path / "a", OLD)
     a.process.send_signal(signal.SIGHUP)
-    assert "which a rotation has replaced: ignored" in a.event("log", level="warning")["text"]
+    assert "replaced by a rotation" in a.event("log", level="warning")["text"]
     a.event("reloaded")
     assert [ring(each) for each in (a, b, c)] == [[fingerprint(new)]] * 3
 
@@ -212,7 +212,7 @@ def test_pools_that_other_programs_rotate_apart_keep_their_keys_in_the_file(
     assert "pools 1, 2 have the same key" in a.event("log", level="warning")["text"]
     pool.rotate_key(NEW, timeout=DEADLINE)
 
-    assert "also serves pool 2, which has another key" in a.event("log", level="warning")["text"]
+    assert "also serves pool 2, which has a different key" in a.event("log", level="warning")["text"]
     assert set(read_keys(file)) == {OLD, NEW}
 
 
@@ -285,7 +285,7 @@ def test_after_a_leak_the_new_key_is_sent_to_nobody(agent: StartAgent, tmp_path:
     stuck = a.tell("keys", "rotate", "--never-send", new)
     assert "stranger refuses" in stuck.stderr and " b " not in stuck.stderr and "--shut-out" in stuck.stderr
     # The key of a rotation that stopped may have been sent.
-    assert "name the file" in a.tell("keys", "rotate", "--never-send").stderr
+    assert "give the file" in a.tell("keys", "rotate", "--never-send").stderr
     done = a.tell("keys", "rotate", "--never-send", "--shut-out", new)
 
     assert done.returncode == 0, done.stderr
@@ -343,3 +343,22 @@ def test_comments_links_and_modes_of_a_key_file_stay(tmp_path: Path) -> None:
     assert real.stat().st_mode & 0o777 == 0o640 and [path.name for path in real.parent.iterdir()] == ["keys"]
     first, *_, last = real.read_text().splitlines()
     assert (first, last) == ("# keys of the pool", "# the end")
+
+
+def test_a_comment_in_another_code_page_survives_a_rotation(tmp_path: Path) -> None:
+    file, comment = Path(key_file(tmp_path, OLD)), "# Zoë\n".encode("cp1252")
+    file.write_bytes(comment + file.read_bytes())
+    write_keys(str(file), [NEW])
+    assert file.read_bytes().startswith(comment) and read_keys(str(file)) == (NEW,)
+
+
+def test_a_spare_key_does_not_make_the_next_rotation_repeat_the_last(agent: StartAgent, tmp_path: Path) -> None:
+    file = key_file(tmp_path, OLD)
+    a = agent("a", "--key-file", file)
+    assert a.tell("keys", "rotate").returncode == 0
+    [first] = ring(a)
+    assert a.tell("keys", "install", key_file(folder(tmp_path, "spare"), OTHER)).returncode == 0
+
+    assert a.tell("keys", "rotate").returncode == 0
+
+    assert ring(a)[0] not in (first, fingerprint(OTHER))

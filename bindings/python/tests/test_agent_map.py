@@ -76,12 +76,13 @@ def test_values_require_the_token(agent: StartAgent, writer: gossip.Pool) -> Non
 
 def test_large_maps_and_values_come_in_bounded_pages(agent: StartAgent, writer: gossip.Pool) -> None:
     large, keys = bytes(range(256)) * 4096, [f"k{number:04}" for number in range(1100)]
-    writer.map.update({**dict.fromkeys(keys, b"v"), keys[0]: large})
+    writer.map.update({**dict.fromkeys(keys, b"v"), keys[0]: large, keys[1]: "日".encode() * 100})
     a = joined(agent, writer)
 
     assert len(get(a.endpoint, "/map.json", f"Authorization: Bearer {TOKEN}")[2]) < 20_000
     for query in ("limit=1001", "start=-1", "start=" + "9" * 5000):
         assert get(a.endpoint, f"/map.json?{query}")[0] == 400
+    assert json.loads(a.tell("map", keys[1], "--json").stdout)["text"] == "日" * 85
     assert "showing 1000 of 1100 entries" in a.tell("map").stderr
     assert [json.loads(row)["key"] for row in a.tell("map", "--json", "--limit", "5000").stdout.splitlines()] == keys
     command = [*COMMAND, "map", "--get", keys[0], "--agent", a.ready["control"]]

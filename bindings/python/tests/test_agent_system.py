@@ -277,6 +277,20 @@ def test_commands_find_the_socket_of_a_service_from_any_login(
     assert control_socket.found_sockets() == [Path(a.ready["control"])]
 
 
+@pytest.mark.skipif(not ROOT, reason="changes the user")
+def test_a_command_after_su_skips_the_runtime_directory_of_the_first_user(tmp_path: Path) -> None:
+    program = (
+        "import os; from gossip_agent.config import control_socket as c; from gossip_agent.cli.main import main\n"
+        "main(['keys', 'generate']); c.USUAL.clear(); os.setuid(65534); print(c.found_sockets())\n"
+        "main(['leave', '--agent', os.environ['RUNTIME_DIRECTORY'] + '/agent-1.sock'])"
+    )
+    tmp_path.chmod(0o700)
+    done = subprocess.run(
+        [sys.executable, "-c", program], env=environment(tmp_path / "gossip"), capture_output=True, text=True
+    )
+    assert done.stdout.endswith("\n[]\n") and "run the command as the agent's user" in done.stderr, done.stderr
+
+
 # A full disk
 
 

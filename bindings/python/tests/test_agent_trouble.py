@@ -8,8 +8,10 @@ import shutil
 import signal
 import socket
 import subprocess
+import threading
 import time
-from contextlib import ExitStack, closing
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -18,17 +20,24 @@ import gossip
 import pytest
 from cli import COMMAND, FAST_POOL, KEYS, AgentProcess, StartAgent, environment, get, key_file
 from conftest import MakeNode
+from gossip_agent.cli.client import Agent
 from gossip_agent.cli.commands import MESSAGE_LIMIT
 from gossip_agent.daemon.agent import _Log
+from gossip_agent.status import Failure
 from support import DEADLINE, eventually, pool_config
 
 PATIENT = f"{FAST_POOL},suspicion_mult=1000"
 """A pool that declares no member dead during a test, however loaded the machine is."""
 
 
-@pytest.mark.parametrize("remembered", [1, 0], ids=["recently", "long ago"])
-def test_a_dead_member_is_listed_until_it_is_forgotten(agent: StartAgent, make_node: MakeNode, remembered: int) -> None:
-    a = agent("a", pool=f"{FAST_POOL},gossip_to_the_dead_time={600 if remembered else 0.4}")
+@pytest.mark.parametrize(
+    ("remembered", "reconnect"), [(1, 600), (0, 600), (0, 0)], ids=["recently", "long ago", "no longer reconnecting"]
+)
+def test_a_dead_member_is_listed_until_it_is_forgotten(
+    agent: StartAgent, make_node: MakeNode, remembered: int, reconnect: int
+) -> None:
+    pool = f"{FAST_POOL},gossip_to_the_dead_time={600 if remembered else 0.4},reconnect_timeout={reconnect}"
+    a = agent("a", pool=pool)
     b = make_node("b")
     b.register_pool(pool_config()).join([a.endpoint], timeout=DEADLINE)
     a.event("join", name="b")
@@ -40,7 +49,7 @@ def test_a_dead_member_is_listed_until_it_is_forgotten(agent: StartAgent, make_n
 
     table = a.tell("members")
     assert [row.split()[1:4:2] for row in table.stdout.splitlines()[1:]] == [["b", "dead"], ["a", "alive"]]
-    assert "this node is isolated in pool 1" in table.stderr
+    assert ("this node is isolated in pool 1" in table.stderr) == bool(reconnect)
     for state in ("dead", "failed", "Failed, left"):
         assert json.loads(a.tell("members", "--json", "--state", state).stdout)["state"] == "dead"
     # Scripts still get only live members.
@@ -48,8 +57,21 @@ def test_a_dead_member_is_listed_until_it_is_forgotten(agent: StartAgent, make_n
     assert a.tell("members", "--name", "^b$").returncode == 1
 
     assert a.tell("forget", "b").returncode == 0
-    a.event("leave", name="b")
     assert "dead" not in a.tell("members").stdout
+    a.event("leave", name="b", state="left")
+
+
+def test_a_member_that_another_node_forgets_is_listed_as_left(agent: StartAgent, make_node: MakeNode) -> None:
+    a = agent("a", pool=f"{FAST_POOL},gossip_to_the_dead_time=600")
+    b, c = make_node("b"), make_node("c")
+    for node in (b, c):
+        node.register_pool(pool_config()).join([a.endpoint], timeout=DEADLINE)
+    b.pool(1).wait_for(3, timeout=DEADLINE)
+    c.shutdown()
+    a.event("fail", name="c")
+    eventually(lambda: "c" not in b.pool(1))
+    b.pool(1).forget("c")
+    a.event("leave", name="c", state="left")
 
 
 def test_a_firewall_is_shown_as_blocked_udp_or_as_isolation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -150,12 +172,13 @@ def test_a_reload_lists_the_changes_that_need_a_restart(agent: StartAgent, tmp_p
     config, token = tmp_path / "agent.toml", tmp_path / "token"
     token.touch(0o600)
     token.write_text("a" * 16)
-    config.write_text("[[pool]]\nid = 1\n")
+    config.write_text("[[pool]]\nid = 1\nseeds = ['127.0.0.1']\n")
     a = agent("a", "--config", str(config), "--token-file", str(token))
     token.write_text("b" * 16)
     config.write_text("[[pool]]\nid = 1\nmeta = 'new'\nmap_size = '1MiB'\n[[pool]]\nid = 2\n")
     a.process.send_signal(signal.SIGHUP)
-    a.event("log", text="restart the agent to apply these changes: token, pool 2, map_size of pool 1")
+    changes = "token, pool 2, map_size of pool 1, removed seeds of pool 1"
+    a.event("log", text=f"restart the agent to apply these changes: {changes}")
 
 
 def test_failed_seeds_are_named_with_the_reason(agent: StartAgent, node: gossip.Gossip) -> None:
@@ -170,3 +193,27 @@ def test_failed_seeds_are_named_with_the_reason(agent: StartAgent, node: gossip.
             assert time.monotonic() < deadline, (missing, a.seen)
             text = a.event("log", level="warning")["text"]
             missing = {seed: reason for seed, reason in missing.items() if seed not in text or reason not in text}
+
+
+@contextmanager
+def responding(field: str, body: str) -> Iterator[Agent]:
+    """A client of a server that sends one response and closes the connection."""
+
+    def respond() -> None:
+        with server.accept()[0] as connection:
+            connection.recv(65536)
+            connection.sendall(f"HTTP/1.1 200 OK\r\n{field}\r\nConnection: close\r\n\r\n{body}".encode())
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        threading.Thread(target=respond, daemon=True).start()
+        yield Agent("{}:{}".format(*server.getsockname()), None)
+
+
+def test_responses_that_end_early_or_come_from_another_server() -> None:
+    # The agent disconnects a slow reader at any byte; `gossip watch` then reconnects.
+    with responding("Content-Type: text/event-stream", 'data: {"event":"join"}\n\ndata: {"eve') as client:
+        assert list(client.events()) == [{"event": "join"}]
+    with responding("Content-Type: text/html", "<p>") as client, pytest.raises(Failure, match="not a gossip agent"):
+        list(client.events())
+    with responding("Content-Length: 100", "x 1\n") as client, pytest.raises(Failure, match="incomplete"):
+        client.get("/metrics")

@@ -79,6 +79,8 @@ def test_the_entry_point_is_the_same() -> None:
         (["members", "--agent", "host:port"], {}, "endpoint 'host:port' has no number as port"),
         (["members", "--agent", "10.0.0..1:7946"], {}, "agent: 10.0.0..1:7946 is not a valid host name"),
         (["members", "--agent", "x" * 300], {}, "is not a valid host name"),
+        (["members", "--agent", "https://localhost/"], {}, "is not supported; use ADDR:PORT"),
+        (["agent"], {"GOSSIP_BIND": "127.0.0.1:x"}, "GOSSIP_BIND is '127.0.0.1:x', must be"),
         (["demo", "--port", "70000"], {}, 'bind_port is "70000", must be'),
         (["agent", "--bind", "127.0.0.1:99999"], {}, "--bind is '127.0.0.1:99999', must be"),
         (["agent", "--bind", "localhost:0"], {}, 'bind_addr is "localhost", must be an IP address'),
@@ -129,19 +131,21 @@ def test_what_cannot_work_is_said_in_one_line(
 @pytest.mark.parametrize(
     ("toml", "text"),
     [
-        ("[node", "is not TOML"),
+        ("[node", "is not valid TOML"),
         ("[nodes]\n", "has no setting 'nodes'; did you mean 'node'?"),
         ("[node]\nnaem = 'x'\n", "[node] of FILE has no setting 'naem'; did you mean 'name'?"),
         ("[node]\nbind_port = 'x'\n", "bind_port of [node] of FILE is 'x', must be a number"),
         ("[pool]\nid = 1\n", "pool of FILE is a single table; write [[pool]]"),
         ("[[pool]]\npreset = 'lan'\n", "[[pool]] 1 of FILE needs an id"),
         ("[[pool]]\nid = 1\n[[pool]]\nid = 1\n", "[[pool]] 2 of FILE has id 1, which is already in use"),
-        ("[[pool]]\nid = 1\nkeys = ['c2VjcmV0']\n", "holds keys; put them in a separate file"),
+        ("[[pool]]\nid = 1\nkeys = ['c2VjcmV0']\n", "contains keys; put them in a separate file"),
         ("[[pool]]\nid = 1\nseeds = 'x'\n", "seeds of pool 1 are 'x', must be a list"),
         ("pool = [1]\n", "[[pool]] 1 of FILE is int, must be a table"),
         ("[[pool]]\nid = 1\nkey_file = '~no-such-user/key'\n", "~no-such-user/key cannot be read"),
         ('[[pool]]\nid = 1\nkey_file = "a\\u0000"\n', "cannot be read: the path contains a NUL"),
-        ("[agent]\nhttp = 1\n", "http in [agent] of FILE is 1, must be str"),
+        ("[agent]\nhttp = 1\n", "http in [agent] of FILE is 1, must be text in quotes"),
+        ("name = 'x'\n", "has no setting 'name'; move it to [node] or [[pool]]"),
+        ("[[pool]]\nid = 1\ntoken_file = 'x'\n", "has no setting 'token_file'; move it to [agent]"),
     ],
 )
 def test_what_is_wrong_in_a_file_is_named(
@@ -190,7 +194,7 @@ def test_a_key_file_that_others_can_read_is_refused(
     assert main(["agent", "--check", "--key-file", path]) == (2 if refused else 0)
     err = capsys.readouterr().err
     if refused:
-        assert f"key file {path} has mode {mode:04o}: others could read or change it; chmod 600" in err
+        assert f"key file {path} has mode {mode:04o}: other users could read or change it; run: chmod 600" in err
 
 
 def test_a_generated_key_is_one_for_a_key_file(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -107,10 +107,16 @@ def test_the_command_line_goes_before_the_environment_whichever_option_says_it(t
     assert settings("--config", str(config), "--key-file", file, GOSSIP_KEY=KEY).pools[0].keys == (KEYS[1],)
 
 
+def test_seeds_of_both_options_are_used() -> None:
+    first, second = settings("--pool", "1,seed=a", "--pool", "2", "--seed", "b, c", GOSSIP_SEEDS="e").pools
+    assert (first.seeds, second.seeds) == (("a", "b", "c"), ("b", "c"))
+
+
 def test_values_from_files_with_windows_line_ends() -> None:
     made = settings(GOSSIP_NAME="web\r", GOSSIP_BIND=" 127.0.0.1:5\r", GOSSIP_KEY=f'"{KEY}"\r', GOSSIP_META="x\r")
     assert (made.config.name, made.config.bind_port) == ("web", 5)
     assert (made.pools[0].keys, made.pools[0].meta) == ((KEYS[0],), b"x")
+    assert settings(GOSSIP_SEEDS="\ufeffa\r\nb:1\r\n\r").pools[0].seeds == ("a", "b:1")
 
 
 # Files
@@ -162,6 +168,7 @@ def test_words_count_in_any_case_and_numbers_as_text(tmp_path: Path) -> None:
     made = settings("--config", str(tmp_path / "agent.toml"), "--log-level", "INFO")
     assert (made.http, made.log_level, made.pools[0].id, made.pools[0].probe_interval) == ("off", "info", 7, 5.0)
     assert settings(GOSSIP_LOG_LEVEL="Debug").log_level == "debug"
+    assert settings(GOSSIP_CONTROL="OFF").control == "off"
 
 
 def test_a_name_is_the_same_in_every_locale(tmp_path: Path) -> None:
@@ -214,4 +221,4 @@ def test_the_mode_of_a_secret_that_a_container_has_does_not_count(tmp_path: Path
         capture_output=True, text=True, env=environment(tmp_path, container="docker"), check=False,
     )  # fmt: skip
     assert done.returncode == (0 if accepted else 2), done.stderr
-    assert accepted or "has mode 0644: others could read or change it; chmod 600" in done.stderr
+    assert accepted or "has mode 0644: other users could read or change it; run: chmod 600" in done.stderr

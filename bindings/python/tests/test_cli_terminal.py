@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 from cli import COMMAND, StartAgent, environment, run, run_here
+from gossip_agent.cli import entries
 from gossip_agent.cli.completion import SCRIPTS, candidates
 from gossip_agent.cli.manual import page
 from gossip_agent.cli.parser import build
@@ -39,6 +40,14 @@ def test_state_and_address_are_always_there(columns: int, address: str) -> None:
     assert address in line and "suspect" in line and "ip-10" in line
     assert len(line) <= columns or (columns, address[0]) == (40, "[")
     assert line.index("suspect") == head.index("state") and line.index(address) == head.index("address")
+
+
+@pytest.mark.parametrize("columns", [200, 120, 80])
+@pytest.mark.parametrize("key", ["flags/dark", "k" * 255])
+def test_the_table_of_the_map_keeps_writer_time_and_value(columns: int, key: str) -> None:
+    written = "2026-01-01T00:00:00Z"
+    _, line = fit(entries.HEAD, [[key, "shared", LONG, written, written, "256", "v" * 256]], columns=columns)
+    assert len(line) <= columns and all(part in line for part in (key[:10], "ip-10", written, "v" * 7))
 
 
 def test_wide_characters_and_others_that_a_terminal_cannot_show() -> None:

@@ -7,6 +7,7 @@ import shutil
 import signal
 from collections.abc import Iterator
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +18,7 @@ from conftest import MakeNode
 from gossip_agent.daemon.control import diagnosed
 from gossip_agent.dashboard import Access
 from gossip_agent.output.lines import render
-from support import DEADLINE, pool_config
+from support import DEADLINE, eventually, pool_config
 
 CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
 FLAGS = [
@@ -338,14 +339,51 @@ def test_the_map_page_shows_who_wrote_what(start: Any, watch: Any, make_node: Ma
         page.get_by_role("button", name="Show values").click()
         page.get_by_text(result).wait_for()
         watched.picture(f"map-{name}")
-    page.get_by_role("button", name="Next").click()
+    # A double click goes past the last page.
+    page.get_by_role("button", name="Next").evaluate("button => { button.click(); button.click(); }")
     watched.has(23, "#entries tr")
     page.get_by_label("Key prefix").fill("user/00")
     watched.has(10, "#entries tr")
-    pool.map["user/001"] = b"plan=paid"
+    pool.map["user/001"] = b"plan=paid\nseats=2"
     page.get_by_text("plan=paid").wait_for()
+    value = page.locator("#entries td.meta").nth(1)
+    assert (value.inner_text(), value.get_attribute("title")) == (r"plan=paid\nseats=2", "plan=paid\nseats=2")
     page.set_viewport_size({"width": 360, "height": 700})
     assert page.evaluate(TOO_WIDE) == []
+
+
+def test_the_map_page_asks_for_no_token_that_the_agent_lacks(served: Served, watch: Any) -> None:
+    served.call(lambda: served.view.register_pool(pool_config(2, map_size=16 << 20)))
+    page = watch(served, "?pool=2").page
+    page.get_by_role("link", name="Shared map").click()
+    page.get_by_text("--token-file").wait_for()
+    assert page.get_by_label("Token").is_hidden()
+
+
+def test_details_and_curves_do_not_show_what_was_selected_before(served: Served, watch: Any) -> None:
+    served.call(lambda: served.view.register_pool(pool_config(2)))
+    eventually(lambda: served.call(lambda: all(served.view.pool(id).since for id in (1, 2))))
+    # As in a large pool, where the agent no longer has every join.
+    served.call(lambda: served.view._recent._kinds.clear())
+    watched = watch(served)
+    page = watched.page
+    served.call(lambda: served.view.publish("conflict", 1, name="a", endpoint="127.0.0.1:1", other="127.0.0.1:2"))
+    page.locator("#rows .name").click()
+    watched.has(1, "#lately li")
+    page.keyboard.press("Escape")
+    for second in range(60):
+        pools = {"2": {"stats": {"packets_received": second, "packets_sent": second}}}
+        numbers: dict[str, Any] = {"time": f"2100-01-01T00:00:{second:02}Z", "pools": pools, "port": {}}
+        served.call(partial(served.view.publish, "numbers", **numbers))
+    served.call(lambda: served.view.publish("log", level="warning", text="all sent"))
+    page.get_by_text("all sent").wait_for()
+
+    page.get_by_role("tab", name="pool 2").click()
+
+    assert page.locator("#rates path.line").first.get_attribute("d").count("L") > 30
+    page.locator("#rows .name").click()
+    page.locator("#details[open]").wait_for()
+    watched.has(0, "#lately li")
 
 
 def test_a_quick_restart_is_printed_and_shown(start: Any, watch: Any) -> None:

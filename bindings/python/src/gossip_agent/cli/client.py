@@ -33,6 +33,8 @@ class Agent:
         if where.startswith("http://"):
             # The address of the dashboard, as `ready` prints it.
             where = where.removeprefix("http://").partition("/")[0]
+        if "://" in where:
+            raise Failure(f"agent: {where} is not supported; use ADDR:PORT or the path of a control socket", USAGE)
         self.where = where
         self._is_known = is_known
         self._token = token
@@ -49,9 +51,9 @@ class Agent:
                 raise Failure(f"agent: {error}", USAGE) from None
 
     def check_known(self) -> None:
-        """Raises unless the user has named this agent, or it has a control socket, which no other user can make."""
+        """Raises unless the user has named this agent, or it has a control socket, which no other user can create."""
         if not self._is_known:
-            text = f"no control socket was found, and whatever listens at {self.where} would get the key"
+            text = f"no control socket was found, and any program that listens at {self.where} would get the key"
             raise Failure(f"{text}; if it is your agent, name it with --agent", UNREACHABLE)
 
     @property
@@ -70,7 +72,7 @@ class Agent:
         return self._read(self._request("GET", path))
 
     def members(self) -> dict[str, Any]:
-        """Everything the agent shows."""
+        """A snapshot of the agent's state."""
         return self._object(self.get("/members.json"))
 
     def entries(self, **query: str | int | None) -> dict[str, Any]:
@@ -87,8 +89,13 @@ class Agent:
         """A snapshot, then events, until the agent exits or disconnects this client for being slow."""
         response = self._request("GET", "/events", timeout=QUIET)
         with response:
+            if response.headers.get_content_type() != "text/event-stream":
+                raise self._not_an_agent()
             try:
                 while line := response.readline(LIMIT):
+                    if len(line) < LIMIT and not line.endswith(b"\n"):
+                        # The connection was closed in the middle of an event.
+                        return
                     if line.startswith(b"data: "):
                         yield {"event": "snapshot", **self._object(line[6:])}
             except (OSError, http.client.HTTPException):
@@ -105,8 +112,12 @@ class Agent:
         except (OSError, http.client.HTTPException) as error:
             connection.close()
             why = (getattr(error, "strerror", None) or str(error) or type(error).__name__).lower()
-            text = f"no agent answers at {self.where}: {why}; start it, or give its address with --agent"
-            raise Failure(text, UNREACHABLE) from None
+            hint = "start it, or give its address with --agent"
+            if self._path and isinstance(error, PermissionError):
+                hint = "run the command as the agent's user or as root"
+            elif isinstance(error, TimeoutError):
+                hint = "check that it is running and reachable"
+            raise Failure(f"no agent answers at {self.where}: {why}; {hint}", UNREACHABLE) from None
         if response.status != 200:
             text = self._read(response).decode("utf-8", "backslashreplace").strip() or response.reason
             refused = response.status in (401, 403, 421)
@@ -123,7 +134,10 @@ class Agent:
     def _read(self, response: http.client.HTTPResponse) -> bytes:
         try:
             with response:
-                return response.read(LIMIT)
+                body = response.read(LIMIT)
+                if response.length and len(body) < LIMIT:
+                    raise ConnectionError("the response is incomplete")
+                return body
         except (OSError, http.client.HTTPException) as error:
             raise Failure(f"the connection to the agent at {self.where} was lost: {error}", UNREACHABLE) from None
 
@@ -133,8 +147,11 @@ class Agent:
         except ValueError:
             value = None
         if not isinstance(value, dict):
-            raise Failure(f"the server at {self.where} is not a gossip agent", UNREACHABLE)
+            raise self._not_an_agent()
         return value
+
+    def _not_an_agent(self) -> Failure:
+        return Failure(f"the server at {self.where} is not a gossip agent", UNREACHABLE)
 
 
 class _UnixConnection(http.client.HTTPConnection):
@@ -149,7 +166,7 @@ class _UnixConnection(http.client.HTTPConnection):
 
 
 def find(where: str | None, token_file: str | None) -> Agent:
-    """The agent of the option or `GOSSIP_AGENT`, else the one that runs here, else one on the default port."""
+    """Finds the agent: by the option or `GOSSIP_AGENT`, by its control socket, or on the default port."""
     token = None
     if path := given(token_file, "GOSSIP_TOKEN_FILE", os.environ):
         token = read_token(path)

@@ -72,7 +72,7 @@ def select(snapshot: dict[str, Any], arguments: argparse.Namespace, states: Sequ
 
 
 def show(rows: list[dict[str, Any]]) -> None:
-    """A table of members on standard output, those in trouble first."""
+    """Prints a table of members, unhealthy members first."""
     rows = in_order(rows)
     print_table(HEAD, [cells_of(row) for row in rows], [style_of(row) for row in rows])
 
@@ -83,7 +83,7 @@ def style_of(row: dict[str, Any]) -> str:
 
 
 def in_order(rows: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Members by state, those in trouble first, each state in the order given."""
+    """Sorts members by state, unhealthy members first. The sort is stable."""
     ranks = {state: rank for rank, state in enumerate(STATES)}
     return sorted(rows, key=lambda row: (ranks.get(row["state"], 0), not row.get("udp_blocked")))
 
@@ -130,7 +130,9 @@ def explain(arguments: argparse.Namespace) -> int:
 def forget(arguments: argparse.Namespace) -> int:
     """`gossip forget`"""
     answer = _agent(arguments).command("forget", pool=arguments.pool, to=arguments.to)
-    return _done(arguments, answer, f"pool {answer['pool']} forgets {clean(answer['to'])}, unless it still responds")
+    return _done(
+        arguments, answer, f"pool {answer['pool']} will forget {clean(answer['to'])}, unless it still responds"
+    )
 
 
 def lines_of(text: str) -> str:
@@ -218,7 +220,7 @@ def rotate(arguments: argparse.Namespace) -> int:
 
 
 def _key(file: str, agent: Agent) -> str:
-    """The one key of a file, for an agent on this machine."""
+    """The only key in a file. Fails unless the agent is on this machine."""
     if not agent.is_here:
         raise Failure(f"the key would be sent to {agent.where} unencrypted; run this on that machine", USAGE)
     if file == "-":
@@ -226,7 +228,7 @@ def _key(file: str, agent: Agent) -> str:
     else:
         found = read_keys(file)
     if len(found) != 1:
-        raise Failure(f"{file} holds {len(found)} keys; give one at a time", USAGE)
+        raise Failure(f"{file} contains {len(found)} keys; give one at a time", USAGE)
     return _base64(found[0])
 
 

@@ -1,4 +1,4 @@
-"""Completion for shells: small scripts that ask the command itself what may come next."""
+"""Shell completion: small scripts that get their candidates from `gossip __complete`."""
 
 import argparse
 import re
@@ -91,7 +91,7 @@ def candidates(parser: argparse.ArgumentParser, words: Sequence[str]) -> Iterato
 
 
 def subcommands(parser: argparse.ArgumentParser) -> dict[str, tuple[str, argparse.ArgumentParser]]:
-    """The commands of a parser, with what each does."""
+    """The commands of a parser, with their descriptions."""
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
             return {each.dest: (each.help or "", action.choices[each.dest]) for each in action._choices_actions}
@@ -111,7 +111,7 @@ def _possible(
         for name, (about, _) in commands.items():
             yield name, about
     elif places := [action for action in parser._actions if not action.option_strings]:
-        # The last one may take several.
+        # The last positional argument may accept several values.
         if given < len(places) or places[-1].nargs == "+":
             yield from _values(places[min(given, len(places) - 1)])
 
@@ -129,7 +129,7 @@ def _values(action: argparse.Action) -> Iterator[tuple[str, str]]:
 
 
 def _members() -> list[dict[str, Any]]:
-    """The members that the agent knows; none where none answers."""
+    """The members that the agent lists; empty if no agent responds."""
     try:
         pools = find(None, None).members()["pools"]
     except Failure:

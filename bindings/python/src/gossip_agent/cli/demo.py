@@ -1,4 +1,4 @@
-"""`gossip demo`: a cluster on loopback in one process, to look at."""
+"""`gossip demo`: runs a cluster on loopback in one process."""
 
 import argparse
 import asyncio
@@ -59,7 +59,7 @@ async def _play(arguments: argparse.Namespace, lines: Lines) -> int:
 
 
 class _Narrator:
-    """Says what is about to happen, where it does not disturb programs."""
+    """Announces each step on standard error."""
 
     def __init__(self, quiet: bool) -> None:
         self._quiet = quiet
@@ -85,11 +85,11 @@ class Cluster:
         self._ports: dict[int, int] = {}
 
     def play(self, once: bool) -> bool:
-        """The scene, again and again; false if something was not seen in time."""
+        """Repeats the demo. Returns false if an expected change did not happen in time."""
         try:
             return self._play(once)
         except (GossipError, OSError) as error:
-            # Ctrl-C has closed the first node, whatever was going on.
+            # Errors are expected after Ctrl-C, which closes the first node.
             if not self.ending:
                 self._say(f"the demo failed: {str(error) or type(error).__name__}")
             return self.ending
@@ -105,7 +105,7 @@ class Cluster:
             number = 1 + round % (self._size - 1)
             name = NAMES[number]
             pool = self._nodes[number].pool(1)
-            self._rest(f"{name} sends a message to all")
+            self._rest(f"{name} sends a message to all members")
             text = f"hello from {name}, round {round + 1}"
             pool.broadcast(text.encode())
             self._wait(partial(self._heard.__contains__, text), 2.0)
@@ -131,12 +131,12 @@ class Cluster:
         return True
 
     def close(self) -> None:
-        """Ends all nodes but the first."""
+        """Shuts down all nodes except the first."""
         for node in self._nodes.values():
             node.shutdown()
 
     def _start(self, number: int) -> None:
-        # With the port it had: a name that comes back from elsewhere while it is remembered is a conflict.
+        # Reuse the port: a remembered name that returns at another address is a conflict.
         node = Gossip(Config(name=NAMES[number], bind_addr="127.0.0.1", bind_port=self._ports.get(number, 0)))
         self._ports[number] = node.address[1]
         self._nodes[number] = node.start()
@@ -157,7 +157,7 @@ class Cluster:
     def _seen(self, number: int, there: bool) -> bool:
         pool, name = self._first.pool(1), NAMES[number]
         if not (seen := self._wait(lambda: (name in pool) == there)) and not self.ending:
-            self._say(f"{name} is not {'there' if there else 'gone'} after {PATIENCE:g} s")
+            self._say(f"{name} {'has not joined' if there else 'is still a member'} after {PATIENCE:g} s")
         return seen
 
     def _wait(self, condition: Callable[[], bool], seconds: float = PATIENCE) -> bool:
@@ -170,7 +170,7 @@ class Cluster:
 
 
 def _pool(number: int) -> PoolConfig:
-    """A pool that finds a dead member within two seconds."""
+    """A pool that detects a dead member within two seconds."""
     return PoolConfig.local(
         1,
         meta=f"role={ROLES[number % 4]} zone={'abc'[number % 3]}".encode(),

@@ -25,7 +25,7 @@ def run(arguments: argparse.Namespace) -> int:
     timeout = DOCTOR_TIMEOUT if arguments.timeout is None else arguments.timeout
     if not 0 < timeout <= DOCTOR_LONGEST:
         raise Failure(f"--timeout is {timeout:g}, must be more than 0 and at most {DOCTOR_LONGEST:g} seconds", USAGE)
-    with spinner("examining"):
+    with spinner("diagnosing"):
         if arguments.alone is None:
             answer = _by_agent(arguments, timeout)
         else:

@@ -1,4 +1,4 @@
-"""The manual page, made from the command line itself."""
+"""The manual page, generated from the argument parser."""
 
 import argparse
 import shutil
@@ -31,7 +31,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def page(parser: argparse.ArgumentParser) -> str:
-    """The page in the language of troff."""
+    """The page as troff source."""
     return "\n".join(_lines(parser)) + "\n"
 
 
@@ -82,6 +82,6 @@ def _entry(name: str, about: str) -> Iterator[str]:
 
 
 def _text(text: str) -> str:
-    """Text that troff shows as it is."""
+    """Escapes text for troff."""
     text = text.replace("\\", "\\e").replace("-", "\\-").replace("'", "\\(aq").replace("`", "\\(ga").replace("%%", "%")
     return f"\\&{text}" if text.startswith(".") else text

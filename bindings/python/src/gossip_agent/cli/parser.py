@@ -15,7 +15,7 @@ __all__ = ["build", "parse"]
 
 
 class _Formatter(argparse.RawDescriptionHelpFormatter):
-    """Descriptions as they are written, and room for the names of options."""
+    """Keeps the line breaks of descriptions, and leaves room for long options."""
 
     def __init__(self, prog: str) -> None:
         super().__init__(prog, max_help_position=32)
@@ -25,12 +25,12 @@ class Parser(argparse.ArgumentParser):
     """Prints usage errors in the same form as other errors."""
 
     def error(self, message: str) -> NoReturn:
-        """One line, and where to read more."""
+        """Prints one line that points to `--help`."""
         self.exit(2, f"gossip: {message}; see {self.prog} --help\n")
 
 
 def parse(argv: Sequence[str] | None) -> argparse.Namespace:
-    """The arguments of a command, and in `run` the function for it."""
+    """Parses the arguments. `run` is the function that executes the command."""
     return build().parse_args(sys.argv[1:] if argv is None else argv)
 
 
@@ -71,7 +71,7 @@ def _command(commands: Any, name: str, run: Any, help: str, more: str = "", epil
 
 
 def _lazily(module: str) -> Any:
-    """The function `run` of a module that few commands need."""
+    """The function `run` of a module that is imported only when needed."""
 
     def run(arguments: argparse.Namespace) -> int:
         from importlib import import_module
@@ -124,8 +124,12 @@ def _add_agent(commands: Any) -> None:
         default=[],
         help="node to join in all pools, with retries; can be repeated",
     )
-    pools.add_argument("--meta", metavar="TEXT", help="metadata in all pools, at most 512 bytes")
-    pools.add_argument("--key-file", metavar="FILE", help="keys in base64, one per line, the primary key first")
+    pools.add_argument("--meta", metavar="TEXT", help="metadata in all pools, at most 512 bytes; overrides --pool")
+    pools.add_argument(
+        "--key-file",
+        metavar="FILE",
+        help="keys of all pools in base64, one per line, the primary key first; overrides --pool",
+    )
     shown = agent.add_argument_group("access and output")
     shown.add_argument(
         "--http",
@@ -164,12 +168,12 @@ def _add_members(commands: Any) -> None:
 
 
 def _add_map(commands: Any) -> None:
-    more = "The pool needs a map_size. Reading values requires the control socket or the token."
+    more = "The pool must have the setting map_size. Reading values requires the control socket or the token."
     shown = _command(commands, "map", _lazily(".entries"), "show the shared map: who wrote what, and when", more)
     shown.add_argument("prefix", metavar="PREFIX", nargs="?", help="only keys that begin with this")
     shown.add_argument("--limit", type=int, default=1000, metavar="N", help="list at most N entries (default: 1000)")
     shown.add_argument("--get", metavar="KEY", help="print one whole value; in a pipe, its exact bytes")
-    shown.add_argument("--member", metavar="NAME", help="with --get: the own entry of this member")
+    shown.add_argument("--member", metavar="NAME", help="with --get: print this member's own entry")
     _add_target(shown)
     _add_json(shown, "print one JSON object per entry")
 

@@ -25,11 +25,11 @@ __all__ = ["run"]
 EVENTS = 8
 SILENT = (*QUIET, "snapshot")
 REDRAW = 0.1
-"""Seconds between two pictures; there is an event each second."""
+"""Minimum seconds between redraws. The agent sends an event every second."""
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Follows the agent until it ends, which is a failure, or Ctrl-C."""
+    """Follows the agent until Ctrl-C. Fails when the agent exits."""
     agent = find(arguments.agent, arguments.token_file)
     if sys.stdout.isatty() and os.environ.get("TERM") != "dumb" and not arguments.json:
         _watch(_follow(agent, arguments.pool), arguments.pool)
@@ -44,7 +44,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _follow(agent: Agent, pool: int | None) -> Iterator[dict[str, Any]]:
-    """The events, also after the agent has cut this client off as too slow; `Failure` when it has ended."""
+    """Yields events, and reconnects after a disconnection. Raises `Failure` when the agent has exited."""
     while True:
         for event in agent.events():
             if event["event"] == "snapshot":
@@ -81,7 +81,7 @@ def _without_gaps(events: Iterator[dict[str, Any]]) -> Iterator[dict[str, Any]]:
 
 
 class State:
-    """What is shown: a snapshot, kept up to date."""
+    """A snapshot that events keep up to date."""
 
     def __init__(self, pool: int | None) -> None:
         self._pool = pool
@@ -91,7 +91,7 @@ class State:
         self._gone: dict[tuple[int, str], None] = {}
 
     def take(self, event: dict[str, Any]) -> None:
-        """Brings what is shown up to date."""
+        """Applies an event."""
         kind = event["event"]
         if kind == "snapshot":
             self._take_snapshot(event)
@@ -136,7 +136,7 @@ class State:
         self.events = deque(filter(self._shows, snapshot["events"]), maxlen=EVENTS)
 
     def lines(self, size: os.terminal_size, encoding: str, colour: bool) -> list[str]:
-        """The picture: members, those in trouble first, and below them always the last events."""
+        """The screen: members, unhealthy members first, and below them the latest events."""
         columns = size.columns - 1
         rows = in_order(self.members[key] for key in sorted(self.members))
         # Title, head, and two empty lines.
@@ -171,7 +171,7 @@ def _watch(events: Iterator[dict[str, Any]], pool: int | None) -> None:
 
 @contextmanager
 def _screen() -> Iterator[None]:
-    """The terminal's other screen, without a cursor; the first is back afterwards, as it was."""
+    """Switches to the terminal's alternate screen and hides the cursor. Restores both afterwards."""
 
     def end(number: int, frame: object) -> NoReturn:
         raise SystemExit(128 + number)

@@ -1,6 +1,7 @@
 """Where agents keep their control sockets."""
 
 import errno
+import glob
 import os
 import socket
 import stat
@@ -15,11 +16,11 @@ __all__ = ["NoControlSocket", "control_paths", "found_sockets", "open_control", 
 SHARED = Path("/run/gossip")
 SOCKETS = "agent-*.sock"
 USUAL = [(Path("/run"), f"gossip*/{SOCKETS}"), (Path(f"/run/user/{os.geteuid()}/gossip"), SOCKETS)]
-"""Where services and logins have their sockets, whatever this environment says; each opens to its owner and root."""
+"""The usual locations for services and logins. Only its owner and root can open a socket."""
 
 
 class NoControlSocket(Failure):
-    """The system does not let this user have the socket, or another agent has it."""
+    """This user may not create the socket, or another agent is using it."""
 
 
 def run_folder() -> Path | None:
@@ -38,13 +39,15 @@ def control_paths(host: str, port: int) -> list[Path]:
 
 
 def found_sockets() -> list[Path]:
-    """The control sockets of the agents that run, from the first place that has one.
+    """The control sockets of running agents, from the first location that has any.
 
-    A login, `sudo` and a service have other environments, so the usual places follow that of this one.
+    Logins, `sudo` and services have different environments, so the usual locations are searched too.
     """
     own = run_folder()
     for folder, pattern in (*([(own, SOCKETS)] if own else []), *USUAL):
-        if found := [path for path in sorted(folder.glob(pattern)) if _answers(path)]:
+        # `Path.glob` raises if the folder belongs to another user, as `XDG_RUNTIME_DIR` does after `su`.
+        paths = (folder / name for name in sorted(glob.glob(pattern, root_dir=folder)))
+        if found := [path for path in paths if _answers(path)]:
             return found
     return []
 
@@ -65,7 +68,7 @@ def open_control(path: Path) -> socket.socket:
         if path.exists() or path.is_symlink():
             _remove_stale(path)
         listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        # Closed to others from its first moment, not only after a chmod.
+        # With a chmod after the bind, other users could connect in between.
         mask = os.umask(0o177)
         try:
             listener.bind(str(path))

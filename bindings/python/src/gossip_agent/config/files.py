@@ -1,4 +1,4 @@
-"""Files that people and containers write: configurations, keys, tokens."""
+"""Reads configuration, key and token files."""
 
 import codecs
 import errno
@@ -14,7 +14,7 @@ __all__ = ["PIPES", "beside", "decode", "read_secret", "read_text"]
 
 LIMIT = 65536
 CONFIG_LIMIT = 1 << 20
-# UTF-32 first: its mark for little-endian begins with that of UTF-16.
+# UTF-32 first: its little-endian byte order mark begins with that of UTF-16.
 MARKS = (
     (codecs.BOM_UTF8, "utf-8"),
     (codecs.BOM_UTF32_LE, "utf-32-le"),
@@ -73,7 +73,7 @@ def beside(path: str, config: str) -> str:
 
 
 def _read(path: str, limit: int, check: Callable[[int], None] = lambda _: None) -> tuple[bytes, os.stat_result]:
-    """The bytes of a file, one more than `limit` at most, and what kind of file it is.
+    """Returns up to `limit + 1` bytes of a file, and its status.
 
     A pipe is read only once. Its writer is gone at a reload, and waiting for another would block the exit.
     """
@@ -99,14 +99,16 @@ def _check_access(descriptor: int, path: str, what: str) -> None:
         raise Failure(f"{what} {path} is not a file", USAGE)
     mode = stat.S_IMODE(facts.st_mode)
     if mode & 0o027 and not _is_secret_of_container(descriptor, path):
-        raise Failure(f"{what} {path} has mode {mode:04o}: others could read or change it; chmod 600 {path}", USAGE)
+        raise Failure(
+            f"{what} {path} has mode {mode:04o}: other users could read or change it; run: chmod 600 {path}", USAGE
+        )
 
 
 def _is_secret_of_container(descriptor: int, path: str) -> bool:
-    """Whether an engine has mounted a file as a secret: mostly with mode 0444 or 0644, which the container cannot change.
+    """Whether a file is a mounted secret. Its mode is usually 0444 or 0644, and the container cannot change it.
 
-    Docker has secrets in `/run/secrets`, Kubernetes anywhere, in a file system in memory. Any other file that is
-    mounted read-only may be readable by all users of the host: systemd mounts all files that way (`ProtectSystem`).
+    Docker mounts secrets in `/run/secrets`; Kubernetes uses an in-memory file system at any path. Any other file that
+    is mounted read-only may be readable by all users of the host: systemd mounts all files that way (`ProtectSystem`).
     """
     if not os.fstatvfs(descriptor).f_flag & os.ST_RDONLY or not _in_container():
         return False
@@ -134,7 +136,8 @@ def decode(data: bytes, errors: str = "strict") -> str:
         return data.decode("utf-16-le", errors)
     if data[:1] == b"\0":
         return data.decode("utf-16-be", errors)
-    return data.decode("utf-8", errors)
+    # This keeps the bytes of a comment in another code page, for when the file is written again.
+    return data.decode("utf-8", "surrogateescape" if errors == "replace" else errors)
 
 
 def _unreadable(what: str, path: str, error: OSError) -> Failure:

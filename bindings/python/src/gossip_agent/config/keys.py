@@ -33,7 +33,7 @@ INVISIBLE = "\ufeff\u200b\u2060"
 
 
 def read_keys(path: str) -> tuple[bytes, ...]:
-    """The keys of a file: one a line in base64, the primary key first; `#` begins a comment."""
+    """The keys of a file: one per line in base64, the primary key first; `#` begins a comment."""
     return keys_in(read_secret(path, "key file"), f"key file {path}")
 
 
@@ -48,7 +48,7 @@ def key_of(line: str) -> str:
 
 
 def _clean(text: str) -> str:
-    """The text without spaces and quotes around it, and without characters that are not seen."""
+    """Removes surrounding spaces and quotes, and invisible characters."""
     text = _visible(text).strip()
     return text[1:-1].strip() if len(text) > 1 and text[0] == text[-1] and text[0] in "\"'" else text
 
@@ -58,20 +58,20 @@ def _visible(text: str) -> str:
 
 
 def parse_keys(texts: list[str], where: str) -> tuple[bytes, ...]:
-    """Keys from base64. No message shows one."""
+    """Decodes keys from base64. Errors never contain a key."""
     keys: list[bytes] = []
     for number, text in enumerate(texts, 1):
         text = _clean(text).translate(URL_SAFE).rstrip("=")
         try:
             key = base64.b64decode(text + "=" * (-len(text) % 4), validate=True)
         except (binascii.Error, ValueError):
-            text = f"key {number} of {where} is not base64; make one with: gossip keys generate"
+            text = f"key {number} of {where} is not base64; create one with: gossip keys generate"
             raise Failure(text, USAGE) from None
         if len(key) not in SIZES:
             raise Failure(f"key {number} of {where} is {len(key)} bytes, must be 16, 24 or 32", USAGE)
         keys.append(key)
     if not keys:
-        raise Failure(f"{where} holds no key; make one with: gossip keys generate", USAGE)
+        raise Failure(f"{where} contains no key; create one with: gossip keys generate", USAGE)
     return tuple(keys)
 
 
@@ -81,12 +81,12 @@ def read_token(path: str) -> str:
 
 
 def parse_token(text: str, where: str) -> str:
-    """A token as HTTP can carry it. No message shows it."""
+    """Checks that a token is valid in an HTTP header. Errors never contain the token."""
     text = _visible(text).strip()
     if not text:
-        raise Failure(f"{where} holds no token; make one with: gossip keys generate", USAGE)
+        raise Failure(f"{where} contains no token; create one with: gossip keys generate", USAGE)
     if not text.isascii() or not text.isprintable():
-        raise Failure(f"{where} must hold one line of ASCII", USAGE)
+        raise Failure(f"{where} must contain only the token: one line of ASCII, without comments", USAGE)
     return text
 
 

@@ -26,7 +26,7 @@ ENVIRONMENT = {
     "GOSSIP_NAME": "the node's name",
     "GOSSIP_BIND": "the address to listen on",
     "GOSSIP_ADVERTISE": "the address at which other members reach this node",
-    "GOSSIP_SEEDS": "seeds of all pools, separated by commas",
+    "GOSSIP_SEEDS": "seeds of all pools, separated by commas or line breaks",
     "GOSSIP_META": "metadata in all pools",
     "GOSSIP_KEY": "keys of all pools in base64, separated by commas, the primary key first",
     "GOSSIP_KEY_FILE": "a file with these keys",
@@ -49,8 +49,8 @@ UNITS = {"ms": 0.001, "s": 1.0, "min": 60.0, "h": 3600.0}
 SIZE = re.compile(r"([0-9]{1,12}) ?([KMG])iB", re.IGNORECASE | re.ASCII)
 LOG_LEVELS = ("error", "warning", "info", "debug")
 TOKEN_LENGTH = 16
-TYPOGRAPHIC = re.compile("[\u00a0\u2000-\u200b\u2018-\u201f\u202f\u2060\u3000\uff1d\uff02]")
-"""Spaces, quotes and equals signs that TOML does not know."""
+TYPOGRAPHIC = re.compile("[\u00a0\u2000-\u200b\u2018-\u201f\u202f\u2060\u3000\ufeff\uff1d\uff02]")
+"""Spaces, quotes and equals signs that TOML does not accept."""
 
 
 @dataclass(frozen=True)
@@ -92,7 +92,7 @@ class Settings:
 
 
 def given(option: str | None, variable: str, environ: Mapping[str, str], flag: str = "") -> str | None:
-    """A setting of the command line, else of the environment; one that is there but blank is a `Failure`."""
+    """A setting from the command line, or else from the environment. A blank value raises `Failure`."""
     value, name = (environ.get(variable), variable) if option is None else (option, flag or _flag(variable))
     if value is not None and not (value := value.strip()):
         raise Failure(f"{name} is blank; give it a value, or leave it out", USAGE)
@@ -132,15 +132,17 @@ def one_pool(text: str, key_file: str | None, environ: Mapping[str, str]) -> Poo
 
 def read_file(path: str) -> dict[str, Any]:
     """The tables of a configuration file."""
-    # TOML knows no line ends of CR alone.
+    # TOML does not accept CR alone as a line ending.
     text = read_text(path, "configuration file").replace("\r\n", "\n").replace("\r", "\n")
     try:
         table = tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
-        raise Failure(f"configuration file {path} is not TOML: {error}{_typography(text, str(error))}", USAGE) from None
+        raise Failure(
+            f"configuration file {path} is not valid TOML: {error}{_typography(text, str(error))}", USAGE
+        ) from None
     for name in table:
         if name not in ("node", "pool", "agent"):
-            raise _unknown(name, ("node", "pool", "agent"), f"configuration file {path}")
+            raise _unknown_in_file(name, ("node", "pool", "agent"), f"configuration file {path}")
     return table
 
 
@@ -153,12 +155,12 @@ def _typography(text: str, error: str) -> str:
 
 def _file_pools(tables: Any, path: str | None) -> dict[int, dict[str, Any]]:
     if not isinstance(tables, list):
-        raise Failure(f"pool of {path} is a single table; write [[pool]], once for each", USAGE)
+        raise Failure(f"pool of {path} is a single table; write [[pool]] before each pool", USAGE)
     pools: dict[int, dict[str, Any]] = {}
     for number, table in enumerate(tables, 1):
         where = f"[[pool]] {number} of {path}"
         if isinstance(table, dict) and ("keys" in table or "key" in table):
-            raise Failure(f"{where} holds keys; put them in a separate file and set key_file", USAGE)
+            raise Failure(f"{where} contains keys; put them in a separate file and set key_file", USAGE)
         values = _values(table, KEYS_OF_POOLS, MORE_OF_POOLS, where)
         id = values.get("id")
         if isinstance(id, str) and id.isascii() and id.isdigit():
@@ -177,7 +179,7 @@ def _file_pools(tables: Any, path: str | None) -> dict[int, dict[str, Any]]:
 
 
 def _values(table: Any, keys: Mapping[str, Key], more: Iterable[str], where: str) -> dict[str, Any]:
-    """Values of a TOML table as the configuration classes take them."""
+    """Converts the values of a TOML table for the configuration classes."""
     if not isinstance(table, dict):
         raise Failure(f"{where} is {type(table).__name__}, must be a table", USAGE)
     values = {}
@@ -189,13 +191,13 @@ def _values(table: Any, keys: Mapping[str, Key], more: Iterable[str], where: str
             if isinstance(value, list) and "" in value:
                 raise _blank(f"an item in {name}", where)
         else:
-            raise _unknown(name, [*keys, *more], where)
+            raise _unknown_in_file(name, [*keys, *more], where)
         values[name] = value
     return values
 
 
 def _text(key: Key, text: str, where: str) -> Any:
-    """The value of a key from text, as flags and the environment give it."""
+    """Parses the value of a setting from text."""
     if key.kind != "text":
         text = text.strip()
     match key.kind:
@@ -233,12 +235,20 @@ def _unknown(name: str, known: Iterable[str], where: str) -> Failure:
     return Failure(f"{where} has no setting {name!r}" + (f"; did you mean {near[0]!r}?" if near else ""), USAGE)
 
 
+def _unknown_in_file(name: str, known: Iterable[str], where: str) -> Failure:
+    """Like `_unknown`, but names the right table for a setting that is in the wrong one."""
+    tables = {"[node]": NODE_KEYS, "[agent]": AGENT_KEYS, "[[pool]]": (*KEYS_OF_POOLS, *MORE_OF_POOLS)}
+    if right := " or ".join(table for table, names in tables.items() if name in names):
+        return Failure(f"{where} has no setting {name!r}; move it to {right}", USAGE)
+    return _unknown(name, known, where)
+
+
 def _agent(table: Any, path: str | None) -> dict[str, Any]:
     agent = _values(table, {}, AGENT_KEYS, f"[agent] of {path}")
     for name, value in agent.items():
-        wanted = bool if name == "json" else str
-        if not isinstance(value, wanted):
-            raise Failure(f"{name} in [agent] of {path} is {value!r}, must be {wanted.__name__}", USAGE)
+        kind, wanted = (bool, "true or false, without quotes") if name == "json" else (str, "text in quotes")
+        if not isinstance(value, kind):
+            raise Failure(f"{name} in [agent] of {path} is {value!r}, must be {wanted}", USAGE)
         if value == "":
             raise _blank(name, f"[agent] of {path}")
     for name in ("token_file", "read_token_file"):
@@ -255,13 +265,15 @@ def _flags_of_node(node: dict[str, Any], arguments: argparse.Namespace, environ:
     if name := given(arguments.name, "GOSSIP_NAME", environ):
         node["name"] = name
     if bind := given(arguments.bind, "GOSSIP_BIND", environ):
-        host, port = _host_port(bind, "--bind")
+        host, port = _host_port(bind, "--bind" if arguments.bind else "GOSSIP_BIND")
         node.pop("bind_addr", None)
         if host:
             node["bind_addr"] = host.split(",")
         node["bind_port"] = 7946 if port is None else port
     if advertise := given(arguments.advertise, "GOSSIP_ADVERTISE", environ):
-        node["advertise_addr"], port = _host_port(advertise, "--advertise")
+        node["advertise_addr"], port = _host_port(
+            advertise, "--advertise" if arguments.advertise else "GOSSIP_ADVERTISE"
+        )
         node["advertise_port"] = port or 0
     for text in arguments.set:
         key, equals, value = text.partition("=")
@@ -282,7 +294,7 @@ def _host_port(text: str, what: str) -> tuple[str, int | None]:
 
 
 def _pool_flag(text: str) -> dict[str, Any]:
-    """`ID,KEY=VALUE,...`; a key of lists, and `seed`, may come several times."""
+    """Parses `ID,KEY=VALUE,...`. `seed` and other list settings can be repeated."""
     id, *parts = text.split(",")
     if not (id.isascii() and id.isdigit()):
         raise Failure(f"--pool is {text!r}, must begin with an id from 0 to 255", USAGE)
@@ -320,7 +332,11 @@ def _put_pools(
         _put(values, common)
     for values in flags:
         _put(pools[values["id"]], values)
-    common = {"seeds": arguments.seed} if arguments.seed else {}
+    if arguments.seed:
+        own = {values["id"]: values["seeds"] for values in flags if "seeds" in values}
+        for id, values in pools.items():
+            values["seeds"] = list(dict.fromkeys([*own.get(id, ()), *arguments.seed]))
+    common = {}
     if arguments.meta is not None:
         common["meta"] = arguments.meta
     if file := given(arguments.key_file, "", {}, "--key-file"):
@@ -347,11 +363,16 @@ def _common_of_environment(environ: Mapping[str, str], with_keys: bool) -> dict[
         elif file:
             common["key_file"] = file
     # These two may be blank, which counts as not set.
-    if seeds := [seed.strip() for seed in environ.get("GOSSIP_SEEDS", "").split(",") if seed.strip()]:
+    if seeds := _split_seeds(environ.get("GOSSIP_SEEDS", "")):
         common["seeds"] = seeds
     if meta := environ.get("GOSSIP_META", "").rstrip("\r\n"):
         common["meta"] = meta
     return common
+
+
+def _split_seeds(text: str) -> list[str]:
+    """Seeds separated by commas, or by line breaks as in `GOSSIP_SEEDS=$(cat seeds)`."""
+    return [seed for part in re.split(r"[,\r\n]", text.removeprefix("\ufeff")) if (seed := part.strip())]
 
 
 def _token(
@@ -367,7 +388,7 @@ def _token(
     if token is not None and len(token) < TOKEN_LENGTH:
         raise Failure(
             f"the {name.replace('_', ' ')} has {len(token)} characters, must be {TOKEN_LENGTH} or more; "
-            "make one with: gossip keys generate",
+            "create one with: gossip keys generate",
             USAGE,
         )
     return token
@@ -387,19 +408,20 @@ def _checked(
     if http == "token" and token is None and read_token is None:
         raise Failure("http is token, but no token is set; use --token-file or --read-token-file", USAGE)
     if token is not None and token == read_token:
-        raise Failure("the read token is the same as the token, which allows commands; make another one", USAGE)
+        raise Failure("the read token is the same as the token, which allows commands; use different tokens", USAGE)
     try:
         config = Config(**node)
         made = tuple(_pool(values) for _, values in sorted(pools.items()))
     except (GossipError, TypeError, ValueError) as error:
         raise Failure(str(error), USAGE) from None
+    control = agent.get("control")
     files = {id: values["key_file"] for id, values in sorted(pools.items()) if "key_file" in values}
     return Settings(
         config,
         made,
         http,
         token,
-        agent.get("control"),
+        "off" if control and control.strip().lower() == "off" else control,
         agent["json"],
         level,
         files,
@@ -415,7 +437,7 @@ def _pool(values: dict[str, Any]) -> PoolConfig:
         raise Failure(f"preset of pool {id} is {preset!r}, must be one of {', '.join(PRESETS)}", USAGE)
     if not isinstance(seeds, list) or not all(isinstance(seed, str) and seed.strip() for seed in seeds):
         raise Failure(f"seeds of pool {id} are {seeds!r}, must be a list such as ['10.0.0.1:7946']", USAGE)
-    values["seeds"] = [seed.strip() for seed in seeds]
+    values["seeds"] = _split_seeds(",".join(seeds))
     if (path := values.pop("key_file", None)) is not None:
         if not path:
             raise _blank("key_file", f"pool {id}")

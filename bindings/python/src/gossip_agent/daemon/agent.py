@@ -94,6 +94,7 @@ class Agent:
         self._servers: list[Server] = []
         self._control: Path | None = None
         self._applied = {pool.id: pool for pool in settings.pools}
+        self._seeds = {pool.id: set(_seeds(pool)) for pool in settings.pools}
         self._reloading = asyncio.Lock()
         self._warned: dict[int, bytes | None] = {}
         # These warnings follow `ready`, which scripts expect in the first line.
@@ -116,7 +117,7 @@ class Agent:
                 _register(view.register_pool, pool)
             self._key_files = KeyFiles(self._settings, node.pools)
             view.listeners.append(self._on_event)
-            app = App(view, Commands(node, self.stop, self._key_files), self._metrics)
+            app = App(view, Commands(view, self.stop, self._key_files), self._metrics)
             servers += await self._serve(node, app)
             node.start()
             self._publish_ready(node)
@@ -184,7 +185,7 @@ class Agent:
             except NoControlSocket as error:
                 if settings.control:
                     raise
-                # Such as a container whose file system is read-only. The node does not need the socket.
+                # For example, in a container whose file system is read-only. The node does not need the socket.
                 self._warnings.append(f"running without a control socket: {error}")
             else:
                 self._control = path
@@ -277,7 +278,7 @@ class Agent:
 
         def on_end(number: int, _frame: object) -> None:
             if self._is_ending:
-                # A user who asks twice does not want to wait for anything.
+                # A second signal means: exit without waiting.
                 os._exit(FORCED + number)
             self._is_ending = True
             # The loop has ended if `gossip leave` came first.
@@ -303,12 +304,17 @@ class Agent:
                 self.view.publish("log", level="error", text=f"reload failed, nothing was changed: {error}")
             else:
                 pools = [pool.id for pool in settings.pools if await self._apply(pool, settings)]
-                if ignored := self._settings.needs_restart_for(settings):
+                if ignored := [*self._settings.needs_restart_for(settings), *self._removed_seeds(settings)]:
                     text = f"restart the agent to apply these changes: {', '.join(ignored)}"
                     self.view.publish("log", level="warning", text=text)
                 self.view.publish("reloaded", pools=pools)
             finally:
                 notify("READY=1")
+
+    def _removed_seeds(self, settings: Settings) -> list[str]:
+        """Names the pools whose seeds were removed from the configuration. A running pool keeps trying them."""
+        pools = (pool for pool in settings.pools if self._seeds.get(pool.id, set()) - set(_seeds(pool)))
+        return [f"removed seeds of pool {pool.id}" for pool in pools]
 
     async def _apply(self, config: PoolConfig, settings: Settings) -> bool:
         if (pool := self.view.node.pools.get(config.id)) is None:
@@ -326,6 +332,7 @@ class Agent:
             self.view.publish("log", level="error", text=text)
             return False
         self._applied[config.id] = config
+        self._seeds[config.id].update(_seeds(config))
         return True
 
     def _on_event(self, event: Event) -> None:
@@ -333,7 +340,7 @@ class Agent:
             self._begin(self._save_keys(event["pool"], event["step"]))
 
     async def _save_keys(self, id: int, step: str) -> None:
-        """Writes the keys of a rotation to the key file, so that the next start has them."""
+        """Writes the keys of a rotation to the key file, for the next start."""
         pool = self.view.node.pools[id]
         to_do = await asyncio.to_thread(self._key_files.follow, pool)
         primary = pool.keyring.primary

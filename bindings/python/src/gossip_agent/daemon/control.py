@@ -9,12 +9,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import asdict
 from typing import Any
 
-from gossip import Diagnosis, Explanation, Gossip, MigrationError, Pool, Step, Trouble
+from gossip import Diagnosis, Explanation, MigrationError, Pool, Step, Trouble
 
 from ..config.keys import ROTATION_LONGEST, ROTATION_TIMEOUT, fingerprint, shared_keys
 from ..dashboard.entries import lookup
 from ..dashboard.http import HttpError
-from ..dashboard.view import describe, endpoint
+from ..dashboard.view import View, describe, endpoint
 from ..status import Failure
 from .key_files import KeyFiles
 
@@ -36,10 +36,11 @@ SHUT_OUT = "install the key on your own members (gossip keys install); use --shu
 
 
 class Commands:
-    """The commands of a running agent; each takes the fields of a JSON object and returns one."""
+    """The commands of a running agent; each accepts and returns a JSON object."""
 
-    def __init__(self, node: Gossip, stop: Callable[[], None], key_files: KeyFiles) -> None:
-        self._node = node
+    def __init__(self, view: View, stop: Callable[[], None], key_files: KeyFiles) -> None:
+        self._view = view
+        self._node = view.node
         self._key_files = key_files
         self._stop = stop
         self._known = {
@@ -47,7 +48,6 @@ class Commands:
             "broadcast": self._broadcast,
             "ping": self._ping,
             "explain": self._explain,
-            "forget": self._forget,
             "doctor": self._doctor,
             "join": self._join,
             "meta": self._meta,
@@ -60,8 +60,11 @@ class Commands:
         if command == "leave":
             self._stop()
             return {"leaving": True}
+        if command == "forget":
+            return await self._forget(self._pool(body), body)
         if command not in self._known:
-            raise HttpError(404, f"there is no command {command!r}; the commands are: {', '.join(self._known)}, leave")
+            names = ", ".join([*self._known, "forget", "leave"])
+            raise HttpError(404, f"there is no command {command!r}; the commands are: {names}")
         return await asyncio.to_thread(self._known[command], self._pool(body), body)
 
     def _pool(self, body: dict[str, Any]) -> Pool:
@@ -102,9 +105,9 @@ class Commands:
     def _explain(self, pool: Pool, body: dict[str, Any]) -> Any:
         return explained(pool, pool.explain(_text(body, "to")))
 
-    def _forget(self, pool: Pool, body: dict[str, Any]) -> Any:
+    async def _forget(self, pool: Pool, body: dict[str, Any]) -> Any:
         name = _text(body, "to")
-        pool.forget(name)
+        await self._view.forget(pool.id, name)
         return {"pool": pool.id, "to": name}
 
     def _doctor(self, pool: Pool, body: dict[str, Any]) -> Any:
@@ -167,8 +170,8 @@ class Commands:
         if "key" in body:
             key = _data(body, "key")
         elif not send_key:
-            # Not the key of a rotation that stopped: it may have been sent.
-            raise ValueError("name the file with the new key, which every member has already; see: gossip keys install")
+            # The key of an unfinished rotation is not safe: it may have been sent.
+            raise ValueError("give the file with the new key, which every member must have; see: gossip keys install")
         elif unfinished := next(filter(None, map(self._key_files.unfinished, pools)), None):
             key = unfinished
         else:
@@ -178,7 +181,7 @@ class Commands:
         until = time.monotonic() + timeout
         texts: list[str] = []
         to_do: str | None = None
-        # Each step in all these pools before the next in any: the one file has to be right for all of them.
+        # All pools finish a step before any starts the next, because the shared file must be valid for all of them.
         for step in Step if len(pools) > 1 else (Step.REQUIRE,):
             texts.clear()
             for each in pools:
@@ -211,7 +214,7 @@ class Commands:
         found = [key for key in pool.keyring.keys() if fingerprint(key).startswith(wanted)]
         if len(found) != 1:
             many = "no keys" if not found else f"{len(found)} keys"
-            raise ValueError(f"{many} of pool {pool.id} begin with fingerprint {wanted!r}; see: gossip keys list")
+            raise ValueError(f"{many} of pool {pool.id} match the fingerprint {wanted!r}; see: gossip keys list")
         return found[0]
 
 

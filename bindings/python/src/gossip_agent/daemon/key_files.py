@@ -21,11 +21,11 @@ from .systemd import is_credential
 __all__ = ["KeyFiles", "write_keys"]
 
 IN_PLACE = (errno.EACCES, errno.EPERM, errno.EBUSY, errno.EROFS)
-"""A folder that cannot be written, or a file that a container mounts by itself: the file may still be writable."""
+"""Errors after which the file may still be writable in place: a read-only folder, or a bind-mounted file."""
 
 
 class KeyFiles:
-    """Keeps key files and keyrings in step. Thread-safe."""
+    """Keeps key files and keyrings in sync. Thread-safe."""
 
     def __init__(self, settings: Settings, pools: Mapping[int, Pool]) -> None:
         self._pools = pools
@@ -58,7 +58,7 @@ class KeyFiles:
         if not replaced:
             return None
         names = ", ".join(map(fingerprint, replaced))
-        return f"{file or 'GOSSIP_KEY'} holds {names}, which a rotation has replaced: ignored; {self._wanted(pool)}"
+        return f"ignoring {names} in {file or 'GOSSIP_KEY'}: replaced by a rotation; {self._wanted(pool)}"
 
     def _change(self, pool: Pool, before: Sequence[bytes], after: Sequence[bytes]) -> None:
         ring = pool.keyring
@@ -86,16 +86,19 @@ class KeyFiles:
             self._latest[pool.id] = key
 
     def unfinished(self, pool: Pool) -> bytes | None:
-        """The new key of a rotation that has not ended: others refuse a further one for a while."""
+        """The new key of an unfinished rotation. Members refuse a different rotation for a while."""
         ring, latest = pool.keyring.keys(), self._latest.get(pool.id)
         return latest if len(ring) > 1 and latest in ring else None
 
     def follow(self, pool: Pool) -> str | None:
-        """Writes the ring to the pool's file after a step of a rotation, and returns what must be done by hand."""
+        """Writes the keyring to the pool's file after a rotation step, and returns what is left to do by hand."""
         with self._lock:
             ring = tuple(pool.keyring.keys())
             if new := [key for key in ring if key not in self._known[pool.id]]:
                 self._latest[pool.id] = ring[0] if ring[0] in new else new[-1]
+            if ring == (self._latest.get(pool.id),):
+                # The rotation is complete. A key that is installed later must not make it look unfinished.
+                del self._latest[pool.id]
             self._known[pool.id].update(ring)
             self._replaced[pool.id] = self._known[pool.id] - set(ring)
             if (file := self._files.get(pool.id)) is None:
@@ -112,15 +115,15 @@ class KeyFiles:
             if other is None:
                 return None
             return (
-                f"{file} also serves pool {other}, which has another key: after the next start the members of one pool "
-                f"refuse this node; rotate pool {other}, too, or give it its own file"
+                f"{file} also serves pool {other}, which has a different key: after the next start, the members of one "
+                f"pool will refuse this node; rotate pool {other} too, or give it its own file"
             )
 
     def _for_all(self, ids: list[int], present: tuple[bytes, ...]) -> tuple[tuple[bytes, ...], int | None]:
         """The keys with which all these pools can start, and a pool that cannot.
 
-        The first of them must be understood by the members of each pool. While some pools have taken a step and
-        others have not, that is the older key.
+        The members of every pool must accept the first key. While the pools are at different steps, that is the
+        older key.
         """
         rings = {id: tuple(self._pools[id].keyring.keys()) for id in ids}
         firsts = sorted({ring[0] for ring in rings.values()}, key=lambda key: key in self._latest.values())
@@ -137,7 +140,7 @@ class KeyFiles:
         return self._files.get(id)
 
     def sharing(self, id: int) -> list[int]:
-        """The other pools that have their keys from the same file."""
+        """The other pools that use the same key file."""
         if (file := self._files.get(id)) is None:
             return []
         # Links and other spellings lead to the same file.
@@ -162,7 +165,7 @@ def write_keys(path: str, keys: Sequence[bytes]) -> None:
         return
     if not facts.st_mode & stat.S_IWUSR:
         raise PermissionError(errno.EACCES, f"its mode is {stat.S_IMODE(facts.st_mode):04o}")
-    data = _with_keys(text, keys).encode()
+    data = _with_keys(text, keys).encode("utf-8", "surrogateescape")
     try:
         _replace(target, data, facts)
     except OSError as error:
@@ -176,7 +179,7 @@ def write_keys(path: str, keys: Sequence[bytes]) -> None:
 
 
 def _with_keys(text: str, keys: Sequence[bytes]) -> str:
-    """The lines of a key file with other keys: comments stay, and those beside keys that stay."""
+    """Replaces the keys in the text of a key file. Keeps comment lines, and the comments of the remaining keys."""
     head: list[str] = []
     tail: list[str] = []
     present: dict[bytes, str] = {}

@@ -1,4 +1,4 @@
-"""How an agent talks to systemd: its sockets, its state, and the sign that it is alive."""
+"""Integration with systemd: socket activation, state notifications and the watchdog."""
 
 import contextlib
 import os
@@ -12,7 +12,7 @@ __all__ = ["is_credential", "notify", "reloading", "take_sockets", "watchdog_per
 
 
 def take_sockets() -> list[socket.socket]:
-    """The sockets of a socket unit. No child of this process can take them for its own."""
+    """The sockets of a socket unit. Unsets their variables, so that child processes do not use them."""
     try:
         return sockets_from_systemd()
     finally:
@@ -21,7 +21,7 @@ def take_sockets() -> list[socket.socket]:
 
 
 def is_credential(path: str) -> bool:
-    """Whether a file is one of `LoadCredential`: a copy that stays as it is while the service runs."""
+    """Whether a file comes from `LoadCredential`: a copy that does not change while the service runs."""
     folder = os.environ.get("CREDENTIALS_DIRECTORY")
     return bool(folder) and Path(str(folder)) in Path(path).absolute().parents
 
@@ -30,7 +30,7 @@ def notify(state: str) -> None:
     """Sends a state to systemd, if it listens (`Type=notify`)."""
     address = os.environ.get("NOTIFY_SOCKET", "")
     if address[:1] in ("/", "@"):
-        # There may be no descriptor left for a moment.
+        # The process may be out of file descriptors for a moment.
         with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as out:
             out.settimeout(1.0)
             # A leading @ means the abstract namespace (sd_notify(3)).

@@ -1,7 +1,7 @@
 """The agent's web page and HTTP interface.
 
-`View` gathers the facts on one asyncio loop, `App` answers requests with them, and
-`Server` is the HTTP in between, which trusts no client.
+`View` collects the node's state on one asyncio loop, `App` responds to requests with it, and
+`Server` implements HTTP for untrusted clients.
 """
 
 from .app import Access, App, Control

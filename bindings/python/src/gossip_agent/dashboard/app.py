@@ -21,14 +21,14 @@ __all__ = ["Access", "App", "Control"]
 
 JSON = "application/json"
 SUBSCRIBERS = 64
-"""Followers of the events at a time."""
+"""The limit of concurrent followers of `/events`."""
 TYPES = {
     "html": "text/html; charset=utf-8",
     "css": "text/css; charset=utf-8",
     "js": "text/javascript; charset=utf-8",
     "svg": "image/svg+xml",
 }
-"""Files of this folder that are served."""
+"""The content types of the static files, by extension."""
 READ = ("GET", "HEAD")
 LIVE = {
     "/healthz": READ,
@@ -77,7 +77,7 @@ class Access:
         raise HttpError(401, "a token is needed", {"WWW-Authenticate": 'Basic realm="gossip", charset="UTF-8"'})
 
     def check_command(self, request: Request) -> None:
-        """Raises unless the request may command."""
+        """Raises unless the request may run commands."""
         if self.trusted:
             return
         if self.token is None:
@@ -87,15 +87,14 @@ class Access:
             )
         if _carries(request, self.read_token, basic=False):
             raise HttpError(403, "this token allows only reading")
-        # Not as Basic: browsers send that by themselves, also on behalf of other pages.
+        # Basic is not accepted: browsers send it automatically, even for requests from other sites.
         if not _carries(request, self.token, basic=False):
             raise HttpError(401, "the token is missing or wrong", {"WWW-Authenticate": 'Bearer realm="gossip"'})
 
     def check_doctor(self, request: Request) -> None:
         """Raises unless the request may run the doctor.
 
-        That is a command. The page may give it with the token that its browser was given for
-        reading: other pages cannot name this one as their origin.
+        The doctor is a command, but the dashboard may authenticate with Basic: other sites cannot forge its origin.
         """
         if not (_carries(request, self.token, basic=True) and _is_own_page(request)):
             self.check_command(request)
@@ -125,7 +124,7 @@ class App:
         async def handle(request: Request) -> Response:
             response = await self._answer(request, access)
             if request.method == "HEAD" and request.path in LIVE:
-                # The length would be that of this moment, and wrong for the next answer.
+                # The length changes from one response to the next.
                 response.body = b""
             return response
 
@@ -162,7 +161,8 @@ class App:
             case "/explain":
                 return _json(await self._explain(request))
             case "/map.json":
-                return _json(await self._entries(request, access.is_operator(request)))
+                page = await self._entries(request, access.is_operator(request))
+                return _json({**page, "with_token": access.token is not None})
             case "/doctor":
                 return _json({"allowed": access.is_operator(request), "with_token": access.token is not None})
         return _json(self._view.snapshot())
@@ -201,7 +201,7 @@ class App:
             self._followers -= 1
 
     async def _explain(self, request: Request) -> dict[str, Any]:
-        """Why a member is in its state, as text and with the time when that was so."""
+        """The explanation of a member's state as text, with the current time."""
         pool, name = request.query.get("pool", ""), request.query.get("to", "")
         if not (pool.isascii() and pool.isdigit() and len(pool) <= 3):
             raise HttpError(400, "pool and member are required: /explain?pool=ID&to=NAME")
@@ -225,7 +225,7 @@ class App:
             return await asyncio.to_thread(listing, found[0], request.query, with_values)
 
     async def _examine(self, body: dict[str, Any]) -> Response:
-        """The doctor, for a member that the page shows, and for no other address."""
+        """Runs the doctor for a listed member. Other addresses are refused."""
         id, name = body.get("pool"), body.get("to")
         if type(id) is not int or not isinstance(name, str):
             raise HttpError(400, "the fields pool (a number) and to (the name of a member) are required")
@@ -265,7 +265,7 @@ def _json(value: Any) -> Response:
 
 
 def _dump(value: Any) -> bytes:
-    # All ASCII, and so also right for names that aren't UTF-8.
+    # The output is ASCII, so this also works for names that aren't UTF-8.
     return json.dumps(value, separators=(",", ":")).encode()
 
 
@@ -274,7 +274,7 @@ def _message(kind: str, event: Event) -> bytes:
 
 
 def _carries(request: Request, *tokens: str | None, basic: bool) -> bool:
-    """Whether a request has one of the tokens, as Bearer or perhaps as the password of Basic."""
+    """Whether a request has one of the tokens, as Bearer or, with `basic`, as the password of Basic."""
     scheme, _, credentials = request.headers.get("authorization", "").partition(" ")
     given = credentials.strip().encode("latin-1")
     if basic and scheme.lower() == "basic":
@@ -300,7 +300,7 @@ def _refuse_other_sites(request: Request) -> None:
     """Raises if a browser sends the request for a page of another site, unless a user follows a link.
 
     Such a page cannot read the answer, but it could use up the connections. Browsers send `Sec-Fetch-Site` to loopback
-    and over TLS alone (https://www.w3.org/TR/fetch-metadata/). Elsewhere `Origin` tells of scripts that want to read.
+    and over TLS only (https://www.w3.org/TR/fetch-metadata/). Elsewhere, `Origin` identifies requests from scripts.
     """
     site = request.headers.get("sec-fetch-site")
     if site is None:
@@ -313,7 +313,7 @@ def _refuse_other_sites(request: Request) -> None:
 
 
 def _is_own_page(request: Request) -> bool:
-    """Whether a browser says that the page which asks came from this server."""
+    """Whether the request's `Origin` is this server."""
     _, colon, origin = request.headers.get("origin", "").partition("://")
     return bool(colon) and origin.lower() == request.headers.get("host", "").lower()
 

@@ -1,6 +1,7 @@
 """Entries of the shared map as JSON, one bounded page at a time."""
 
 import base64
+import codecs
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from typing import Any
@@ -31,7 +32,7 @@ def listing(pool: Pool, query: Mapping[str, str], with_values: bool) -> dict[str
     entries = [
         {
             **_describe(entry, size),
-            "text": entry.value.decode("utf-8", "backslashreplace") if with_values else None,
+            "text": _text(entry.value, size) if with_values else None,
             "shortened": with_values and size > PREVIEW,
         }
         for entry, size in found
@@ -51,7 +52,8 @@ def lookup(pool: Pool, key: str, member: str | None) -> dict[str, Any]:
     value = pool.map.get(key) if member is None else pool.map.each(key).get(member)
     if value is None:
         what = f"own entry {key!r} of {member}" if member else f"shared entry {key!r}; for an own entry, add --member"
-        raise HttpError(404, f"pool {pool.id} has no {what}")
+        more = "" if pool.map.is_complete else "; the agent has not received the whole map yet"
+        raise HttpError(404, f"pool {pool.id} has no {what}{more}")
     return {"pool": pool.id, "key": key, "data": base64.b64encode(value).decode()}
 
 
@@ -65,6 +67,11 @@ def _number(query: Mapping[str, str], name: str, default: int, most: int) -> int
     if not (text.isascii() and text.isdigit() and len(text) <= 10 and int(text) <= most):
         raise HttpError(400, f"{name} must be a number from 0 to {most}")
     return int(text)
+
+
+def _text(start: bytes, size: int) -> str:
+    """The start of a value as text, without a last character that was cut in two."""
+    return codecs.getincrementaldecoder("utf-8")("backslashreplace").decode(start, final=len(start) == size)
 
 
 def _describe(entry: MapEntry, size: int) -> dict[str, Any]:

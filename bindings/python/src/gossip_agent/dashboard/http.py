@@ -1,4 +1,4 @@
-"""A small HTTP/1.1 server for a hostile network: one request a connection, everything bounded.
+"""A small HTTP/1.1 server for a hostile network: one request per connection, with limits on everything.
 
 Malformed requests get an error status, and slow clients are disconnected.
 """
@@ -22,21 +22,21 @@ log = logging.getLogger("gossip.agent")
 
 TOKEN = re.compile(rb"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
 AUTHORITY = rb"(?:\[[0-9A-Fa-f:.]+(?:%[0-9A-Za-z._~%-]+)?\]|[0-9A-Za-z._~%!$&'()*+,;=-]*)(?::[0-9]{0,5})?"
-"""A host and perhaps a port, without the name and password that some addresses carry."""
+"""A host and an optional port, without a user name or password."""
 HOST = re.compile(AUTHORITY)
 REQUEST_LINE = re.compile(
     rb"([A-Z]{1,16}) (?:(?i:https?)://(" + AUTHORITY + rb")(?=[/? ]))?((?:[/?][\x21-\x7e]*)?|\*) HTTP/1\.([0-9])"
 )
-"""The target is a path, or a whole address as clients send it to a proxy."""
+"""The target is a path, or an absolute URL as clients send it to a proxy."""
 FIELD_VALUE = re.compile(rb"[\t\x20-\x7e\x80-\xff]*")
 CHUNK_HEAD = re.compile(rb"([0-9A-Fa-f]{1,16})[\t ]*(;[\t\x20-\x7e\x80-\xff]*)?\r\n")
 METHODS = ("GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTIONS", "TRACE", "PATCH")
 ONCE = ("host", "content-length", "authorization", "transfer-encoding", "expect")
-"""Header fields that mean two things if they come twice."""
+"""Header fields that are ambiguous if repeated."""
 CHUNK = 65536
 
 HEADERS = {
-    # Pages take scripts and styles from here alone, and no other page frames them.
+    # Pages load scripts and styles only from this server, and cannot be framed.
     "Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
     "img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
     "X-Content-Type-Options": "nosniff",
@@ -66,13 +66,13 @@ class Limits:
     body: int = 72 << 10
     """Bytes of the body: the longest message of `gossip send` in base64 (64 KiB), and a member's name."""
     read_timeout: float = 5.0
-    """Seconds in which a request must have come."""
+    """Seconds within which a request must arrive."""
     write_timeout: float = 10.0
-    """Seconds in which a client must take what is sent."""
+    """Seconds within which a client must read each piece of a response."""
     connections: int = 128
-    """Connections at a time."""
+    """Concurrent connections."""
     per_source: int = 32
-    """The same for one address."""
+    """Concurrent connections from one address."""
 
 
 @dataclass(frozen=True)
@@ -87,12 +87,12 @@ class Request:
     peer: str
     """The client's IP address; empty on a UNIX socket."""
     query: Mapping[str, str] = field(default_factory=dict)
-    """What follows the path; of a name that comes twice, the last."""
+    """The query parameters. If a name is repeated, the last value is used."""
 
 
 @dataclass
 class Response:
-    """An answer; a `stream` follows the head until it ends or the client is gone."""
+    """A response. A `stream` is sent after the head, until it ends or the client disconnects."""
 
     body: bytes = b""
     content_type: str = "text/plain; charset=utf-8"
@@ -122,11 +122,11 @@ class Server:
         self._servers.append(await asyncio.start_server(self._accept, sock=listener, limit=self._limits.head))
 
     async def serve_unix(self, listener: socket.socket) -> None:
-        """The same for a UNIX socket."""
+        """Begins to accept from a listening UNIX socket."""
         self._servers.append(await asyncio.start_unix_server(self._accept, sock=listener, limit=self._limits.head))
 
     async def close(self) -> None:
-        """Stops accepting, and ends what is open."""
+        """Stops accepting, and closes the open connections."""
         for server in self._servers:
             server.close()
         for task in self._tasks:
@@ -146,7 +146,7 @@ class Server:
         self._sources[peer] += 1
         try:
             await self._converse(reader, writer, peer)
-        # The client is gone, or too slow to be told.
+        # The client has disconnected, or reads too slowly.
         except (OSError, TimeoutError, asyncio.CancelledError):
             writer.transport.abort()
         finally:
@@ -250,7 +250,7 @@ class Server:
         status = HTTPStatus(response.status)
         headers = {"Date": formatdate(usegmt=True), "Cache-Control": "no-store", **HEADERS}
         headers |= {"Content-Type": response.content_type, **response.headers}
-        # An empty answer to HEAD does not tell how long that to GET would be.
+        # For HEAD, an empty body means that the length of the GET response is unknown.
         if response.stream is None and (response.body or not is_head):
             headers["Content-Length"] = str(len(response.body))
         lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
@@ -269,7 +269,7 @@ class Server:
             await stream.aclose()  # type: ignore[attr-defined]
 
     async def _send(self, writer: asyncio.StreamWriter, data: bytes) -> None:
-        """Writes piece by piece: a client that reads slowly gets the time for each."""
+        """Writes in pieces with a timeout for each, so that slow clients can finish."""
         for start in range(0, len(data), CHUNK):
             writer.write(data[start : start + CHUNK])
             await self._drain(writer)
@@ -279,7 +279,7 @@ class Server:
             await writer.drain()
 
     async def _finish(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Closes so that the client gets the answer, also if it is still sending: a reset would destroy it."""
+        """Closes gracefully. If the client is still sending, a reset would discard the response."""
         if writer.can_write_eof():
             writer.write_eof()
         with suppress(TimeoutError):
@@ -293,8 +293,8 @@ class Server:
 
 
 def _parse(head: bytes) -> tuple[str, str, dict[str, str]]:
-    """Method, path with its query, and header fields; what RFC 9112 does not allow is refused, not guessed."""
-    # Some clients send an empty line after the request before.
+    """Returns the method, target and header fields. Refuses anything that RFC 9112 does not allow."""
+    # Some clients send an empty line after the previous request.
     first, *lines = head[:-4].removeprefix(b"\r\n").split(b"\r\n")
     if not (match := REQUEST_LINE.fullmatch(first)):
         if re.fullmatch(rb"[A-Z]+ \S+ HTTP/[2-9](\.\d)?", first):
@@ -313,7 +313,7 @@ def _parse(head: bytes) -> tuple[str, str, dict[str, str]]:
             raise HttpError(400, f"the header field {key} is repeated")
         headers[key] = value.strip(b" \t").decode("latin-1")
     if minor == b"0":
-        # HTTP/1.0 has neither; a body of which this is said has no end that both agree on.
+        # HTTP/1.0 has neither field. With a transfer-encoding, the end of the body would be ambiguous.
         headers.pop("expect", None)
         if "transfer-encoding" in headers:
             raise HttpError(400, "HTTP/1.0 has no transfer-encoding")
@@ -322,7 +322,7 @@ def _parse(head: bytes) -> tuple[str, str, dict[str, str]]:
     if not HOST.fullmatch(headers.get("host", "").encode("latin-1")):
         raise HttpError(400, "the header field host is invalid")
     if authority is not None:
-        # The address counts, whatever the field says (RFC 9112, 3.2.2).
+        # The URL overrides the header field (RFC 9112, 3.2.2).
         headers["host"] = authority.decode()
         target = target if target.startswith(b"/") else b"/" + target
     return method.decode(), target.decode(), headers

@@ -39,24 +39,24 @@ from ..binding import members_by_name
 __all__ = ["Event", "Subscriber", "View", "describe", "endpoint"]
 
 Event = dict[str, Any]
-"""Something that happened: `time`, `event`, mostly `pool`, and what else belongs to it."""
+"""An event: `time`, `event`, usually `pool`, and the fields of its kind."""
 
 RECENT = 100
 """Events of each kind in a snapshot. The limit is per kind, so that a flood of one kind hides no other."""
 JOINS = 1000
-"""The same for earlier joins, which the page counts after a start."""
+"""The limit for joins, which the page counts after a start."""
 GONE = 256
 """Members of each pool that are remembered after they are gone."""
 BACKLOG = 512
 """Queued events of one subscriber. A subscriber with more is disconnected."""
 HANDOVERS = BACKLOG // 2
-"""Events on their way from the pools' threads; those wait while there are more, and the core drops and counts.
+"""Events in transit from the pools' threads. At the limit the threads wait, and the core drops and counts events.
 
 Less than `BACKLOG`, so that each subscriber runs before a burst fills its queue."""
 PREVIEW = 256
 """Bytes of a message that are shown."""
 ROUND_TRIPS = 7
-"""Round trips of which the median is shown: one that was slow by accident moves no member."""
+"""The median of this many round trips is shown, so that an outlier does not move a member in the diagram."""
 HISTORY = 60
 QUIET = ("ping", "numbers")
 """Periodic events, which are neither remembered nor printed."""
@@ -70,7 +70,7 @@ PINGS = 3
 
 
 def now() -> str:
-    """The time, as all events have it."""
+    """The current time, in the format of events."""
     return datetime.now(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
@@ -82,7 +82,7 @@ class Subscriber:
         self.lost = False
 
     def put(self, event: Event) -> None:
-        """Adds an event, unless too many wait; then there will be no more."""
+        """Queues an event. Once the queue has overflowed, all further events are dropped."""
         if not self.lost:
             try:
                 self._queue.put_nowait(event)
@@ -90,7 +90,7 @@ class Subscriber:
                 self.lost = True
 
     async def get(self) -> Event | None:
-        """The next event; `None` after the last one before too many waited."""
+        """The next event, or `None` when a queue that overflowed is empty."""
         return None if self.lost and self._queue.empty() else await self._queue.get()
 
 
@@ -109,7 +109,7 @@ class Recent:
         self._kinds[kind].append((next(self._numbers), event))
 
     def all(self) -> list[Event]:
-        """All of them, the oldest first."""
+        """All events, the oldest first."""
         return [event for _, event in heapq.merge(*self._kinds.values(), key=lambda numbered: numbered[0])]
 
 
@@ -155,7 +155,7 @@ class PoolView:
 
     def answered(self, name: str, rtt: float) -> float:
         if name not in self.since:
-            # It has gone, and nothing would remove what is kept of it.
+            # The member is gone, so nothing would ever remove its round trips.
             return rtt
         self.udp_blocked.discard(name)
         trips = self.trips.setdefault(name, deque(maxlen=ROUND_TRIPS))
@@ -213,7 +213,7 @@ class PoolView:
         }
 
     def _suspects_everyone(self) -> bool:
-        """Whether all of several other members are suspected: then this node is probably cut off, not they."""
+        """Whether all of several other members are suspected: then this node is probably isolated."""
         members, own = members_by_name(self.pool), self.pool.local_node.name
         return len(members) > 2 and all(
             member.state is MemberState.SUSPECT for name, member in members.items() if name != own
@@ -279,7 +279,7 @@ class View:
         self._closed = True
 
     def pool(self, id: int) -> PoolView:
-        """What is known of a pool."""
+        """The records of a pool."""
         if id not in self._pools:
             raise UnknownPoolError(f"there is no pool {id}; there are {', '.join(map(str, sorted(self._pools)))}")
         return self._pools[id]
@@ -291,7 +291,7 @@ class View:
 
     @property
     def followers(self) -> int:
-        """How many follow the events."""
+        """The number of clients that follow the events."""
         return len(self._subscribers)
 
     @contextmanager
@@ -319,7 +319,7 @@ class View:
             subscriber.put(told)
 
     def snapshot(self) -> Event:
-        """Everything there is to show."""
+        """The whole state of the node."""
         node, events = self.node, self._recent.all()
         return {
             "time": now(),
@@ -356,28 +356,52 @@ class View:
         """Goes round the members of a pool to find changes without an event: blocked UDP, and `gossip forget`."""
         view = self._pools[id]
         pending: list[str] = []
+        pending_dead: list[str] = []
         while True:
             await asyncio.sleep(NUMBERS_PERIOD)
             dead = {name: gone for name, gone in view.gone.items() if gone["state"] == "dead"}
-            pending = pending or [*view.since, *dead]
-            names, pending = pending[:REVIEWS], pending[REVIEWS:]
+            # Dead members have their own list, so that they don't wait for a round through a large pool.
+            pending, pending_dead = pending or [*view.since], pending_dead or [*dead]
+            names = [*pending_dead[:REVIEWS], *pending[:REVIEWS]]
+            del pending_dead[:REVIEWS], pending[:REVIEWS]
             with suppress(GossipError):
                 for why in await asyncio.to_thread(view.explain_all, names):
                     name = why.member.name
-                    # A node that is cut off holds back its suspicions, so its members may all look alive.
+                    # An isolated node holds back its suspicions, so its members may all look alive.
                     view.probes_fail = why.is_isolated and len(view.pool) > 2
                     if name not in dead:
                         await view.check_udp(why.member, why.path)
-                    elif why.member.state is MemberState.LEFT and view.gone.get(name) is dead[name]:
-                        self._publish_member("leave", id, why.member)
+                    elif why.member.state is MemberState.LEFT:
+                        self._publish_forgotten(id, dead[name])
                     if name in view.udp_blocked:
                         # The pings took seconds, so the other explanations are out of date.
                         pending[:0] = names[names.index(name) + 1 :]
                         break
 
+    async def forget(self, id: int, name: str) -> None:
+        """Makes the pool forget a member, and lists a dead one as left immediately."""
+        view = self._pools[id]
+        gone = view.gone.get(name)
+        try:
+            await asyncio.to_thread(view.pool.forget, name)
+        except UnknownMemberError:
+            # The agent lists former members for longer than the pool tries to reconnect to them.
+            if gone is None:
+                raise
+        if gone and gone["state"] == "dead":
+            self._publish_forgotten(id, gone)
+
+    def _publish_forgotten(self, id: int, dead: Event) -> None:
+        """Lists a dead member as left, unless it has changed meanwhile."""
+        gone, name = self._pools[id].gone, dead["name"]
+        if gone.get(name) is dead:
+            del gone[name]
+            gone[name] = {**dead, "state": "left", "since": now()}
+            self.publish("leave", id, **gone[name])
+
     def _find_suspects(self) -> None:
         for id, view in self._pools.items():
-            # The same object while nothing has changed: a large pool at rest costs nothing.
+            # The same object while nothing has changed: a large idle pool costs nothing.
             members = members_by_name(view.pool)
             if members is view.looked_at:
                 continue
@@ -401,14 +425,14 @@ class View:
         self.publish(event, id, **view.member(member))
 
     def offer(self, event: str, **facts: Any) -> None:
-        """Publishes from any thread without waiting; drops the event while too much is on its way."""
+        """Publishes from any thread without waiting; drops the event if too many are in transit."""
         if not self._closed and self._handovers.acquire(blocking=False):
             self._post(self.publish, event, **facts)
         else:
             self.dropped += 1
 
     def _hand_over(self, function: Callable[..., None], *args: Any) -> None:
-        """From a pool's thread to the loop; waits while too much is on its way."""
+        """Passes a call from a pool's thread to the loop. Waits while too many are in transit."""
         while not self._closed:
             if self._handovers.acquire(timeout=0.5):
                 return self._post(function, *args)
@@ -428,7 +452,7 @@ class View:
 
 
 class _Hooks(Delegate):
-    """A pool's delegate: all it does is to hand over."""
+    """A pool's delegate, which passes each event to the loop."""
 
     def __init__(self, view: View, pool_id: int) -> None:
         self._view = view

@@ -37,7 +37,7 @@ def render(event: dict[str, Any], colour: bool, dated: bool = False) -> str:
     kind = event["event"]
     sign, style = SIGNS.get(kind, ("*", "plain"))
     where = f"pool {event['pool']}" if "pool" in event else ""
-    # The time of day here; events carry UTC.
+    # Local time; events contain UTC.
     text = f"{_clock(event['time'], dated)} {sign} {kind:<12} {where:<8} {clean(_facts(event))}".rstrip()
     return paint(text, style, colour)
 
@@ -57,7 +57,7 @@ def _facts(event: dict[str, Any]) -> str:
         case "isolated":
             return "no other member is reachable; retrying; see: gossip doctor ADDRESS"
         case "healed":
-            return f"{event['returned']} members are back, {event['missing']} are still missing"
+            return f"members back: {event['returned']}, still missing: {event['missing']}"
         case "migrated":
             # The agent writes keys to their file itself, and logs it.
             to_do = "" if event["kind"] == "key" else "; write it to the configuration"
@@ -67,11 +67,12 @@ def _facts(event: dict[str, Any]) -> str:
             return f"{event['size']} bytes from {event.get('sender') or event['source']}  {event['text']}{more}"
         case "log":
             return f"{event['level']}: {event['text']}"
-    return "  ".join(f"{key} {value}" for key, value in event.items() if key not in ("time", "event", "pool"))
+    facts = {key: value for key, value in event.items() if key not in ("time", "event", "pool") and value is not None}
+    return "  ".join(f"{key} {value}" for key, value in facts.items())
 
 
 class Lines:
-    """Writes events on a thread of its own: a slow reader delays nothing else."""
+    """Writes events on its own thread, so that a slow reader delays nothing else."""
 
     def __init__(self, as_json: bool, stream: TextIO | None = None) -> None:
         self._json = as_json

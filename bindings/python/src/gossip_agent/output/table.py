@@ -10,25 +10,38 @@ from .terminal import clean, has_colour, paint
 __all__ = ["cut", "fit", "print_table", "shown"]
 
 GAP = 2
-SHORTEST_NAME = 12
-SHRINK = {"meta": 6, "value": 6, "name": SHORTEST_NAME, "rtt": None, "pool": None, "expires": None}
-"""Columns in the order in which they give way, with their minimum widths; `None` if a column is only dropped."""
+SHRINK = (
+    *(("meta", 6), ("meta", 0), ("name", 12), ("rtt", 0), ("pool", 0)),
+    *(
+        ("value", 16),
+        ("key", 32),
+        ("writer", 12),
+        ("expires", 0),
+        ("bytes", 0),
+        ("value", 8),
+        ("key", 16),
+        ("written", 0),
+    ),
+)
+"""Steps that make the tables of members and of the map narrower: a column and its minimum width, or 0 to drop it."""
+NAMES = ("name", "key", "writer")
+"""Columns that are shortened in the middle, because names often differ only at the end."""
 
 
 def shown(text: str, encoding: str) -> str:
-    """The text as this terminal can show it; everything else as escapes."""
+    """Escapes the characters that this terminal cannot show."""
     return clean(text).encode(encoding, "backslashreplace").decode(encoding)
 
 
 def width(text: str) -> int:
-    """The columns that the text takes on a terminal."""
+    """The width of the text in terminal columns."""
     if text.isascii():
         return len(text)
     return sum(2 if unicodedata.east_asian_width(c) in "WF" else not unicodedata.combining(c) for c in text)
 
 
 def cut(text: str, columns: int, encoding: str, keep_end: bool = False) -> str:
-    """The text in so many columns, with a mark where something is missing."""
+    """Shortens the text to a width, and marks the omission."""
     if width(text) <= columns:
         return text
     mark = shown("…", encoding)
@@ -49,10 +62,7 @@ def _part(text: str, columns: int) -> str:
 def fit(
     head: Sequence[str], rows: Sequence[Sequence[str]], encoding: str = "utf-8", columns: int | None = None
 ) -> list[str]:
-    """Lines of aligned columns, the head first; `columns` is the terminal's width, without it nothing is cut.
-
-    Where room is short, metadata goes first, then the middle of names, then round trips.
-    """
+    """Aligned lines, the head first. `columns` is the terminal's width; without it, nothing is shortened."""
     table = [list(head), *([shown(cell, encoding) for cell in row] for row in rows)]
     widths = {name: max(map(width, column)) for name, column in zip(head, zip(*table, strict=True), strict=True)}
     if columns is not None:
@@ -62,7 +72,7 @@ def fit(
         cells = []
         for name, cell in zip(head, row, strict=True):
             if name in widths:
-                cell = cut(cell, widths[name], encoding, keep_end=name == "name")
+                cell = cut(cell, widths[name], encoding, keep_end=name in NAMES)
                 cells.append(cell + " " * (widths[name] - width(cell)))
         lines.append((" " * GAP).join(cells).rstrip())
     return lines
@@ -77,15 +87,16 @@ def print_table(head: Sequence[str], rows: Sequence[Sequence[str]], styles: Sequ
 
 
 def _shrink(widths: dict[str, int], columns: int) -> None:
-    for name, least in SHRINK.items():
-        over = sum(widths.values()) + GAP * (len(widths) - 1) - columns
-        if over <= 0:
-            return
-        if name not in widths:
-            continue
-        if least is not None and widths[name] - over >= least:
-            widths[name] -= over
-        elif name == "name":
-            widths[name] = min(widths[name], SHORTEST_NAME)
-        else:
-            del widths[name]
+    def excess() -> int:
+        return sum(widths.values()) + GAP * (len(widths) - 1) - columns
+
+    wanted = dict(widths)
+    for name, least in SHRINK:
+        if name in widths and excess() > 0:
+            if least:
+                widths[name] = min(widths[name], max(widths[name] - excess(), least))
+            else:
+                del widths[name]
+    # Dropping a column may have freed more than was needed.
+    for name in widths:
+        widths[name] = min(wanted[name], widths[name] - min(excess(), 0))

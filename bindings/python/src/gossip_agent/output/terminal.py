@@ -28,7 +28,7 @@ def clean(text: str) -> str:
 def open_streams() -> None:
     """Makes sure that there are standard streams, and that text which they cannot encode is written as escapes."""
     try:
-        # Otherwise a socket would take the place of one that is closed, and get what is written to it.
+        # Otherwise a socket would get the number of a closed stream, and receive its output.
         while (descriptor := os.open(os.devnull, os.O_RDWR)) <= 2:
             os.set_inheritable(descriptor, True)
         os.close(descriptor)
@@ -55,7 +55,7 @@ def paint(text: str, style: str, colour: bool) -> str:
 
 
 def complain(text: str) -> None:
-    """One line of error."""
+    """Prints one line to standard error."""
     with suppress(OSError):
         print(f"{paint('gossip:', 'bad', has_colour(sys.stderr))} {clean(text)}", file=sys.stderr)
 
@@ -72,7 +72,7 @@ def spinner(text: str) -> Iterator[None]:
 
 
 def rich_console(stream: TextIO) -> Any:
-    """rich's console for a terminal; `None` without either."""
+    """A rich console, or `None` if the stream isn't a terminal or rich isn't installed."""
     if not has_colour(stream):
         return None
     try:

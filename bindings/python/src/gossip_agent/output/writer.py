@@ -1,4 +1,4 @@
-"""Lines on an output that may be full for a while: each line is whole, or not there."""
+"""Writes to an output that may be full for a while. Each line is either complete or dropped."""
 
 import fcntl
 import os
@@ -10,7 +10,7 @@ __all__ = ["Output"]
 
 
 class Output:
-    """Writes lines to a stream, past its buffer, which would keep what a full disk refused."""
+    """Writes lines to a stream. Bypasses its buffer, which would keep the data after a write error."""
 
     def __init__(self, stream: TextIO) -> None:
         self._stream = stream
@@ -51,7 +51,7 @@ class Output:
         self._failed = False
 
     def _put(self, descriptor: int, data: bytes) -> bytes:
-        """Writes what can be written, and returns the rest."""
+        """Writes as much as possible, and returns the rest."""
         while data:
             try:
                 data = data[os.write(descriptor, data) :]

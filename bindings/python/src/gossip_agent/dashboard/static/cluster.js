@@ -11,7 +11,7 @@ const UNKNOWN = 202;
 const GONE = 218;
 const WIDER = 1.32;
 const MOST = 1500;
-const MOST_LABELS = 32; // of members that are well; those in trouble have one wherever there is room
+const MOST_LABELS = 32; // of healthy members; the others are labelled wherever there is room
 const LONGEST = 18;
 const MOST_SPOKES = 80;
 const MOST_PULSES = 200;
@@ -32,7 +32,7 @@ export function make(name, attributes = {}, ...children) {
   return element;
 }
 
-/** A small picture of a state, the same shape as in the cluster: no state is told by its colour alone. */
+/** A small picture of a state, the same shape as in the cluster: colour alone never identifies a state. */
 export function glyph(state) {
   const shape = make("path", { class: "shape", d: SHAPES[state] ?? SHAPES.left });
   return make("svg", { class: `glyph ${state}`, viewBox: "-13 -13 26 26", "aria-hidden": "true" }, shape);
@@ -53,7 +53,7 @@ export class Picture {
     this.scale = null;
   }
 
-  /** Shows the members of a pool: `{name, state, rtt_ms}`; `own` is this node's name, and those who don't match are faint. */
+  /** Shows the members of a pool: `{name, state, rtt_ms}`; `own` is this node's name, and members that don't match are faint. */
   draw(members, own, matches) {
     const rank = (member) => (member.name === own ? 0 : member.state === "dead" ? 1 : member.state === "suspect" ? 2 : 3);
     const ranked = members.filter((member) => member.name !== own).sort((a, b) => rank(a) - rank(b)).slice(0, MOST);
@@ -82,7 +82,7 @@ export class Picture {
     this.svg.setAttribute("aria-label", `The cluster as ${visible(own)} sees it: ${parts.join(", ")}. The table of members says the same.`);
   }
 
-  /** Names members, the first ones first, each below, above or beside its dot, wherever no other name stands. */
+  /** Labels members in the given order: below, above or next to the dot, wherever there is room. */
   label(wanted) {
     const letter = narrow.matches ? 19 : 12;
     const taken = [];
@@ -116,7 +116,7 @@ export class Picture {
     }
   }
 
-  /** Lets the light of a probe travel to a member and back. */
+  /** Animates a probe to a member and back. */
   pulse(name) {
     const node = this.nodes.get(name);
     if (!node || calm.matches || document.hidden || this.pulses.childElementCount > MOST_PULSES) return;
@@ -127,7 +127,7 @@ export class Picture {
     dot.animate(frames, { duration: 900, easing: "ease-in-out" }).finished.finally(() => dot.remove());
   }
 
-  /** Marks one member, and no other. */
+  /** Highlights only this member. */
   lit(name) {
     for (const [key, node] of this.nodes) node.group.classList.toggle("lit", key === name);
   }
@@ -138,7 +138,7 @@ export class Picture {
       node = this.add(key);
       this.nodes.set(key, node);
     }
-    // Most stay where they are; nothing is laid out anew for them.
+    // Most members don't move, and need no new layout.
     const looks = `${at.x} ${at.y} ${member.state} ${many} ${isFaint}`;
     if (node.looks === looks) return;
     node.looks = looks;

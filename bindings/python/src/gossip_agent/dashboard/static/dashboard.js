@@ -5,7 +5,7 @@ import { Picture, glyph } from "./cluster.js";
 import { Details } from "./details.js";
 import { Events, KINDS } from "./events.js";
 import { Table, isNews, isTroubled, matcher } from "./members.js";
-import { Numbers } from "./numbers.js";
+import { Numbers, SECONDS } from "./numbers.js";
 import { Stream } from "./stream.js";
 import { $, FAILED, STATES, clock, el, foreign, say, span, trip, visible } from "./text.js";
 
@@ -33,7 +33,7 @@ const stream = new Stream(["snapshot", "numbers", "ping", ...Object.keys(KINDS)]
 let dirty = false;
 
 const pool = () => state.pools.get(state.chosen);
-/** The agent's time; it stands still while the agent is away. */
+/** The agent's time; it stops while the agent doesn't respond. */
 const now = () => (state.isStale ? state.frozen : Date.now() - state.skew);
 
 function find(name) {
@@ -90,6 +90,8 @@ function takeNumbers(event) {
     const shown = state.pools.get(Number(id));
     if (!shown) continue;
     Object.assign(shown, { stats: news.stats, health_score: news.health_score, isolated: news.isolated });
+    // The curves start from this when the user switches to the pool.
+    shown.history = [...shown.history.slice(1 - SECONDS), [event.time, news.stats.packets_received, news.stats.packets_sent]];
     const blocked = new Set(news.udp_blocked);
     for (const member of shown.members.values()) {
       member.udp_blocked = blocked.has(member.name);
@@ -112,7 +114,7 @@ function takeMember(shown, event) {
   if (event.pool === state.chosen) $("announcer").textContent = `${visible(member.name)} ${KINDS[kind][0]}`;
 }
 
-/** Draws with the next frame, however much happened before it; a large pool less often. */
+/** Schedules one redraw for the next frame. Large pools are redrawn less often. */
 function later() {
   if (dirty) return;
   dirty = true;
@@ -162,7 +164,7 @@ function drawTiles(shown, all) {
   else drawTile("self", "this node", "healthy", "");
 }
 
-/** One tile; that of a state is a button that shows only members in this state. */
+/** Draws a tile. A state's tile is a button that filters the members. */
 function drawTile(key, name, value, tone) {
   let tile = tiles.get(key);
   if (!tile) {

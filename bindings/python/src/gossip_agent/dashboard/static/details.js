@@ -5,7 +5,7 @@ import { $, el, say, trip, visible, visibleLines } from "./text.js";
 
 const PERIOD = 3000; // milliseconds between requests for the explanation
 const EVENTS = 6;
-const PLAIN = /^\w[\w.:@-]*$/; // names that a shell takes as they are
+const PLAIN = /^\w[\w.:@-]*$/; // names that need no quotes in a shell
 const MARKS = { ok: "✓", failed: "✗", unknown: "?" };
 
 export class Details {
@@ -38,7 +38,7 @@ export class Details {
     this.name = name;
     this.asking++;
     this.askedAt = -Infinity;
-    this.latest = undefined;
+    this.latest = null;
     $("why").textContent = "";
     $("found").replaceChildren();
     $("examine").disabled = false;
@@ -46,7 +46,7 @@ export class Details {
     this.changed(name);
   }
 
-  /** Shows what has changed since. */
+  /** Updates the dialog. */
   draw() {
     const found = this.name === null ? null : this.find(this.name);
     if (!found) return;
@@ -138,6 +138,6 @@ function findings({ healthy, findings, warnings, checks }) {
   ];
 }
 
-/** A name for an address: bytes that aren't UTF-8 come as lone surrogates, and go back as they were. */
+/** Encodes a name for a URL. Lone surrogates stand for bytes that aren't UTF-8. */
 const encode = (name) =>
   [...name].map((c) => (/^[\udc80-\udcff]$/.test(c) ? `%${(c.charCodeAt(0) & 0xff).toString(16)}` : encodeURIComponent(c))).join("");

@@ -1,12 +1,12 @@
-// The list of events: filtered by kind, and many of one kind at a time as one line.
+// The list of events: filtered by kind, with bursts of one kind merged into one line.
 
 import { $, clock, el, foreign, shorten, visible } from "./text.js";
 
 const LINES = 200;
 const KEPT = 200; // of each kind
 const KEPT_JOINS = 1000;
-const FEW = 4; // events of a kind that have a line each, however soon they follow one another
-const PAUSE = 2000; // milliseconds that end a run of them
+const FEW = 4; // a burst of up to this many events is not merged
+const PAUSE = 2000; // milliseconds of silence that end a burst
 const NAMED = 6;
 const LONGEST = 40;
 
@@ -104,7 +104,7 @@ export class Events {
   }
 }
 
-/** Lists of events for one line each: those of one kind that follow one another closely are one, unless they are few. */
+/** Groups the events into lines. A burst of more than `FEW` events of one kind shares a line. */
 function runs(events) {
   const open = new Map();
   const runOf = new Map();
@@ -142,7 +142,7 @@ function said(event) {
     case "message": return [bold(event.text + (event.size > 256 ? "…" : "")), " from ", foreign(event.sender ?? event.source)];
     case "conflict": return [who(), ` is also claimed by ${visible(event.other)}, which was refused`];
     case "isolated": return ["no other member is reachable"];
-    case "healed": return [`${event.returned} members are back, ${event.missing} are still missing`];
+    case "healed": return [`members back: ${event.returned}, still missing: ${event.missing}`];
     case "migrated": return [`${event.kind}: ${event.step}, requested by ${visible(event.by)}`];
     case "log": return [visible(event.text)];
     case "update": return [who(), ` ${visible(event.meta)}`];

@@ -2,7 +2,7 @@
 
 import { asked, keep } from "./address.js";
 import { request } from "./request.js";
-import { $, el, foreign, say, visible } from "./text.js";
+import { $, el, foreign, say, visible, visibleLines } from "./text.js";
 
 const PAGE = 100;
 const PERIOD = 2000; // milliseconds
@@ -29,8 +29,8 @@ async function load(turn) {
     say($("refused"), "This token does not allow reading values.");
     return schedule(0);
   }
-  // The map has shrunk.
-  if (isDone && state.start > 0 && !page.entries.length) return go(0);
+  // The map has shrunk, or the user has clicked past the last page.
+  if (isDone && state.start > 0 && !page.entries.length) return go(Math.floor((page.total - 1) / PAGE) * PAGE);
   const problem = !isDone ? `Cannot load the map: ${visible(page)}` : page.complete ? "" : "The agent has not received the whole map yet.";
   say($("problem"), problem);
   $("problem").hidden = !problem;
@@ -39,11 +39,12 @@ async function load(turn) {
   schedule(PERIOD);
 }
 
-function draw({ pool: id, total, values, entries }) {
+function draw({ pool: id, total, values, with_token, entries }) {
   const end = state.start + entries.length;
   say($("about"), `pool ${id}`);
   $("back").href = `./?pool=${id}`;
-  $("unlock").hidden = values;
+  $("unlock").hidden = values || !with_token;
+  $("no-token").hidden = values || with_token;
   $("previous").disabled = state.start === 0;
   $("next").disabled = end >= total;
   const none = $("prefix").value ? "no key has this prefix" : "the map is empty";
@@ -54,6 +55,8 @@ function draw({ pool: id, total, values, entries }) {
   entries.forEach((entry, index) => {
     const row = body.children[index] ?? body.appendChild(emptyRow());
     cells(entry).forEach((text, column) => say(row.children[column].firstChild, visible(text)));
+    // The cell shows only two lines.
+    row.children[1].title = visibleLines(entry.text ?? "");
   });
 }
 
@@ -64,7 +67,7 @@ function emptyRow() {
 
 function cells({ key, text, shortened, size, own, writer, written, expires }) {
   const date = (time) => (time ? new Date(time).toLocaleString([], { hourCycle: "h23" }) : "–");
-  const value = (text ?? "•••") + (shortened ? "…" : "");
+  const value = (text?.replaceAll("\n", "\\n") ?? "•••") + (shortened ? "…" : "");
   return [key, value, size.toLocaleString(), own ? "own" : "shared", writer, date(written), date(expires)];
 }
 

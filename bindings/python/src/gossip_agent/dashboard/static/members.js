@@ -1,4 +1,4 @@
-// The table of members: those in trouble first, filtered by state and by words.
+// The table of members: unhealthy members first, filtered by state and by words.
 
 import { glyph } from "./cluster.js";
 import { $, FAILED, el, foreign, say, span, trip, visible } from "./text.js";
@@ -14,7 +14,7 @@ const VALUES = {
 
 const compare = (a, b) => (a < b ? -1 : a > b ? 1 : 0);
 
-/** Whether a member is there, or has gone not long ago. */
+/** Whether a member is live, or has gone recently. */
 export const isNews = (member, now) => !(now - Date.parse(member.since) > NEWS[member.state] * 1000);
 
 export const isTroubled = (member, now) => member.udp_blocked || member.state === "suspect" || (member.state === "dead" && isNews(member, now));
@@ -39,7 +39,7 @@ export class Table {
     this.sort = { by: "name", down: false };
   }
 
-  /** Sorts by a column; by all but the state, troubled members stay first, and those that are gone for good last. */
+  /** Sorts by a column. Unless that is the state, unhealthy members stay first and former members last. */
   sortBy(by, down) {
     if (!Object.hasOwn(VALUES, by)) return;
     this.sort = { by, down };
@@ -54,7 +54,7 @@ export class Table {
     this.rows.clear();
   }
 
-  /** Marks one member, and no other. */
+  /** Highlights only this member. */
   lit(name) {
     for (const [key, row] of this.rows) row.classList.toggle("lit", key === name);
   }

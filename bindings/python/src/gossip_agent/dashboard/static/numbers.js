@@ -2,11 +2,11 @@
 
 import { make } from "./cluster.js";
 
-const SECONDS = 60;
+export const SECONDS = 60;
 const RATES = [
   ["datagrams in", "packets_received"], ["datagrams out", "packets_sent"],
 ];
-// Queue, its counter now, its limit where the core tells one.
+// Title, counter of the length, and counter of the limit if the core reports one.
 const QUEUES = [
   ["datagrams for the pool", "inbox", null], ["membership updates to gossip", "broadcasts_queued", null],
   ["messages to gossip", "broadcasts_user", "broadcasts_limit"], ["events for the application", "delegate", null],
@@ -44,7 +44,7 @@ export class Numbers {
     });
   }
 
-  /** Takes the counters of a moment. */
+  /** Shows the latest counters. */
   take(pool, time, stats, port) {
     if (pool !== this.pool) return;
     for (const curve of this.curves) curve.take(time, stats[curve.key]);

@@ -19,7 +19,7 @@ export class Stream {
     addEventListener("pageshow", (event) => event.persisted && this.follow());
   }
 
-  /** Reconnects: a snapshot comes, and then what happens. */
+  /** Reconnects: the agent sends a snapshot, then events. */
   follow() {
     this.isClosed = false;
     if (this.tab) return this.tab.postMessage(this.kinds);
@@ -31,7 +31,7 @@ export class Stream {
 
   heard(kind, data) {
     if (kind !== "error") return this.take(kind, JSON.parse(data));
-    // The browser asks again by itself when the connection breaks off, and not when it was refused.
+    // The browser reconnects by itself after a broken connection, but not after an error status.
     this.isClosed = data === EventSource.CLOSED;
     this.lost();
   }
