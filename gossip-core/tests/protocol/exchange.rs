@@ -43,6 +43,7 @@ fn a_ping_for_the_node_is_acknowledged() {
 
         assert_eq!(pair.client_news, ["connected", "acked", "finished"]);
         assert_eq!(pair.server_news, ["finished"]);
+        assert!(!pair.server.traffic().misdirected);
     }
 }
 
@@ -54,6 +55,7 @@ fn a_ping_for_another_member_gets_no_answer() {
 
     assert_eq!(pair.server_news, ["finished"]);
     assert_eq!(pair.client_news, ["connected".into(), failed(&ExchangeError::Closed)]);
+    assert!(pair.server.traffic().misdirected);
 }
 
 #[test]

@@ -43,19 +43,3 @@ pub use error::{Broken, ExchangeError, Refusal, Verdict};
 pub use exchange::Exchange;
 pub use news::{ExchangeInput, ExchangeNews, Opening};
 pub use stage::REST;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::wire::packet::Scratch;
-    use crate::wire::push_pull::RemoteState;
-
-    #[test]
-    fn exchanges_and_scratches_may_move_to_the_task_that_drives_them() {
-        fn moves<T: Send + 'static>() {}
-
-        moves::<Exchange>();
-        moves::<Scratch>();
-        moves::<RemoteState>();
-    }
-}

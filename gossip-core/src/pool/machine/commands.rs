@@ -353,14 +353,11 @@ impl Machine {
         }
     }
 
-    /// A member has gone: if it was the last, no other is left to hear what is announced.
+    /// The last other member is gone, so leaves and updates have nothing left to wait for.
     pub(super) fn end_unheard(&mut self) {
         let context = &mut self.context;
         let leaving = context.tasks.of(|kind| matches!(kind, TaskKind::Leave { .. }));
         let updates = context.tasks.of(|kind| kind == TaskKind::Update);
-        if leaving.is_empty() && updates.is_empty() || context.swim.has_peers() {
-            return;
-        }
         leaving.into_iter().for_each(|id| context.finish(id, Outcome::Left));
         updates.into_iter().for_each(|id| context.finish(id, Outcome::Updated));
     }

@@ -125,18 +125,12 @@ impl Machine {
         self.push_pull.on_state(&mut self.context, id, state);
     }
 
-    /// The node that sent a state. memberlist doesn't say, so its record is looked for by address. Connections that
-    /// the peer opened come from any port.
+    /// The name of the node that sent a state. Connections that the peer opened come from any port.
     fn sender_of(&self, Stream { peer, purpose, .. }: &Stream, state: &RemoteState) -> Option<NodeName> {
-        let sender = state.sender().or_else(|| {
-            let mut there = state.nodes().filter(|record| {
-                let ip = WireIp::from_bytes(blob_bytes(&record.addr));
-                ip.is_some_and(|ip| ip.ip() == peer.ip())
-                    && (purpose.is_inbound() || record.port == peer.port())
-                    && record.state == State::Alive as i64
-                    && *record.name != *self.context.swim.name().as_bytes()
-            });
-            there.next().filter(|_| there.next().is_none())
+        let sender = find_sender(state, |record| {
+            WireIp::from_bytes(blob_bytes(&record.addr)).is_some_and(|ip| ip.ip() == peer.ip())
+                && (purpose.is_inbound() || record.port == peer.port())
+                && *record.name != *self.context.swim.name().as_bytes()
         })?;
         Some(self.context.swim.roster().name(&sender.name))
     }
@@ -221,17 +215,9 @@ impl Machine {
         let swim = &self.context.swim;
         let addr =
             |record: &NodeRecord<'_>| self.context.described_member(record).map(|member| member.addr());
-        let has_name = |record: &NodeRecord<'_>| *record.name == *swim.name().as_bytes();
-        let sender = state.sender().or_else(|| {
-            let mut there = state.nodes().filter(|record| {
-                record.port == seed.port()
-                    && record.state == State::Alive as i64
-                    && addr(record) == Some(seed)
-            });
-            there.next().filter(|_| there.next().is_none())
-        });
+        let sender = find_sender(state, |record| record.port == seed.port() && addr(record) == Some(seed));
         sender.is_some_and(|record| {
-            has_name(&record)
+            *record.name == *swim.name().as_bytes()
                 && record.start != swim.start()
                 && addr(&record) != Some(swim.addr().socket_addr())
         })
@@ -264,9 +250,7 @@ impl Machine {
         }
         let context = &mut self.context;
         match purpose {
-            Purpose::PushPull | Purpose::Join => {
-                self.push_pull.on_end(context, id, peer, error);
-            }
+            Purpose::PushPull | Purpose::Join => self.push_pull.on_end(context, id, peer, error),
             Purpose::Doctor => self.doctor.on_end(context, id, error),
             Purpose::TcpPing => self.tcp_pings.on_end(context, id, error),
             Purpose::Message => self.sending.on_end(context, id, error),
@@ -343,9 +327,17 @@ impl Machine {
         match topic {
             Topic::Alive => self.admission.on_reply(context, id, reply == Reply::Admit),
             Topic::TcpPing => self.tcp_pings.on_reply(context, id, reply == Reply::Admit),
-            Topic::LocalState | Topic::Merge => {
-                self.push_pull.on_reply(context, id, reply, reason);
-            }
+            Topic::LocalState | Topic::Merge => self.push_pull.on_reply(context, id, reply, reason),
         }
     }
+}
+
+/// The record of the node that sent `state`. Go nodes don't say which it is, so it must be the only live one that
+/// `is_there`.
+fn find_sender(state: &RemoteState, is_there: impl Fn(&NodeRecord<'_>) -> bool) -> Option<NodeRecord<'_>> {
+    state.sender().or_else(|| {
+        let mut there =
+            state.nodes().filter(|record| record.state == State::Alive as i64 && is_there(record));
+        there.next().filter(|_| there.next().is_none())
+    })
 }

@@ -168,9 +168,7 @@ impl Machine {
             Timer::QuestionEnd(id) => self.question_expired(id),
             Timer::TaskEnd(id) => self.task_expired(id),
             Timer::MergeSlice => self.merge_slice(),
-            Timer::JoinAgain(id) => {
-                self.push_pull.join_again(context, id);
-            }
+            Timer::JoinAgain(id) => self.push_pull.join_again(context, id),
             Timer::Relay => self.broadcast.tick(context),
             Timer::Rejoin => self.rejoin.turn(context),
             Timer::RejoinAgain => {
@@ -252,8 +250,8 @@ impl Machine {
                 self.rejoin.on_gone(context, &member);
                 if !context.swim.has_peers() {
                     self.broadcast.on_alone(context.now(), member.state == State::Dead);
+                    self.end_unheard();
                 }
-                self.end_unheard();
             }
             Effect::Restarted(member) => self.sending.close_idle(context, Some(member.addr())),
             // Only the application is concerned.
@@ -263,9 +261,7 @@ impl Machine {
                 let targets = self.rejoin.on_found(context, &node);
                 self.begin_rejoin(targets);
             }
-            Effect::StreamPing { seq, node, deadline } => {
-                self.tcp_pings.begin(context, seq, node, deadline);
-            }
+            Effect::StreamPing { seq, node, deadline } => self.tcp_pings.begin(context, seq, node, deadline),
             Effect::PushPull(node) => self.push_pull_with(&node),
             Effect::GoodbyeHeard => self.end_leaves(),
             Effect::ContactBack => self.rejoin.on_contact(context),

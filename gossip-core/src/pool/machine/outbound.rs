@@ -1,7 +1,6 @@
 //! From packets to datagrams: the main message, the freshest broadcasts that fit beside
 //! it, and the layers around them, written into the host's buffer.
 
-use std::borrow::Cow;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -74,7 +73,11 @@ impl Machine {
     /// Writes what a packet says itself.
     fn write_body(&self, body: &Body, packer: &mut Packer) {
         let (source, local) = (self.context.swim.source(), self.context.swim.local());
+        let own = || source.node.clone();
         let ping = |seq: u32, node| Message::Ping(Ping { seq, node, source: source.clone() });
+        let suspect = |incarnation: u32, node| Message::Suspect(Suspect { incarnation, node, from: own() });
+        let incarnation = local.map_or(0, |local| local.incarnation);
+        let left = || Message::Dead(Dead { incarnation, node: own(), from: own() });
         let mut say = |message: Message<'_>| packer.add(|out| encode(&message, out));
         match body {
             Body::Gossip => {}
@@ -85,13 +88,12 @@ impl Machine {
                 port: node.addr.port,
                 node: node.name.as_bytes().into(),
                 nack: *nack,
-                source,
+                source: source.clone(),
             })),
             Body::Ack { seq, payload, start } => {
                 if self.context.swim.has_left() {
-                    // It answers, and is not a member for that.
-                    let (incarnation, own) = (local.map_or(0, |own| own.incarnation), source.node.clone());
-                    say(Message::Dead(Dead { incarnation, node: own.clone(), from: own }));
+                    // The ack must not be taken as proof that this node is still a member.
+                    say(left());
                 }
                 say(Message::Ack(Ack {
                     seq: *seq,
@@ -109,22 +111,14 @@ impl Machine {
                 });
             }
             Body::PingSuspect { seq, node, incarnation } => {
-                let (node, from) = (Cow::from(node.as_bytes()), source.node.clone());
-                say(ping(*seq, node.clone()));
-                say(Message::Suspect(Suspect { incarnation: *incarnation, node, from }));
-            }
-            Body::Suspect { node, incarnation } => {
-                let (node, from) = (node.as_bytes().into(), source.node.clone());
-                say(Message::Suspect(Suspect { incarnation: *incarnation, node, from }));
-            }
-            Body::Alive => {
-                let alive = local.map(announcement);
-                alive.into_iter().for_each(|alive| say(Message::Alive(alive)));
-            }
-            Body::Goodbye { seq, node } => {
-                let (incarnation, own) = (local.map_or(0, |own| own.incarnation), source.node.clone());
                 say(ping(*seq, node.as_bytes().into()));
-                say(Message::Dead(Dead { incarnation, node: own.clone(), from: own }));
+                say(suspect(*incarnation, node.as_bytes().into()));
+            }
+            Body::Suspect { node, incarnation } => say(suspect(*incarnation, node.as_bytes().into())),
+            Body::Alive => local.into_iter().for_each(|local| say(Message::Alive(announcement(local)))),
+            Body::Goodbye { seq, node } => {
+                say(ping(*seq, node.as_bytes().into()));
+                say(left());
             }
             Body::User(payload) => say(Message::User(payload)),
         }

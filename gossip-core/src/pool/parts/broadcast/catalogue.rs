@@ -47,6 +47,11 @@ impl Catalogue {
         self.blocks_of(instance).next().is_some()
     }
 
+    /// The entries of all blocks, ascending.
+    pub(crate) fn entries(&self) -> impl Iterator<Item = DigestEntry> {
+        self.blocks.iter().map(|(block, bits)| entry(*block, bits))
+    }
+
     /// The entry of each block: those behind `last` first, then the others, up to `last`.
     pub(crate) fn behind(&self, last: BlockId) -> impl Iterator<Item = (BlockId, DigestEntry)> {
         let later = self.blocks.range((Bound::Excluded(last), Bound::Unbounded));

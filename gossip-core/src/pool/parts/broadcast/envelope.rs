@@ -45,11 +45,10 @@ const BODY_OVERHEAD: usize = 8 + 8 + 1 + 1;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Envelope<'a> {
-    /// The range to which the receiver forwards a message, and the body, for [`RelayedBody::decode`].
-    Message(HashRange, &'a [u8]),
-    /// The same for the process with this start number only. A message that is alone in its datagram needs no
-    /// compound header, which leaves room for the number.
-    MessageFor(u32, HashRange, &'a [u8]),
+    /// The start number of the process that a message is for, if it names one; the range to which the receiver
+    /// forwards it; and the body, for [`RelayedBody::decode`]. A message that is alone in its datagram needs no
+    /// compound header, which leaves room for the start number.
+    Message(Option<u32>, HashRange, &'a [u8]),
     /// What the sender has.
     Digest(Vec<DigestEntry>),
     /// What the sender lacks.
@@ -63,16 +62,14 @@ impl<'a> Envelope<'a> {
 
     /// Reads a marked message; `None` if it makes no sense.
     pub(crate) fn decode(message: &'a [u8]) -> Option<Self> {
-        let (&kind, rest) = message.strip_prefix(&MARK)?.split_first()?;
+        let (&kind, mut rest) = message.strip_prefix(&MARK)?.split_first()?;
         match kind {
-            1 => HashRange::decode(rest).map(|(range, body)| Self::Message(range, body)),
+            1 | 4 => {
+                let start = if kind == 4 { Some(rest.try_get_u32().ok()?) } else { None };
+                HashRange::decode(rest).map(|(range, body)| Self::Message(start, range, body))
+            }
             2 => entries(rest).map(Self::Digest),
             3 => entries(rest).map(Self::Request),
-            4 => {
-                let (start, rest) = rest.split_first_chunk()?;
-                HashRange::decode(rest)
-                    .map(|(range, body)| Self::MessageFor(u32::from_be_bytes(*start), range, body))
-            }
             _ => None,
         }
     }
@@ -81,14 +78,9 @@ impl<'a> Envelope<'a> {
     pub(crate) fn write(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&MARK);
         let (kind, entries) = match self {
-            Self::Message(range, body) => {
-                out.push(1);
-                range.encode(out);
-                return out.extend_from_slice(body);
-            }
-            Self::MessageFor(start, range, body) => {
-                out.push(4);
-                out.put_u32(*start);
+            Self::Message(start, range, body) => {
+                out.push(if start.is_some() { 4 } else { 1 });
+                start.iter().for_each(|start| out.put_u32(*start));
                 range.encode(out);
                 return out.extend_from_slice(body);
             }
@@ -154,24 +146,6 @@ pub(crate) struct DigestEntry {
 }
 
 impl DigestEntry {
-    /// The entries for these messages; the ids ascend.
-    pub(crate) fn collect(ids: impl Iterator<Item = Id>) -> Vec<Self> {
-        let mut entries: Vec<Self> = Vec::new();
-        for id in ids {
-            let offset = |entry: &Self| {
-                let offset = id.sequence.checked_sub(entry.first)?;
-                (entry.instance == id.instance && offset < 8 * BITMAP_MAX as u64).then_some(offset as usize)
-            };
-            match entries.last_mut().and_then(|entry| Some((offset(entry)?, entry))) {
-                Some((offset, entry)) => entry.set(offset),
-                None => {
-                    entries.push(Self { instance: id.instance, first: id.sequence, bitmap: vec![1] });
-                }
-            }
-        }
-        entries
-    }
-
     /// Says how long the sender has been a member.
     pub(crate) fn member_for(age: Duration) -> Self {
         let micros = u64::try_from(age.as_micros()).unwrap_or(u64::MAX);
@@ -225,16 +199,6 @@ impl DigestEntry {
         out.put_u64(self.instance);
         out.put_u64(self.first);
         write_text(&self.bitmap, out);
-    }
-
-    fn set(&mut self, offset: usize) {
-        let place = offset / 8;
-        if self.bitmap.len() <= place {
-            self.bitmap.resize(place + 1, 0);
-        }
-        if let Some(byte) = self.bitmap.get_mut(place) {
-            *byte |= 1 << (offset % 8);
-        }
     }
 }
 
@@ -316,13 +280,15 @@ mod tests {
     fn a_message_is_written_as_documented() {
         let (mut out, range) = (Vec::new(), HashRange { from: 0xa000_0000, to: 0xb000_0000 });
         let body = RelayedBody { id: ID, origin: b"n1", name: b"k", payload: b"hi" };
-        Envelope::Message(range, &body.encode()).write(&mut out);
+        Envelope::Message(None, range, &body.encode()).write(&mut out);
 
         let golden =
             b"\xf7rly\x01\xa0\0\0\0\xb0\0\0\0\x01\x02\x03\x04\x05\x06\x07\x08\0\0\0\0\0\0\0\x09\x02n1\x01khi";
         assert_eq!(out, golden);
         assert_eq!(out.len(), MESSAGE_OVERHEAD + 2 + 1 + 2);
-        let Some(Envelope::Message(range, bytes)) = Envelope::decode(&out) else { panic!("no message") };
+        let Some(Envelope::Message(None, range, bytes)) = Envelope::decode(&out) else {
+            panic!("no message")
+        };
         assert_eq!((range.from, RelayedBody::decode(bytes)), (0xa000_0000, Some(body)));
     }
 
@@ -330,21 +296,11 @@ mod tests {
     fn a_digest_is_written_as_documented() {
         let ids = [9, 10, 18].map(|sequence| Id { sequence, ..ID });
         let mut out = Vec::new();
-        Envelope::Digest(DigestEntry::collect(ids.into_iter())).write(&mut out);
+        Envelope::Digest(vec![DigestEntry { instance: ID.instance, first: 9, bitmap: vec![3, 2] }])
+            .write(&mut out);
 
         assert_eq!(out, b"\xf7rly\x02\x01\x02\x03\x04\x05\x06\x07\x08\0\0\0\0\0\0\0\x09\x02\x03\x02");
         let Some(Envelope::Digest(entries)) = Envelope::decode(&out) else { panic!("no digest") };
-        assert_eq!(entries.iter().flat_map(DigestEntry::ids).collect::<Vec<_>>(), ids);
-    }
-
-    #[test]
-    fn distant_numbers_and_other_instances_get_entries_of_their_own() {
-        let ids =
-            [(1, 1), (1, 256), (1, 257), (2, 258)].map(|(instance, sequence)| Id { instance, sequence });
-
-        let entries = DigestEntry::collect(ids.into_iter());
-
-        assert_eq!(entries.iter().map(|entry| entry.bitmap.len()).collect::<Vec<_>>(), [32, 1, 1]);
         assert_eq!(entries.iter().flat_map(DigestEntry::ids).collect::<Vec<_>>(), ids);
     }
 
@@ -366,7 +322,7 @@ mod tests {
 
     #[test]
     fn a_section_is_read_as_it_was_written() {
-        let entries = DigestEntry::collect([ID].into_iter());
+        let entries = vec![DigestEntry::before(ID)];
         let section = Section { name: "n1".into(), entries, bodies: vec![Bytes::from_static(b"body")] };
 
         let bytes = section.encode();

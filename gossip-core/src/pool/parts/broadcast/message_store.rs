@@ -108,18 +108,15 @@ impl MessageStore {
 
     /// Entries of a digest beside gossip, at most `room` bytes.
     pub(crate) fn list_news(&mut self, room: usize) -> Vec<DigestEntry> {
-        let mut entries = Vec::new();
-        let (mut left, mut listed) = (room, Vec::new());
-        let behind = (Bound::Excluded(self.told), Bound::Unbounded);
-        let turn = self.news.range(behind).chain(self.news.range(..=self.told));
-        let turn = turn.map(|(instance, _)| *instance);
-        for instance in turn {
-            let of = self.latest_of(instance, left);
-            if of.is_empty() {
+        let (mut entries, mut listed, mut fits) = (Vec::new(), Vec::new(), within(room));
+        let later = self.news.range((Bound::Excluded(self.told), Bound::Unbounded));
+        for (&instance, _) in later.chain(self.news.range(..=self.told)) {
+            let before = entries.len();
+            let latest = self.catalogue.latest_of(instance).take(NEWS_MAX);
+            entries.extend(latest.take_while(|entry| fits(entry.len())));
+            if entries.len() == before {
                 break;
             }
-            left = left.saturating_sub(of.iter().map(DigestEntry::len).sum());
-            entries.extend(of);
             listed.push(instance);
         }
         for instance in listed {
@@ -141,30 +138,17 @@ impl MessageStore {
 
     /// Entries of all messages, at most `room` bytes. The next call continues where this one ended.
     pub(crate) fn list_all(&mut self, room: usize) -> Vec<DigestEntry> {
-        let mut left = room;
-        let mut entries = Vec::new();
-        for (block, entry) in self.catalogue.behind(self.listed) {
-            let Some(rest) = left.checked_sub(entry.len()) else { break };
-            left = rest;
-            entries.push((block, entry));
-        }
-        if let Some((last, _)) = entries.last() {
-            self.listed = *last;
-        }
-        entries.into_iter().map(|(_, entry)| entry).collect()
+        let mut fits = within(room);
+        let blocks = self.catalogue.behind(self.listed).take_while(|(_, entry)| fits(entry.len()));
+        blocks.inspect(|(block, _)| self.listed = *block).map(|(_, entry)| entry).collect()
     }
 
     /// Bodies that came since `since` and for which `lacks` holds, at most `room` bytes, newest first.
     pub(crate) fn bodies(&self, room: usize, since: Time, lacks: impl Fn(Id) -> bool) -> Vec<Bytes> {
-        let mut left = room;
-        let mut bodies = Vec::new();
-        for (_, id) in self.order.iter().rev().take_while(|(came, _)| *came >= since) {
-            let Some(message) = self.messages.get(id).filter(|_| lacks(*id)) else { continue };
-            let Some(rest) = left.checked_sub(message.body.len() + 4) else { break };
-            left = rest;
-            bodies.push(message.body.clone());
-        }
-        bodies
+        let mut fits = within(room);
+        let recent = self.order.iter().rev().take_while(|(came, _)| *came >= since);
+        let bodies = recent.filter_map(|(_, id)| self.body(*id).filter(|_| lacks(*id)));
+        bodies.take_while(|body| fits(body.len() + 4)).cloned().collect()
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -174,13 +158,6 @@ impl MessageStore {
     /// At most [`BYTES_MAX`].
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
-    }
-
-    /// The latest messages of an instance, at most `room` bytes.
-    fn latest_of(&self, instance: u64, room: usize) -> Vec<DigestEntry> {
-        let mut entries = self.catalogue.latest_of(instance).take(NEWS_MAX).collect();
-        truncate(&mut entries, room);
-        entries
     }
 
     fn drop_oldest(&mut self) -> bool {
@@ -203,15 +180,9 @@ impl MessageStore {
     }
 }
 
-/// Keeps the first entries, at most `room` bytes.
-pub(crate) fn truncate(entries: &mut Vec<DigestEntry>, room: usize) {
-    let mut len = 0;
-    let fits = entries.iter().take_while(|entry| {
-        len += entry.len();
-        len <= room
-    });
-    let fits = fits.count();
-    entries.truncate(fits);
+/// Returns a function that says whether so many more bytes fit into `room`, and counts them if so.
+pub(crate) fn within(mut room: usize) -> impl FnMut(usize) -> bool {
+    move |bytes| room.checked_sub(bytes).inspect(|left| room = *left).is_some()
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::base::time::Time;
+use crate::pool::parts::broadcast::catalogue::Catalogue;
 use crate::pool::parts::broadcast::envelope::Id;
 
 /// Further messages are left out: a later digest lists them again.
@@ -54,9 +55,9 @@ impl MissingMessages {
         self.messages.extract_if(Id { sequence: 0, ..last }..=last, |_, _| true).for_each(drop);
     }
 
-    /// What to request now, by address; ids ascend. The same is due again after `patience`.
-    pub(crate) fn take_due(&mut self, now: Time, patience: Duration) -> BTreeMap<SocketAddr, Vec<Id>> {
-        let mut requests: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    /// What to request now, by address. The same is due again after `patience`.
+    pub(crate) fn take_due(&mut self, now: Time, patience: Duration) -> BTreeMap<SocketAddr, Catalogue> {
+        let mut requests: BTreeMap<_, Catalogue> = BTreeMap::new();
         let mut first_due = Time::FAR;
         self.messages.retain(|id, missing| {
             if missing.due <= now {
@@ -65,7 +66,7 @@ impl MissingMessages {
                 }
                 missing.tries += 1;
                 missing.due = now + patience;
-                requests.entry(missing.from).or_default().push(*id);
+                requests.entry(missing.from).or_default().insert(*id);
             }
             first_due = first_due.min(missing.due);
             true
@@ -133,7 +134,7 @@ mod tests {
         (1..=2 * MISSING_MAX as u64).for_each(|sequence| missing.add(id(sequence), addr(1), Time::ZERO));
 
         assert_eq!(missing.len(), MISSING_MAX);
-        assert_eq!(missing.take_due(Time::ZERO, TICK)[&addr(1)].len(), MISSING_MAX);
+        assert!(missing.take_due(Time::ZERO, TICK)[&addr(1)].contains(id(MISSING_MAX as u64)));
         assert!(missing.remove(id(1)) && missing.len() == MISSING_MAX - 1);
     }
 }

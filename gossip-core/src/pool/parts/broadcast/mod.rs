@@ -222,7 +222,7 @@ impl Broadcast {
         // For the answer to a request.
         let patience = (self.pace.period() / 2).max(Duration::from_millis(50));
         for (to, ids) in self.missing.take_due(context.now(), patience) {
-            self.request(context, to, ids);
+            self.request(context, to, &ids);
         }
         self.schedule(context);
     }
@@ -357,10 +357,8 @@ impl Broadcast {
 /// In an encrypted pool a message names the process that it is for. Otherwise a recording would be new to every
 /// process that starts later.
 fn message_for(context: &Context, to: &Node, range: HashRange, body: Bytes) -> RelayPacket {
-    match context.layers.own().encrypts().then(|| context.swim.start_of(to.name.as_bytes())) {
-        None | Some(0) => RelayPacket::Message(range, body),
-        Some(start) => RelayPacket::MessageFor(start as u32, range, body),
-    }
+    let start = context.layers.own().encrypts().then(|| context.swim.start_of(to.name.as_bytes()));
+    RelayPacket::Message(start.filter(|start| *start != 0).map(|start| start as u32), range, body)
 }
 
 /// How long members store a message.

@@ -31,10 +31,8 @@ struct Receiver {
 
 #[derive(Debug, Clone)]
 pub(crate) enum RelayPacket {
-    /// The range to which the receiver forwards a message, and the body.
-    Message(HashRange, Bytes),
-    /// The same with the start number of the receiver.
-    MessageFor(u32, HashRange, Bytes),
+    /// The fields of an [`Envelope::Message`].
+    Message(Option<u32>, HashRange, Bytes),
     /// A digest or a request.
     Envelope(Bytes),
 }
@@ -50,8 +48,7 @@ impl RelayPacket {
     pub(crate) fn write(&self, out: &mut Vec<u8>) {
         out.push(MessageType::User as u8);
         match self {
-            Self::Message(range, body) => Envelope::Message(*range, body).write(out),
-            Self::MessageFor(start, range, body) => Envelope::MessageFor(*start, *range, body).write(out),
+            Self::Message(start, range, body) => Envelope::Message(*start, *range, body).write(out),
             Self::Envelope(envelope) => out.extend_from_slice(envelope),
         }
     }
@@ -59,8 +56,7 @@ impl RelayPacket {
     /// Bytes that `write` appends.
     fn len(&self) -> usize {
         match self {
-            Self::Message(_, body) => 1 + MESSAGE_HEAD + body.len(),
-            Self::MessageFor(start, _, body) => 1 + MESSAGE_HEAD + size_of_val(start) + body.len(),
+            Self::Message(start, _, body) => 1 + MESSAGE_HEAD + size_of_val(start.as_slice()) + body.len(),
             Self::Envelope(envelope) => 1 + envelope.len(),
         }
     }
@@ -148,7 +144,8 @@ mod tests {
 
     #[test]
     fn packets_are_as_long_as_they_say() {
-        for packet in [packet(10), RelayPacket::Message(HashRange::NONE, Bytes::from_static(&[0; 30]))] {
+        let message = |start| RelayPacket::Message(start, HashRange::NONE, Bytes::from_static(&[0; 30]));
+        for packet in [packet(10), message(None), message(Some(7))] {
             let mut out = Vec::new();
             packet.write(&mut out);
 

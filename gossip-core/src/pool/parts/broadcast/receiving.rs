@@ -10,7 +10,7 @@ use tracing::debug;
 
 use super::catalogue::Catalogue;
 use super::envelope::{DigestEntry, ENTRY_OVERHEAD, Envelope, Id, MARK, RelayedBody, Section};
-use super::message_store::truncate;
+use super::message_store::within;
 use super::missing_messages::MISSING_MAX;
 use super::outbox::RelayPacket;
 use super::seen_messages::Sighting;
@@ -70,10 +70,10 @@ impl Broadcast {
         let is_known = known.is_some();
         match Envelope::decode(payload) {
             // If it is recent, a digest will list it.
-            Some(Envelope::MessageFor(start, ..)) if start != context.swim.start() as u32 => {
+            Some(Envelope::Message(Some(start), ..)) if start != context.swim.start() as u32 => {
                 context.stats.relay_dropped += 1
             }
-            Some(Envelope::Message(range, body) | Envelope::MessageFor(_, range, body)) => {
+            Some(Envelope::Message(_, range, body)) => {
                 return self.on_relayed(context, Way { from, at, in_state: None, range }, body);
             }
             Some(Envelope::Digest(entries)) if is_known => {
@@ -204,24 +204,23 @@ impl Broadcast {
             let digest = Envelope::Digest(last.map(DigestEntry::before).collect());
             self.push(context, from, crc, RelayPacket::of(&digest));
         }
-        let mut left = ANSWER_MAX;
+        let mut fits = within(ANSWER_MAX);
         for id in ids().filter(|id| before.get(&id.instance).is_none_or(|last| id.sequence > *last)) {
             let Some(body) = self.store.body(id).cloned() else { continue };
-            let Some(rest) = left.checked_sub(body.len()) else { return };
-            left = rest;
+            if !fits(body.len()) {
+                return;
+            }
             self.push(context, from, crc, message_for(context, &node, HashRange::NONE, body));
         }
     }
 
     /// Requests messages from the member at `to`, as many as a datagram takes.
-    pub(super) fn request(&mut self, context: &mut Context, to: SocketAddr, ids: Vec<Id>) {
+    pub(super) fn request(&mut self, context: &mut Context, to: SocketAddr, ids: &Catalogue) {
         let Some((node, _)) = context.peers.at(to) else { return };
         let crc = node.understands(5);
-        let membership = self.membership(context.now());
-        let mut entries: Vec<_> =
-            membership.into_iter().chain(DigestEntry::collect(ids.into_iter())).collect();
-        entries.truncate(ENTRIES_MAX);
-        truncate(&mut entries, context.message_limit().saturating_sub(MARK.len() + 1));
+        let mut fits = within(context.message_limit().saturating_sub(MARK.len() + 1));
+        let entries = self.membership(context.now()).into_iter().chain(ids.entries());
+        let entries = entries.take(ENTRIES_MAX).take_while(|entry| fits(entry.len())).collect();
         self.push(context, to, crc, RelayPacket::of(&Envelope::Request(entries)));
     }
 

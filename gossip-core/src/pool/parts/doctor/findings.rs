@@ -1,6 +1,10 @@
 //! What a run of the doctor has shown, and what that means. A peer of memberlist answers pings and push/pulls and
 //! nothing else, so some things can't be told from here, and are said to be unknown.
 
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
 use crate::base::addr::Target;
 use crate::base::ids::ExchangeId;
 use crate::base::time::{Span, Time};
@@ -10,9 +14,6 @@ use crate::swim::explanation::PathState;
 use crate::swim::node::{Member, Node, State, Versions};
 use crate::wire::error::Refused;
 use CheckResult::{Failed, Passed, Unknown};
-use std::net::SocketAddr;
-use std::sync::Arc;
-use std::time::Duration;
 
 #[derive(Debug, Default)]
 pub(super) struct Facts {
@@ -139,9 +140,17 @@ impl Facts {
         (answered, pings().count(), pings().filter_map(|ping: &Pinged| ping.rtt).min())
     }
 
+    fn has_ack(&self) -> bool {
+        self.pings.iter().any(|ping| ping.rtt.is_some())
+    }
+
+    /// The first exchange that was answered.
+    fn answered(&self) -> Option<&Try> {
+        self.tries.iter().find(|tried| matches!(tried.end, Some((_, Ok(())))))
+    }
+
     fn talk(&self) -> Talk {
-        let answered = self.tries.iter().find(|tried| matches!(tried.end, Some((_, Ok(())))));
-        if let Some(tried) = answered {
+        if let Some(tried) = self.answered() {
             return match tried.ask {
                 Ask::Ordinary | Ask::Members => Talk::Understood,
                 Ask::Anyone => Talk::Wrong(Finding::OtherName),
@@ -155,8 +164,7 @@ impl Facts {
             ExchangeError::Connect(broken) => Talk::NoConnection { refused: broken.is_refusal() },
             ExchangeError::Closed | ExchangeError::Reset(_) => {
                 // A node that answers our datagrams knows the pool: another program took the connection.
-                let knows_us = self.pings.iter().any(|ping| ping.rtt.is_some());
-                Talk::Wrong(if knows_us { Finding::NotMemberlist } else { Finding::OtherPool })
+                Talk::Wrong(if self.has_ack() { Finding::NotMemberlist } else { Finding::OtherPool })
             }
             ExchangeError::Refused(why) => Talk::Wrong(unreadable(*why)),
             ExchangeError::RemoteError(text) => Talk::Wrong(refusal(text)),
@@ -276,8 +284,7 @@ impl Facts {
 
     fn check_talk(&self, talk: Talk) -> Check {
         let kind = CheckKind::Talk;
-        let answered = |tried: &Try| matches!(tried.end, Some((_, Ok(())))).then_some(tried.end.as_ref()?.0);
-        let took = self.tries.iter().find_map(answered);
+        let took = self.answered().and_then(|tried| Some(tried.end.as_ref()?.0));
         let detail = match talk {
             Talk::Understood => return Check { took, ..check(kind, Passed, "a ping was answered") },
             Talk::NoConnection { .. } => return check(kind, Unknown, "there is no connection"),
@@ -318,10 +325,9 @@ impl Facts {
     }
 
     fn check_udp_in(&self) -> Check {
-        let answered = self.pings.iter().any(|ping| ping.rtt.is_some());
         let (result, detail) = match (self.refused, self.heard) {
             (Some(why), _) => (Failed, format!("a datagram came and was refused: {why}")),
-            _ if answered => (Passed, "its responses arrived".to_owned()),
+            _ if self.has_ack() => (Passed, "its responses arrived".to_owned()),
             _ if self.heard_now => (Passed, "datagrams arrived, but no responses".to_owned()),
             (None, Some(ago)) => {
                 (Unknown, format!("none arrived during the check; the last one arrived {} ago", Span(ago)))

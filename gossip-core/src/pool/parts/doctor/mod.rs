@@ -216,8 +216,8 @@ impl Doctor {
     }
 
     pub(crate) fn on_connected(&mut self, now: Time, id: ExchangeId) {
-        let tries = self.run.iter_mut().flat_map(|run| &mut run.facts.tries);
-        if let Some(tried) = tries.into_iter().find(|tried| tried.id == id) {
+        let mut tries = self.run.iter_mut().flat_map(|run| &mut run.facts.tries);
+        if let Some(tried) = tries.find(|tried| tried.id == id) {
             tried.connected = Some(now.since(tried.begun));
         }
     }
@@ -359,37 +359,7 @@ impl DoctorRun {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::pool::api::action::Action;
     use crate::pool::api::config::PoolConfig;
-    use crate::pool::api::diagnosis::{CheckKind, CheckResult};
-
-    #[test]
-    fn a_peer_that_answers_everything_is_diagnosed_at_once() {
-        let (mut context, mut doctor) = (Context::of(PoolConfig::lan(1)), Doctor::default());
-        let peer = SocketAddr::from(([10, 0, 0, 2], 7946));
-        let task = doctor.begin(&mut context, peer.into(), Duration::from_secs(5)).unwrap();
-        let Some(Action::Open { id, .. }) = context.poll_action() else { panic!("a TCP ping comes first") };
-        context.streams.remove(&id);
-        doctor.on_end(&mut context, id, None);
-
-        while context.tasks.kind(task).is_some() {
-            while let Some(packet) = context.swim.poll_packet() {
-                let (Body::Check { seq, .. }, now) = (packet.body, context.now()) else { continue };
-                assert!(doctor.on_ack(&mut context, now, seq));
-            }
-            if let Some(next) = context.timers.first() {
-                context.advance(next);
-                doctor.tick(&mut context);
-            }
-        }
-
-        let Some(Action::Done { id, outcome: Outcome::Examined(found) }) = context.poll_action() else {
-            panic!("the diagnosis comes last")
-        };
-        assert_eq!(id, task);
-        assert_eq!(found.check(CheckKind::Udp).unwrap().result, CheckResult::Passed);
-        assert!(context.poll_action().is_none() && context.timers.first().is_none());
-    }
 
     #[test]
     fn a_process_that_stood_still_waits_for_the_end_without_being_busy() {

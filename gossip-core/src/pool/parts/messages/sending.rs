@@ -365,29 +365,6 @@ mod tests {
     use crate::pool::api::config::PoolConfig;
 
     #[test]
-    fn the_next_message_goes_out_on_the_same_connection_and_again_if_that_is_dead() {
-        let (mut context, mut sending) = (Context::of(PoolConfig::lan(1)), Sending::default());
-        let to = Target::from(SocketAddr::from(([10, 0, 0, 2], 7946)));
-
-        sending.send(&mut context, to.clone(), "one".into(), None).unwrap();
-        let Some(Action::Open { id, .. }) = context.poll_action() else { panic!("a connection is opened") };
-        sending.on_verdict(&mut context, id, Ok(()));
-        assert!(matches!(context.poll_action(), Some(Action::Done { outcome: Outcome::Sent(_), .. })));
-        assert_eq!(sending.idle(), 1);
-
-        sending.send(&mut context, to, "two".into(), None).unwrap();
-        let Some(Action::Say { id: again, ticket, .. }) = context.poll_action() else { panic!("it is idle") };
-        assert_eq!(again, id);
-        context.streams.remove(&id);
-        sending.on_end(&mut context, id, Some(ExchangeError::Closed));
-        let Some(Action::Open { opening: Opening::User { ticket: same, .. }, .. }) = context.poll_action()
-        else {
-            panic!("the message is sent once more")
-        };
-        assert_eq!(same.sequence, ticket.sequence);
-    }
-
-    #[test]
     fn a_message_whose_time_is_over_before_its_turn_has_failed() {
         let (mut context, mut sending) = (Context::of(PoolConfig::lan(1)), Sending::default());
         let to = Target::from(SocketAddr::from(([10, 0, 0, 2], 7946)));

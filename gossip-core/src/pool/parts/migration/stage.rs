@@ -34,8 +34,8 @@ pub(crate) struct Coordinator {
     pub(super) asked: BTreeMap<ExchangeId, NodeName>,
     /// Those that have not done what this stage is for.
     undone: BTreeSet<NodeName>,
-    /// How many have taken no step, the first, and so on; without those that are skipped.
-    by_step: [usize; 1 + Step::ALL.len()],
+    /// The members that aren't skipped, ordered by their latest steps.
+    by_step: BTreeSet<(Option<Step>, NodeName)>,
     pub(super) lost: BTreeSet<NodeName>,
     /// Version of the table of members that `peers` and `lost` were read from.
     pub(super) met: Option<u64>,
@@ -82,7 +82,7 @@ impl Coordinator {
             peers: BTreeMap::new(),
             asked: BTreeMap::new(),
             undone: BTreeSet::new(),
-            by_step: Default::default(),
+            by_step: BTreeSet::new(),
             lost: BTreeSet::new(),
             met: None,
             members_hash: 0,
@@ -98,27 +98,19 @@ impl Coordinator {
         change: impl FnOnce(&mut MigratingPeer) -> T,
     ) -> Option<T> {
         let peer = self.peers.get_mut(name)?;
-        let before = peer.place();
+        self.by_step.remove(&(peer.reached, name.clone()));
+        self.undone.remove(name);
         let changed = change(peer);
-        let (after, is_undone) = (peer.place(), peer.is_undone());
-        before.and_then(|place| self.by_step.get_mut(place)).into_iter().for_each(|count| *count -= 1);
-        after.and_then(|place| self.by_step.get_mut(place)).into_iter().for_each(|count| *count += 1);
-        if is_undone {
-            self.undone.insert(name.clone());
-        } else {
-            self.undone.remove(name);
-        }
+        self.by_step.extend((!peer.passed).then(|| (peer.reached, name.clone())));
+        self.undone.extend((!peer.passed && !peer.done).then(|| name.clone()));
         Some(changed)
     }
 
-    /// Counts all members again.
+    /// Builds the sets again that `change` keeps up to date.
     fn count(&mut self) {
-        let Self { peers, undone, by_step, .. } = self;
-        *undone = peers.iter().filter(|(_, peer)| peer.is_undone()).map(|(name, _)| name.clone()).collect();
-        *by_step = Default::default();
-        for place in peers.values().filter_map(MigratingPeer::place) {
-            by_step.get_mut(place).into_iter().for_each(|count| *count += 1);
-        }
+        let peers = || self.peers.iter().filter(|(_, peer)| !peer.passed);
+        self.undone = peers().filter(|(_, peer)| !peer.done).map(|(name, _)| name.clone()).collect();
+        self.by_step = peers().map(|(name, peer)| (peer.reached, name.clone())).collect();
     }
 
     /// Follows the member table; `lost` has the names of members that died and are looked for.
@@ -147,24 +139,27 @@ impl Coordinator {
         self.count();
     }
 
+    /// The latest step that all members have taken, this node included.
     pub(super) fn floor(&self, context: &Context) -> Option<Step> {
-        let last = self.by_step.iter().position(|count| *count > 0);
-        let last = last.map(|place| Step::ALL.get(place.checked_sub(1)?).copied());
-        last.into_iter().chain([reached(context, &self.to)]).min().flatten()
+        let own = reached(context, &self.to);
+        self.by_step.first().map_or(own, |(step, _)| own.min(*step))
     }
 
     /// How many members the migration is for, this node included.
     pub(super) fn total(&self) -> usize {
-        1 + self.by_step.iter().sum::<usize>()
+        1 + self.by_step.len()
     }
 
     pub(super) fn undone(&self) -> impl Iterator<Item = &NodeName> {
         self.undone.iter()
     }
 
+    fn has_lost_members(&self) -> bool {
+        !self.lost.is_empty() && !self.options.without_lost
+    }
+
     pub(super) fn others_are_done(&self) -> bool {
-        let lost = !self.lost.is_empty() && !self.options.without_lost;
-        !lost && self.undone.is_empty()
+        !self.has_lost_members() && self.undone.is_empty()
     }
 
     /// The stage that follows, if this one is complete.
@@ -206,8 +201,7 @@ impl Coordinator {
             return;
         }
         for peer in self.peers.values_mut() {
-            (peer.done, peer.again) = (false, Time::ZERO);
-            peer.trouble = None;
+            (peer.done, peer.again, peer.trouble) = (false, Time::ZERO, None);
         }
         self.count();
     }
@@ -223,10 +217,12 @@ impl Coordinator {
         if !self.asked.is_empty() {
             return false;
         }
-        let lost = !self.lost.is_empty() && !self.options.without_lost;
         // News that is still in progress would only fill the report.
         let settles = self.peers.values().any(|peer| peer.trouble == Some(Trouble::Disagrees));
-        !settles && (lost || self.own_trouble.is_some() || self.peers.values().any(MigratingPeer::blocks))
+        !settles
+            && (self.has_lost_members()
+                || self.own_trouble.is_some()
+                || self.peers.values().any(MigratingPeer::blocks))
     }
 
     pub(super) fn report(&self, context: &Context) -> MigrationReport {
@@ -279,18 +275,9 @@ impl MigrationStage {
 }
 
 impl MigratingPeer {
-    fn is_undone(&self) -> bool {
-        !self.done && !self.passed
-    }
-
     /// Whether it blocks the migration, however often it is asked.
     pub(super) fn blocks(&self) -> bool {
         !self.passed && self.trouble.as_ref().is_some_and(Trouble::is_final)
-    }
-
-    /// Where it counts in `by_step`.
-    fn place(&self) -> Option<usize> {
-        (!self.passed).then(|| self.reached.map_or(0, |step| step as usize))
     }
 
     /// What to ask it for: as far as the others are, step by step.
