@@ -1,10 +1,8 @@
 //! The sans-I/O machines of one pool, and how to drive them.
 //!
-//! A [`Machine`](machine::Machine) is the membership of one node in one pool; an
-//! [`Exchange`](exchange::Exchange) is one TCP conversation of it. Both hold no socket,
-//! clock, thread or lock: time, randomness and bytes come in as arguments, what is to be
-//! done comes out as values. The runtime and the simulator are two hosts of the same
-//! machines.
+//! A [`Machine`](machine::Machine) is one node's membership in one pool, and an [`Exchange`](exchange::Exchange) is one
+//! of its TCP connections. Neither has a socket, clock, thread or lock: they take time, randomness and bytes as
+//! arguments, and return what must be done. The runtime and the simulator are two hosts of the same machines.
 //!
 //! # The contract
 //!
@@ -15,22 +13,25 @@
 //! ```text
 //!  1. something arrives        handle_packet · handle_exchange · handle_reply · handle_verdict · handle_relabelled · accept · a command
 //!     or time passes           handle_timeout
-//!  2. send what is to be sent  while let Some(to) = poll_transmit(now, &mut buffer) { .. }
-//!  3. do what is to be done    while let Some(action) = poll_action() { .. }
+//!  2. send the datagrams       while let Some(to) = poll_transmit(now, &mut buffer) { .. }
+//!  3. perform the actions      while let Some(action) = poll_action() { .. }
 //!     repeat 2 and 3 until both have nothing left
 //!  4. sleep until              poll_timeout()
 //! ```
 //!
-//! An exchange that is over or dropped leaves its [`Traffic`](exchange::traffic::Traffic), handed over by
-//! `handle_traffic`: it is counted and changes nothing else. Every `Deliver` is answered once, by
-//! `handle_verdict`, as soon as the application has taken the message or has not. A host that can
-//! serve no more connections asks for room by `make_room`.
+//! When an exchange has ended or is dropped, the host passes its [`Traffic`](exchange::traffic::Traffic) to
+//! `handle_traffic`, which only counts it. The host calls `handle_verdict` once for each `Deliver`, as soon as the
+//! application has accepted or refused the message. If it can't serve another connection, it calls `make_room`.
 //!
-//! Further promises, each with a test: `now` may stand still, and an older one is taken
-//! for the latest seen; after `handle_timeout(now)` and a drain, `poll_timeout` is later
-//! than `now`; bad input from the network changes nothing but a counter; every `Ask` is
-//! settled exactly once, by a reply or at its deadline; every `TaskId` gets exactly one
-//! `Done`; every `Resolve` is answered by `set_seeds`, every `Relabel` by `handle_relabelled`; a datagram that changes nothing allocates nothing.
+//! The host also answers every `Resolve` with `set_seeds`, and every `Relabel` with `handle_relabelled`. The machine
+//! promises:
+//!
+//! - `now` may stand still. An earlier time counts as the latest one seen.
+//! - After `handle_timeout(now)` and a drain, `poll_timeout` is later than `now`.
+//! - Invalid input from the network changes nothing except a counter.
+//! - Every `Ask` is settled exactly once, by a reply or at its deadline.
+//! - Every `TaskId` gets exactly one `Done`.
+//! - A datagram that changes nothing allocates nothing.
 
 // The names say what most items are. Comments give reasons, units and sources.
 #![allow(missing_docs)]
@@ -47,6 +48,6 @@ pub mod fuzz;
 pub mod machine;
 mod parts;
 
-// By these paths, too, programs name them.
+// Released programs use these paths.
 pub use api::{action, config, diagnosis, error, joined, keys, metric_label, migration, stats};
 pub use exchange::own_state;

@@ -1,4 +1,4 @@
-//! What a machine wants done: streams opened, the application told or asked.
+//! Actions for the host of a machine: open a connection, notify the application, or ask it a question.
 
 pub mod kinds;
 
@@ -24,46 +24,43 @@ use crate::wire::message::Ticket;
 /// One thing the host of a machine must do.
 #[derive(Debug)]
 pub enum Action {
-    /// Connect to `to` and run an outbound exchange that opens with `opening`. Its news
-    /// come back through `handle_exchange`, at last exactly one `Finished` or `Failed`.
-    /// `deadline` is for connecting and writing, and for all of a ping.
+    /// Connect to `to` and run an outbound exchange that begins with `opening`. Pass its news to `handle_exchange`; the
+    /// last is one `Finished` or `Failed`. `deadline` applies to connecting and writing, and to the whole of a ping.
     Open { id: ExchangeId, to: Target, opening: Opening, deadline: Time },
-    /// The inbound push/pull `id` may answer with this state, as it was before the remote one was merged.
+    /// Respond to the inbound push/pull `id` with this state, which doesn't include the peer's state yet.
     Answer { id: ExchangeId, state: OwnState },
-    /// Send one more message on the resting exchange `id`, by `Exchange::handle_message`. Its answer must be
-    /// here before `deadline`.
+    /// Send another message on the idle exchange `id` with `Exchange::handle_message`. The response must arrive before
+    /// `deadline`.
     Say { id: ExchangeId, message: Bytes, ticket: Ticket, deadline: Time },
-    /// Tell the peer of the inbound exchange `id` what became of its message, by
-    /// `Exchange::handle_verdict`. If it `rests`, it then waits for the next message.
+    /// Send the verdict on a message to the peer of the inbound exchange `id`, with `Exchange::handle_verdict`. If
+    /// `rests` is set, the exchange then waits for the next message.
     Settle { id: ExchangeId, verdict: Verdict, rests: bool },
-    /// Answer the step that the inbound exchange `id` was asked for, or refuse its push/pull with a reason,
-    /// by `Exchange::handle_reply`.
+    /// Respond to a migration step or a map message on the inbound exchange `id`, or refuse its push/pull with a
+    /// reason. Use `Exchange::handle_reply`.
     Reply { id: ExchangeId, answer: Bytes },
-    /// Speak and accept as these labels say from now on, by `Machine::set_labels`, and say through
-    /// `Machine::handle_relabelled` whether that was possible.
+    /// Change the labels with `Machine::set_labels`, and report the result with `Machine::handle_relabelled`.
     Relabel { labels: Labels },
-    /// A command that takes long has come so far.
+    /// The progress of a migration.
     Progress { id: TaskId, progress: MigrationProgress },
-    /// Let the exchange `id`, which rests, end once all is written, by `Exchange::handle_finish`.
+    /// End the idle exchange `id` once everything is written, with `Exchange::handle_finish`.
     Finish { id: ExchangeId },
-    /// Close the exchange `id` without another word.
+    /// Close the exchange `id` without sending anything more.
     Drop { id: ExchangeId },
-    /// Look up the seeds of the configuration, and answer with `set_seeds`, whatever was found.
+    /// Resolve the configured seeds, and call `set_seeds` even if none was resolved.
     Resolve,
-    /// Tell the application; no answer is expected.
+    /// Notify the application.
     Tell(Notice),
-    /// Tell the application of a message, and say through `Machine::handle_verdict` whether it
-    /// took it: the sender waits for that.
+    /// Deliver a message to the application, and report with `Machine::handle_verdict` whether it was accepted. The
+    /// sender waits for that.
     Deliver { id: ExchangeId, message: UserMessage },
-    /// Ask the application; the answer comes back through `handle_reply`. After `deadline` it comes too
-    /// late: the default has been taken.
+    /// Ask the application, and pass its answer to `handle_reply`. After `deadline` the default applies.
     Ask { id: AskId, question: Question, deadline: Time },
     /// A command has completed, exactly once for each `TaskId`.
     Done { id: TaskId, outcome: Outcome },
 }
 
 impl Action {
-    /// What this is to an exchange under way, and to which; `None` if it is something else.
+    /// Converts this action into an input for a running exchange, if it is one.
     pub fn into_exchange(self) -> Option<(ExchangeId, ExchangeInput)> {
         Some(match self {
             Self::Answer { id, state } => (id, ExchangeInput::State(state)),
@@ -172,7 +169,7 @@ pub struct UserMessage {
 pub struct Origin {
     /// The member that broadcast it.
     pub node: NodeName,
-    /// A random number that this member took at its start.
+    /// A random number that the member chose at its start.
     pub instance: u64,
     /// Counts its broadcasts since then, from 1.
     pub sequence: u64,
@@ -184,11 +181,12 @@ pub struct Origin {
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub enum Question {
-    /// Your state for a push/pull, perhaps that of a join? Default: the published one.
+    /// The application's state for a push/pull; `join` says whether that is part of a join. Default: the published
+    /// state.
     LocalState { join: bool },
     /// May this node be a member? Default: no.
     AdmitAlive(Member),
-    /// May we merge with these nodes? Default: no.
+    /// May this node merge with these nodes? Default: no.
     AdmitMerge(Vec<Member>),
     /// May this silent node be pinged over TCP? Default: yes.
     AllowStreamPing(NodeName),
@@ -201,8 +199,7 @@ impl Question {
     }
 }
 
-/// The application's answer to a question. One that does not fit the question counts as
-/// [`Refuse`](Self::Refuse).
+/// The application's answer to a question. An answer of the wrong kind counts as [`Refuse`](Self::Refuse).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
     State(Bytes),
@@ -227,21 +224,21 @@ pub struct Asks {
 #[derive(Debug)]
 pub enum Outcome {
     Join(JoinReport),
-    /// The goodbye was sent as often as it should be, or there is no other member.
+    /// The members have been notified of the leave, or there is no other member.
     Left,
     /// The update was sent as often as it should be, or there is no other member.
     Updated,
     /// The ping was answered after this time.
     Pinged(Duration),
     Examined(Box<Diagnosis>),
-    /// A reliable message arrived, as certainly as this says.
+    /// A reliable message was delivered.
     Sent(Delivery),
     Migrated(Box<MigrationReport>),
-    /// The time given ran out; for leave and update, what was announced stays announced.
+    /// The timeout expired. A leave or an update still takes effect.
     TimedOut,
-    /// A stream did not do its work.
+    /// An exchange over TCP failed.
     Failed(ExchangeError),
-    /// The application's leave or the end of the machine overtook the command.
+    /// The command was cancelled by its caller, by a leave or a join, or by the end of the pool.
     Cancelled,
 }
 

@@ -1,4 +1,4 @@
-//! Whether a configuration can work, and what the rules take from it.
+//! Validates a configuration, and derives the settings of the membership protocol from it.
 
 use crate::base::config_error::{ConfigError, Problems};
 use crate::base::keys;
@@ -9,7 +9,7 @@ use crate::pool::api::keys::KEYS;
 use crate::pool::api::metric_label;
 use crate::swim::tuning::{Guards, Tuning};
 
-/// A pool's configuration, found possible. What machines are made of.
+/// A valid configuration, from which a machine can be created.
 #[derive(Debug, Clone)]
 pub struct CheckedPool {
     pub(crate) config: PoolConfig,
@@ -25,8 +25,7 @@ impl CheckedPool {
         &self.tuning
     }
 
-    /// The second framing that the pool answers to, if it has one: its other label, or none where
-    /// labels are removed in front of it.
+    /// The pool's second framing, if it has one: its other label, or the bare framing if a proxy removes labels.
     pub fn other_framing(&self) -> Option<Framing> {
         match self.config.framing {
             Framing::Prefix => None,
@@ -37,8 +36,7 @@ impl CheckedPool {
 }
 
 impl PoolConfig {
-    /// Checks every value, and how they fit together; the error lists everything that
-    /// cannot work, each with its value and the rule.
+    /// Checks every value, and their combinations. The error lists each invalid value with the rule that it breaks.
     pub fn check(self) -> Result<CheckedPool, ConfigError> {
         let mut problems = Problems::default();
         keys::check(KEYS, &self, &mut problems);
@@ -61,7 +59,7 @@ impl PoolConfig {
         Ok(CheckedPool { config: self, tuning })
     }
 
-    /// A label pool has one in its framing, a bare pool none, a prefix pool may have one.
+    /// A label pool has its label in the framing, a bare pool has no label, and a prefix pool may have one.
     fn check_labels(&self, problems: &mut Problems) {
         let set_twice = match &self.framing {
             Framing::Prefix => None,

@@ -1,7 +1,7 @@
 //! The configuration of one pool: identity, wire, protocol numbers, limits.
 //!
-//! A plain struct: start from a preset, change fields, hand it to `register_pool`.
-//! Nothing takes effect before [`PoolConfig::check`] has found every value possible.
+//! Start from a preset, change fields, and pass the result to `register_pool`, which validates it with
+//! [`PoolConfig::check`].
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -51,17 +51,16 @@ pool_config! {
     /// for members that already do. For a bare or label pool it is a second framing. On a running pool, call
     /// `Pool::accept_label`.
     next_label: Option<Bytes> = None,
-    /// The label from which the cluster is moving: it is still accepted. On the running
-    /// pool: `Pool::speak_label`.
+    /// The cluster's previous label, which the pool still accepts. On a running pool, call `Pool::speak_label`.
     former_label: Option<Bytes> = None,
     /// Set this if a proxy removes labels from incoming traffic. Packets without a label are then accepted, and
     /// packets with one are refused. A label pool then counts as the port's only bare pool.
     skip_inbound_label_check: bool = false,
     /// AES keys, primary first; empty leaves the pool unencrypted. A key holder is trusted entirely.
     keyring: Keyring = Keyring::default(),
-    /// With keys: refuse clear text. Off only while a cluster moves to encryption.
+    /// If there are keys, refuse unencrypted traffic. Turn this off only while enabling encryption.
     gossip_verify_incoming: bool = true,
-    /// With keys: encrypt. Off only while a cluster moves to encryption.
+    /// If there are keys, encrypt. Turn this off only while enabling encryption.
     gossip_verify_outgoing: bool = true,
     /// Whose requests to change keys, encryption or label this node follows (`Pool::migrate`). Default: those
     /// of members that have a key.
@@ -73,9 +72,9 @@ pool_config! {
     /// Version of the application's own protocol that this node speaks. Nodes whose ranges
     /// do not overlap exchange no state.
     delegate_protocol_version: u8 = 0,
-    /// The lowest version of it that this node understands.
+    /// The lowest version of the application's protocol that this node understands.
     delegate_protocol_min: u8 = 0,
-    /// The highest.
+    /// The highest version of the application's protocol that this node understands.
     delegate_protocol_max: u8 = 0,
 
     /// Metadata announced at the start, at most 512 bytes.
@@ -84,8 +83,8 @@ pool_config! {
     /// The time between probes. Each probe checks one member, so this determines how fast failures are
     /// detected. Zero turns probing off, and dead nodes then stay listed.
     probe_interval: Duration = Duration::from_secs(1),
-    /// How long a direct ack may take before others are asked: a high percentile of the
-    /// network's round-trip time. Shorter than the interval, else there is no time to ask.
+    /// How long to wait for a direct ack before other members are asked to probe. Use a high percentile of the
+    /// network's round-trip time. It should be shorter than `probe_interval`, to leave time for the indirect probes.
     probe_timeout: Duration = Duration::from_millis(500),
     /// How many members are asked to probe a silent one.
     indirect_checks: usize = 3,
@@ -150,7 +149,7 @@ pool_config! {
     broadcast_queue_depth: usize = 1024,
     /// The maximum number of messages queued for the delegate. Further ones are dropped and counted.
     message_queue_depth: usize = 4096,
-    /// How long a delegate may take to answer a question before its default is taken.
+    /// How long to wait for a delegate's answer to a question before the default is used.
     query_timeout: Duration = Duration::from_secs(1),
 
     /// Up to 16 labels that are added to this pool's metrics, to distinguish nodes if the collector doesn't.
@@ -183,12 +182,12 @@ impl PoolConfig {
         self.cidrs_allowed.is_empty() || self.cidrs_allowed.iter().any(|network| network.contains(&ip))
     }
 
-    /// Whether there are rounds of gossip. Without them, news travels beside pings and acks.
+    /// Whether there are rounds of gossip. Without them, updates are sent with pings and acks.
     pub(in crate::pool) const fn gossips(&self) -> bool {
         !self.gossip_interval.is_zero() && self.gossip_nodes > 0
     }
 
-    /// memberlist's preset for wide-area networks: slower, more patient.
+    /// memberlist's preset for wide-area networks, with longer intervals and timeouts.
     pub fn wan(id: u8) -> Self {
         Self {
             tcp_timeout: Duration::from_secs(30),
@@ -216,14 +215,14 @@ impl PoolConfig {
             gossip_interval: Duration::from_millis(100),
             gossip_to_the_dead_time: Duration::from_secs(15),
             reconnect_interval: Duration::from_secs(10),
-            // Ours: the default answer must come while a stream of `tcp_timeout` still waits for it.
+            // Not in memberlist. The default answer must apply before the peer's `tcp_timeout` expires.
             query_timeout: Duration::from_millis(500),
             ..Self::lan(id)
         }
     }
 }
 
-/// Who this node is in the pool.
+/// This node's name and address in the pool.
 #[derive(Debug, Clone)]
 pub struct Identity {
     pub name: NodeName,

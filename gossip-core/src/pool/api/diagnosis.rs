@@ -1,4 +1,4 @@
-//! What a doctor has found about the way to a peer, for programs and in plain words.
+//! The results of the doctor, as values and as text.
 
 use std::fmt;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::swim::node::Member;
 #[non_exhaustive]
 pub struct Diagnosis {
     pub target: Target,
-    /// What this node knows of it, if it is a member.
+    /// The target's entry in the member list, if it has one.
     pub member: Option<Member>,
     pub took: Duration,
     pub checks: Vec<Check>,
@@ -28,7 +28,7 @@ impl Diagnosis {
         self.findings == [Finding::Healthy]
     }
 
-    /// Its address was looked up first, for so long.
+    /// Adds the check of the name resolution, which `took` this long.
     #[cfg(feature = "net")]
     pub(crate) fn looked_up(&mut self, took: Duration) {
         let detail = format!("found {}", self.target.addr);
@@ -42,16 +42,16 @@ impl Diagnosis {
     }
 }
 
-/// One thing that a doctor tried.
+/// One check of the doctor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Check {
     pub kind: CheckKind,
     pub result: CheckResult,
-    /// How long it took; `None` if that means nothing, as after a silence.
+    /// How long it took; `None` if there was no response or nothing to measure.
     pub took: Option<Duration>,
     pub os_errno: Option<i32>,
-    /// What happened, in words with numbers.
+    /// A description of what happened.
     pub detail: String,
 }
 
@@ -67,7 +67,7 @@ named! {
 }
 
 named! {
-    /// What a doctor tries.
+    /// The kinds of checks.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
     #[non_exhaustive]
     #[repr(u8)]
@@ -75,15 +75,15 @@ named! {
         Lookup = 0 => "lookup",
         /// The operating system accepts datagrams for the peer.
         Send = 1 => "send",
-        /// TCP connections from here to there.
+        /// TCP connections from this node to the peer.
         TcpOut = 2 => "tcp_out",
-        /// A ping on such a connection is understood and answered: pool, label, keys, name.
+        /// The peer answers a TCP ping, so pool, label, keys and name match.
         Talk = 3 => "talk",
         /// TCP connections from the peer, if any have arrived.
         TcpIn = 4 => "tcp_in",
-        /// Small datagrams there and back.
+        /// Small datagrams in both directions.
         Udp = 5 => "udp",
-        /// Datagrams of the full size (`udp_buffer_size`) there, small ones back.
+        /// Datagrams of `udp_buffer_size` to the peer, and small ones back.
         UdpFull = 6 => "udp_full",
         /// Datagrams from the peer, if any have arrived.
         UdpIn = 7 => "udp_in",
@@ -99,7 +99,7 @@ named! {
 macro_rules! findings {
     ($($number:literal $variant:ident $name:literal $text:literal)+) => {
         named! {
-            /// A conclusion. As text: a sentence that says what it means and what to look at.
+            /// A conclusion. It prints as a sentence that says what is wrong and what to check.
             #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
             #[non_exhaustive]
             #[repr(u8)]
@@ -131,10 +131,10 @@ findings! {
          port"
     6 TcpSilent "tcp_silent"
         "a tcp connection is established, but nothing answers on it: the process is paused or hangs, or a proxy \
-         took the connection"
+         accepted the connection"
     7 UdpOutBlocked "udp_out_blocked"
-        "udp from here to there is blocked: its datagrams arrive here, ours get no answer; check this \
-         host's outgoing and its incoming firewall"
+        "udp from here to there is blocked: the peer's datagrams arrive, but pings get no response; check \
+         outgoing rules on this host and incoming rules on the peer"
     8 UdpBlocked "udp_blocked"
         "udp between here and there is blocked, in one direction or both: run the doctor there too, and \
          check both firewalls for udp on the ports of both"
@@ -144,24 +144,24 @@ findings! {
     11 LargeDatagramsLost "large_datagrams_lost"
         "small datagrams arrive there, large ones do not: lower udp_buffer_size below the path's mtu, or \
          let fragments pass"
-    12 LabelMismatch "label_mismatch" "it has no label and this pool has one: give both the same"
+    12 LabelMismatch "label_mismatch" "this pool has a label and the peer does not: give both the same label"
     13 OtherPool "other_pool"
-        "it closes the connection without a response: it has another label, no pool of this id and framing, or \
+        "the peer closes the connection without a response: it has another label, no pool of this id and framing, or \
          allows no connections from here"
-    14 KeyMismatch "key_mismatch" "its key differs from this pool's: compare the keyrings"
+    14 KeyMismatch "key_mismatch" "the peer's key differs from this pool's: compare the keyrings"
     15 KeysMissingHere "keys_missing_here"
-        "it encrypts and this pool does not: give this pool the cluster's keys"
-    16 KeysMissingThere "keys_missing_there" "this pool encrypts and it does not: give it the cluster's keys"
+        "the peer encrypts and this pool does not: give this pool the cluster's keys"
+    16 KeysMissingThere "keys_missing_there" "this pool encrypts and the peer does not: give the peer the cluster's keys"
     17 NotMemberlist "not_memberlist" "something other than a memberlist node answers on that port"
     18 OtherName "other_name" "a node with a different name answers at that address: the member has moved or is gone"
     19 VersionMismatch "version_mismatch"
-        "it has no protocol version in common with this node: update the older program"
+        "the peer has no protocol version in common with this node: update the older program"
     20 DatagramsRefused "datagrams_refused"
-        "its datagrams arrive and cannot be read: its label, keys or pool differ from this node's"
+        "the peer's datagrams arrive but cannot be read: its label, keys or pool differ from this node's"
     21 NotAllowed "not_allowed"
-        "its address is outside cidrs_allowed, so its packets are ignored: allow its network"
+        "the peer's address is outside cidrs_allowed, so its packets are ignored: allow its network"
     22 NotListed "not_listed"
-        "it answers and does not list this node as a member: its application or its cidrs_allowed refuses \
+        "the peer responds but does not list this node as a member: its application or its cidrs_allowed refuses \
          this node, or it knows the name at another address; look at its log, then join again"
     23 AddressLost "address_lost"
         "this host no longer has its advertised address: restore it, or set \

@@ -10,7 +10,7 @@ pub enum CommandError {
     TooLarge { what: &'static str, size: usize, limit: usize },
     #[error("broadcast queue is full ({limit} waiting); try again when some have been sent")]
     QueueFull { limit: usize },
-    /// The message begins like the envelope of a relayed broadcast, and would be taken for one.
+    /// The message begins like a relayed broadcast, and would be mistaken for one.
     #[error(
         "message begins with f7 72 6c 79, which marks relayed broadcasts; put another byte in front of it"
     )]
@@ -28,10 +28,10 @@ pub enum CommandError {
     /// The doctor is already running in this pool.
     #[error("the doctor is already running in this pool; wait until it is done")]
     DoctorBusy,
-    /// This node or another one is running a migration.
-    #[error("a migration is under way in this pool; wait until it has ended, a minute after its last step")]
+    /// This node or another one is running a migration, or an interrupted change of label must be completed first.
+    #[error("a migration is under way in this pool; complete it, or wait a minute after its last step")]
     MigrationBusy,
-    #[error("pool is not encrypted; move it to encryption first")]
+    #[error("pool is not encrypted; migrate to encryption first")]
     NotEncrypted,
     #[error("pool is encrypted with another key; change the key instead")]
     AlreadyEncrypted,
@@ -40,7 +40,7 @@ pub enum CommandError {
     /// This node's address is outside the allowed networks.
     #[error("this node's own address {0} is outside of cidrs_allowed")]
     OwnAddressNotAllowed(std::net::SocketAddr),
-    /// The keyring did not take the change.
+    /// The keyring refused the change.
     #[error(transparent)]
     Keyring(#[from] crate::wire::keyring::KeyringError),
 }
@@ -49,7 +49,7 @@ fn advice(what: &str) -> &'static str {
     if what == "broadcast" { "; the shared map (map_size) holds values of up to 1 MiB" } else { "" }
 }
 
-/// Refuses what is longer than it may be.
+/// Refuses a `size` above the `limit`.
 pub(in crate::pool) fn fits(what: &'static str, size: usize, limit: usize) -> Result<(), CommandError> {
     if size > limit { Err(CommandError::TooLarge { what, size, limit }) } else { Ok(()) }
 }

@@ -1,4 +1,4 @@
-//! What became of the seeds of a join.
+//! The result of a join, for each seed.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;

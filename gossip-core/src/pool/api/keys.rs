@@ -1,5 +1,4 @@
-//! The table of a pool's configuration keys: what is checked, what the bindings set by
-//! name, what the manual prints.
+//! The table of a pool's configuration keys. Validation, the bindings and the manual all use it.
 
 use bytes::Bytes;
 

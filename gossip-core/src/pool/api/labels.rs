@@ -8,14 +8,14 @@ use crate::wire::budget::Budget;
 use crate::wire::onion::Wire;
 use crate::wire::step::Step;
 
-/// The labels of a pool; empty ones stand for none on the wire.
+/// The labels of a pool. An empty label means that no label is sent.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Labels {
-    /// Under which it speaks.
+    /// The label with which the pool sends.
     pub own: Bytes,
-    /// Which it accepts, too, and speaks to those who speak it.
+    /// A label that it also accepts, and uses for peers that already send with it.
     pub next: Option<Bytes>,
-    /// Which it still accepts.
+    /// The previous label, which it still accepts.
     pub former: Option<Bytes>,
 }
 

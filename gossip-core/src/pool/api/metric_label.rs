@@ -2,11 +2,11 @@
 
 use crate::base::config_error::Problems;
 
-/// Labels that metrics have themselves.
+/// The names of built-in labels.
 pub const RESERVED: [&str; 9] =
     ["pool", "listener", "reason", "queue", "copy", "outcome", "node_state", "le", "quantile"];
 
-/// The most labels of one pool: each of them stands on each of its lines.
+/// The most labels of one pool. Each is repeated on every line of its metrics.
 const LABELS_MAX: usize = 16;
 
 /// The longest name or value, in bytes.
@@ -18,15 +18,14 @@ pub(in crate::pool) fn parse(text: &str) -> Result<(String, String), String> {
     Ok((name.trim().to_owned(), value.trim().to_owned()))
 }
 
-/// Notes the labels that a metric cannot carry.
+/// Adds a problem for each invalid label.
 pub(in crate::pool) fn check(labels: &[(String, String)], problems: &mut Problems) {
     let mut refuse = |broken, value, rule: &str| problems.refuse(broken, "metric_labels", value, rule);
     let rule = format!("must be at most {LABELS_MAX}");
     refuse(labels.len() > LABELS_MAX, format!("{} labels", labels.len()), &rule);
     for (place, (name, value)) in labels.iter().enumerate().take(LABELS_MAX) {
         let quoted = || format!("{name:?}");
-        let rule =
-            "must be named with letters, digits and underscores, neither a digit nor two underscores first";
+        let rule = "must be named with letters, digits and underscores, and not begin with a digit or two underscores";
         refuse(!is_name(name), quoted(), rule);
         let is_reserved = RESERVED.contains(&name.as_str());
         refuse(is_reserved, quoted(), "must not have the name of a built-in label");
@@ -39,7 +38,7 @@ pub(in crate::pool) fn check(labels: &[(String, String)], problems: &mut Problem
     }
 }
 
-/// Whether Prometheus takes this as the name of a label; two underscores are its own.
+/// Whether this is a valid label name for Prometheus, which reserves the prefix of two underscores.
 fn is_name(name: &str) -> bool {
     let letters = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
     letters

@@ -1,9 +1,8 @@
-//! What moves a whole cluster: to another key, to encryption, to another label.
+//! Migrations of a whole cluster: to another key, to encryption, or to another label.
 //!
-//! Three steps, each taken by every member before anyone takes the next: *accept* the new beside
-//! the old, *speak* the new, *require* it. A member between two steps understands
-//! all others and is understood, so a migration may stop at any moment, and be taken up again by
-//! any member.
+//! A migration has three steps: *accept* the new key or label as well as the old one, *speak* (send with) the new one,
+//! and *require* it. Every member takes a step before any takes the next. Members that are one step apart can
+//! communicate, so a migration may stop at any moment, and any member can resume it.
 
 use bytes::Bytes;
 
@@ -21,7 +20,7 @@ pub enum Migration {
     /// Turns encryption on. The key is never sent, so every member must already have it, with
     /// `gossip_verify_incoming` and `gossip_verify_outgoing` off.
     Encryption(Key),
-    /// To this label, empty for none.
+    /// Changes the label. An empty label removes it.
     Label(Bytes),
 }
 
@@ -34,7 +33,7 @@ impl Migration {
         }
     }
 
-    /// The key that it leads to.
+    /// The new key, unless this changes the label.
     pub(in crate::pool) const fn key(&self) -> Option<&Key> {
         match self {
             Self::Key(key) | Self::Encryption(key) => Some(key),
@@ -42,7 +41,7 @@ impl Migration {
         }
     }
 
-    /// Whether members that do not hold its key are sent it.
+    /// Whether the key is sent to members that don't have it.
     pub(in crate::pool) const fn sends_key(&self) -> bool {
         matches!(self, Self::Key(key) if !key.is_never_sent())
     }
@@ -73,11 +72,11 @@ impl Default for MigrationOptions {
 pub struct MigrationProgress {
     pub step: Step,
     pub member: NodeName,
-    /// Why it has not taken the step yet; `None`: it has.
+    /// Why the member has not taken the step yet, or `None` if it has.
     pub trouble: Option<Trouble>,
     /// How many members have taken the step, this node included.
     pub done: usize,
-    /// How many there are, without those that are skipped.
+    /// The number of members, without those that are skipped.
     pub total: usize,
 }
 
@@ -102,13 +101,13 @@ impl MigrationReport {
         self.missing.is_empty() && self.reached == Some(self.until)
     }
 
-    /// The step that was not taken by all.
+    /// The first step that some members have not taken.
     pub fn step(&self) -> Step {
         Step::after(self.reached).unwrap_or(Step::Require)
     }
 }
 
-/// A sentence for people: how far it came, and who is missing.
+/// Says how far the migration came, and which members block it.
 impl std::fmt::Display for MigrationReport {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let kind = self.kind.name();
@@ -158,7 +157,7 @@ pub enum Trouble {
 }
 
 impl Trouble {
-    /// The stable word for its kind.
+    /// A stable name for the kind of trouble.
     pub const fn name(&self) -> &'static str {
         match self {
             Self::Waiting => "waiting",

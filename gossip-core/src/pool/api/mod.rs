@@ -1,4 +1,4 @@
-//! What a pool's host and application hand in and get back: plain types, which know no machine.
+//! The plain types that a pool exchanges with its host and its application. They don't depend on the machine.
 
 pub mod action;
 pub mod check;

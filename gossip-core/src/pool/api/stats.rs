@@ -30,7 +30,7 @@ pub struct Stats {
     pub streams_connected: u64,
     /// Bytes handed to connections, all layers included, counted when each has ended.
     pub stream_bytes_sent: u64,
-    /// Bytes read from connections, behind the pool's prefix, counted when each has ended.
+    /// Bytes read from connections, without the pool's prefix, counted when each has ended.
     pub stream_bytes_received: u64,
     /// Streams that failed, both directions.
     pub streams_failed: u64,
@@ -38,11 +38,11 @@ pub struct Stats {
     pub streams_failed_by: [u64; ExchangeError::REASONS.len()],
     /// Incoming connections that were closed to make room for new ones.
     pub streams_crowded_out: u64,
-    /// Reliable messages that the receiver's application has taken.
+    /// Reliable messages that the receiver's application has accepted.
     pub sends_acknowledged: u64,
-    /// Reliable messages after which the receiver closed normally, silently.
+    /// Reliable messages after which the receiver closed the connection normally, without an acknowledgement.
     pub sends_closed: u64,
-    /// Reliable messages that the receiver's application did not take.
+    /// Reliable messages that the receiver's application refused.
     pub sends_not_taken: u64,
     /// Reliable messages that did not arrive, or are not known to have, for another reason.
     pub sends_failed: u64,
@@ -50,20 +50,20 @@ pub struct Stats {
     pub sends_reused: u64,
     /// Reliable messages sent again because their connection failed.
     pub sends_retried: u64,
-    /// Reliable messages that the application took and whose senders waited for that.
+    /// Received reliable messages that the application accepted, if their senders waited for that.
     pub messages_taken: u64,
-    /// Those that it did not take.
+    /// Received reliable messages that were refused.
     pub messages_not_taken: u64,
     /// Copies of reliable messages that were not delivered because they were, or might have been, repetitions.
     pub messages_repeated: u64,
     pub steps_taken: u64,
-    /// Steps that it was asked for and refused.
+    /// Migration steps that this node refused.
     pub steps_refused: u64,
     /// Push/pulls completed, both directions.
     pub push_pulls: u64,
     /// The duration of push/pulls that this node started, including failed ones.
     pub push_pull_duration: Histogram<Seconds>,
-    /// Bytes of our own state as last sent: compressed and encrypted (gauge).
+    /// Bytes of this node's state as last sent: compressed and encrypted (gauge).
     pub local_state_bytes: u64,
     /// Bytes of the states received, as they came: compressed and encrypted.
     pub remote_state_size: Histogram<Bytes>,
@@ -74,23 +74,23 @@ pub struct Stats {
     pub push_pulls_refused: u64,
     /// States not merged: no protocol version that all nodes would understand.
     pub merges_incompatible: u64,
-    /// States not merged: the application forbade it, or did not answer.
+    /// States not merged: the application refused them, or did not answer.
     pub merges_refused: u64,
     /// States not merged: the exchange ended before they could be answered.
     pub merges_abandoned: u64,
     /// Questions the application did not answer in time.
     pub asks_expired: u64,
-    /// Answers of the application that came too late, or about facts that newer ones had replaced.
+    /// Answers of the application that came too late, or concerned an announcement that a newer one had replaced.
     pub replies_late: u64,
     /// Announcements dropped because too many were waiting for `notify_alive`.
     pub verdicts_overflowed: u64,
     /// Broadcasts of the application dropped, because there was no other member.
     pub broadcasts_unheard: u64,
-    /// Copies of relayed broadcasts sent: the own, those passed on, those that others had missed.
+    /// Copies of relayed broadcasts sent: this node's own, forwarded ones, and repairs.
     pub relay_sent: u64,
     /// Copies of relayed broadcasts received.
     pub relay_received: u64,
-    /// Those of them that had been here before.
+    /// Received copies that were duplicates.
     pub relay_duplicates: u64,
     /// Relayed broadcasts that arrived only on request, or by push/pull.
     pub relay_repaired: u64,
@@ -126,8 +126,8 @@ pub struct Stats {
     pub members_returned: u64,
     /// Lost members forgotten because too many were remembered.
     pub lost_overflowed: u64,
-    /// Things not done because a bounded table of the machine was full; the sum of
-    /// `verdicts_overflowed`, `lost_overflowed` and the rules' own.
+    /// Items dropped because a table was full: the sum of `verdicts_overflowed`, `lost_overflowed` and the overflows in
+    /// `swim`.
     pub overflows: u64,
     pub swim: Counters,
 
@@ -139,21 +139,21 @@ pub struct Stats {
     pub broadcasts_user: u64,
     /// Questions to the application that are open (gauge).
     pub asks_open: u64,
-    /// Alive messages among them (gauge).
+    /// Announcements that wait for `notify_alive` (gauge).
     pub verdicts_waiting: u64,
     /// Received states that wait to be merged, or are being merged (gauge).
     pub merges_waiting: u64,
-    /// Exchanges that others began, in progress (gauge).
+    /// Inbound exchanges in progress (gauge).
     pub exchanges_inbound: u64,
-    /// Exchanges that we began, in progress (gauge).
+    /// Outbound exchanges in progress (gauge).
     pub exchanges_outbound: u64,
-    /// Exchanges that we began, kept for the next message (gauge).
+    /// Idle outbound connections, kept for the next message (gauge).
     pub streams_resting: u64,
     /// Reliable messages that the application has, and whose senders wait (gauge).
     pub messages_open: u64,
     /// Commands of the application in progress (gauge).
     pub commands_open: u64,
-    /// Pings in progress for others (gauge).
+    /// Indirect pings in progress for other members (gauge).
     pub relays_open: u64,
     /// Live members that are not known to support relayed broadcasts (gauge). In the mode
     /// `auto` broadcasts are relayed while this is 0.
@@ -168,9 +168,9 @@ pub struct Stats {
     pub relay_wanted: u64,
     /// Origins whose relayed broadcasts are remembered, so that none is delivered twice (gauge).
     pub relay_origins: u64,
-    /// Lost members that are looked for (gauge).
+    /// Lost members that this node tries to reconnect to (gauge).
     pub members_lost: u64,
-    /// Seeds of the configuration that had no address when last looked up (gauge).
+    /// Configured seeds that could not be resolved at the last attempt (gauge).
     pub seeds_unresolved: u64,
     /// 1 while no other member is reached, 0 otherwise (gauge).
     pub isolated: u64,

@@ -1,4 +1,4 @@
-//! Tells the application of the changes that the rules have made, in the order in which these happened.
+//! Notifies the application of membership changes, in the order in which they happened.
 
 use tracing::debug;
 
@@ -9,9 +9,9 @@ use crate::swim::effect::Effect;
 use crate::swim::node::{Member, Node};
 
 impl Context {
-    /// The next thing that the rules have done or want, for the parts of the machine.
+    /// The next effect of `swim` for the parts of the machine.
     pub(crate) fn poll_effect(&mut self) -> Option<Effect> {
-        self.tell_changes();
+        self.queue_events();
         let effect = self.effects.pop_front();
         if effect.is_none() && self.effects.capacity() > ACTIONS_KEPT {
             self.effects.shrink_to(0);
@@ -19,7 +19,7 @@ impl Context {
         effect
     }
 
-    pub(super) fn tell_changes(&mut self) {
+    pub(super) fn queue_events(&mut self) {
         while let Some(effect) = self.swim.poll_effect() {
             let notice = match effect {
                 Effect::Joined(member) => {
@@ -57,7 +57,7 @@ impl Context {
         }
     }
 
-    /// Two nodes of one name: the pool keeps the first, and the other will not get in.
+    /// Two nodes have the same name. The pool keeps the first and refuses the other.
     fn warn_of_conflict(&mut self, existing: &Member, other: &Node) {
         let (name, known, claimed) = (&other.name, existing.addr(), other.addr);
         debug!(%name, %known, %claimed, "name conflict");

@@ -1,13 +1,13 @@
-//! What surrounds a pool's messages, changed while it runs: keys, encryption, label.
+//! The layers around a pool's messages, which can change while it runs: keys, encryption and label.
 //!
-//! A cluster moves from plain to encrypted, or from one label to another, without a gap if each node first
-//! accepts both, then speaks the new way, then requires it (Go: `GossipVerifyIncoming`,
-//! `GossipVerifyOutgoing`; Go has no such steps for labels).
+//! A cluster can turn on encryption or change its label without an outage if each node first accepts both forms, then
+//! sends the new one, and then requires it (Go: `GossipVerifyIncoming`, `GossipVerifyOutgoing`; Go has no such steps
+//! for labels).
 //!
-//! A node that knows but one label drops what comes under the other. So a pool that accepts the next label
-//! remembers the addresses that last spoke under it, and speaks to them in the same way. Members under either
-//! label hear of each other through it, and it relays their indirect probes. A pool that speaks the next label
-//! uses it for every address: two nodes that each followed the other would keep the former label.
+//! A node that knows only one label drops packets with the other. So a pool that accepts the next label remembers which
+//! addresses last used it, and uses it for them too. It passes updates and indirect probes between the two groups. A
+//! pool that has switched to the next label uses it for every address; otherwise two nodes that each followed the other
+//! would keep the former label.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -17,15 +17,15 @@ use crate::wire::budget::Budget;
 use crate::wire::label::Under;
 use crate::wire::onion::Wire;
 
-/// Addresses remembered for the label they speak under; of further ones nothing is remembered.
+/// The most addresses whose label is remembered.
 const SPEAKERS_MAX: usize = 65_536;
 
 #[derive(Debug)]
 pub(crate) struct Layers {
     own: Arc<Wire>,
-    /// The layers under the next label; none while no next label is accepted.
+    /// The layers with the next label, if the pool accepts one.
     next: Option<Arc<Wire>>,
-    /// Addresses that last spoke under the next label.
+    /// Addresses that last sent with the next label.
     speakers: BTreeSet<SocketAddr>,
     generation: u64,
 }
@@ -41,7 +41,7 @@ impl Layers {
         &self.own
     }
 
-    /// Those for what goes to `peer` from now on.
+    /// The layers for sending to `peer`.
     pub(crate) fn to(&self, peer: SocketAddr) -> &Arc<Wire> {
         self.next.as_ref().filter(|_| self.speakers.contains(&peer)).unwrap_or(&self.own)
     }
@@ -50,7 +50,7 @@ impl Layers {
         self.generation
     }
 
-    /// Something of `from` was accepted under one of the labels.
+    /// A datagram from `from` was accepted with one of the two labels.
     pub(crate) fn on_label(&mut self, from: SocketAddr, under: Under) {
         match under {
             Under::Own => drop(self.speakers.remove(&from)),
@@ -58,9 +58,8 @@ impl Layers {
         }
     }
 
-    /// Whether `peer`, which closed in silence when asked under the own label, is worth another try under the
-    /// next one, which it gets from now on. One that closed under the next label gets the own one again:
-    /// perhaps it closed for another reason.
+    /// `peer` has closed a connection without a response. Switches it to the other label, and returns true if that is
+    /// the next one, which is worth another attempt. A peer that closed on the next label may have had another reason.
     pub(crate) fn try_next_label(&mut self, peer: SocketAddr) -> bool {
         !self.speakers.remove(&peer) && self.remember(peer)
     }
@@ -80,7 +79,7 @@ impl Layers {
         self.accept_next(self.next.is_some());
     }
 
-    /// The labels have changed; `accepts_next`: the other one is the next.
+    /// The labels have changed. `accepts_next` says whether the second label is a next one rather than a former one.
     pub(crate) fn forget_speakers(&mut self, accepts_next: bool) {
         self.speakers.clear();
         self.accept_next(accepts_next);

@@ -1,13 +1,13 @@
-//! What the parts of a machine share: the rules, the layers, what is in progress, and the queue of what the
-//! host is to do.
+//! The state that all parts of a machine share: the membership protocol, the layers, the work in progress, and the
+//! queue of actions for the host.
 
 mod changes;
+mod in_progress;
 mod layers;
 mod pace;
 mod packet;
 mod peers;
 mod timers;
-mod under_way;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -37,16 +37,16 @@ use crate::wire::limits::{CHECKSUM_OVERHEAD, COMPOUND_OVERHEAD, COMPOUND_PART_OV
 use crate::wire::message::{Alive, Message, NodeRecord, Ping, Ticket};
 use crate::wire::nonce::Nonces;
 use crate::wire::onion::Wire;
+use in_progress::Tasks;
+pub(crate) use in_progress::{Purpose, Stream, TaskKind, Topic};
 use layers::Layers;
 pub(crate) use pace::Pace;
 pub(crate) use packet::Packer;
 pub(crate) use peers::{HashRange, PeerIndex, Share};
 use timers::Deadlines;
 pub(crate) use timers::Timer;
-use under_way::Tasks;
-pub(crate) use under_way::{Purpose, Stream, TaskKind, Topic};
 
-/// Room for so many actions is kept when there is none.
+/// An empty queue keeps at most this capacity.
 const ACTIONS_KEPT: usize = 32;
 
 /// Bytes before a blob of up to 65535 bytes in msgpack.
@@ -60,20 +60,20 @@ pub(crate) struct Context {
     pub(crate) reports_details: bool,
     pub(crate) swim: Swim,
     pub(crate) layers: Layers,
-    /// Exchanges in progress. What a part must know of its own, it keeps by their ids.
+    /// Exchanges in progress. Parts keep their own data about them, by id.
     pub(crate) streams: BTreeMap<ExchangeId, Stream>,
     pub(crate) tasks: Tasks,
-    /// Those that are open.
+    /// Questions that the application has not answered yet.
     pub(crate) questions: BTreeMap<AskId, Topic>,
     pub(crate) peers: PeerIndex,
     pub(crate) timers: Deadlines,
     /// The counters; the gauges are filled in when they are read.
     pub(crate) stats: Stats,
-    /// Of warnings; those of the rules are limited there.
+    /// Limits the rate of warnings. `swim` has its own limiter.
     pub(crate) limiter: Limiter,
     pub(crate) nonces: Nonces,
     actions: VecDeque<Action>,
-    /// What the rules have done or want. The application knows of it, the parts of the machine do not.
+    /// Effects of `swim` that have been reported to the application, but not yet to the parts.
     effects: VecDeque<Effect>,
     /// The latest time seen: time never runs backwards.
     now: Time,
@@ -131,7 +131,7 @@ impl Context {
         self.now
     }
 
-    /// It is `now`, unless a later time has been seen.
+    /// Sets the time to `now`, unless a later time has been seen.
     pub(crate) fn advance(&mut self, now: Time) -> Time {
         self.now = self.now.max(now);
         self.now
@@ -142,7 +142,7 @@ impl Context {
         self.last_id
     }
 
-    /// A random wait that depends on nothing else that is drawn.
+    /// A random wait that doesn't affect any other random choice.
     pub(crate) fn random_wait(&mut self, longest: Duration) -> Duration {
         Rng::from_seed(self.instance ^ self.next_id()).up_to(longest)
     }
@@ -152,10 +152,9 @@ impl Context {
         Ticket { instance: self.instance, sequence: self.tickets, from: self.swim.name().clone(), to: None }
     }
 
-    /// The host is to do this, after what came before: the changes that the rules have made are told first, so that
-    /// no caller can break the order.
+    /// Queues an action for the host. Pending membership events are queued first, so no caller can break the order.
     pub(crate) fn act(&mut self, action: Action) {
-        self.tell_changes();
+        self.queue_events();
         self.actions.push_back(action);
     }
 
@@ -166,7 +165,7 @@ impl Context {
     pub(crate) fn poll_action(&mut self) -> Option<Action> {
         let action = self.actions.pop_front();
         if action.is_none() && self.actions.capacity() > ACTIONS_KEPT {
-            // The room that a merge took.
+            // A merge may have made it large.
             self.actions.shrink_to(0);
         }
         action
@@ -176,12 +175,12 @@ impl Context {
         self.actions.len()
     }
 
-    /// The actions that wait, from the one at `first` on.
+    /// The queued actions, from the index `first` on.
     pub(crate) fn actions_from(&mut self, first: usize) -> impl Iterator<Item = &mut Action> {
         self.actions.range_mut(first..)
     }
 
-    /// A command begins; it ends by itself after `timeout`.
+    /// Registers a command, which expires after `timeout`.
     pub(crate) fn begin(&mut self, kind: TaskKind, timeout: Option<Duration>) -> TaskId {
         let id = TaskId(self.next_id());
         if let Some(timeout) = timeout {
@@ -191,7 +190,7 @@ impl Context {
         id
     }
 
-    /// Ends a command; one that has ended already is left alone.
+    /// Ends a command, unless it has ended already.
     pub(crate) fn finish(&mut self, id: TaskId, outcome: Outcome) {
         let Some(kind) = self.tasks.remove(id) else { return };
         self.timers.cancel(Timer::TaskEnd(id));
@@ -284,14 +283,14 @@ impl Context {
         if is_missing { Err(CommandError::NameRequired) } else { Ok(()) }
     }
 
-    /// The member that a record describes, if its facts are possible.
+    /// The member that a record describes, if the record is valid.
     pub(crate) fn described_member(&self, record: &NodeRecord<'_>) -> Option<Member> {
         let state = State::from_wire(record.state)?;
         let node = self.swim.described(&alive_from(record))?;
         Some(Member { node: node.into(), state, incarnation: record.incarnation })
     }
 
-    /// Changes the layers; refuses if the own announcement no longer fitted a datagram.
+    /// Changes the layers, unless this node's announcement would then no longer fit a datagram.
     pub(crate) fn change_layers(
         &mut self,
         change: impl FnOnce(&mut Wire) -> Result<(), CommandError>,
@@ -317,8 +316,8 @@ impl Context {
         self.packet_room().saturating_sub(1)
     }
 
-    /// The longest metadata: 512 bytes, or what lets the own announcement fit a datagram.
-    /// A longer one would never leave the queue of what is gossiped.
+    /// The size limit of metadata: 512 bytes, or less if the announcement must fit a smaller datagram. A longer
+    /// announcement would never leave the gossip queue.
     pub(crate) fn meta_limit(&self) -> usize {
         self.meta_limit_in(self.layers.own())
     }
@@ -329,7 +328,7 @@ impl Context {
         let mut announcement = Vec::new();
         encode_alive(&bare, &mut announcement);
         if !self.config.gossips() {
-            // News then travels beside pings only.
+            // Updates are then sent only with pings.
             let (node, source) = (bare.node, self.swim.source());
             encode(&Message::Ping(Ping { seq: u32::MAX, node, source }), &mut announcement);
             announcement.extend_from_slice(&[0; COMPOUND_PART_OVERHEAD]);
@@ -346,12 +345,12 @@ pub(crate) fn target(node: &Node) -> Target {
 
 #[cfg(test)]
 impl Context {
-    /// That of a node that knows no other.
+    /// The context of a node without other members.
     pub(crate) fn of(config: PoolConfig) -> Self {
         let identity = Identity { name: "n0".into(), addr: SocketAddr::from(([10, 0, 0, 1], 7946)).into() };
         let (pool, nonces) = (config.check().unwrap(), Nonces::seeded(1));
         let mut context = Self::new(pool, identity, Asks::default(), 1, nonces, 1, Time::ZERO).unwrap();
-        // That the node itself has joined.
+        // Drops the event of the node's own join.
         while context.poll_effect().is_some() || context.poll_action().is_some() {}
         context
     }

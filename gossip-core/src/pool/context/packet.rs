@@ -6,7 +6,7 @@ use crate::wire::message::MessageType;
 #[derive(Debug, Default)]
 pub(crate) struct Packer {
     messages: Vec<u8>,
-    /// Where each ends.
+    /// The end of each message.
     ends: Vec<usize>,
     /// The message or compound, before the layers.
     plain: Vec<u8>,
@@ -32,8 +32,8 @@ impl Packer {
         self.messages.len()
     }
 
-    /// One message as it stands, several as a compound (Go: `makeCompoundMessage`). At most
-    /// `COMPOUND_PARTS_SAFE` messages were added, each shorter than a datagram.
+    /// A single message as it is, or several as a compound (Go: `makeCompoundMessage`). There must be at most
+    /// `COMPOUND_PARTS_SAFE` messages, each shorter than a datagram.
     pub(crate) fn finish(&mut self) -> &[u8] {
         if self.ends.len() == 1 {
             return &self.messages;

@@ -1,4 +1,4 @@
-//! What is due when, besides the timers of the membership rules.
+//! The timers of a machine, except those of `swim`.
 
 use std::collections::BTreeMap;
 
@@ -29,13 +29,13 @@ pub(crate) struct Deadlines {
 }
 
 impl Deadlines {
-    /// `timer` becomes due at `at`, and no more when it was to be before.
+    /// Sets the deadline of `timer`, replacing the earlier one.
     pub(crate) fn set(&mut self, at: Time, timer: Timer) {
         self.cancel(timer);
         self.keys.insert(timer, self.timers.set(at, timer));
     }
 
-    /// `timer` becomes due at `at` as well.
+    /// Adds a deadline for `timer`, which can't be cancelled.
     pub(crate) fn add(&mut self, at: Time, timer: Timer) {
         self.timers.set(at, timer);
     }

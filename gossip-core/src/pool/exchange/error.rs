@@ -1,4 +1,4 @@
-//! Why an exchange is over before it was complete, and whose fault that is.
+//! The reasons why an exchange fails.
 
 use std::io;
 
@@ -23,7 +23,7 @@ pub enum ExchangeError {
     /// The peer sent an invalid message.
     #[error("message was refused: {0}")]
     Refused(Refused),
-    /// The peer refused our request, with this text.
+    /// The peer refused the request, with this text.
     #[error("remote error: {text}", text = Line(.0))]
     RemoteError(String),
     /// The response doesn't match the request.
@@ -36,7 +36,7 @@ pub enum ExchangeError {
     Dropped,
     #[error("no connection in time")]
     ConnectTimeout,
-    /// The peer has the message, and its application did not take it.
+    /// The message arrived, but the peer's application refused it.
     #[error("receiver did not take the message: {0}")]
     NotTaken(Refusal),
     /// The state was not merged, because the nodes have no protocol version in common. The text names them.
@@ -45,10 +45,10 @@ pub enum ExchangeError {
     /// This node's application refused to merge the state. The text is its reason, and may be empty.
     #[error("merge was refused by the application{because}", because = because(.0))]
     MergeRefused(String),
-    /// What answers is no memberlist; it begins so, with escapes in place of what cannot be printed.
+    /// The response isn't memberlist's protocol. The text is its beginning, with unprintable bytes escaped.
     #[error(
-        "another protocol answers there, beginning with \"{0}\": the port is another program's, or the first bytes \
-         of this stream came later than its sniff_timeout and went to the application"
+        "another protocol answers there, beginning with \"{0}\": another program uses the port, or the first bytes \
+         of this connection arrived after the peer's sniff_timeout and went to its application"
     )]
     Foreign(String),
     /// The seed of a join is another node with this node's name.
@@ -56,12 +56,12 @@ pub enum ExchangeError {
     NameInUse(NodeName),
 }
 
-/// A reason behind what it is for, if there is one.
+/// Formats a reason as the end of a message, unless it is empty.
 fn because(reason: &str) -> String {
     if reason.is_empty() { String::new() } else { format!(": {reason}") }
 }
 
-/// Whether a receiver's application took a message.
+/// Whether the receiver's application accepted a message.
 pub type Verdict = Result<(), Refusal>;
 
 /// Why a reliable message was not delivered to the receiver's application.
@@ -74,7 +74,7 @@ pub enum Refusal {
     /// The pool has no delegate and no open event queue.
     #[error("its program takes no messages")]
     Unheard,
-    /// It failed: a callback panicked.
+    /// A callback of the receiver panicked.
     #[error("its application failed")]
     Failed,
     /// For a reason that this version does not know.
@@ -126,7 +126,7 @@ pub struct Broken {
 }
 
 impl Broken {
-    /// Whether the host is there and says that nothing listens.
+    /// Whether the host refused the connection because nothing listens on the port.
     pub(in crate::pool) fn is_refusal(&self) -> bool {
         match self.os_error {
             Some(errno) => io::Error::from_raw_os_error(errno).kind() == io::ErrorKind::ConnectionRefused,
@@ -189,7 +189,7 @@ impl ExchangeError {
             Self::Closed => 2,
             Self::Reset(_) => 3,
             Self::Refused(_) | Self::Foreign(_) => 4,
-            // The last three are never counted: the stream did its work.
+            // The last three are never counted, because the exchange itself succeeded.
             Self::RemoteError(_) | Self::Incompatible(_) | Self::MergeRefused(_) | Self::NameInUse(_) => 5,
             Self::UnexpectedType { .. } => 6,
             Self::WrongSeq { .. } => 7,

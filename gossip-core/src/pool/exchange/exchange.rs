@@ -11,7 +11,7 @@ use crate::base::time::Time;
 use crate::pool::exchange::error::{ExchangeError, Refusal, Verdict};
 use crate::pool::exchange::news::{ExchangeInput, ExchangeNews, Opening};
 use crate::pool::exchange::own_state::OwnState;
-use crate::pool::exchange::stage::{AckFor, ExchangeStage, Expected, JUDGED_MAX, REST, REST_INBOUND};
+use crate::pool::exchange::stage::{AckFor, ExchangeStage, Expected, REST, REST_INBOUND, VERDICT_WAIT_MAX};
 use crate::pool::exchange::traffic::Traffic;
 use crate::wire::encode::{encode, encode_error_reply};
 use crate::wire::message::{Ack, ErrorReply, Message, MessageType, Ping, Ticket};
@@ -19,19 +19,19 @@ use crate::wire::nonce::Nonces;
 use crate::wire::onion::Wire;
 use crate::wire::stream::{self, Frame, FrameReader, StreamRefused};
 
-/// Bytes of a request, or of a state, that must pass in each second on average to get more than the timeout. 32 messages
-/// at a time then pass a link of 1 Mbit/s.
+/// A request or state gets more time than the timeout if it arrives at this many bytes per second on average. At this
+/// rate, 32 messages at a time fit a link of 1 Mbit/s.
 const RATE_MIN: u64 = 4096;
 
-/// One conversation. The [module above](super) says how to drive it.
+/// The protocol on one connection. The [parent module](super) explains how to drive it.
 #[derive(Debug)]
 pub struct Exchange {
     nonces: Nonces,
     timeout: Duration,
     deadline: Time,
-    /// The deadline of a message of few bytes.
+    /// The deadline of the current message before any extension.
     message_due: Time,
-    /// This node's own, if a peer opened the exchange.
+    /// This node's name, if a peer opened the exchange.
     name: NodeName,
     stage: ExchangeStage,
     reader: FrameReader,
@@ -42,7 +42,7 @@ pub struct Exchange {
     is_announced: bool,
     /// A message was acknowledged, and the next one has not begun.
     rests: bool,
-    /// The answer to a push/pull did not come in time.
+    /// The response to a push/pull did not arrive in time.
     gave_up: bool,
     /// The latest request was a message of the shared map.
     is_map: bool,
@@ -50,7 +50,7 @@ pub struct Exchange {
 }
 
 impl Exchange {
-    /// An exchange that we open; the connection is still to come.
+    /// An exchange that this node opens. It isn't connected yet.
     ///
     /// `deadline` is for connecting and writing. A push/pull then gets another `timeout`
     /// for its answer (Go: `sendAndReceiveState`); a ping does not.
@@ -66,15 +66,16 @@ impl Exchange {
         Self::new(nonces, reader, "".into(), ExchangeStage::Connecting(opening), deadline, timeout)
     }
 
-    /// An exchange that a peer opened, behind the prefix; `name` is our own.
+    /// An exchange that a peer opened, after the prefix has been read. `name` is this node's.
     ///
-    /// The peer has `timeout` for its request, longer while bytes keep coming, and again for taking our answer.
+    /// The peer has `timeout` for its request, longer while bytes keep arriving, and `timeout` again to read the
+    /// response.
     pub fn inbound(now: Time, wire: Arc<Wire>, nonces: Nonces, name: NodeName, timeout: Duration) -> Self {
         let reader = FrameReader::request(wire);
         Self::new(nonces, reader, name, ExchangeStage::Reading, now + timeout, timeout)
     }
 
-    /// How many bytes [`handle_connected`](Self::handle_connected) makes a message of.
+    /// The number of bytes that [`handle_connected`](Self::handle_connected) will encode.
     pub fn weight(&self) -> usize {
         match &self.stage {
             ExchangeStage::Connecting(Opening::PushPull { state, .. }) => state.weight(),
@@ -85,7 +86,7 @@ impl Exchange {
         }
     }
 
-    /// The connection stands: the request can be written, with label and prefix in one piece.
+    /// The connection is established. Queues the request in one piece with its prefix and label.
     pub fn handle_connected(&mut self, _now: Time) {
         let opening = match std::mem::replace(&mut self.stage, ExchangeStage::Over) {
             ExchangeStage::Connecting(opening) => opening,
@@ -115,7 +116,7 @@ impl Exchange {
         self.stage = ExchangeStage::Asking(expected);
     }
 
-    /// Takes in what the machine of the pool has for this exchange.
+    /// Passes on an input from the pool's machine.
     pub fn handle_input(&mut self, now: Time, input: ExchangeInput) {
         match input {
             ExchangeInput::State(state) => self.handle_answer(now, state),
@@ -128,10 +129,10 @@ impl Exchange {
         }
     }
 
-    /// One more user message for the peer, on a connection that rests; on any other nothing
-    /// happens. The peer's verdict must come before `deadline`.
+    /// Sends another message if the connection is idle, and otherwise does nothing. The response must arrive before
+    /// `deadline`.
     pub fn handle_message(&mut self, _now: Time, payload: &[u8], ticket: &Ticket, deadline: Time) {
-        if let ExchangeStage::Resting = self.stage {
+        if let ExchangeStage::Idle = self.stage {
             self.deadline = deadline;
             self.rests = false;
             self.reader.next();
@@ -144,15 +145,14 @@ impl Exchange {
         }
     }
 
-    /// What the application did with the message that the exchange told of, and whether the
-    /// exchange is to rest then.
+    /// Sends the application's verdict on the received message. If `rests` is set, the connection then stays open.
     pub fn handle_verdict(&mut self, now: Time, verdict: Verdict, rests: bool) {
         let why = verdict.err().map(Refusal::encode);
         self.acknowledge(now, why.as_deref(), rests);
     }
 
-    /// The answer to the step that the exchange told of, with which it ends. To a push/pull: the reason
-    /// why there is no other answer.
+    /// Responds to a migration step, which ends the exchange, or to a map message. For a push/pull, `answer` is the
+    /// reason why it is refused.
     pub fn handle_reply(&mut self, now: Time, answer: &[u8]) {
         if let ExchangeStage::Parked { .. } = self.stage {
             self.deadline = now + self.timeout;
@@ -163,14 +163,14 @@ impl Exchange {
     }
 
     fn acknowledge(&mut self, now: Time, payload: Option<&[u8]>, rests: bool) {
-        if let ExchangeStage::Judged { seq } = self.stage {
+        if let ExchangeStage::AwaitingVerdict { seq } = self.stage {
             self.deadline = now + self.timeout;
             self.put(false, &encode_ack(seq, payload));
             self.stage = if rests { ExchangeStage::Acknowledging } else { ExchangeStage::Ending(Ok(())) };
         }
     }
 
-    /// Nothing more is to be said on a connection that rests, or will rest once all is written: ends it.
+    /// Ends a connection that is idle, or will be once everything is written.
     pub fn handle_finish(&mut self, _now: Time) {
         match self.stage {
             ExchangeStage::Acknowledging => self.stage = ExchangeStage::Ending(Ok(())),
@@ -179,13 +179,13 @@ impl Exchange {
         }
     }
 
-    /// What [`handle_bytes`](Self::handle_bytes) unwraps in one go if it is given `chunk`; see
-    /// [`FrameReader::unwraps`].
+    /// The number of bytes that [`handle_bytes`](Self::handle_bytes) would decrypt or decompress at once for `chunk`;
+    /// see [`FrameReader::unwraps`].
     pub fn unwraps(&self, chunk: &[u8]) -> usize {
         self.reader.unwraps(chunk)
     }
 
-    /// Bytes came from the peer.
+    /// Bytes have arrived from the peer.
     pub fn handle_bytes(&mut self, now: Time, chunk: &[u8]) {
         self.traffic.received += chunk.len() as u64;
         let frame = match &self.stage {
@@ -197,7 +197,7 @@ impl Exchange {
         };
         if std::mem::take(&mut self.rests) {
             (self.deadline, self.message_due) = (now + self.timeout, now + self.timeout);
-            // Most are complete at once, which the owner hears of anyway.
+            // Most messages arrive in one piece, and have their own news.
             if let Ok(None) = frame {
                 self.news.push_back(ExchangeNews::NextBegun);
             }
@@ -218,14 +218,14 @@ impl Exchange {
     pub fn handle_eof(&mut self, _now: Time) {
         match self.stage {
             ExchangeStage::Reading if !self.reader.has_begun() => self.end(Ok(())),
-            ExchangeStage::Resting => self.end(Ok(())),
+            ExchangeStage::Idle => self.end(Ok(())),
             ExchangeStage::Awaiting(_) if self.ends_well_by_eof() => self.end(Ok(())),
             ExchangeStage::Reading | ExchangeStage::Awaiting(_) | ExchangeStage::Asking(_) => {
                 let why = self.reader.eof().why;
                 self.end(Err(why.into()));
             }
             // The peer has given up: it does not wait for the verdict.
-            ExchangeStage::Connecting(_) | ExchangeStage::Judged { .. } => {
+            ExchangeStage::Connecting(_) | ExchangeStage::AwaitingVerdict { .. } => {
                 self.end(Err(ExchangeError::Closed))
             }
             ExchangeStage::Parked { .. }
@@ -239,16 +239,16 @@ impl Exchange {
     pub fn handle_failure(&mut self, _now: Time, error: ExchangeError) {
         self.gave_up |= matches!(self.stage, ExchangeStage::Awaiting(Expected::State));
         match std::mem::replace(&mut self.stage, ExchangeStage::Over) {
-            // What was wrong first is what the owner wants to know.
+            // The first error is the cause.
             ExchangeStage::Ending(Err(first)) => self.end(Err(first)),
             ExchangeStage::Over => {}
-            ExchangeStage::Resting => self.end(Ok(())),
+            ExchangeStage::Idle => self.end(Ok(())),
             _ if self.rests => self.end(Ok(())),
             _ => self.end(Err(error)),
         }
     }
 
-    /// The owner answers a push/pull with what we know.
+    /// Responds to a push/pull with this node's state.
     pub fn handle_answer(&mut self, now: Time, state: OwnState) {
         if let ExchangeStage::Parked { join } = self.stage {
             (self.deadline, self.message_due) = (now + self.timeout, now + self.timeout);
@@ -257,8 +257,8 @@ impl Exchange {
         }
     }
 
-    /// Of the bytes that were polled, `left` are still to be written. A host need not tell that: the peer then has less
-    /// time to take a large state.
+    /// `left` of the polled bytes are still to be written. This call is optional; without it, the peer has less time to
+    /// read a large state.
     pub fn handle_partly_written(&mut self, now: Time, left: usize) {
         if self.is_map
             || matches!(self.stage, ExchangeStage::Asking(Expected::State) | ExchangeStage::Ending(_))
@@ -267,7 +267,7 @@ impl Exchange {
         }
     }
 
-    /// A message goes on, of which so many bytes have passed: it gets more time.
+    /// Extends the deadline of a message of which `passed` bytes have been transferred.
     fn prolong(&mut self, now: Time, passed: u64) {
         let latest = self.message_due + Duration::from_secs(passed / RATE_MIN);
         self.deadline = self.deadline.max(latest.min(now + self.timeout));
@@ -323,7 +323,7 @@ impl Exchange {
         (!self.is_over()).then_some(self.deadline)
     }
 
-    /// What has moved so far. Once the exchange is over or dropped, its owner hands this to
+    /// The traffic so far. When the exchange has ended or is dropped, pass it to
     /// [`Machine::handle_traffic`](crate::pool::machine::Machine::handle_traffic).
     pub fn traffic(&self) -> Traffic {
         self.traffic
@@ -334,27 +334,25 @@ impl Exchange {
         self.rests
     }
 
-    /// Whether the peer waits to hear what the application did with its message. To close in good
-    /// order now would tell it that the application has it.
+    /// Whether the peer is waiting for the verdict on its message. It would take a normal close as an acknowledgement.
     pub fn owes_verdict(&self) -> bool {
-        matches!(self.stage, ExchangeStage::Judged { .. })
+        matches!(self.stage, ExchangeStage::AwaitingVerdict { .. })
     }
 
-    /// Whether the connection must now be closed by a reset: while a verdict is owed, and without the answer
-    /// to a push/pull. The peer merges only what it can answer, and a good end does not tell it that nobody
-    /// waits any more.
+    /// Whether the connection must be closed with a reset. That is so while a verdict is owed, and while the response
+    /// to a push/pull is outstanding: the peer merges a state unless it notices that this node has given up, and it
+    /// doesn't notice a normal close.
     pub fn ends_by_reset(&self) -> bool {
         self.gave_up || self.owes_verdict() || matches!(self.stage, ExchangeStage::Awaiting(Expected::State))
     }
 
-    /// Whether the peer's end, if it is normally, says that the peer has the message: all of it
-    /// is written, and memberlist closes silently.
+    /// Whether a normal close by the peer would mean that it has the message. Go nodes close without a response.
     pub fn ends_well_by_eof(&self) -> bool {
         let ExchangeStage::Awaiting(Expected::Ack { of, .. }) = self.stage else { return false };
         of != AckFor::Ping && !self.reader.has_begun()
     }
 
-    /// Whether the request does no harm if the peer gets it twice, and is not answered yet.
+    /// Whether the request is still unanswered, and can safely be sent twice.
     pub fn may_ask_again(&self) -> bool {
         let (ExchangeStage::Asking(expected) | ExchangeStage::Awaiting(expected)) = &self.stage else {
             return false;
@@ -431,10 +429,10 @@ impl Exchange {
             Frame::User { payload, ticket } => {
                 let (encrypted, asked) = (self.reader.is_encrypted(), ticket.as_ref().map(Ticket::seq));
                 if let Some(seq) = asked {
-                    self.deadline = now + JUDGED_MAX;
-                    self.stage = ExchangeStage::Judged { seq };
+                    self.deadline = now + VERDICT_WAIT_MAX;
+                    self.stage = ExchangeStage::AwaitingVerdict { seq };
                 }
-                // memberlist delivers no empty message from a stream, so a node that runs it expects nothing of one.
+                // memberlist delivers no empty messages from streams, so a Go sender doesn't expect that.
                 if asked.is_some() || !payload.is_empty() {
                     self.news.push_back(ExchangeNews::User { payload, encrypted, ticket });
                 }
@@ -444,12 +442,12 @@ impl Exchange {
             }
             Frame::Map { message, ticket } => {
                 self.deadline = now + self.timeout;
-                self.stage = ExchangeStage::Judged { seq: ticket.seq() };
+                self.stage = ExchangeStage::AwaitingVerdict { seq: ticket.seq() };
                 self.news.push_back(ExchangeNews::MapAsked(message));
             }
             Frame::Step { request, ticket } => {
-                self.deadline = now + JUDGED_MAX;
-                self.stage = ExchangeStage::Judged { seq: ticket.seq() };
+                self.deadline = now + VERDICT_WAIT_MAX;
+                self.stage = ExchangeStage::AwaitingVerdict { seq: ticket.seq() };
                 let encrypted = self.reader.is_encrypted();
                 self.news.push_back(ExchangeNews::StepAsked { request, encrypted, ticket });
             }
@@ -462,7 +460,7 @@ impl Exchange {
                 self.traffic.misdirected = true;
                 self.end(Ok(()));
             }
-            // No request: the reader has refused it before.
+            // The reader has already refused these as requests.
             Frame::Ack { .. } | Frame::Error(_) => self.end(Ok(())),
         }
     }
@@ -494,7 +492,7 @@ impl Exchange {
         };
         self.news.push_back(news);
         if let AckFor::Message | AckFor::Map = of {
-            (self.deadline, self.rests, self.stage) = (now + REST, true, ExchangeStage::Resting);
+            (self.deadline, self.rests, self.stage) = (now + REST, true, ExchangeStage::Idle);
         } else {
             self.end(Ok(()));
         }
@@ -504,7 +502,7 @@ impl Exchange {
         self.end(Err(ExchangeError::UnexpectedType { expected, found: frame.message_type() }));
     }
 
-    /// Ends the exchange, inbound after an error message if Go sends one.
+    /// Ends the exchange. If Go would respond with an error message, that is sent first.
     fn refuse(&mut self, StreamRefused { why, reply }: StreamRefused) {
         match reply {
             Some(text) => self.send_error(text.as_bytes(), Err(why.into())),
@@ -525,7 +523,7 @@ impl Exchange {
         self.stage = ExchangeStage::Ending(ending);
     }
 
-    /// Puts the layers around a message and lets it be written.
+    /// Wraps a message in the layers and queues it for writing.
     fn put(&mut self, request: bool, plain: &[u8]) {
         let frame = stream::frame(self.reader.wire(), &mut self.nonces, request, plain);
         self.send(frame);

@@ -1,8 +1,7 @@
-//! One TCP conversation, without the TCP: bytes and time go in, bytes and news come out.
+//! The protocol on one TCP connection, without the socket: bytes and time go in, bytes and news come out.
 //!
-//! An exchange is apart from the machine of its pool because its work is heavy (decrypting,
-//! unfolding and decoding megabytes) and must not delay an ack: it runs in the task of its
-//! stream, and only typed news reaches the machine.
+//! An exchange is separate from its pool's machine because decrypting, decompressing and decoding megabytes must not
+//! delay an ack. It runs in the task of its connection, and the machine receives only the results.
 //!
 //! # The contract
 //!
@@ -12,9 +11,8 @@
 //! > [`poll_timeout`](Exchange::poll_timeout) and call [`handle_timeout`](Exchange::handle_timeout) no earlier
 //! > than that. Once [`is_over`](Exchange::is_over), close the connection.
 //!
-//! What the peer sends is read and handed in at any time, also while writing. Exactly one
-//! [`Finished`](ExchangeNews::Finished) or [`Failed`](ExchangeNews::Failed) comes, as the last news;
-//! whatever is handed in afterwards changes nothing.
+//! Pass received bytes in at any time, even while writing. The last news is exactly one
+//! [`Finished`](ExchangeNews::Finished) or [`Failed`](ExchangeNews::Failed); later inputs are ignored.
 //!
 //! ```text
 //! outbound  connect -> handle_connected -> write -> handle_written -> read the answer -> Finished
@@ -26,10 +24,10 @@
 //!                -> (refused) ...... an error message, where Go sends one ............. -> Failed
 //! ```
 //!
-//! A user message goes out with a [ticket](crate::wire::message::Ticket) to every peer. A node running this library acknowledges
-//! it, and both ends of the connection then *rest*: [`handle_message`](Exchange::handle_message) sends
-//! the next one on it. memberlist ignores the ticket and closes the connection once its
-//! application has returned: the exchange is `Finished` without a verdict.
+//! Every user message is sent with a [ticket](crate::wire::message::Ticket). A node running this library acknowledges
+//! it, and the connection then *rests*: it stays open, and [`handle_message`](Exchange::handle_message) sends the next
+//! message on it. A Go node ignores the ticket and closes the connection once its delegate has returned; the exchange
+//! is then `Finished` without a verdict.
 
 pub mod error;
 #[allow(clippy::module_inception)]

@@ -1,4 +1,4 @@
-//! How an exchange begins, what its machine has for it, and what comes of it.
+//! The first request of an exchange, its inputs and its results.
 
 use bytes::Bytes;
 
@@ -10,23 +10,23 @@ use crate::wire::message::Ticket;
 use crate::wire::push_pull::RemoteState;
 use crate::wire::step::StepRequest;
 
-/// What an exchange that we open asks of the peer.
+/// The first request of an outbound exchange.
 #[derive(Debug, Clone)]
 pub enum Opening {
-    /// Here is what we know: tell us what you know.
+    /// Sends this node's state, and requests the peer's.
     PushPull { join: bool, state: OwnState },
-    /// Are you there, under this name? Used when datagrams get no answer.
+    /// A TCP ping for the node of this name, used when UDP pings get no response.
     Ping { seq: u32, node: NodeName },
-    /// Bytes for the peer's application, to be acknowledged if the peer knows how.
+    /// A message for the peer's application. A node running this library acknowledges it.
     User { payload: Bytes, ticket: Ticket },
-    /// Take a step of a migration; a node running this library answers.
+    /// Requests a migration step. Only nodes running this library respond.
     Step { request: StepRequest, ticket: Ticket },
     /// A message of the shared map. Later messages on this connection belong to the map too.
     Map { message: Bytes, ticket: Ticket },
 }
 
-/// An input of an [`Exchange`](super::Exchange) that its machine decides on. Each connection keeps room for 32 of
-/// these: it is to stay as small as it is.
+/// An input that a machine has for an [`Exchange`](super::Exchange). Keep this type small: each connection has room for
+/// 32 of them.
 #[derive(Debug)]
 pub enum ExchangeInput {
     /// For [`handle_answer`](super::Exchange::handle_answer).
@@ -42,7 +42,7 @@ pub enum ExchangeInput {
 }
 
 impl ExchangeInput {
-    /// How many bytes the exchange makes a message of.
+    /// The number of bytes that the exchange will encode.
     pub fn weight(&self) -> usize {
         match self {
             Self::State(state) => state.weight(),
@@ -52,36 +52,35 @@ impl ExchangeInput {
     }
 }
 
-/// What an exchange has to tell its owner.
+/// What an exchange reports to its machine.
 #[derive(Debug, Clone)]
 pub enum ExchangeNews {
-    /// A peer has begun a push/pull: the owner counts those, and may drop this one.
+    /// A peer has begun a push/pull. The machine drops it if there are too many.
     PushPullBegun,
     /// The connection was idle, and a part of the peer's next request has come.
     NextBegun,
-    /// All that the peer knows. Inbound, the exchange now waits for [`Exchange::handle_answer`](super::Exchange::handle_answer).
+    /// The peer's state. An inbound exchange now waits for [`Exchange::handle_answer`](super::Exchange::handle_answer).
     RemoteState(RemoteState),
     /// Bytes from the peer's application. With a ticket, the exchange waits for
     /// [`Exchange::handle_verdict`](super::Exchange::handle_verdict).
     User { payload: Bytes, encrypted: bool, ticket: Option<Ticket> },
-    /// The peer asks us to take a step of a migration; the exchange waits for
+    /// The peer requests a migration step. The exchange waits for
     /// [`Exchange::handle_reply`](super::Exchange::handle_reply).
     StepAsked { request: StepRequest, encrypted: bool, ticket: Ticket },
-    /// What the peer says of the step that we asked it to take. The end follows.
+    /// The peer's response to a migration step. The exchange ends next.
     StepAnswered(Bytes),
     /// A message of the shared map. The exchange waits for [`Exchange::handle_reply`](super::Exchange::handle_reply).
     MapAsked(Bytes),
     /// The response to a message of the shared map. The connection is idle, and may be used again.
     MapAnswered(Bytes),
-    /// The connection for our ping stands.
+    /// The connection for a TCP ping is established.
     Connected,
-    /// What the peer says of our user message: its application took it, or why not. The exchange
-    /// rests, and may be used again.
+    /// Whether the peer's application accepted the message. The connection is idle, and may be used again.
     Verdict(Verdict),
-    /// The peer answered our ping.
+    /// The peer answered the ping.
     Acked,
     /// The exchange is complete.
     Finished,
-    /// The exchange is over before it was complete.
+    /// The exchange has failed.
     Failed(ExchangeError),
 }

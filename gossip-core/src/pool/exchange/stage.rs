@@ -1,4 +1,4 @@
-//! How far an exchange is, and how long it may stay there.
+//! The stages of an exchange, and their time limits.
 
 use std::time::Duration;
 
@@ -17,19 +17,19 @@ pub(super) enum ExchangeStage {
     Reading,
     /// Inbound, the owner must answer a push/pull.
     Parked { join: bool },
-    /// Inbound, the application has a message.
-    Judged { seq: u32 },
-    /// Inbound, what the application did with a message is being written.
+    /// Inbound, the response to a message is outstanding.
+    AwaitingVerdict { seq: u32 },
+    /// Inbound, that response is being written.
     Acknowledging,
     /// Outbound, the latest message was acknowledged.
-    Resting,
+    Idle,
     /// The last message is being written; then this is the end.
     Ending(Result<(), ExchangeError>),
     /// It has ended.
     Over,
 }
 
-/// What answers our request.
+/// The expected response.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Expected {
     State,
@@ -45,12 +45,11 @@ pub(super) enum AckFor {
     Map,
 }
 
-/// How long an acknowledged connection is kept by who opened it, for the next message.
+/// How long a node keeps an idle connection that it opened, for the next message.
 pub const REST: Duration = Duration::from_secs(10);
 
-/// The same at the other end: longer, so that messages do not cross with its close.
+/// How long the receiver keeps it: longer, so that a message doesn't cross with the close.
 pub(super) const REST_INBOUND: Duration = Duration::from_secs(20);
 
-/// How long the application may take for a message until its sender is given up, who then
-/// gave up long ago.
-pub(super) const JUDGED_MAX: Duration = Duration::from_secs(600);
+/// The longest wait for the application's verdict. The sender will have given up long before.
+pub(super) const VERDICT_WAIT_MAX: Duration = Duration::from_secs(600);

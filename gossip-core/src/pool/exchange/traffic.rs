@@ -1,21 +1,21 @@
-//! What exchanges leave to be counted.
+//! The traffic counters of an exchange.
 //!
-//! An exchange counts for itself, since it runs apart from the machine. Its host hands the
-//! sum over once, when the exchange is gone, however it ended.
+//! An exchange runs separately from the machine, so it has its own counters. The host passes them to the machine once,
+//! however the exchange ends.
 
-/// What one exchange has moved so far.
+/// The traffic of one exchange.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Traffic {
-    /// The connection that we opened stands.
+    /// The outbound connection was established.
     pub connected: bool,
     /// Bytes handed to the connection, all layers included.
     pub sent: u64,
-    /// Bytes taken from it, those behind the message included.
+    /// Bytes received, including any that follow the message.
     pub received: u64,
-    /// The peer pinged a node that we are not; it got no answer.
+    /// The peer's ping was for another node, and was not answered.
     pub misdirected: bool,
-    /// Bytes of our state as it was sent: compressed and encrypted, without what frames it.
+    /// Bytes of this node's state as sent: compressed and encrypted, without framing.
     pub local_state: Option<u64>,
-    /// Bytes of the peer's state as it came: compressed and encrypted, without what frames it.
+    /// Bytes of the peer's state as received: compressed and encrypted, without framing.
     pub remote_state: Option<u64>,
 }

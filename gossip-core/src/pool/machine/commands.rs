@@ -1,5 +1,5 @@
-//! What the application can ask of a pool. Commands return at once; those that take time
-//! give a `TaskId`, and end with exactly one `Action::Done` of that id.
+//! The commands of a pool. They return immediately. Those that take time return a `TaskId`, and end with exactly one
+//! `Action::Done` for it.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -23,13 +23,13 @@ use crate::swim::effect::Body;
 use crate::swim::explanation::Explanation;
 use crate::wire::message::Dead;
 
-/// Longest ack payload: it rides on every ack, beside broadcasts.
+/// The longest ack payload. It shares the datagram of every ack with broadcasts.
 const ACK_PAYLOAD_MAX: usize = 512;
 
 impl Machine {
-    /// Exchanges states with every one of `seeds`, several at a time. A pool that was left
-    /// is entered again, with a new incarnation. Ends with [`Outcome::Join`]; when the time
-    /// is up, addresses still open are reported as timed out.
+    /// Runs a push/pull with each of the `seeds`, several at a time. A node that has left rejoins with a new
+    /// incarnation. Ends with [`Outcome::Join`], in which addresses that are still pending at the timeout count as
+    /// timed out.
     pub fn join(
         &mut self,
         now: Time,
@@ -40,7 +40,7 @@ impl Machine {
         seeds.iter().try_for_each(|seed| self.context.check_name(seed))?;
         if self.context.swim.has_left() {
             self.cancel_all(|kind| matches!(kind, TaskKind::Leave { .. }));
-            self.broadcast.begin_anew(now);
+            self.broadcast.on_rejoin(now);
             self.announce_again();
         }
         info!(seeds = seeds.len(), "joining");
@@ -63,16 +63,16 @@ impl Machine {
         self.push_pull.join(&mut self.context, kind, targets, timeout)
     }
 
-    /// Takes these seeds in place of those of the configuration, and looks for those that are not members.
-    /// [`config`](Self::config) names them from now on, for the host that is to look them up.
+    /// Replaces the configured seeds, and tries to join those that aren't members. The host finds the new list in
+    /// [`config`](Self::config).
     pub fn change_seeds(&mut self, now: Time, seeds: Vec<String>) {
         self.at(now);
         self.context.config.seeds = seeds;
         self.rejoin.begin(&mut self.context);
     }
 
-    /// Where the seeds of the configuration are now, the answer to `Action::Resolve`;
-    /// `unresolved` have no address. Those that are not members are joined.
+    /// The response to `Action::Resolve`: the addresses of the seeds, and the number of seeds that could not be
+    /// resolved. Joins those that aren't members.
     pub fn set_seeds(&mut self, now: Time, targets: Vec<Target>, unresolved: usize) {
         self.at(now);
         self.with_map(|map, context| map.on_join(context));
@@ -80,7 +80,7 @@ impl Machine {
         self.begin_rejoin(missing);
     }
 
-    /// Some of these seeds, found while others are still looked up: those that are not members are joined.
+    /// Joins seeds that have been resolved while others are still pending, unless they are members.
     pub fn try_seeds(&mut self, now: Time, targets: Vec<Target>) {
         self.at(now);
         let missing = self.rejoin.on_some_seeds(&mut self.context, targets);
@@ -129,10 +129,10 @@ impl Machine {
         Ok(id)
     }
 
-    /// Tells others that this node is at `addr` from now on; false if that lies in no allowed network. A node
-    /// that has left tells it when it enters again.
+    /// Announces a new address for this node, or returns false if it is outside `cidrs_allowed`. A node that has left
+    /// announces it when it rejoins.
     ///
-    /// Members ask the former address first, which does not answer.
+    /// Members check that the old address doesn't respond before they accept the new one.
     pub fn move_to(&mut self, now: Time, addr: NodeAddr) -> bool {
         self.at(now);
         if !self.context.swim.allows(addr.ip) {
@@ -150,13 +150,13 @@ impl Machine {
         self.context.swim.announce(self.context.now(), (!meta.is_empty()).then_some(&*meta), None);
     }
 
-    /// Whether this host has lost the address of this node: what does not work then is not blamed on firewalls.
+    /// Notes whether this host has lost the node's advertised address, so that failures aren't blamed on firewalls.
     pub fn miss_address(&mut self, is_lost: bool) {
         self.context.swim.set_address_lost(is_lost);
     }
 
-    /// Hands a message to every member, by the pool's [mode](crate::pool::config::BroadcastMode). At most
-    /// [`broadcast_limit`](Self::broadcast_limit) bytes. Refused after a leave: no member hears it.
+    /// Sends a message to every member, as the pool's [mode](crate::pool::config::BroadcastMode) determines. It has at
+    /// most [`broadcast_limit`](Self::broadcast_limit) bytes. Fails after a leave.
     pub fn broadcast(&mut self, now: Time, message: &[u8]) -> Result<(), CommandError> {
         self.broadcast_named(now, b"", message)
     }
@@ -169,12 +169,12 @@ impl Machine {
         self.broadcast.send(&mut self.context, name, message)
     }
 
-    /// The longest broadcast that fits a datagram, relayed or not; one with a name has that much less.
+    /// The size limit of a broadcast. The name of a relayed broadcast counts towards it.
     pub fn broadcast_limit(&self) -> usize {
         broadcast::limit(&self.context)
     }
 
-    /// The longest metadata: 512 bytes, or what lets the own announcement fit a datagram.
+    /// The size limit of metadata: 512 bytes, or less if the announcement must fit a smaller datagram.
     pub fn meta_limit(&self) -> usize {
         self.context.meta_limit()
     }
@@ -195,7 +195,7 @@ impl Machine {
         Ok(())
     }
 
-    /// This many user messages may be in progress at a time: each has a connection of its own.
+    /// Limits the number of reliable messages in progress. Each has its own connection.
     pub fn set_sends_max(&mut self, max: usize) {
         self.sending.set_max(max);
     }
@@ -231,8 +231,8 @@ impl Machine {
         self.doctor.begin(&mut self.context, to, timeout)
     }
 
-    /// Moves the whole pool, step by step; see [`migration`](crate::pool::migration). Ends with
-    /// [`Outcome::Migrated`], which says how far it came, also when the time is up.
+    /// Migrates the whole pool; see [`migration`](crate::pool::migration). Ends with [`Outcome::Migrated`], even if the
+    /// timeout expires.
     pub fn migrate(
         &mut self,
         now: Time,
@@ -244,13 +244,13 @@ impl Machine {
         let begun = Coordinator::begin(&mut self.context, &self.participant, to, options, timeout)?;
         let task = begun.task;
         self.coordinator = Some(Box::new(begun));
-        self.migrate_on();
+        self.advance_migration();
         Ok(task)
     }
 
-    pub(super) fn migrate_on(&mut self) {
+    pub(super) fn advance_migration(&mut self) {
         let Some(coordinator) = &mut self.coordinator else { return };
-        if coordinator.go_on(&mut self.context, &mut self.participant, &self.rejoin.lost_names()) {
+        if coordinator.advance(&mut self.context, &mut self.participant, &self.rejoin.lost_names()) {
             self.end_migration();
         }
     }
@@ -261,20 +261,19 @@ impl Machine {
         }
     }
 
-    /// Publishes the state given to others in push/pulls, at most 20 MiB.
+    /// Publishes the application's state for push/pulls, at most 20 MiB.
     pub fn set_local_state(&mut self, state: Bytes) -> Result<(), CommandError> {
         self.push_pull.set_local_state(state)
     }
 
-    /// Publishes the bytes that ride on each ack of a ping, at most 512.
+    /// Publishes the payload that is sent with each ack, at most 512 bytes.
     pub fn set_ack_payload(&mut self, payload: Bytes) -> Result<(), CommandError> {
         fits("ack payload", payload.len(), ACK_PAYLOAD_MAX)?;
         self.ack_payload = Some(payload);
         Ok(())
     }
 
-    /// Never pings these nodes over TCP, in place of those named before; a silent one is then
-    /// judged by datagrams alone.
+    /// Disables TCP pings for these nodes, replacing the previous list. They are then probed only over UDP.
     pub fn disable_tcp_pings_for(&mut self, names: BTreeSet<NodeName>) {
         self.tcp_pings.disable_for(names);
     }
@@ -285,8 +284,8 @@ impl Machine {
         explanation.ok_or_else(|| CommandError::UnknownMember(name.clone()))
     }
 
-    /// Ends the search for a member that will not return, on all members. One that still answers stays: it is asked
-    /// first.
+    /// Makes all members stop trying to reconnect to a member that will not return. The member is pinged first, and
+    /// stays if it responds.
     pub fn forget(&mut self, now: Time, name: &NodeName) -> Result<(), CommandError> {
         let now = self.at(now);
         let context = &mut self.context;
@@ -295,7 +294,7 @@ impl Machine {
             let node = Cow::Borrowed(name.as_bytes());
             let dead = Dead { incarnation: record.incarnation, node: node.clone(), from: node };
             context.swim.hear_gone(now, None, &dead);
-            self.rejoin.on_goodbye(context, name.as_bytes(), dead.incarnation);
+            self.rejoin.on_leave_message(context, name.as_bytes(), dead.incarnation);
         } else if !self.rejoin.forget(context, name.as_bytes()) {
             return Err(CommandError::UnknownMember(name.clone()));
         }
@@ -309,8 +308,8 @@ impl Machine {
         self.cancel(id);
     }
 
-    fn cancel_all(&mut self, overtaken: fn(TaskKind) -> bool) {
-        self.context.tasks.of(overtaken).into_iter().for_each(|id| self.cancel(id));
+    fn cancel_all(&mut self, is_meant: fn(TaskKind) -> bool) {
+        self.context.tasks.of(is_meant).into_iter().for_each(|id| self.cancel(id));
     }
 
     fn cancel(&mut self, id: TaskId) {
@@ -347,14 +346,14 @@ impl Machine {
                 self.push_pull.end_join(&mut self.context, id);
             }
             Some(TaskKind::Send) => self.sending.on_timer(context, id),
-            // All have been told, and some have not said that they heard it.
+            // The leave has been gossiped, although some members have not acknowledged it.
             Some(TaskKind::Leave { gossiped: true }) if !is_handing_over => context.finish(id, Outcome::Left),
             _ => context.finish(id, Outcome::TimedOut),
         }
     }
 
     /// The last other member is gone, so leaves and updates have nothing left to wait for.
-    pub(super) fn end_unheard(&mut self) {
+    pub(super) fn end_announcements(&mut self) {
         let context = &mut self.context;
         let leaving = context.tasks.of(|kind| matches!(kind, TaskKind::Leave { .. }));
         let updates = context.tasks.of(|kind| kind == TaskKind::Update);
@@ -375,8 +374,8 @@ impl Machine {
         }
     }
 
-    /// Ends a leave if all members have our goodbye, and all that the application has told them before is sent. What
-    /// was sent last goes on being gossiped as long as the goodbye is.
+    /// Ends a leave once all members have acknowledged it, the map is handed over and all broadcasts are sent. The last
+    /// broadcasts are gossiped for as long as the leave message is.
     pub(super) fn end_leaves(&mut self) {
         let is_handing_over = self.map.as_ref().is_some_and(|map| map.is_handing_over());
         if !self.context.swim.is_goodbye_heard() || is_handing_over || self.broadcast.waiting() > 0 {

@@ -1,4 +1,4 @@
-//! Exchanges, questions and the host's answers: each goes to the part that it belongs to.
+//! Routes the news of exchanges, the application's answers and the host's results to their parts.
 
 use std::net::SocketAddr;
 
@@ -25,8 +25,8 @@ use crate::wire::message::{NodeRecord, blob_bytes};
 use crate::wire::push_pull::RemoteState;
 
 impl Machine {
-    /// Registers an accepted stream; run an inbound `Exchange` under the id and report its
-    /// news. `None`: the source is not allowed, close the stream.
+    /// Registers an accepted connection. Run an inbound `Exchange` with the id, and report its news. If the result is
+    /// `None`, the source isn't allowed: close the connection.
     pub fn accept(&mut self, now: Time, from: SocketAddr) -> Option<ExchangeId> {
         let now = self.at(now);
         self.context.stats.streams_accepted += 1;
@@ -38,7 +38,7 @@ impl Machine {
         Some(self.context.add_stream(Purpose::Inbound, from))
     }
 
-    /// Takes in the news of an exchange.
+    /// Handles the news of an exchange.
     pub fn handle_exchange(&mut self, now: Time, id: ExchangeId, news: ExchangeNews) {
         let now = self.at(now);
         let context = &mut self.context;
@@ -68,8 +68,7 @@ impl Machine {
         }
     }
 
-    /// Counts what an exchange has moved. Called once for each, when it is over or dropped;
-    /// nothing but counters changes.
+    /// Counts the traffic of an exchange. Call it once, when the exchange has ended or is dropped.
     pub fn handle_traffic(&mut self, traffic: Traffic) {
         let Traffic { connected, sent, received, misdirected, local_state, remote_state } = traffic;
         let stats = &mut self.context.stats;
@@ -81,28 +80,28 @@ impl Machine {
         self.context.swim.counters_mut().pings_misdirected += u64::from(misdirected);
     }
 
-    /// What the application did with the message of an [`Action::Deliver`].
-    /// Called once for each, also when the exchange is gone.
+    /// Reports whether the application accepted the message of an [`Action::Deliver`]. Call it once for each, even if
+    /// the exchange has ended.
     pub fn handle_verdict(&mut self, now: Time, id: ExchangeId, verdict: Verdict) {
         self.at(now);
         self.receiving.on_verdict(&mut self.context, id, verdict);
     }
 
-    /// Closes the inbound connection that has rested for longest; false if none does. If it is urgent, one that
-    /// rests between two messages will do or, if there is none, one on which the next message arrives, and at last the
-    /// one that has waited for longest for the application. Their senders try again, or hear that the connection broke.
+    /// Closes the inbound connection that has been idle for longest, or returns false. If `is_urgent`, it may also
+    /// close one that has only just become idle, then one on which a message is arriving, and finally the one that has
+    /// waited longest for the application. Their senders retry, or get an error.
     pub fn make_room(&mut self, now: Time, is_urgent: bool) -> bool {
         self.at(now);
         self.receiving.make_room(&mut self.context, is_urgent)
     }
 
-    /// Whether the host has changed the labels as an [`Action::Relabel`] said.
+    /// Reports whether the host has changed the labels as an [`Action::Relabel`] requested.
     pub fn handle_relabelled(&mut self, now: Time, changed: bool) {
         self.at(now);
         let is_own = self.participant.on_relabelled(&mut self.context, changed);
         if let Some(coordinator) = self.coordinator.as_mut().filter(|_| is_own) {
             coordinator.on_relabelled(changed);
-            self.migrate_on();
+            self.advance_migration();
         }
     }
 
@@ -135,8 +134,8 @@ impl Machine {
         Some(self.context.swim.roster().name(&sender.name))
     }
 
-    /// The node that speaks on a stream is there. Its own record is that at the address that was called. Of the records
-    /// that a peer brings it may be any, unless it is the only one.
+    /// The peer of a connection is known to be alive. If this node connected, the peer's record is the one with that
+    /// address. If the peer connected, its record is known only if the state has no other.
     fn introduce_peer(&mut self, id: ExchangeId, state: &RemoteState) {
         let Some(stream) = self.context.streams.get(&id) else { return };
         let peer = stream.peer;
@@ -181,7 +180,7 @@ impl Machine {
         for record in merge.slice() {
             self.admission.on_record(&mut self.context, &record);
             if State::from_wire(record.state) == Some(State::Left) {
-                self.rejoin.on_goodbye(&mut self.context, &record.name, record.incarnation);
+                self.rejoin.on_leave_message(&mut self.context, &record.name, record.incarnation);
             }
         }
         let news = known(&self.context.swim) - before;
@@ -223,7 +222,7 @@ impl Machine {
         })
     }
 
-    /// Goes on with joins that wait for newcomers, if these have answered, and with `ending` in any case.
+    /// Resumes the joins whose newcomers have responded, and `ending` in any case.
     pub(super) fn end_arrivals(&mut self, ending: Option<TaskId>) {
         if self.admission.has_arrivals() {
             for (task, addr) in self.admission.take_arrivals(&mut self.context, ending) {
@@ -242,7 +241,7 @@ impl Machine {
         }
     }
 
-    /// An exchange is over; `error` if it did not do its work.
+    /// An exchange has ended, with an `error` if it failed.
     fn exchange_ended(&mut self, id: ExchangeId, error: Option<ExchangeError>) {
         let Some(Stream { purpose, peer, .. }) = self.context.streams.remove(&id) else { return };
         if let Some(error) = &error {
@@ -259,7 +258,7 @@ impl Machine {
             Purpose::Step => {
                 if let Some(coordinator) = &mut self.coordinator {
                     coordinator.on_end(context, id, error);
-                    self.migrate_on();
+                    self.advance_migration();
                 }
             }
             Purpose::Inbound | Purpose::InboundPushPull => {}
@@ -280,7 +279,7 @@ impl Machine {
         }
         let ExchangeError::Refused(why) = *error else { return };
         stats.refused.count(why);
-        // Port scans and the like end early; that is no misconfiguration.
+        // Port scans end early, and don't indicate a misconfiguration.
         if (is_join || purpose.is_inbound()) && why != Refused::EndOfStream {
             warn_limited!(
                 limiter, now, reason: why.reason(), "streams are refused",
@@ -289,12 +288,12 @@ impl Machine {
         }
     }
 
-    /// Takes in the application's answer; one that comes too late changes nothing.
+    /// Handles the application's answer. A late answer is only counted.
     pub fn handle_reply(&mut self, now: Time, ask: AskId, reply: Reply) {
         self.answered(now, ask, reply, "");
     }
 
-    /// Takes in a refusal with the application's reason: the node that it concerns is told.
+    /// Handles a refusal with the application's reason, which is sent to the refused node.
     pub fn handle_refusal(&mut self, now: Time, ask: AskId, reason: &str) {
         self.answered(now, ask, Reply::Refuse, reason);
     }
@@ -321,7 +320,7 @@ impl Machine {
         self.resume(id, topic, reply, "it did not answer in time");
     }
 
-    /// Goes on with what waited for the answer. `reason` is that of a refusal.
+    /// Resumes the work that waited for the answer. `reason` explains a refusal.
     fn resume(&mut self, id: AskId, topic: Topic, reply: Reply, reason: &str) {
         let context = &mut self.context;
         match topic {

@@ -1,4 +1,4 @@
-//! From a datagram to the rules: layers off, each message to the part that it is for.
+//! Unwraps received datagrams, and routes each message to its part.
 
 use std::net::SocketAddr;
 
@@ -14,7 +14,7 @@ use crate::wire::message::Message;
 use crate::wire::packet;
 
 impl Machine {
-    /// Takes in a datagram. Whatever is wrong with it changes nothing but a counter.
+    /// Handles a datagram. An invalid one changes nothing except a counter.
     pub fn handle_packet(&mut self, now: Time, packet: Received<'_>) {
         let now = self.at(now);
         let Received { from, at, bytes } = packet;
@@ -30,7 +30,7 @@ impl Machine {
             Ok(message) => self.on_message(now, at, from, message),
             Err(why) => self.refuse(now, from, why),
         });
-        // Only now it is known whether the user messages in it were encrypted.
+        // Only now is it known whether the datagram's user messages were encrypted.
         for action in self.context.actions_from(before) {
             if let Action::Tell(Notice::Message(message)) = action {
                 message.encrypted = scratch.was_encrypted();
@@ -47,8 +47,7 @@ impl Machine {
         }
     }
 
-    /// The host could not send a datagram to `to`. `why` is asked for only if that is of
-    /// interest.
+    /// The host could not send a datagram to `to`. `why` is called only if the reason is needed.
     pub fn handle_unsent(&mut self, to: SocketAddr, why: impl FnOnce() -> Broken) {
         self.doctor.on_unsent(to, why);
     }
@@ -87,7 +86,7 @@ impl Machine {
                 self.admission.on_gone(context, &dead.node, dead.incarnation, dead.node == dead.from);
                 context.swim.hear_gone(now, Some(from), &dead);
                 if dead.node == dead.from {
-                    self.rejoin.on_goodbye(context, &dead.node, dead.incarnation);
+                    self.rejoin.on_leave_message(context, &dead.node, dead.incarnation);
                 }
             }
             Message::Map(message) => match &mut self.map {

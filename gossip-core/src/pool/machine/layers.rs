@@ -15,17 +15,17 @@ use crate::wire::keyring::{Key, Keyring};
 use crate::wire::onion::Wire;
 
 impl Machine {
-    /// The layers for exchanges that others begin now.
+    /// The layers for new inbound exchanges.
     pub fn wire(&self) -> &Arc<Wire> {
         self.context.layers.own()
     }
 
-    /// The layers in which to speak to `peer` in an exchange that begins now.
+    /// The layers for a new exchange with `peer`.
     pub fn wire_to(&self, peer: SocketAddr) -> &Arc<Wire> {
         self.context.layers.to(peer)
     }
 
-    /// The layers in which to speak in the exchange `id` with `peer`, which begins now.
+    /// The layers for the new exchange `id` with `peer`.
     pub fn wire_of(&self, id: ExchangeId, peer: SocketAddr) -> &Arc<Wire> {
         let own = self.context.streams.get(&id).and_then(|stream| stream.wire.as_ref());
         own.unwrap_or_else(|| self.wire_to(peer))
@@ -60,12 +60,12 @@ impl Machine {
         change: impl FnOnce(&mut Keyring) -> Result<(), CommandError>,
     ) -> Result<(), CommandError> {
         self.context.change_layers(|wire| change(&mut wire.keyring))?;
-        // How many there are, and nothing about any of them.
+        // Nothing about a key may be logged, only their number.
         info!(what, keys = self.keyring().keys().len(), "keyring changed");
         Ok(())
     }
 
-    /// With keys: whether clear text is refused, and whether what goes out is encrypted.
+    /// Sets whether a pool with keys refuses unencrypted traffic, and whether it encrypts.
     pub fn set_gossip_verify(&mut self, incoming: bool, outgoing: bool) -> Result<(), CommandError> {
         self.context.change_layers(|wire| {
             (wire.verify_incoming, wire.verify_outgoing) = (incoming, outgoing);
@@ -75,7 +75,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Speaks and accepts as the labels say; those that are not there are not accepted.
+    /// Replaces all labels of the pool.
     pub fn set_labels(&mut self, labels: Labels) -> Result<(), CommandError> {
         let Labels { own, next, former } = labels;
         for label in [Some(&own), next.as_ref(), former.as_ref()].into_iter().flatten() {

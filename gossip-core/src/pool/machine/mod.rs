@@ -1,15 +1,15 @@
-//! The membership of one pool as a machine. This folder alone knows all parts (`pool/parts`): it gives each
-//! input to those that it concerns, and what one part returns to the others.
+//! One pool's membership as a state machine. Only this folder knows all the parts (`pool/parts`). It routes each input
+//! to the parts that it concerns, and passes results from one part to another.
 
 mod commands;
 mod exchanges;
 mod inbound;
 mod layers;
-mod looks;
 mod map;
 mod outbound;
 #[cfg(feature = "sim")]
 mod preload;
+mod queries;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -38,7 +38,7 @@ use crate::swim::node::{Node, State};
 use crate::wire::nonce::Nonces;
 use crate::wire::packet::Scratch;
 
-/// What hosts show, and check, of relayed broadcasts.
+/// The limits of relayed broadcasts that hosts report or check.
 pub(crate) mod relay_limits {
     #[cfg(feature = "net")]
     pub(crate) use crate::pool::parts::broadcast::envelope::{Envelope, TEXT_MAX};
@@ -52,10 +52,10 @@ pub(crate) mod relay_limits {
     };
 }
 
-/// After such a time without anything to do, a member may have missed what others did.
+/// After this long without any input, the process may have been suspended.
 const LONG_PAUSE: Duration = Duration::from_secs(60);
 
-/// Makes the seed of the relay differ from that of the rest.
+/// Derives a separate random seed for broadcasts.
 const RELAY_SEED: u64 = 0x5275_6d6f_7572_2121;
 
 /// A received datagram, its pool prefix removed.
@@ -68,7 +68,7 @@ pub struct Received<'a> {
     pub bytes: &'a mut [u8],
 }
 
-/// One pool's membership. Drive it as the [module above](super) says.
+/// One pool's membership. The [parent module](super) explains how to drive it.
 #[derive(Debug)]
 pub struct Machine {
     context: Context,
@@ -77,7 +77,7 @@ pub struct Machine {
     doctor: Doctor,
     /// `None` without a `map_size`.
     map: Option<Box<SharedMap>>,
-    /// The migration that this node was told to make.
+    /// The migration that this node is running.
     coordinator: Option<Box<Coordinator>>,
     participant: Participant,
     push_pull: PushPull,
@@ -88,23 +88,22 @@ pub struct Machine {
     /// Taken out while a datagram is opened or closed.
     scratch: Option<Box<Scratch>>,
     packer: Packer,
-    /// Datagrams packed; every fourth serves the application first.
+    /// The number of datagrams packed. In every fourth, the application's broadcasts come first.
     packed: u64,
     ack_payload: Option<Bytes>,
-    /// When the length of the queue of news is to be sampled.
+    /// When to sample the length of the update queue next.
     sample_due: Time,
-    /// Idle connections speak in these layers.
+    /// The generation of the layers that idle connections use.
     generation: u64,
-    /// Broadcasts of the application waited to be sent when the host last asked for an action.
+    /// Broadcasts of the application were queued when the host last polled for an action.
     had_broadcasts: bool,
 }
 
 impl Machine {
     /// Announces the node in its own table; its loops start at random phases after `now`.
     ///
-    /// `asks` says which questions the application wants to be asked. `seed` fixes every
-    /// choice the machine makes; nonces come from a source of their own. Refuses an own
-    /// address that lies in no allowed network, and metadata that fits no datagram.
+    /// `asks` selects the questions for the application. `seed` determines all random choices except nonces. Fails if
+    /// the node's address is outside `cidrs_allowed`, or if its metadata doesn't fit a datagram.
     pub fn new(
         pool: CheckedPool,
         identity: Identity,
@@ -114,7 +113,7 @@ impl Machine {
         now: Time,
     ) -> Result<Self, CommandError> {
         let interval = pool.config.queue_check_interval;
-        // A generator of its own: what is drawn for it changes nothing else.
+        // Broadcasts have their own generator, so that they don't affect other random choices.
         let broadcast = Broadcast::new(&pool.config, seed.rotate_left(32) ^ RELAY_SEED, now);
         let mut machine = Self {
             context: Context::new(pool, identity, asks, seed, nonces, broadcast.instance(), now)?,
@@ -150,8 +149,7 @@ impl Machine {
     /// Does everything that is due at `now`.
     pub fn handle_timeout(&mut self, now: Time) {
         let now = self.at(now);
-        // What is due here can make something due at once among the rules, such as a
-        // suspicion that a merged record confirms.
+        // A timer here can make one in `swim` due immediately, for example if a merged record confirms a suspicion.
         while self.poll_timeout().is_some_and(|due| due <= now) {
             self.context.swim.handle_timeout(now, self.gossips());
             self.settle();
@@ -180,7 +178,7 @@ impl Machine {
             Timer::Doctor => self.doctor.tick(context),
             Timer::Migration => {
                 coordinator::tick(context);
-                self.migrate_on();
+                self.advance_migration();
             }
         }
     }
@@ -191,8 +189,7 @@ impl Machine {
         [rules, self.context.timers.first()].into_iter().flatten().min()
     }
 
-    /// Whether a round of gossip would tell something to another node. A pool in which nothing
-    /// happens does not wake up for it.
+    /// Whether a round of gossip would send anything. An idle pool doesn't wake up for it.
     fn gossips(&self) -> bool {
         let has_news = self.context.swim.queued() > 0 || self.broadcast.has_news();
         has_news && self.context.swim.roster().len() > 1
@@ -249,8 +246,8 @@ impl Machine {
                 self.sending.close_idle(context, Some(member.addr()));
                 self.rejoin.on_gone(context, &member);
                 if !context.swim.has_peers() {
-                    self.broadcast.on_alone(context.now(), member.state == State::Dead);
-                    self.end_unheard();
+                    self.broadcast.on_isolated(context.now(), member.state == State::Dead);
+                    self.end_announcements();
                 }
             }
             Effect::Restarted(member) => self.sending.close_idle(context, Some(member.addr())),
@@ -276,8 +273,8 @@ impl Machine {
         self.push_pull.begin(&mut self.context, target(node), None);
     }
 
-    /// Notes how many broadcasts of the rules wait (Go: `checkBroadcastQueueDepth`). No timer is set for it:
-    /// the queue has been as it is since the last time that anything happened.
+    /// Samples the length of the update queue (Go: `checkBroadcastQueueDepth`). This needs no timer, because the queue
+    /// hasn't changed since the last input.
     fn sample_queue(&mut self, now: Time) {
         let (interval, due) = (self.context.config.queue_check_interval.as_nanos() as u64, self.sample_due);
         let more = now.since(due).as_nanos() as u64 / interval;

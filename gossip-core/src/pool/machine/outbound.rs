@@ -1,5 +1,5 @@
-//! From packets to datagrams: the main message, the freshest broadcasts that fit beside
-//! it, and the layers around them, written into the host's buffer.
+//! Builds datagrams in the host's buffer: the main message, the newest broadcasts that fit with it, and the layers
+//! around them.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -55,7 +55,7 @@ impl Machine {
         Some(to)
     }
 
-    /// Puts the layers around what was packed; `plain`: without compression.
+    /// Wraps the packed messages in the layers; if `plain`, without compression.
     fn close(&mut self, (to, crc): (SocketAddr, bool), plain: bool, packer: &mut Packer, out: &mut Vec<u8>) {
         self.packed += 1;
         let start = out.len();
@@ -70,7 +70,7 @@ impl Machine {
         self.context.stats.bytes_sent += (out.len() - start) as u64;
     }
 
-    /// Writes what a packet says itself.
+    /// Writes the main message of a packet.
     fn write_body(&self, body: &Body, packer: &mut Packer) {
         let (source, local) = (self.context.swim.source(), self.context.swim.local());
         let own = || source.node.clone();
@@ -106,7 +106,7 @@ impl Machine {
                 let (ping, room) = (ping(*seq, node.as_bytes().into()), self.context.packet_room());
                 packer.add(|out| {
                     encode(&ping, out);
-                    // Behind the record, where every release ignores it.
+                    // The padding follows the record, where every release ignores it.
                     out.resize(if *full { room.max(out.len()) } else { out.len() }, 0);
                 });
             }
@@ -124,11 +124,11 @@ impl Machine {
         }
     }
 
-    /// Fills the room that is left with broadcasts: the rules' own first, and every fourth
-    /// time the application's, so that neither can starve the other.
+    /// Fills the remaining room with broadcasts. Membership updates come first, and every fourth time the application's
+    /// broadcasts, so that neither can starve the other.
     ///
-    /// The application's go by gossip alone, as long as there is gossip: each round brings
-    /// them to different members, while acks would bring them to the same one again.
+    /// If there is gossip, the application's broadcasts travel only with it: each round goes to different members,
+    /// whereas acks would go to the same one again.
     fn add_broadcasts(&mut self, packer: &mut Packer, by_gossip: bool) {
         let most = self.context.packet_room().saturating_sub(COMPOUND_OVERHEAD + COMPOUND_PART_OVERHEAD);
         self.context.swim.drop_long_broadcasts(most);

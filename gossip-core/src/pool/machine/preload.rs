@@ -11,13 +11,13 @@ use crate::swim::node::Node;
 use crate::swim::roster::Record;
 
 impl Machine {
-    /// What the machine says of itself to those that it is made known to.
+    /// This node's own record, for `preload_members` of other machines.
     pub(crate) fn introduction(&self) -> Option<Known> {
         self.context.swim.local().map(Known::from)
     }
 
-    /// Makes other nodes known, and spreads no word of it. `tells` this node's application.
-    pub(crate) fn preload_members(&mut self, now: Time, others: &[Known], tells: bool) {
+    /// Adds members without gossiping about them. If `notifies`, the application is notified.
+    pub(crate) fn preload_members(&mut self, now: Time, others: &[Known], notifies: bool) {
         self.with_map(|map, _| map.skip_loading());
         let swim = &mut self.context.swim;
         let others = others.iter().filter(|known| swim.roster().get(known.node.name.as_bytes()).is_none());
@@ -27,7 +27,7 @@ impl Machine {
             record
         };
         let records: Vec<_> = others.map(record).collect();
-        let names = records.iter().filter(|_| tells).map(|record| record.node.name.clone());
+        let names = records.iter().filter(|_| notifies).map(|record| record.node.name.clone());
         let names: Vec<_> = names.collect();
         swim.preload(now, records);
         for name in names {
@@ -38,8 +38,7 @@ impl Machine {
         self.context.swim.clear_broadcasts();
     }
 
-    /// Holds a known node in the memory of `node`, which says the same: the machines of thousands of hosts
-    /// would need that for each of them.
+    /// Replaces a known node with the equal `node`, so that thousands of machines share one allocation.
     pub(crate) fn share(&mut self, node: &Arc<Node>) {
         self.context.swim.share(node);
     }

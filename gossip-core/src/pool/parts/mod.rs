@@ -1,5 +1,5 @@
-//! The parts of a machine. Each owns its state, uses what is in [`context`](super::context), and knows no
-//! other part. What concerns others it returns to the machine.
+//! The parts of a machine. Each owns its state, uses the [`context`](super::context), and knows no other part. It
+//! returns anything that concerns other parts to the machine.
 
 pub(crate) mod admission;
 pub(crate) mod broadcast;

@@ -1,22 +1,22 @@
-//! Finding other members again: configured seeds, and members that were lost.
+//! Reconnects to configured seeds and to lost members.
 //!
-//! memberlist forgets a dead member after `gossip_to_the_dead_time`. Two halves of a cluster that were cut apart
-//! for longer do not know each other afterwards, and stay apart until a node joins by hand. Here the machine
-//! does it, in turns:
+//! memberlist forgets a dead member after `gossip_to_the_dead_time`. After a longer network partition, the two halves
+//! of a cluster no longer know each other, and stay apart until a program calls `join`. This part makes these joins
+//! automatically, in turns:
 //!
 //! ```text
 //!  each reconnect_interval ---> some seed is not a member: Resolve .. set_seeds --> push/pull
-//!  (1, 2, 4 s .. while alone)   a lost member: does it answer to its name? ----> push/pull
+//!  (1, 2, 4 s .. if isolated)   a lost member: does it answer to its name? ----> push/pull
 //! ```
 //!
-//! - Seeds that are members are left alone; names are only looked up again now and then.
-//! - A node with other members takes its turn with a probability that makes all nodes together try each address
-//!   about once in an interval (Go: Serf's `reconnect`). A node that is alone takes every turn. So does a node
-//!   for seeds that it was given while it ran: the others may not have them.
-//! - An address may belong to a node of another cluster by now. So a lost member is asked for by name before
-//!   states are exchanged. Seeds are joined without that.
-//! - If both sides hold each other dead, the first exchange makes each refute, and a second one soon after
-//!   carries the refutations.
+//! - Seeds that are members aren't contacted, and their names are resolved again only now and then.
+//! - A node with other members takes its turn with a probability that makes all nodes together try each address about
+//!   once in an interval (Go: Serf's `reconnect`). An isolated node takes every turn. A node also tries seeds that were
+//!   added at run time in every turn, because other nodes may not have them.
+//! - An address may belong to a node of another cluster by now. So a lost member is pinged by name before the
+//!   push/pull. Seeds are joined without this check.
+//! - If both sides list each other as dead, the first push/pull makes each refute that, and a second one soon
+//!   afterwards carries the refutations.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -37,27 +37,27 @@ use crate::pool::exchange::ExchangeError;
 use crate::swim::node::{Member, Node, State};
 use crate::swim::oldest::make_room;
 
-/// The first wait of a node that is alone; doubled up to `reconnect_interval`.
+/// The first wait of an isolated node. It doubles up to `reconnect_interval`.
 const FIRST_WAIT: Duration = Duration::from_secs(1);
 
-/// Lost members remembered; those lost longest ago make room.
+/// The most lost members that are remembered. The oldest is dropped first.
 const LOST_MAX: usize = 1024;
 
-/// Seeds and lost members tried in a turn by a node that is alone, and by one that is not.
-const ALONE: TurnQuota = TurnQuota { seeds: 16, lost: 3 };
-const IN_COMPANY: TurnQuota = TurnQuota { seeds: 2, lost: 1 };
+/// The number of seeds and lost members that a node tries in one turn, without and with other members.
+const ISOLATED: TurnQuota = TurnQuota { seeds: 16, lost: 3 };
+const CONNECTED: TurnQuota = TurnQuota { seeds: 2, lost: 1 };
 
-/// Joins of this kind in progress at a time.
+/// The most automatic joins in progress at a time.
 const RUNNING_MAX: usize = 4;
 
-/// In every tenth turn names are looked up again although no member is missing, and seeds are tried that
-/// answered before without being the address of a member.
+/// Every tenth turn resolves names even if no member is missing, and tries the seeds that have responded but aren't the
+/// address of a member.
 const QUIET_TURNS: u32 = 10;
 
-/// Further exchanges in a row with members that are listed as dead after the first.
+/// The most repeated push/pulls in a row with members that are still listed as dead after the first.
 const AGAIN_MAX: u32 = 5;
 
-/// Members that come back within such a time of each other are told of together, ...
+/// Members that return within this time of each other are reported together, ...
 const SETTLE: Duration = Duration::from_secs(2);
 /// ... up to this long after the first of them.
 const SETTLE_MAX: Duration = Duration::from_secs(10);
@@ -70,44 +70,44 @@ struct TurnQuota {
     lost: usize,
 }
 
-/// What is remembered in order to find other members again. Its functions return the addresses to be joined.
+/// The seeds and lost members. The methods return the addresses to join.
 #[derive(Debug)]
 pub(crate) struct Rejoin {
-    /// Where the seeds are, as last looked up.
+    /// The addresses of the seeds, as last resolved.
     seeds: Vec<Target>,
-    /// Seeds that have no address.
+    /// The number of seeds that could not be resolved.
     unresolved: usize,
-    /// The host is looking them up.
-    looking_up: bool,
-    /// Seeds known before are to be tried as well, if they are not members.
+    /// The host is resolving the seeds.
+    is_resolving: bool,
+    /// After this resolution, seeds that were already known are tried too, unless they are members.
     retry: bool,
-    /// The seeds have changed, and were not looked up since.
+    /// The seeds have changed, and have not been resolved since.
     changed: bool,
-    /// They are being looked up for the first time after a change.
-    looks_up_added: bool,
-    /// Where the seeds are that came by a change, and how many of all had no address before it.
+    /// The seeds are being resolved for the first time since a change.
+    resolves_added: bool,
+    /// The addresses of seeds that were added at run time, and the value of `unresolved` before that.
     added: BTreeSet<SocketAddr>,
     unresolved_before: usize,
     lost: BTreeMap<NodeName, Lost>,
-    /// Members that others say have left, and the incarnations in which they did. They are asked first.
+    /// Live members that are reported to have left, with the incarnation of the report. `swim` is still checking them.
     leaving: BTreeMap<NodeName, u32>,
     /// Seeds that answered without becoming members: there is more than one node behind them.
     answered: BTreeSet<SocketAddr>,
     /// Since when each seed has been failing.
     failing: BTreeMap<SocketAddr, Time>,
-    /// Nodes that were reached and are listed as dead all the same.
+    /// Nodes that were reached, but are still listed as dead.
     again: Vec<Target>,
     agains: u32,
     turns: u32,
-    /// The longest wait for the next turn of a node that is alone.
+    /// The longest wait of an isolated node for its next turn.
     patience: Duration,
     running: usize,
-    /// There was another member, or all seeds were tried: to be alone is news from now on.
+    /// There has been another member, or all seeds have been tried. From now on isolation is reported.
     begun: bool,
     isolated: bool,
-    /// Lost members that came back, and are not told of yet.
+    /// The number of lost members that have returned since the last event.
     returned: usize,
-    /// Since when members come back.
+    /// When the first of them returned.
     healing: Option<Time>,
     rng: Rng,
 }
@@ -124,10 +124,10 @@ impl Rejoin {
         Self {
             seeds: Vec::new(),
             unresolved: 0,
-            looking_up: false,
+            is_resolving: false,
             retry: false,
             changed: false,
-            looks_up_added: false,
+            resolves_added: false,
             added: BTreeSet::new(),
             unresolved_before: usize::MAX,
             lost: BTreeMap::new(),
@@ -157,7 +157,7 @@ impl Rejoin {
         self.lost.keys().cloned().collect()
     }
 
-    /// The first turn, or the first with other seeds, if there are any.
+    /// Schedules the first turn, or the first after a change of seeds, if there are any seeds.
     pub(crate) fn begin(&mut self, context: &mut Context) {
         if self.turns > 0 {
             (self.changed, self.unresolved_before) = (true, self.unresolved);
@@ -167,14 +167,14 @@ impl Rejoin {
         }
     }
 
-    /// The seeds have been looked up; `unresolved` have no address.
+    /// The seeds have been resolved, except for `unresolved` of them.
     pub(crate) fn on_seeds(
         &mut self,
         context: &mut Context,
         targets: Vec<Target>,
         unresolved: usize,
     ) -> Vec<Target> {
-        self.looking_up = false;
+        self.is_resolving = false;
         if self.changed {
             // These are the former seeds.
             set_turn(context, Duration::ZERO);
@@ -182,7 +182,7 @@ impl Rejoin {
         let before = std::mem::replace(&mut self.seeds, targets);
         let before: BTreeSet<_> = before.into_iter().map(|seed| (seed.addr, seed.name)).collect();
         let is_new = |seed: &Target| !before.contains(&(seed.addr, seed.name.clone()));
-        if std::mem::take(&mut self.looks_up_added) {
+        if std::mem::take(&mut self.resolves_added) {
             self.added.extend(self.seeds.iter().filter(|seed| is_new(seed)).map(|seed| seed.addr));
         }
         self.unresolved = unresolved;
@@ -194,18 +194,18 @@ impl Rejoin {
             return Vec::new();
         }
         self.rng.shuffle(&mut missing);
-        missing.truncate(if context.swim.has_peers() { IN_COMPANY.seeds } else { ALONE.seeds });
+        missing.truncate(if context.swim.has_peers() { CONNECTED.seeds } else { ISOLATED.seeds });
         self.join(context, missing)
     }
 
-    /// Some seeds were found, while others are still looked up.
+    /// Some seeds have been resolved, while others are still pending.
     pub(crate) fn on_some_seeds(&mut self, context: &mut Context, mut seeds: Vec<Target>) -> Vec<Target> {
         seeds.retain(|seed| !is_self(context, seed) && !is_member_at(context, seed.addr));
         if context.swim.has_left() {
             return Vec::new();
         }
         self.rng.shuffle(&mut seeds);
-        seeds.truncate(ALONE.seeds);
+        seeds.truncate(ISOLATED.seeds);
         self.join(context, seeds)
     }
 
@@ -214,9 +214,9 @@ impl Rejoin {
         self.agains = 0;
         self.forget_lost(context);
         let (interval, live) = (context.config.reconnect_interval, context.swim.live());
-        let alone = live <= 1;
-        let wait = if alone { self.patience } else { interval };
-        self.patience = if alone { (wait * 2).min(interval) } else { FIRST_WAIT };
+        let is_only_member = live <= 1;
+        let wait = if is_only_member { self.patience } else { interval };
+        self.patience = if is_only_member { (wait * 2).min(interval) } else { FIRST_WAIT };
         let has_seeds = !context.config.seeds.is_empty();
         if (has_seeds || !self.lost.is_empty()) && !interval.is_zero() {
             set_turn(context, self.wait(wait.min(interval)));
@@ -234,26 +234,27 @@ impl Rejoin {
         let missing = missing_seeds.len() + self.unresolved + usize::from(self.turns == 1);
         // At least three of all nodes take each turn, so that it never depends on one.
         let wanted = (missing + self.lost.len()).max(3);
-        let ours = alone || self.rng.chance(wanted as f64 / live as f64);
-        let look_up = ours && (missing > 0 || alone) || lacks_added || self.changed || is_quiet_turn;
-        if look_up && has_seeds && !self.looking_up {
-            (self.looking_up, self.retry) = (true, ours);
-            self.looks_up_added = std::mem::take(&mut self.changed);
+        let takes_turn = is_only_member || self.rng.chance(wanted as f64 / live as f64);
+        let resolves =
+            takes_turn && (missing > 0 || is_only_member) || lacks_added || self.changed || is_quiet_turn;
+        if resolves && has_seeds && !self.is_resolving {
+            (self.is_resolving, self.retry) = (true, takes_turn);
+            self.resolves_added = std::mem::take(&mut self.changed);
             context.act(Action::Resolve);
         }
-        if ours {
-            self.look_for_lost(context, if alone { ALONE.lost } else { IN_COMPANY.lost });
+        if takes_turn {
+            self.reconnect(context, if is_only_member { ISOLATED.lost } else { CONNECTED.lost });
         }
     }
 
-    fn look_for_lost(&mut self, context: &mut Context, count: usize) {
+    fn reconnect(&mut self, context: &mut Context, count: usize) {
         for node in self.pick_lost(context.now(), context.config.reconnect_interval, count) {
             debug!(member = %node.name, addr = %node.addr, "trying to reconnect to a lost member");
             context.swim.look_for(context.now(), node);
         }
     }
 
-    /// Members answer again: if all were declared dead, they are looked for at once.
+    /// Members respond again. If all had been declared dead, the node reconnects immediately.
     pub(crate) fn on_contact(&mut self, context: &mut Context) {
         if !context.swim.has_peers() && !context.config.reconnect_interval.is_zero() {
             self.patience = FIRST_WAIT;
@@ -269,7 +270,7 @@ impl Rejoin {
         self.join(context, vec![target(node)])
     }
 
-    /// Nodes that were reached before and are listed as dead all the same are joined once more.
+    /// Joins nodes again that were reached, but are still listed as dead.
     pub(crate) fn retry(&mut self, context: &mut Context) -> Vec<Target> {
         let mut again = std::mem::take(&mut self.again);
         again.retain(|target| !is_member_at(context, target.addr));
@@ -356,8 +357,9 @@ impl Rejoin {
         self.consider_isolation(context);
     }
 
-    /// A node is said to have left, or not to return. If this node was looking for it, it stops, and tells others.
-    pub(crate) fn on_goodbye(&mut self, context: &mut Context, name: &[u8], incarnation: u32) {
+    /// A node is reported to have left, or has been forgotten. If it is a lost member, this node stops reconnecting to
+    /// it and notifies the others.
+    pub(crate) fn on_leave_message(&mut self, context: &mut Context, name: &[u8], incarnation: u32) {
         let record = context.swim.roster().get(name);
         if record.is_some_and(|record| record.state.is_live()) {
             if self.leaving.len() < LOST_MAX {
@@ -373,7 +375,7 @@ impl Rejoin {
         }
     }
 
-    /// Ends the search for a lost member, here and elsewhere; false if there is none of that name.
+    /// Makes all members stop reconnecting to a lost member. Returns false if the name is unknown.
     pub(crate) fn forget(&mut self, context: &mut Context, name: &[u8]) -> bool {
         let lost = self.lost.remove(&context.swim.roster().name(name)).map(|lost| lost.incarnation);
         let known = context.swim.roster().get(name).map(|record| record.incarnation);
@@ -383,7 +385,7 @@ impl Rejoin {
         true
     }
 
-    /// No more members came back for a while: reports those that did.
+    /// No further member has returned for a while, so those that did are reported.
     pub(crate) fn on_healed(&mut self, context: &mut Context) {
         self.healing = None;
         if !context.swim.has_peers() {
@@ -393,13 +395,13 @@ impl Rejoin {
         let (returned, missing) = (std::mem::take(&mut self.returned), self.lost.len());
         info!(returned, missing, "members are back");
         context.notify(Notice::Healed { returned, missing });
-        // Those missing are probably back as well: now and then gossip leaves out a node.
+        // The missing members are probably back too: gossip occasionally skips a node.
         if returned > 0 && !context.config.reconnect_interval.is_zero() && !context.swim.has_left() {
-            self.look_for_lost(context, ALONE.lost);
+            self.reconnect(context, ISOLATED.lost);
         }
     }
 
-    /// Tells when this node has become the only member it knows, and when it no longer is.
+    /// Notifies the application when this node becomes isolated, and when that ends.
     fn consider_isolation(&mut self, context: &mut Context) {
         if context.swim.has_left() {
             return;
@@ -421,17 +423,17 @@ impl Rejoin {
             set_turn(context, self.wait(FIRST_WAIT));
         }
         let (seeds, lost) = (context.config.seeds.len(), self.lost.len());
-        // A node that has lost nobody is probably the first to start. Its seeds have their own warning.
+        // A node without lost members is probably the first to start. Its seeds have their own warning.
         if lost > 0 {
             warn_limited!(
                 context.limiter, context.now(), "no other member is reachable",
-                hint: "check the network of this host and its seeds; they are tried until one answers", seeds, lost
+                hint: "check the network of this host, and its seeds; the node keeps trying until one responds", seeds, lost
             );
         }
         context.notify(Notice::Isolated);
     }
 
-    /// Waits for others to come back, too, before it is told.
+    /// Delays the `Healed` event, because more members may return.
     fn await_more(&mut self, context: &mut Context) {
         let now = context.now();
         let since = *self.healing.get_or_insert(now);
@@ -443,8 +445,8 @@ impl Rejoin {
         longest / 2 + self.rng.up_to(longest / 2) + Duration::from_nanos(1)
     }
 
-    /// Some of the lost at random, rather those lost a short time ago: of a long list most will never come
-    /// back, and members that were cut off are among the latest.
+    /// Picks lost members at random, preferring recent ones. Most members on a long list will never return, and those
+    /// behind a partition are among the latest.
     fn pick_lost(&mut self, now: Time, interval: Duration, count: usize) -> Vec<Arc<Node>> {
         let Self { lost, rng, .. } = self;
         let draw = |lost: &'_ Lost| {
@@ -467,12 +469,12 @@ impl Rejoin {
         self.lost.retain(|_, lost| now.since(lost.at) < timeout && !taken.contains(&lost.node.addr));
     }
 
-    /// The seeds that are to be tried: neither members nor this node.
+    /// The seeds that are neither members nor this node.
     fn missing_seeds(&self, context: &mut Context) -> Vec<Target> {
-        let alone = !context.swim.has_peers();
+        let is_only_member = !context.swim.has_peers();
         let is_missing = |seed: &&Target| {
             !is_self(context, seed)
-                && (alone || !self.answered.contains(&seed.addr))
+                && (is_only_member || !self.answered.contains(&seed.addr))
                 && !is_member_at(context, seed.addr)
         };
         self.seeds.iter().filter(is_missing).cloned().collect()

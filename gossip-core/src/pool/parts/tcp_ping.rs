@@ -1,4 +1,4 @@
-//! TCP pings of silent members: in a pool whose datagrams get lost, a member may answer on a stream.
+//! TCP pings of members that don't respond over UDP. If datagrams are lost, a member may still respond over TCP.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,7 +42,7 @@ impl TcpPings {
         if !context.asks.allow_stream_ping {
             return self.send(context, ping);
         }
-        // Half of what is left of the round stays for the ping itself.
+        // The other half of the remaining time is for the ping itself.
         let latest = context.now() + deadline.since(context.now()) / 2;
         let id = context.ask(Question::AllowStreamPing(ping.node.name.clone()), latest);
         self.waiting.insert(id, ping);

@@ -11,7 +11,7 @@ const SPAN: u64 = 8 * BITMAP_MAX as u64;
 /// An instance, and how many blocks of its sequence numbers come before this one.
 pub(crate) type BlockId = (u64, u64);
 
-/// Its time and memory grow with the blocks, and a burst of one origin fills few of them.
+/// Time and memory grow with the number of blocks, and a burst from one origin fills only a few.
 #[derive(Debug, Default)]
 pub(crate) struct Catalogue {
     blocks: BTreeMap<BlockId, [u8; BITMAP_MAX]>,
@@ -52,8 +52,8 @@ impl Catalogue {
         self.blocks.iter().map(|(block, bits)| entry(*block, bits))
     }
 
-    /// The entry of each block: those behind `last` first, then the others, up to `last`.
-    pub(crate) fn behind(&self, last: BlockId) -> impl Iterator<Item = (BlockId, DigestEntry)> {
+    /// The entries of all blocks: first those after `last`, then the others up to `last`.
+    pub(crate) fn after(&self, last: BlockId) -> impl Iterator<Item = (BlockId, DigestEntry)> {
         let later = self.blocks.range((Bound::Excluded(last), Bound::Unbounded));
         later.chain(self.blocks.range(..=last)).map(|(block, bits)| (*block, entry(*block, bits)))
     }
@@ -109,7 +109,7 @@ mod tests {
             assert_eq!(catalogue.contains(id), plain.contains(&id));
         }
 
-        let listed = catalogue.behind((1, 2)).collect::<Vec<_>>();
+        let listed = catalogue.after((1, 2)).collect::<Vec<_>>();
 
         let ids: Vec<_> = listed.iter().flat_map(|(_, entry)| entry.ids()).collect();
         assert_eq!(ids.iter().copied().collect::<BTreeSet<_>>(), plain);

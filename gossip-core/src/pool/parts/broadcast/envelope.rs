@@ -10,10 +10,9 @@
 //!
 //! Numbers are big-endian. Bit 0 of a bitmap's first byte stands for the first sequence number.
 //!
-//! An entry without bits stands for no message. With instance 0 it says in a request how long the
-//! sender has been a member: the first sequence number is that time in microseconds. The answer leaves
-//! out earlier messages. With another instance it says so: the first sequence number is the first that
-//! the receiver may have.
+//! An entry without bits lists no message. With instance 0, in a request, its first sequence number is the time in
+//! microseconds for which the sender has been a member; the response omits earlier messages. With another instance, in
+//! the response, the first sequence number is the first that the receiver may have.
 
 use std::time::Duration;
 
@@ -60,7 +59,7 @@ impl<'a> Envelope<'a> {
         message.starts_with(&MARK)
     }
 
-    /// Reads a marked message; `None` if it makes no sense.
+    /// Reads a marked message; `None` if it is malformed.
     pub(crate) fn decode(message: &'a [u8]) -> Option<Self> {
         let (&kind, mut rest) = message.strip_prefix(&MARK)?.split_first()?;
         match kind {
@@ -213,13 +212,13 @@ fn entries(mut bytes: &[u8]) -> Option<Vec<DigestEntry>> {
     Some(entries)
 }
 
-/// Takes the bytes behind their length.
+/// Reads a length of one byte, and that many bytes.
 fn text<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     let len = bytes.try_get_u8().ok()?;
     bytes.split_off(..len.into())
 }
 
-/// Appends at most [`TEXT_MAX`] bytes behind their length.
+/// Appends a length of one byte, and at most [`TEXT_MAX`] bytes.
 fn write_text(text: &[u8], out: &mut Vec<u8>) {
     let text = text.get(..TEXT_MAX).unwrap_or(text);
     out.push(text.len() as u8);
@@ -264,7 +263,7 @@ impl Section {
     }
 }
 
-/// Takes the bytes behind their length of four bytes.
+/// Reads a length of four bytes, and that many bytes.
 fn long<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     let len = bytes.try_get_u32().ok()?;
     bytes.split_off(..usize::try_from(len).ok()?)

@@ -1,7 +1,7 @@
 //! Recent messages, for members that missed them.
 //!
-//! An origin's older message of the same name is replaced. Digests beside gossip list new messages a
-//! few times; digests on pings list all messages in turn.
+//! A message replaces its origin's older one of the same name. Digests in gossip list new messages a few times; digests
+//! in pings list all messages in turn.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
@@ -25,7 +25,7 @@ pub(crate) const MESSAGES_MAX: usize = BYTES_MAX / MESSAGE_COST;
 /// Replaced messages that may stay in the order of arrival, however few messages there are.
 const REPLACED_MAX: usize = 64;
 
-/// Entries of one instance in a digest beside gossip, of 256 messages each at most.
+/// The most entries for one instance in a gossip digest. Each covers up to 256 messages.
 const NEWS_MAX: usize = 4;
 
 #[derive(Debug, Default)]
@@ -36,13 +36,13 @@ pub(crate) struct MessageStore {
     order: VecDeque<(Time, Id)>,
     /// The latest sequence number of each name, by instance.
     names: BTreeMap<(u64, Bytes), u64>,
-    /// In how many more digests beside gossip an instance is listed.
+    /// How many more gossip digests list each instance.
     news: BTreeMap<u64, u32>,
     bytes: usize,
-    /// The next digest of all messages begins behind this block.
+    /// The next digest of all messages begins after this block.
     listed: BlockId,
-    /// The next digest beside gossip begins behind this instance.
-    told: u64,
+    /// The next gossip digest begins after this instance.
+    listed_instance: u64,
 }
 
 #[derive(Debug)]
@@ -54,8 +54,8 @@ struct StoredMessage {
 }
 
 impl MessageStore {
-    /// Stores a new message, and lists it `listings` times beside gossip. False if a later one of
-    /// the same name is here.
+    /// Stores a new message, to be listed in `listings` gossip digests. Returns false if a later one of the same name
+    /// is stored.
     pub(crate) fn insert(&mut self, now: Time, id: Id, name: &[u8], body: Bytes, listings: u32) -> bool {
         let name = Bytes::copy_from_slice(name);
         if !name.is_empty() {
@@ -106,11 +106,11 @@ impl MessageStore {
         self.messages.get_mut(&id).is_some_and(|message| !std::mem::replace(&mut message.is_forwarded, true))
     }
 
-    /// Entries of a digest beside gossip, at most `room` bytes.
+    /// The entries of a gossip digest, at most `room` bytes.
     pub(crate) fn list_news(&mut self, room: usize) -> Vec<DigestEntry> {
         let (mut entries, mut listed, mut fits) = (Vec::new(), Vec::new(), within(room));
-        let later = self.news.range((Bound::Excluded(self.told), Bound::Unbounded));
-        for (&instance, _) in later.chain(self.news.range(..=self.told)) {
+        let later = self.news.range((Bound::Excluded(self.listed_instance), Bound::Unbounded));
+        for (&instance, _) in later.chain(self.news.range(..=self.listed_instance)) {
             let before = entries.len();
             let latest = self.catalogue.latest_of(instance).take(NEWS_MAX);
             entries.extend(latest.take_while(|entry| fits(entry.len())));
@@ -120,7 +120,7 @@ impl MessageStore {
             listed.push(instance);
         }
         for instance in listed {
-            self.told = instance;
+            self.listed_instance = instance;
             if let Some(listings) = self.news.get_mut(&instance) {
                 *listings = listings.saturating_sub(1);
                 if *listings == 0 {
@@ -139,7 +139,7 @@ impl MessageStore {
     /// Entries of all messages, at most `room` bytes. The next call continues where this one ended.
     pub(crate) fn list_all(&mut self, room: usize) -> Vec<DigestEntry> {
         let mut fits = within(room);
-        let blocks = self.catalogue.behind(self.listed).take_while(|(_, entry)| fits(entry.len()));
+        let blocks = self.catalogue.after(self.listed).take_while(|(_, entry)| fits(entry.len()));
         blocks.inspect(|(block, _)| self.listed = *block).map(|(_, entry)| entry).collect()
     }
 

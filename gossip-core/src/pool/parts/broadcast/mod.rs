@@ -5,10 +5,9 @@
 //! the message to one member of each, with the part as range. So 4 hops reach 4680 members. The
 //! origin cuts the whole circle at a random place, so that all members forward equally much.
 //!
-//! Lost datagrams are repaired: members store messages for a while ([`message_store`]) and list them
-//! in digests, beside gossip, on pings and in push/pulls. A member requests what it lacks
-//! ([`missing_messages`]). It remembers what it has seen ([`seen_messages`]), and delivers nothing
-//! twice.
+//! Lost datagrams are repaired. Members store messages for a while ([`message_store`]) and list them in digests, which
+//! travel with gossip, pings and push/pulls. A member requests the messages that it lacks ([`missing_messages`]). It
+//! remembers which it has seen ([`seen_messages`]), and delivers none twice.
 //!
 //! [`envelope`] has the bytes, which `gossip-core/WIRE.md` describes.
 
@@ -51,7 +50,7 @@ use seen_messages::SeenMessages;
 const STORED_LEAST: Duration = Duration::from_secs(60);
 const STORED_MOST: Duration = Duration::from_secs(600);
 
-/// The application is told at most this often that broadcasts are lost.
+/// The shortest time between two `BroadcastsLost` events.
 const LOST_PAUSE: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
@@ -73,16 +72,16 @@ pub(crate) struct Broadcast {
     /// When this node became a member. It gets no earlier messages.
     member_since: Time,
     /// Since when all other members are listed as dead: perhaps this node is cut off.
-    alone_since: Option<Time>,
-    /// Messages were lost, and the application is to be told not before this time.
+    isolated_since: Option<Time>,
+    /// Messages were lost, and the earliest time for the next event about that.
     has_lost: bool,
-    tells_lost: Time,
+    next_lost_report: Time,
     instance: u64,
     sequence: u64,
 }
 
 impl Broadcast {
-    /// `seed` is for this alone.
+    /// `seed` must not be used elsewhere.
     pub(crate) fn new(config: &PoolConfig, seed: u64, now: Time) -> Self {
         let mut rng = Rng::from_seed(seed);
         let instance = rng.child_seed();
@@ -99,9 +98,9 @@ impl Broadcast {
             relayed: None,
             is_newcomer: true,
             member_since: now,
-            alone_since: None,
+            isolated_since: None,
             has_lost: false,
-            tells_lost: now,
+            next_lost_report: now,
             instance,
             sequence: 0,
         }
@@ -111,7 +110,7 @@ impl Broadcast {
         self.instance
     }
 
-    /// Whether a round of gossip has something to tell.
+    /// Whether a round of gossip has anything to send.
     pub(crate) fn has_news(&self) -> bool {
         !self.plain.is_empty() || self.store.has_news()
     }
@@ -137,11 +136,11 @@ impl Broadcast {
     }
 
     /// This node has left, and joins again as a newcomer.
-    pub(crate) fn begin_anew(&mut self, now: Time) {
-        (self.is_newcomer, self.member_since, self.alone_since) = (true, now, None);
+    pub(crate) fn on_rejoin(&mut self, now: Time) {
+        (self.is_newcomer, self.member_since, self.isolated_since) = (true, now, None);
     }
 
-    /// This node does something again after such a time. Probes leave no long pauses, so the process stood still.
+    /// This node had no input for so long. Probes leave no long gaps, so the process was suspended.
     pub(crate) fn on_pause(&mut self, context: &mut Context, pause: Duration) {
         let interval = context.config.probe_interval;
         if !interval.is_zero() && pause > interval * 2 && context.swim.has_peers() {
@@ -150,19 +149,19 @@ impl Broadcast {
     }
 
     /// The last other member is gone.
-    pub(crate) fn on_alone(&mut self, now: Time, has_died: bool) {
-        self.alone_since = has_died.then_some(now);
+    pub(crate) fn on_isolated(&mut self, now: Time, has_died: bool) {
+        self.isolated_since = has_died.then_some(now);
     }
 
     /// There is another member.
     pub(crate) fn on_member(&mut self, context: &mut Context) {
-        if let Some(since) = self.alone_since.take() {
+        if let Some(since) = self.isolated_since.take() {
             // Members are listed as dead only some time after they fell silent.
             self.miss(context, context.now().since(since) + STORED_LEAST / 2);
         }
     }
 
-    /// For so long this node got nothing. Messages that others no longer store may be missing.
+    /// This node has received nothing for so long. It may have missed messages that others no longer store.
     fn miss(&mut self, context: &mut Context, silence: Duration) {
         if silence > stored_for(context) {
             self.seen.forget_gaps();
@@ -170,20 +169,20 @@ impl Broadcast {
         }
     }
 
-    /// Tells the application that messages are lost, now or after a pause.
+    /// Notifies the application that messages are lost, now or after a pause.
     fn lose(&mut self, context: &mut Context) {
         self.has_lost = context.config.broadcast_mode != BroadcastMode::Plain;
-        self.tell_lost(context);
+        self.report_lost(context);
     }
 
-    fn tell_lost(&mut self, context: &mut Context) {
-        if self.has_lost && context.now() >= self.tells_lost {
-            (self.has_lost, self.tells_lost) = (false, context.now() + LOST_PAUSE);
+    fn report_lost(&mut self, context: &mut Context) {
+        if self.has_lost && context.now() >= self.next_lost_report {
+            (self.has_lost, self.next_lost_report) = (false, context.now() + LOST_PAUSE);
             context.notify(Notice::BroadcastsLost);
         }
     }
 
-    /// Broadcasts a message, in place of the one of the same `name` that waits.
+    /// Broadcasts a message. It replaces a queued one of the same `name`.
     pub(crate) fn send(
         &mut self,
         context: &mut Context,
@@ -216,7 +215,7 @@ impl Broadcast {
         Ok(())
     }
 
-    /// Requests what is missing, and begins what is pending.
+    /// Requests missing messages, and begins pending ones.
     pub(crate) fn tick(&mut self, context: &mut Context) {
         self.begin_pending(context);
         // For the answer to a request.
@@ -237,7 +236,7 @@ impl Broadcast {
         }
     }
 
-    /// Begins as much of what is pending as the pace allows.
+    /// Begins as many pending broadcasts as the pace allows.
     fn begin_pending(&mut self, context: &mut Context) {
         if self.pending.is_empty() {
             return;
@@ -259,7 +258,7 @@ impl Broadcast {
         }
     }
 
-    /// Whether broadcasts are relayed as things stand.
+    /// Whether broadcasts are relayed at present.
     fn relays(&mut self, context: &mut Context) -> bool {
         context.peers.refresh(context.now(), &context.swim);
         let (mode, plain) = (context.config.broadcast_mode, context.peers.plain());
@@ -299,13 +298,13 @@ impl Broadcast {
         self.store.insert(context.now(), id, name, body, context.swim.transmissions())
     }
 
-    /// Drops what is old. What other members have dropped as well, and never arrived here, is lost.
+    /// Drops old messages. A message that is still missing when other members have dropped it too is lost.
     fn expire(&mut self, context: &mut Context) {
         let age = stored_for(context);
         self.store.expire(context.now(), age);
         let lost = self.seen.take_lost(context.now(), age);
         self.count_lost(context, lost);
-        self.tell_lost(context);
+        self.report_lost(context);
     }
 
     fn count_lost(&mut self, context: &mut Context, lost: u64) {
@@ -376,7 +375,7 @@ pub(crate) fn limit(context: &Context) -> usize {
     context.packet_room().saturating_sub(COMPOUND_OVERHEAD + COMPOUND_PART_OVERHEAD + 1 + relay)
 }
 
-/// Refuses a message that would be taken for a relayed one.
+/// Refuses a message that would be mistaken for a relayed one.
 pub(crate) fn check_mark(context: &Context, message: &[u8]) -> Result<(), CommandError> {
     let is_reserved = context.config.broadcast_mode != BroadcastMode::Plain && Envelope::is_marked(message);
     if is_reserved { Err(CommandError::ReservedMark) } else { Ok(()) }

@@ -1,4 +1,4 @@
-//! Relay packets that wait, by receiver, so that one datagram takes as many as fit.
+//! Queued relay packets, grouped by receiver, so that a datagram carries as many as fit.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -10,8 +10,7 @@ use crate::pool::parts::broadcast::envelope::{Envelope, MESSAGE_HEAD};
 use crate::swim::broadcast::Room;
 use crate::wire::message::MessageType;
 
-/// Bytes that wait, with `PACKET_COST` for each packet. Further packets are dropped; requests repair
-/// that.
+/// The most queued bytes, counting `PACKET_COST` for each packet. Further packets are dropped, and repaired on request.
 pub(crate) const BYTES_MAX: usize = 1 << 20;
 
 /// Memory for a packet besides its bytes, roughly.

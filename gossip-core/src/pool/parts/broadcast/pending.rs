@@ -21,14 +21,14 @@ pub(crate) struct PendingBroadcast {
 }
 
 impl Pending {
-    /// Gives the broadcast of this name another payload; false if none waits.
+    /// Replaces the payload of the queued broadcast of this name. Returns false if there is none.
     pub(crate) fn replace(&mut self, name: &[u8], payload: &[u8]) -> bool {
         let place = self.names.get(name).and_then(|number| usize::try_from(number - self.left).ok());
         let older = place.and_then(|place| self.queue.get_mut(place));
         older.map(|older| older.payload = Bytes::copy_from_slice(payload)).is_some()
     }
 
-    /// Puts a message behind the others. None of its name waits.
+    /// Appends a message. No message of its name may be queued.
     pub(crate) fn push(&mut self, message: PendingBroadcast) {
         if !message.name.is_empty() {
             self.names.insert(message.name.clone(), self.left + self.queue.len() as u64);

@@ -1,5 +1,4 @@
-//! Relayed messages of others: returns them for the application and forwards them, lists them in digests, and
-//! requests and answers what is missing.
+//! Received relayed messages: delivery, forwarding, digests, and the requests that repair losses.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -25,7 +24,7 @@ use crate::wire::limits::COMPOUND_PART_OVERHEAD;
 use crate::wire::message::{MessageType, feature};
 use crate::wire::push_pull::RemoteState;
 
-/// Entries of a digest or request in a datagram that are looked at; ours hold fewer.
+/// The most entries that are read from a digest or request in a datagram. This library sends fewer.
 const ENTRIES_MAX: usize = 128;
 
 /// Bytes of messages that answer one request.
@@ -38,19 +37,19 @@ const MEMORY: Duration = Duration::from_secs(1200);
 /// Most bytes of a digest in a push/pull, and of the messages that go with it.
 const SECTION_PART: usize = 24 << 10;
 
-/// How a message came.
+/// How a message arrived.
 #[derive(Debug, Clone, Copy)]
-struct Way {
+struct Transport {
     from: SocketAddr,
     at: Time,
-    /// In a push/pull, and whether that came encrypted. Of datagrams the machine knows it.
+    /// If it arrived in a push/pull: whether that was encrypted. For datagrams the machine fills this in.
     in_state: Option<bool>,
     range: HashRange,
 }
 
 impl Broadcast {
-    /// Takes in a user message in a datagram: of the application, or of the relay. Returns what is for the
-    /// application.
+    /// Handles a user message in a datagram, which may be a relay envelope. Returns the message for the application, if
+    /// there is one.
     pub(crate) fn on_message(
         &mut self,
         context: &mut Context,
@@ -74,7 +73,7 @@ impl Broadcast {
                 context.stats.relay_dropped += 1
             }
             Some(Envelope::Message(_, range, body)) => {
-                return self.on_relayed(context, Way { from, at, in_state: None, range }, body);
+                return self.on_relayed(context, Transport { from, at, in_state: None, range }, body);
             }
             Some(Envelope::Digest(entries)) if is_known => {
                 self.on_digest(context, from, entries.get(..ENTRIES_MAX).unwrap_or(&entries));
@@ -82,16 +81,21 @@ impl Broadcast {
             Some(Envelope::Request(entries)) if is_known => {
                 self.on_request(context, from, entries.get(..ENTRIES_MAX).unwrap_or(&entries));
             }
-            // Only members are asked and answered.
+            // Digests and requests of non-members are ignored.
             Some(Envelope::Digest(_) | Envelope::Request(_)) => {}
             None => on_invalid(context, from),
         }
         None
     }
 
-    fn on_relayed(&mut self, context: &mut Context, way: Way, bytes: &[u8]) -> Option<UserMessage> {
+    fn on_relayed(
+        &mut self,
+        context: &mut Context,
+        transport: Transport,
+        bytes: &[u8],
+    ) -> Option<UserMessage> {
         let Some(body) = RelayedBody::decode(bytes) else {
-            on_invalid(context, way.from);
+            on_invalid(context, transport.from);
             return None;
         };
         context.stats.relay_received += 1;
@@ -104,8 +108,8 @@ impl Broadcast {
             Sighting::New { lost } => self.count_lost(context, lost),
             Sighting::Repeated => {
                 context.stats.relay_duplicates += 1;
-                // It may have come by repair before, and others still wait behind this node.
-                self.look_after(context, way.range, id, body.origin);
+                // It may have arrived as a repair, in which case the members in the range still need it.
+                self.forward_once(context, transport.range, id, body.origin);
                 return None;
             }
             Sighting::TooManyOrigins => {
@@ -114,13 +118,13 @@ impl Broadcast {
             }
         }
         let was_asked_for = self.missing.remove(id);
-        context.stats.relay_repaired += u64::from(was_asked_for || way.in_state.is_some());
+        context.stats.relay_repaired += u64::from(was_asked_for || transport.in_state.is_some());
         let kept = Bytes::copy_from_slice(bytes);
         if !self.store(context, id, body.name, kept.clone()) {
             context.stats.relay_superseded += 1;
             return None;
         }
-        self.look_after(context, way.range, id, body.origin);
+        self.forward_once(context, transport.range, id, body.origin);
         let origin = Origin {
             node: context.swim.roster().name(body.origin),
             instance: id.instance,
@@ -130,17 +134,17 @@ impl Broadcast {
         Some(UserMessage {
             pool: context.config.id,
             bytes: kept.slice(kept.len() - body.payload.len()..),
-            from: way.from,
-            sender: context.peers.at(way.from).map(|(node, _)| node.name.clone()),
+            from: transport.from,
+            sender: context.peers.at(transport.from).map(|(node, _)| node.name.clone()),
             reliable: false,
-            encrypted: way.in_state.unwrap_or_default(),
-            at: way.at,
+            encrypted: transport.in_state.unwrap_or_default(),
+            at: transport.at,
             origin: Some(origin),
         })
     }
 
     /// Forwards a message to the members of a range, once.
-    fn look_after(&mut self, context: &mut Context, range: HashRange, id: Id, origin: &[u8]) {
+    fn forward_once(&mut self, context: &mut Context, range: HashRange, id: Id, origin: &[u8]) {
         if range.is_empty() || !self.store.mark_forwarded(id) {
             return;
         }
@@ -150,8 +154,7 @@ impl Broadcast {
         self.forward(context, shares, &body);
     }
 
-    /// Reads a digest: what is missing will be requested from the member at `from`. A node that has left is sent
-    /// nothing, and requests nothing.
+    /// Reads a digest. Missing messages will be requested from the member at `from`, unless this node has left.
     fn on_digest(&mut self, context: &mut Context, from: SocketAddr, entries: &[DigestEntry]) {
         if context.swim.has_left() {
             return;
@@ -224,8 +227,8 @@ impl Broadcast {
         self.push(context, to, crc, RelayPacket::of(&Envelope::Request(entries)));
     }
 
-    /// Adds a digest to a datagram for `to`, in at most a quarter of it: of new messages to gossip, of all in
-    /// turn to a ping.
+    /// Adds a digest to a datagram for `to`, using at most a quarter of it. Gossip lists new messages; pings list all
+    /// messages in turn.
     pub(crate) fn add_digest(
         &mut self,
         context: &mut Context,
@@ -233,15 +236,15 @@ impl Broadcast {
         to: SocketAddr,
         body: &Body,
     ) {
-        let tells = match body {
+        let has_entries = match body {
             Body::Gossip => self.store.has_news(),
             Body::Ping { .. } => self.store.len() > 0,
             _ => false,
         };
-        if !tells {
+        if !has_entries {
             return;
         }
-        // Also if no member understands digests: what is never listed would be news for ever.
+        // Even if no member understands digests: otherwise a message that is never listed would stay new for ever.
         self.expire(context);
         if !context.peer_at(to).is_some_and(|(_, understands)| understands) {
             return;
@@ -264,7 +267,7 @@ impl Broadcast {
     pub(crate) fn section_for(&mut self, context: &Context, to: &Target, join: bool) -> Bytes {
         let record = to.name.as_ref().and_then(|name| context.swim.roster().get(name.as_bytes()));
         let understands = record.is_some_and(|record| record.relays());
-        // An answer to it would have messages.
+        // The response would contain messages that this node must not receive.
         let is_pointless = join || !understands || context.swim.has_left();
         if is_pointless || context.config.broadcast_mode == BroadcastMode::Plain {
             return Bytes::new();
@@ -272,43 +275,43 @@ impl Broadcast {
         self.section(context, None).encode()
     }
 
-    /// The relay part of this node's answer. memberlist does not pass on which members understand
-    /// relayed broadcasts, so a node that does runs this library.
-    pub(crate) fn section_answering(&mut self, context: &Context, theirs: &RemoteState) -> Bytes {
-        let understands = !theirs.relay.is_empty()
-            || theirs.join && theirs.nodes().any(|record| record.relay & feature::RELAY != 0);
+    /// The relay part of this node's response. Go nodes don't pass on feature bits, so a peer that sends any runs this
+    /// library.
+    pub(crate) fn section_answering(&mut self, context: &Context, remote: &RemoteState) -> Bytes {
+        let understands = !remote.relay.is_empty()
+            || remote.join && remote.nodes().any(|record| record.relay & feature::RELAY != 0);
         if !understands || context.config.broadcast_mode == BroadcastMode::Plain {
             return Bytes::new();
         }
-        let section = Section::decode(&theirs.relay);
+        let section = Section::decode(&remote.relay);
         let entries = section.as_ref().map(|section| &*section.entries);
         let mut answer = self.section(context, entries);
-        let receiver = theirs.sender().filter(|peer| peer.start != 0 && !answer.bodies.is_empty());
+        let receiver = remote.sender().filter(|peer| peer.start != 0 && !answer.bodies.is_empty());
         answer.entries.extend(receiver.map(|peer| DigestEntry::addressed_to(peer.start)));
         answer.encode()
     }
 
-    /// The relay part of a push/pull. An answer has the messages that are not in `theirs`.
-    fn section(&mut self, context: &Context, theirs: Option<&[DigestEntry]>) -> Section {
+    /// The relay part of a push/pull. An answer has the messages that are not in `remote`.
+    fn section(&mut self, context: &Context, remote: Option<&[DigestEntry]>) -> Section {
         let mut entries = self.store.list_all(SECTION_PART);
         entries.extend(self.membership(context.now()));
-        let bodies = theirs.map_or_else(Vec::new, |theirs| {
+        let bodies = remote.map_or_else(Vec::new, |remote| {
             let mut have = Catalogue::default();
-            theirs.iter().flat_map(DigestEntry::ids).for_each(|id| have.insert(id));
-            let since = DigestEntry::membership(theirs).map_or(Time::ZERO, |age| context.now() - age);
+            remote.iter().flat_map(DigestEntry::ids).for_each(|id| have.insert(id));
+            let since = DigestEntry::membership(remote).map_or(Time::ZERO, |age| context.now() - age);
             self.store.bodies(SECTION_PART, since, |id| !have.contains(id))
         });
         Section { name: context.swim.name().clone(), entries, bodies }
     }
 
-    /// Says in requests since when this node is a member, while others may store earlier messages.
+    /// The entry that says how long this node has been a member, while others may still store earlier messages.
     fn membership(&self, now: Time) -> Option<DigestEntry> {
         let age = now.since(self.member_since);
         (age <= MEMORY).then(|| DigestEntry::member_for(age))
     }
 
-    /// Reads the relay part of a push/pull, after the members in it are merged. A newcomer skips the
-    /// messages that are listed: they were sent before it joined. Returns what is for the application.
+    /// Reads the relay part of a push/pull, after its members are merged. A newcomer skips the listed messages, because
+    /// they were sent before it joined. Returns the messages for the application.
     pub(crate) fn on_section(
         &mut self,
         context: &mut Context,
@@ -336,9 +339,9 @@ impl Broadcast {
         if !section.bodies.is_empty() {
             context.peers.refresh(context.now(), &context.swim);
         }
-        let way = Way { from, at, in_state: Some(relay.is_encrypted), range: HashRange::NONE };
+        let transport = Transport { from, at, in_state: Some(relay.is_encrypted), range: HashRange::NONE };
         let bodies = section.bodies.iter();
-        let messages = bodies.filter_map(|body| self.on_relayed(context, way, body)).collect();
+        let messages = bodies.filter_map(|body| self.on_relayed(context, transport, body)).collect();
         self.on_digest(context, from, &section.entries);
         messages
     }

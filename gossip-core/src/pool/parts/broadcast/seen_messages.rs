@@ -1,8 +1,8 @@
 //! Which messages were seen, so that each is delivered once.
 //!
-//! Each origin has a window of its latest sequence numbers. What lies before the window counts as
-//! seen. An origin is forgotten only after a silence that is longer than members store messages.
-//! Until then messages of further origins are dropped: delivering twice would be worse.
+//! Each origin has a window of its latest sequence numbers. Earlier numbers count as seen. An origin is forgotten only
+//! after it has been silent for longer than members store messages. If there is no room until then, messages of further
+//! origins are dropped, because delivering twice would be worse.
 //!
 //! A gap is closed by repairs while other members store the missing messages. After that they are lost.
 //! But a gap below a named message says nothing: members store only the latest message of a name.
@@ -45,12 +45,12 @@ impl SeenMessages {
     /// Notes a message. Origins that were silent for `memory` may be forgotten.
     pub(crate) fn insert(&mut self, now: Time, memory: Duration, id: Id, is_named: bool) -> Sighting {
         let Some(window) = self.window(now, memory, id.instance) else { return Sighting::TooManyOrigins };
-        let is_behind_gap = window.last > 0 && id.sequence > window.last.saturating_add(1);
+        let follows_gap = window.last > 0 && id.sequence > window.last.saturating_add(1);
         let Some(lost) = window.insert(id.sequence) else { return Sighting::Repeated };
         if is_named {
             window.unclear = window.unclear.max(id.sequence);
         }
-        if is_behind_gap && window.gap.is_none() {
+        if follows_gap && window.gap.is_none() {
             window.gap = Some((now, id.sequence));
             self.oldest_gap = self.oldest_gap.or(Some(now));
         }
@@ -82,7 +82,7 @@ impl SeenMessages {
         entry.ids().filter(move |id| window.is_none_or(|window| !window.contains(id.sequence)))
     }
 
-    /// What was missed until now has been told as lost, whatever it was.
+    /// Forgets all gaps, because a loss has already been reported.
     pub(crate) fn forget_gaps(&mut self) {
         for window in self.windows.values_mut() {
             // The next message shows how many there were.
@@ -140,8 +140,8 @@ struct Window {
     /// Bits from the floor on.
     words: VecDeque<u64>,
     used: Time,
-    /// A missing number up to this one may be no loss: it was sent before this node joined, was replaced by a
-    /// newer one of its name, or has been told as lost.
+    /// A missing number up to this one need not count as lost: the message may have been sent before this node joined,
+    /// been replaced by a newer one of its name, or been reported already.
     unclear: u64,
     /// The highest number that was seen.
     last: u64,

@@ -1,5 +1,5 @@
-//! What a run of the doctor has shown, and what that means. A peer of memberlist answers pings and push/pulls and
-//! nothing else, so some things can't be told from here, and are said to be unknown.
+//! The observations of a run, and the conclusions from them. A memberlist peer responds only to pings and push/pulls,
+//! so some results are reported as unknown.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -22,26 +22,26 @@ pub(super) struct Facts {
     pub(super) full_size: usize,
     /// Whether the peer's address lies in an allowed network.
     pub(super) is_allowed: bool,
-    /// Whether this host has lost the address that others know.
+    /// Whether this host has lost its advertised address.
     pub(super) address_lost: bool,
     pub(super) helpers: Vec<Helper>,
-    /// No member answers this node any more, so that there was none to ask.
+    /// No member responds to this node any more, so there were no helpers.
     pub(super) is_isolated: bool,
     pub(super) tries: Vec<Try>,
     /// A datagram came from the peer's address during the run.
     pub(super) heard_now: bool,
-    /// Why one of those could not be read.
+    /// Why such a datagram could not be read.
     pub(super) refused: Option<Refused>,
-    /// What the system said when it refused to send.
+    /// The operating system's error, if it refused to send.
     pub(super) unsent: Option<Broken>,
-    /// Since the last datagram and the last connection from there.
+    /// The time since the last datagram, and since the last connection, from the peer.
     pub(super) heard: Option<Duration>,
     pub(super) accepted: Option<Duration>,
     /// What the probes of the peer have shown.
     pub(super) path: Option<PathState>,
-    /// This node's and the peer's.
+    /// The versions of this node and of the peer.
     pub(super) versions: Option<(Versions, Versions)>,
-    /// What the peer's state says of this node; `None` until it came.
+    /// How the peer lists this node; `None` until its state has arrived.
     pub(super) listed: Option<Listed>,
 }
 
@@ -49,7 +49,7 @@ pub(super) struct Facts {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Listed {
     As(State),
-    /// At another address than its own.
+    /// Listed with another address.
     Elsewhere(SocketAddr),
     No,
 }
@@ -67,7 +67,7 @@ pub(super) struct Pinged {
 pub(super) struct Helper {
     pub(super) seq: u32,
     pub(super) node: Arc<Node>,
-    /// Whether it got an answer from the peer, once it says so.
+    /// Whether the peer responded to the helper; `None` until the helper reports.
     pub(super) answered: Option<bool>,
 }
 
@@ -102,16 +102,16 @@ impl Listed {
     }
 }
 
-/// What came of the conversations.
+/// The result of the TCP exchanges.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Talk {
-    /// Our ping was answered.
+    /// The ping was answered.
     Understood,
     /// There is no connection; true if it was refused.
     NoConnection { refused: bool },
-    /// There is one, and nothing was said on it.
+    /// The connection was established, but there was no response.
     Silent,
-    /// It was heard, and this is wrong.
+    /// The peer reacted in a way that shows this problem.
     Wrong(Finding),
 }
 
@@ -133,7 +133,7 @@ impl Facts {
         Diagnosis { findings: self.findings(talk, target.name.is_some()), target, member, took, checks }
     }
 
-    /// Pings of a size: how many were answered of how many, and the shortest round trip.
+    /// For the pings of one size: the number answered, the number sent, and the shortest round trip.
     fn count(&self, full: bool) -> (usize, usize, Option<Duration>) {
         let pings = || self.pings.iter().filter(move |ping| ping.full == full);
         let answered = pings().filter(|ping| ping.rtt.is_some()).count();
@@ -163,19 +163,19 @@ impl Facts {
         match error {
             ExchangeError::Connect(broken) => Talk::NoConnection { refused: broken.is_refusal() },
             ExchangeError::Closed | ExchangeError::Reset(_) => {
-                // A node that answers our datagrams knows the pool: another program took the connection.
+                // A node that responds over UDP has this pool, so another program accepted the connection.
                 Talk::Wrong(if self.has_ack() { Finding::NotMemberlist } else { Finding::OtherPool })
             }
             ExchangeError::Refused(why) => Talk::Wrong(unreadable(*why)),
             ExchangeError::RemoteError(text) => Talk::Wrong(refusal(text)),
             ExchangeError::ConnectTimeout => Talk::NoConnection { refused: false },
             ExchangeError::Timeout | ExchangeError::Dropped => silent,
-            // What else there is answers no ping of memberlist.
+            // No memberlist node responds to a ping like this.
             _ => Talk::Wrong(Finding::NotMemberlist),
         }
     }
 
-    /// Why there is no answer. A later exchange tells more only if it was refused with a reason.
+    /// Why there is no response. A later exchange says more than the first only if the peer reacted.
     fn error(&self) -> Option<&ExchangeError> {
         let reason = self.tries.iter().filter_map(Try::error).find(|error| error.is_contact());
         reason.or_else(|| self.tries.first().and_then(Try::error))
@@ -183,7 +183,7 @@ impl Facts {
 
     fn findings(&self, talk: Talk, is_named: bool) -> Vec<Finding> {
         if self.address_lost {
-            // It explains whatever else is amiss.
+            // This explains all other failures.
             return vec![Finding::AddressLost];
         }
         let mut findings = Vec::new();
@@ -227,7 +227,7 @@ impl Facts {
         findings
     }
 
-    /// What it means that no ping was answered over UDP.
+    /// The findings if no UDP ping was answered.
     fn of_silence(&self, talk: Talk) -> Vec<Finding> {
         let reached = self.is_reached();
         let unheard = !self.helpers.is_empty() && self.helpers.iter().all(|helper| helper.answered.is_none());
@@ -238,9 +238,9 @@ impl Facts {
             None => Finding::UdpBlocked,
         };
         match talk {
-            // It drops what it cannot read: of the way nothing is known.
+            // The peer drops datagrams that it can't read, so nothing is known about the path.
             Talk::Wrong(_) => Vec::new(),
-            // It answers on neither way, and others do: the process hangs, not the network.
+            // The peer responds over neither protocol, but the helpers do: its process hangs.
             Talk::Silent if !reached && !unheard && !self.comes_one_way() => Vec::new(),
             Talk::Understood | Talk::Silent => vec![udp],
             Talk::NoConnection { .. } if reached || self.comes_one_way() => {
@@ -252,7 +252,7 @@ impl Facts {
         }
     }
 
-    /// Datagrams have come from it since ours were sent.
+    /// Datagrams have arrived from the peer, although the pings were not answered.
     fn comes_one_way(&self) -> bool {
         self.heard_now || self.path == Some(PathState::OneWay)
     }
@@ -304,7 +304,7 @@ impl Facts {
     fn check_tcp_in(&self) -> Check {
         let kind = CheckKind::TcpIn;
         match self.accepted {
-            Some(ago) => check(kind, Passed, format!("a connection came from its address {} ago", Span(ago))),
+            Some(ago) => check(kind, Passed, format!("it last connected {} ago", Span(ago))),
             None => check(kind, Unknown, "no connection has come lately; a peer cannot be asked for one"),
         }
     }
@@ -326,7 +326,7 @@ impl Facts {
 
     fn check_udp_in(&self) -> Check {
         let (result, detail) = match (self.refused, self.heard) {
-            (Some(why), _) => (Failed, format!("a datagram came and was refused: {why}")),
+            (Some(why), _) => (Failed, format!("a datagram arrived and was refused: {why}")),
             _ if self.has_ack() => (Passed, "its responses arrived".to_owned()),
             _ if self.heard_now => (Passed, "datagrams arrived, but no responses".to_owned()),
             (None, Some(ago)) => {
@@ -344,18 +344,18 @@ impl Facts {
             let detail = if asked {
                 "there is no other member to ask"
             } else {
-                "members are asked to ping members only"
+                "other members are not asked to ping a non-member"
             };
             return check(kind, Unknown, detail);
         }
-        let told = |(answered, what)| {
+        let describe = |(answered, what)| {
             let those = self.helpers.iter().filter(|helper| helper.answered == answered);
             let names: Vec<_> = those.map(|helper| helper.node.name.to_string()).collect();
             (!names.is_empty()).then(|| format!("{} {what}", names.join(", ")))
         };
-        let parts = [(Some(true), "got an answer"), (Some(false), "got none"), (None, "said nothing")];
+        let parts = [(Some(true), "got an answer"), (Some(false), "got none"), (None, "did not respond")];
         let result = if self.is_reached() { Passed } else { Failed };
-        check(kind, result, parts.into_iter().filter_map(told).collect::<Vec<_>>().join("; "))
+        check(kind, result, parts.into_iter().filter_map(describe).collect::<Vec<_>>().join("; "))
     }
 
     fn is_reached(&self) -> bool {
@@ -398,7 +398,7 @@ fn failed(kind: CheckKind, detail: String, why: &Broken) -> Check {
     Check { os_errno: why.os_error, ..check(kind, Failed, detail) }
 }
 
-/// What it means that an answer could not be read.
+/// The finding if a response could not be read.
 fn unreadable(why: Refused) -> Finding {
     match why {
         Refused::NoKey | Refused::Padding => Finding::KeyMismatch,
@@ -408,7 +408,7 @@ fn unreadable(why: Refused) -> Finding {
     }
 }
 
-/// What it means that a peer refused us with this text: memberlist has a sentence for each reason.
+/// The finding if the peer refused with this text. memberlist has a fixed sentence for each reason.
 fn refusal(text: &str) -> Finding {
     let says = |why: Refused| why.reply().is_some_and(|reply| text.contains(&reply));
     if says(Refused::NoKey) {

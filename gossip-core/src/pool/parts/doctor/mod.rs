@@ -8,13 +8,13 @@
 //!  |                '-- answered: a push/pull that lists no member --|
 //! ```
 //!
-//! A *small* ping is the peer's by name. A *full* one is for any node and as long as the largest datagram that
-//! this pool sends: a peer ignores what stands behind the record.
+//! A *small* ping has the peer's name. A *full* ping has no name, and is padded to the largest datagram that this pool
+//! sends; the peer ignores the padding.
 //!
-//! A run leaves the membership alone, here and there. An ack or a helper's ping may bring gossip along, and gossip
-//! of another cluster would join both. So only members are asked about, and of an address of no member only acks
-//! are heard ([`Doctor::ignores`]). A push/pull that lists no member shows whether the peer lists this node, and
-//! changes nothing there. A run costs at most six pings, three requests and four connections.
+//! A run changes the membership on neither side. An ack or a helper's ping may carry gossip, and gossip from another
+//! cluster would merge the two. So helpers are asked only about members, and gossip from a non-member is ignored
+//! ([`Doctor::ignores`]). A push/pull with an empty member list shows whether the peer lists this node, and changes
+//! nothing there. A run costs at most six pings, three indirect pings and three connections.
 
 mod findings;
 
@@ -48,13 +48,13 @@ const ROUNDS: u32 = 3;
 /// The longest time between two rounds.
 const STEP: Duration = Duration::from_millis(250);
 
-/// How long after a run gossip of an address of no member is ignored.
+/// How long gossip from a non-member is ignored after a run.
 const AFTERWARDS: Duration = Duration::from_secs(10);
 
 /// Members asked to ping the peer.
 const HELPERS: usize = 3;
 
-/// Addresses remembered that have lately opened connections.
+/// The most addresses whose last inbound connection is remembered.
 const CONNECTIONS_MAX: usize = 128;
 
 #[derive(Debug, Default)]
@@ -65,7 +65,7 @@ pub(crate) struct Doctor {
     connections: BTreeMap<IpAddr, Time>,
 }
 
-/// An address of no member that is, or was lately, examined.
+/// The address of a non-member that is being examined, or was recently.
 #[derive(Debug)]
 struct NonMember {
     addr: SocketAddr,
@@ -77,12 +77,12 @@ struct NonMember {
 struct DoctorRun {
     task: TaskId,
     target: Target,
-    /// The peer as helpers are told of it.
+    /// The peer as it is described to helpers.
     node: Arc<Node>,
     /// The peer as this node knows it.
     member: Option<Member>,
     begun: Time,
-    /// When answers to datagrams, and when any answers, come too late.
+    /// The deadlines for responses over UDP, and for all responses.
     udp_ends: Time,
     ends: Time,
     step: Duration,
@@ -91,7 +91,7 @@ struct DoctorRun {
 }
 
 impl Doctor {
-    /// Examines the way to `to`, for `timeout` at most.
+    /// Examines the path to `to`, for at most `timeout`.
     pub(crate) fn begin(
         &mut self,
         context: &mut Context,
@@ -153,12 +153,12 @@ impl Doctor {
             false if now < run.udp_ends => run.udp_ends,
             false => run.ends,
         };
-        // A step of no time at all would come due for ever.
+        // A step of zero would keep the timer due for ever.
         context.timers.set(next.max(now + Duration::from_nanos(1)), Timer::Doctor);
         self.end_if_over(context);
     }
 
-    /// An ack that was `received` then; false if it answers none of the doctor's pings.
+    /// Handles an ack that arrived at the time `received`. Returns false if it isn't for the doctor.
     pub(crate) fn on_ack(&mut self, context: &mut Context, received: Time, seq: u32) -> bool {
         let Some(run) = &mut self.run else { return false };
         if let Some(ping) = run.facts.pings.iter_mut().find(|ping| ping.seq == seq) {
@@ -172,7 +172,7 @@ impl Doctor {
         true
     }
 
-    /// A nack; false if none of the doctor's helpers sent it.
+    /// Handles a nack. Returns false if it isn't for the doctor.
     pub(crate) fn on_nack(&mut self, context: &mut Context, seq: u32) -> bool {
         let Some(helper) = self.run.as_mut().and_then(|run| run.helper(seq)) else { return false };
         helper.answered.get_or_insert(false);
@@ -180,7 +180,7 @@ impl Doctor {
         true
     }
 
-    /// A datagram came from `from`, and was `refused` for that reason.
+    /// A datagram has arrived from `from`, and may have been `refused`.
     pub(crate) fn on_datagram(&mut self, from: SocketAddr, refused: Option<Refused>) {
         if let Some(facts) = self.facts_of(from) {
             facts.heard_now = true;
@@ -198,7 +198,7 @@ impl Doctor {
         self.run.as_mut().filter(|run| run.target.addr == peer).map(|run| &mut run.facts)
     }
 
-    /// Whether gossip of `from`, an address of no member that is examined, is not for this node.
+    /// Whether gossip from `from` is ignored, because that is a non-member under examination.
     pub(crate) fn ignores(&self, now: Time, from: SocketAddr) -> bool {
         self.non_member.as_ref().is_some_and(|peer| peer.addr == from && now < peer.until)
     }
@@ -240,7 +240,7 @@ impl Doctor {
         let Some(tried) = run.facts.tries.iter_mut().find(|tried| tried.id == id) else { return };
         let silent = matches!(error, Some(ExchangeError::Closed | ExchangeError::Reset(_)));
         let next = match tried.ask {
-            // The state of a node that is not a member does not list this one.
+            // A non-member has no reason to list this node.
             Ask::Ordinary if error.is_none() => run.member.as_ref().map(|_| Ask::Members),
             Ask::Ordinary if silent && run.target.name.is_some() => Some(Ask::Anyone),
             Ask::Ordinary | Ask::Anyone if silent && !context.layers.own().label.is_empty() => {
@@ -282,7 +282,7 @@ impl Doctor {
     }
 }
 
-/// Whether no member answers this node: several were silent in a row, or all but `peer` are suspected or dead.
+/// Whether this node is isolated: several members in a row didn't respond, or all except `peer` are suspect or dead.
 fn is_isolated(context: &Context, peer: SocketAddr) -> bool {
     let swim = &context.swim;
     let own = swim.explain(context.now(), swim.name().as_bytes());

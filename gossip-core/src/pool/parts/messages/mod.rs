@@ -3,5 +3,5 @@
 mod receipts;
 pub(crate) mod receiving;
 pub(crate) mod sending;
-mod strangers;
 mod turns;
+mod unproven;

@@ -1,9 +1,9 @@
 //! Recognises reliable messages that arrived before, however long ago, in bounded memory.
 //!
-//! A sender has one message at a time in each of its slots, so the latest sequence number of a slot stands for all
-//! earlier ones. An encrypted message in an unknown slot must have this node's *epoch*. That is its start number
-//! at first, and rises whenever slots are forgotten. A live sender is told the epoch and tries again; a recording
-//! can't do that.
+//! A sender has one message at a time in each of its slots, so the latest sequence number of a slot covers all earlier
+//! ones. An encrypted message in an unknown slot must have this node's *epoch*. The epoch begins as the node's start
+//! number, and rises whenever slots are forgotten. A live sender learns it from the refusal and tries again; a
+//! recording can't do that.
 
 use std::collections::BTreeMap;
 

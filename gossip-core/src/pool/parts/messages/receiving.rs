@@ -1,7 +1,7 @@
-//! User messages on streams: the application takes each once, and its sender hears of that.
+//! Received reliable messages. Each is delivered once, and its sender receives the application's verdict.
 //!
-//! A message may come twice, when the connection of the first broke before its verdict went out. The second has
-//! the same ticket: it gets the verdict of the first.
+//! A message arrives twice if its first connection broke before the verdict was sent. The copy has the same ticket, and
+//! gets the same verdict.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,10 +15,10 @@ use crate::pool::api::action::{Action, UserMessage};
 use crate::pool::context::Context;
 use crate::pool::exchange::{Refusal, Verdict};
 use crate::pool::parts::messages::receipts::{Novelty, Receipts};
-use crate::pool::parts::messages::strangers::{Advice, Strangers};
+use crate::pool::parts::messages::unproven::{Advice, UnprovenStreams};
 use crate::wire::message::Ticket;
 
-/// A peer that has many messages sends the next one sooner than that.
+/// A peer with many messages sends the next one within this time.
 const BETWEEN_MESSAGES: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Default)]
@@ -28,7 +28,7 @@ pub(crate) struct Receiving {
     repeats: BTreeMap<(u64, u64), Vec<ExchangeId>>,
     /// The message that each exchange brought, while the application has it.
     open: BTreeMap<ExchangeId, Ticket>,
-    strangers: Strangers,
+    unproven: UnprovenStreams,
 }
 
 impl Receiving {
@@ -43,7 +43,7 @@ impl Receiving {
         }
     }
 
-    /// A message came, with a ticket if its sender waits for a verdict.
+    /// A message has arrived, with a ticket if its sender waits for a verdict.
     pub(crate) fn on_message(
         &mut self,
         context: &mut Context,
@@ -88,7 +88,7 @@ impl Receiving {
         context.act(Action::Deliver { id, message });
     }
 
-    /// What the application did with the message of an [`Action::Deliver`].
+    /// The application has accepted or refused the message of an [`Action::Deliver`].
     pub(crate) fn on_verdict(&mut self, context: &mut Context, id: ExchangeId, verdict: Verdict) {
         let Some(ticket) = self.open.remove(&id) else { return };
         let others = self.repeats.remove(&(ticket.instance, ticket.sequence)).unwrap_or_default();
@@ -97,18 +97,18 @@ impl Receiving {
             Ok(()) => context.stats.messages_taken += 1,
             Err(refusal) => {
                 context.stats.messages_not_taken += 1;
-                debug!(%refusal, "a message was not taken");
+                debug!(%refusal, "the application refused a message");
             }
         }
         std::iter::once(id).chain(others).for_each(|id| respond(context, id, verdict));
     }
 
-    /// Closes an inbound connection: of many on which no message has come whole one of those ([`Strangers`]), otherwise
-    /// the one that has been idle for longest, if the next message is not to be expected on it. If it is urgent, any
-    /// idle one will do or, if there is none, one on which the next message arrives, and at last the one that has waited
-    /// for longest for the application. False if there is no such connection.
+    /// Closes an inbound connection, or returns false. If many have not delivered a complete message yet, it is one of
+    /// those ([`UnprovenStreams`]). Otherwise it is the one that has been idle for longest, unless its next message is
+    /// imminent. If `is_urgent`, any idle one will do, then one on which a message is arriving, and finally the one
+    /// that has waited longest for the application.
     pub(crate) fn make_room(&mut self, context: &mut Context, is_urgent: bool) -> bool {
-        match self.strangers.look(context, is_urgent) {
+        match self.unproven.advise(context, is_urgent) {
             Advice::Close(id) => return crowd_out(context, id),
             Advice::Wait if !is_urgent => return false,
             Advice::Wait | Advice::Ignore => {}

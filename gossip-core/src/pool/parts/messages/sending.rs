@@ -1,10 +1,10 @@
 //! Reliable messages of this node, and the connections that it keeps for the next one.
 //!
-//! Every message has a ticket. A node running this library acknowledges the message when its application has taken it. A
-//! memberlist node closes the connection normally when its application has returned. A connection that was
-//! acknowledged is kept for a while. It may be dead when it is used again, and a firewall or NAT that has forgotten
-//! it drops its packets silently. So a message that is not acknowledged soon on it is sent once more on a new
-//! one, under the same ticket, by which the receiver knows a repetition.
+//! Every message has a ticket. A node running this library acknowledges the message when its application has accepted
+//! it. A Go node closes the connection normally when its delegate has returned. After an acknowledgement the connection
+//! is kept for a while. It may be dead when it is used again, because a firewall or NAT that has forgotten it drops its
+//! packets silently. So if a message on it isn't acknowledged soon, it is sent again on a new connection. The receiver
+//! recognises the repetition by its ticket.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -26,27 +26,27 @@ use crate::swim::roster::Record;
 use crate::wire::limits::USER_MESSAGE_MAX;
 use crate::wire::message::{Addressee, Ticket};
 
-/// Idle connections, and those of them to one peer.
+/// The most idle connections, in total and to one peer.
 const IDLE_MAX: usize = 64;
 const IDLE_EACH: usize = 8;
 
 /// Receivers whose epochs are remembered. A forgotten one costs a round trip.
 const EPOCHS_MAX: usize = 1024;
 
-/// A longer message opens a connection of its own: it may take long for good reasons, and saves little by a kept one.
+/// A longer message opens its own connection. It may be slow for good reasons, and gains little from reuse.
 const REUSED_MAX: usize = 64 * 1024;
 
 /// The longest wait for an acknowledgement on a kept connection; a quarter of the time that is left, if that is less.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
-/// How often a message is sent again if a node running this library closes new connections, and how long it rests before the
-/// first time; then twice as long each time, up to the last value. All that takes some five seconds.
+/// How often a message is sent again if a node running this library closes new connections, and the first and the
+/// longest pause between attempts. The pause doubles, so all attempts take about five seconds.
 const REPEATS_MAX: u32 = 11;
-const FIRST_REST: Duration = Duration::from_millis(10);
-const LAST_REST: Duration = Duration::from_secs(1);
+const FIRST_PAUSE: Duration = Duration::from_millis(10);
+const LAST_PAUSE: Duration = Duration::from_secs(1);
 
-/// A receiver with too many connections closes one within this time. If it takes longer, it has given up a message
-/// that came too slowly or found no memory, and that is sent no more than twice again.
+/// A receiver with too many connections closes one within this time. A later close means that the message was too slow
+/// or too large for the receiver's memory; it is then sent again at most twice.
 const CROWDED_WITHIN: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
@@ -66,11 +66,11 @@ pub(crate) struct Sending {
 
 #[derive(Debug)]
 enum Place {
-    /// For its turn.
-    Waits(SocketAddr),
-    Runs(ExchangeId),
-    /// Until it is sent again.
-    Rests(Box<PendingMessage>),
+    /// It waits for its turn.
+    Queued(SocketAddr),
+    Running(ExchangeId),
+    /// It waits to be sent again.
+    Paused(Box<PendingMessage>),
 }
 
 #[derive(Clone)]
@@ -84,7 +84,7 @@ struct PendingMessage {
     sent: Time,
     /// It went out on a connection that had been idle.
     reuses: bool,
-    /// How often the receiver closed a new connection without an answer, and how it did last.
+    /// How often the receiver closed a new connection without a response, and the last error.
     closed: (u32, Option<ExchangeError>),
 }
 
@@ -101,7 +101,7 @@ impl Sending {
         self.idle.len()
     }
 
-    /// This many messages may be in progress in all.
+    /// Limits the total number of messages in progress.
     pub(crate) fn set_max(&mut self, max: usize) {
         self.turns.set_max(max);
     }
@@ -115,23 +115,24 @@ impl Sending {
     ) -> Result<TaskId, CommandError> {
         fits("message", message.len(), USER_MESSAGE_MAX)?;
         context.check_name(&to)?;
-        // Once the message is in progress, the exchange has the deadline: it knows how far that came.
+        // Once the message is in progress, its exchange enforces the deadline, because it knows at which stage it
+        // failed.
         let task = context.begin(TaskKind::Send, None);
         let (ticket, timeout) = (context.next_ticket(), timeout.unwrap_or(context.config.tcp_timeout));
         let (sent, deadline, addr) = (context.now(), context.now() + timeout, to.addr);
         let pending =
             PendingMessage { task, to, message, ticket, deadline, sent, reuses: false, closed: (0, None) };
-        self.places.insert(task, Place::Waits(addr));
+        self.places.insert(task, Place::Queued(addr));
         self.turns.wait(addr, task, pending);
-        self.go_on(context);
-        if let Some(Place::Waits(_)) = self.places.get(&task) {
+        self.send_queued(context);
+        if let Some(Place::Queued(_)) = self.places.get(&task) {
             context.timers.set(deadline, Timer::TaskEnd(task));
         }
         Ok(task)
     }
 
     /// Sends the messages whose turn it is.
-    fn go_on(&mut self, context: &mut Context) {
+    fn send_queued(&mut self, context: &mut Context) {
         while let Some(mut pending) = self.turns.next() {
             context.timers.cancel(Timer::TaskEnd(pending.task));
             if context.now() < pending.deadline {
@@ -177,7 +178,7 @@ impl Sending {
         self.begin(id, PendingMessage { reuses: true, ..pending });
     }
 
-    /// The time of a message is over while it is not in progress.
+    /// The timeout of a message has expired while it wasn't in progress.
     fn time_out(&mut self, context: &mut Context, task: TaskId) {
         self.places.remove(&task);
         context.stats.sends_failed += 1;
@@ -215,7 +216,7 @@ impl Sending {
     }
 
     fn begin(&mut self, id: ExchangeId, pending: PendingMessage) {
-        self.places.insert(pending.task, Place::Runs(id));
+        self.places.insert(pending.task, Place::Running(id));
         self.running.insert(id, pending);
     }
 
@@ -225,7 +226,7 @@ impl Sending {
         Some(pending)
     }
 
-    /// The receiver says what its application did with the message.
+    /// The receiver's verdict has arrived.
     pub(crate) fn on_verdict(&mut self, context: &mut Context, id: ExchangeId, verdict: Verdict) {
         let Some(pending) = self.end(id) else { return };
         let outcome = match verdict {
@@ -244,14 +245,14 @@ impl Sending {
         context.finish(pending.task, outcome);
         self.keep(context, id, pending.to.addr);
         self.end_turn(&pending);
-        self.go_on(context);
+        self.send_queued(context);
     }
 
     /// Keeps a connection for the next message, if that can use it.
     fn keep(&mut self, context: &mut Context, id: ExchangeId, addr: SocketAddr) {
         let Some(stream) = context.streams.get_mut(&id) else { return };
         stream.purpose = Purpose::Idle;
-        // A connection that began under other keys or labels speaks and accepts as it did then.
+        // A connection keeps the keys and labels with which it began.
         let is_outdated = stream.generation != context.layers.generation();
         if is_outdated || self.idle.iter().filter(|(_, to)| *to == addr).count() >= IDLE_EACH {
             return context.close(id);
@@ -271,24 +272,24 @@ impl Sending {
             debug!(to = %pending.to, is_silent, "an idle connection was dead; trying a new one");
             context.stats.sends_retried += 1;
             if is_silent {
-                // What has forgotten one has forgotten the others.
+                // A firewall that has forgotten one connection has forgotten the others too.
                 self.close_idle(context, Some(pending.to.addr));
             }
             return self.connect(context, pending);
         }
-        // A node running this library that closes silently has not taken the message.
-        let is_ours = context.record_at(pending.to.addr).is_some_and(Record::runs_this_library);
-        let outcome = match error.or_else(|| is_ours.then_some(Closed)) {
-            Some(error @ (Closed | Reset(_))) if is_ours && pending.closed.0 < REPEATS_MAX => {
-                return self.rest(context, pending, error);
+        // If a node running this library closes without a response, it has not accepted the message.
+        let runs_this_library = context.record_at(pending.to.addr).is_some_and(Record::runs_this_library);
+        let outcome = match error.or_else(|| runs_this_library.then_some(Closed)) {
+            Some(error @ (Closed | Reset(_))) if runs_this_library && pending.closed.0 < REPEATS_MAX => {
+                return self.retry_later(context, pending, error);
             }
             Some(error) => {
                 context.stats.sends_failed += 1;
-                // A receiver that cannot be reached any more may have the message from before.
+                // The receiver may have got the message in an earlier attempt, so this isn't a failure to connect.
                 let earlier = pending.closed.1.clone().filter(|_| matches!(error, Connect(_)));
                 Outcome::Failed(earlier.unwrap_or(error))
             }
-            // memberlist gives its application no empty message from a stream.
+            // memberlist delivers no empty messages from streams.
             None if pending.message.is_empty() => {
                 context.stats.sends_not_taken += 1;
                 Outcome::Failed(ExchangeError::NotTaken(Refusal::Unheard))
@@ -300,21 +301,21 @@ impl Sending {
         };
         context.finish(pending.task, outcome);
         self.end_turn(&pending);
-        self.go_on(context);
+        self.send_queued(context);
     }
 
-    /// Sends a message again in a while. The receiver has too many connections, or ends.
-    fn rest(&mut self, context: &mut Context, mut pending: PendingMessage, error: ExchangeError) {
+    /// Sends a message again after a pause. The receiver has too many connections, or is shutting down.
+    fn retry_later(&mut self, context: &mut Context, mut pending: PendingMessage, error: ExchangeError) {
         debug!(to = %pending.to, %error, "the receiver closed the connection; the message is sent again");
         let (times, _) = pending.closed;
         let is_crowded = context.now().since(pending.sent) < CROWDED_WITHIN;
         pending.closed = (times + if is_crowded { 1 } else { REPEATS_MAX.div_ceil(2) }, Some(error));
-        // Not all senders at the same moment.
-        let mean = (FIRST_REST * 2_u32.pow(times)).min(LAST_REST);
+        // The senders must not all retry at the same moment.
+        let mean = (FIRST_PAUSE * 2_u32.pow(times)).min(LAST_PAUSE);
         let wait = mean / 2 + context.random_wait(mean);
         let (task, at) = (pending.task, pending.deadline.min(context.now() + wait));
         context.timers.set(at, Timer::TaskEnd(task));
-        self.places.insert(task, Place::Rests(pending.into()));
+        self.places.insert(task, Place::Paused(pending.into()));
     }
 
     pub(crate) fn on_idle_end(&mut self, id: ExchangeId) {
@@ -324,9 +325,9 @@ impl Sending {
     /// The caller of `task` has given up.
     pub(crate) fn cancel(&mut self, context: &mut Context, task: TaskId) {
         let pending = match self.places.remove(&task) {
-            Some(Place::Waits(to)) => return drop(self.turns.take(to, task)),
-            Some(Place::Rests(pending)) => *pending,
-            Some(Place::Runs(id)) => {
+            Some(Place::Queued(to)) => return drop(self.turns.take(to, task)),
+            Some(Place::Paused(pending)) => *pending,
+            Some(Place::Running(id)) => {
                 context.close(id);
                 let Some(pending) = self.running.remove(&id) else { return };
                 pending
@@ -334,22 +335,22 @@ impl Sending {
             None => return,
         };
         self.end_turn(&pending);
-        self.go_on(context);
+        self.send_queued(context);
     }
 
-    /// A message has rested, or its time is over before it was sent.
+    /// The pause of a message is over, or its timeout has expired before it was sent.
     pub(crate) fn on_timer(&mut self, context: &mut Context, task: TaskId) {
         match self.places.remove(&task) {
-            Some(Place::Rests(pending)) if context.now() < pending.deadline => {
+            Some(Place::Paused(pending)) if context.now() < pending.deadline => {
                 context.stats.sends_retried += 1;
                 return self.start(context, *pending);
             }
-            Some(Place::Rests(pending)) => self.end_turn(&pending),
-            Some(Place::Waits(to)) => drop(self.turns.take(to, task)),
-            Some(Place::Runs(_)) | None => {}
+            Some(Place::Paused(pending)) => self.end_turn(&pending),
+            Some(Place::Queued(to)) => drop(self.turns.take(to, task)),
+            Some(Place::Running(_)) | None => {}
         }
         self.time_out(context, task);
-        self.go_on(context);
+        self.send_queued(context);
     }
 
     /// Closes idle connections, those to `peer` or all.
@@ -385,7 +386,7 @@ mod tests {
             panic!("it has failed")
         };
         assert_eq!((id, error), (tasks[40], ExchangeError::Timeout));
-        // Each that is called off makes room for the next.
+        // Each cancelled message makes room for the next.
         tasks.iter().rev().for_each(|task| sending.cancel(&mut context, *task));
         assert!(sending.places.is_empty() && sending.running.is_empty());
         assert!(sending.turns.next().is_none());

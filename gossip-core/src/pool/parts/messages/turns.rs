@@ -1,6 +1,5 @@
-//! Whose turn it is to be sent: a burst of messages takes neither all connections of a receiver nor the file
-//! descriptors of this process. Peers take turns, so that the many messages to one do not hold up those to
-//! another.
+//! Limits the messages in progress, so that a burst uses up neither a receiver's connections nor this process's file
+//! descriptors. Peers take turns, so that many messages to one don't delay those to another.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -10,7 +9,7 @@ use crate::base::ids::TaskId;
 /// Messages in progress at a time to one peer, which serves 256 connections.
 const EACH_MAX: usize = 32;
 
-/// The same in all, unless the host says otherwise: half of the descriptors that a process has by default.
+/// The default limit for all peers together: half of the usual limit of file descriptors.
 const ALL_MAX: usize = 512;
 
 #[derive(Debug)]
@@ -37,7 +36,7 @@ impl<M> Default for Turns<M> {
 }
 
 impl<M> Turns<M> {
-    /// This many may be in progress in all.
+    /// Limits the total number of messages in progress.
     pub(super) fn set_max(&mut self, max: usize) {
         self.running_max = max.max(1);
     }
@@ -54,7 +53,7 @@ impl<M> Turns<M> {
             let to = self.ready.pop_front()?;
             let Some(peer) = self.peers.get_mut(&to) else { continue };
             peer.is_ready = false;
-            // None, if it was taken back.
+            // There is none if it was cancelled.
             let next = peer.waiting.pop_first();
             peer.running += usize::from(next.is_some());
             self.running += usize::from(next.is_some());
@@ -74,14 +73,14 @@ impl<M> Turns<M> {
         self.ready(to);
     }
 
-    /// Takes back a message that waits.
+    /// Removes a queued message.
     pub(super) fn take(&mut self, to: SocketAddr, task: TaskId) -> Option<M> {
         let message = self.peers.get_mut(&to)?.waiting.remove(&task);
         self.ready(to);
         message
     }
 
-    /// Lines a peer up if it has its turn again, and forgets it if there is nothing for it.
+    /// Queues a peer that may be sent another message, and forgets a peer without messages.
     fn ready(&mut self, to: SocketAddr) {
         let Some(peer) = self.peers.get_mut(&to) else { return };
         if peer.waiting.is_empty() {

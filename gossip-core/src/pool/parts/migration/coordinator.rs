@@ -1,4 +1,4 @@
-//! The node that was told to migrate asks every member to take the steps.
+//! The node that started a migration asks every member to take the steps.
 //!
 //! ```text
 //!  survey    which members understand such requests, and how far are they?   nothing changes
@@ -7,12 +7,11 @@
 //!  check     every member is asked once more: it may have been restarted  +-- the next step
 //! ```
 //!
-//! In the survey and in each check all members must know the same members, so that none is overlooked that only
-//! others have heard of.
+//! In the survey and in each check, all members must have the same member list. Otherwise a member that only others
+//! know could be missed.
 //!
-//! No member is asked for a step while any live member is known not to have taken the one before. A member that
-//! appears meanwhile is brought up to the others first. If that is impossible, the migration stops in a state in
-//! which all members understand each other.
+//! No member is asked for a step while any live member is known to lack the previous one. A member that joins meanwhile
+//! catches up first. If it can't, the migration stops in a state in which all members can communicate.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -44,11 +43,11 @@ use crate::wire::step::{StepAnswer, StepRequest, Token, seal_token};
 /// Members asked at a time.
 const PARALLEL: usize = 16;
 
-/// How often members that appeared, and those to be asked again, are looked at.
+/// How often to check for new members, and for requests to repeat.
 const TICK: Duration = Duration::from_millis(100);
 
 impl Coordinator {
-    /// Begins to move the whole pool. [`go_on`](Self::go_on) follows, as after each other function.
+    /// Begins a migration. Call [`advance`](Self::advance) after this and after every other method.
     pub(crate) fn begin(
         context: &mut Context,
         participant: &Participant,
@@ -72,21 +71,20 @@ impl Coordinator {
             Migration::Key(_) | Migration::Encryption(_) => {}
         }
         let task = context.begin(TaskKind::Migration, timeout);
-        info!(kind = to.kind().name(), until = options.until.name(), "migration begins");
+        info!(kind = to.kind().name(), until = options.until.name(), "migration started");
         tick(context);
         Ok(Self::new(task, to, options))
     }
 
-    /// Does all that can be done now; true if nothing is left to do. `lost` are members that died and are looked
-    /// for.
-    pub(crate) fn go_on(
+    /// Makes all possible progress, and returns true if the migration has ended. `lost` are the lost members.
+    pub(crate) fn advance(
         &mut self,
         context: &mut Context,
         participant: &mut Participant,
         lost: &BTreeSet<NodeName>,
     ) -> bool {
         loop {
-            self.meet(context, lost);
+            self.follow_members(context, lost);
             self.take_own_step(context, participant);
             if let Some(stage) = self.next_stage(context, participant) {
                 self.enter(stage);
@@ -115,10 +113,10 @@ impl Coordinator {
                 Err(refusal) => self.own_trouble = Some(Trouble::Refused(refusal)),
             }
         }
-        // Perhaps it was there before, or the host had to change the labels first.
-        let is_told = self.told.get(&step).is_some_and(|told| told.contains(&name));
-        if reached(context, &self.to) >= Some(step) && !is_told {
-            self.tell_progress(context, step, name, None);
+        // The step may have been taken earlier, or the host may have only now changed the labels.
+        let is_reported = self.reported.get(&step).is_some_and(|reported| reported.contains(&name));
+        if reached(context, &self.to) >= Some(step) && !is_reported {
+            self.report_progress(context, step, name, None);
         }
     }
 
@@ -128,7 +126,7 @@ impl Coordinator {
         }
     }
 
-    /// Asks the members that can be asked now, as many as may be at a time.
+    /// Sends requests to the members that are due, up to the limit.
     fn ask_peers(&mut self, context: &mut Context) {
         let room = PARALLEL.saturating_sub(self.asked.len());
         if room == 0 {
@@ -145,9 +143,9 @@ impl Coordinator {
             let Some(peer) = self.peers.get_mut(&name) else { continue };
             let Some(record) = context.swim.roster().get(name.as_bytes()) else { continue };
             let to_member = target(&record.node);
-            // In the survey no member is to do anything: it gets a token that no node gave.
+            // In the survey no member may take a step, so the request has an invalid token.
             let token = peer.token.filter(|_| stage != MigrationStage::Survey);
-            // One that speaks the new has hardly been restarted with the old.
+            // A member that already sends with the new setting is unlikely to have restarted with the old one.
             let patience = if peer.reached >= Some(Step::Speak) { 3 } else { 0 };
             let failed = peer.failed.saturating_sub(patience);
             (peer.is_asked, peer.answered) = (true, false);
@@ -156,7 +154,7 @@ impl Coordinator {
         }
     }
 
-    /// A member says what became of the step. Returns it if its state is to be compared.
+    /// Handles a member's response. Returns the member if a push/pull with it is needed.
     pub(crate) fn on_answer(
         &mut self,
         context: &mut Context,
@@ -164,7 +162,7 @@ impl Coordinator {
         answer: &Bytes,
         lost: &BTreeSet<NodeName>,
     ) -> Option<Arc<Node>> {
-        self.meet(context, lost);
+        self.follow_members(context, lost);
         let (stage, now, members_hash) = (self.stage, context.now(), self.members_hash);
         let sends_key = self.to.sends_key();
         let name = self.asked.get(&id)?.clone();
@@ -185,9 +183,9 @@ impl Coordinator {
             (peer.done, disagrees)
         })?;
         if let (MigrationStage::Ask(step), true) = (stage, is_done) {
-            self.tell_progress(context, step, name.clone(), None);
+            self.report_progress(context, step, name.clone(), None);
         }
-        // Rather than wait for the news to get around.
+        // A push/pull is faster than waiting for gossip.
         let record = context.swim.roster().get(name.as_bytes()).filter(|_| disagrees)?;
         let node = Arc::clone(&record.node);
         context.swim.begin_push_pull().then_some(node)
@@ -202,36 +200,37 @@ impl Coordinator {
             if !peer.answered {
                 peer.failed += 1;
                 peer.again = context.now() + AGAIN;
-                debug!(%name, ?error, "no answer about a step");
+                debug!(%name, ?error, "no response to a migration step");
                 let record = context.swim.roster().get(name.as_bytes());
-                let is_ours = peer.token.is_some() || record.is_some_and(|record| record.runs_this_library());
+                let runs_this_library =
+                    peer.token.is_some() || record.is_some_and(|record| record.runs_this_library());
                 peer.trouble = Some(match error {
-                    None if !is_ours => Trouble::Manual,
+                    None if !runs_this_library => Trouble::Manual,
                     error => Trouble::Unanswered(error.unwrap_or(ExchangeError::Closed)),
                 });
             }
-            peer.passed |= by_hand && peer_is_manual(peer, never_sent);
+            peer.is_skipped |= by_hand && peer_is_manual(peer, never_sent);
             peer.trouble.clone()
         });
         let trouble = trouble.flatten();
         if let (MigrationStage::Ask(step), true) = (self.stage, trouble.is_some()) {
-            self.tell_progress(context, step, name, trouble);
+            self.report_progress(context, step, name, trouble);
         }
     }
 
-    fn tell_progress(
+    fn report_progress(
         &mut self,
         context: &mut Context,
         step: Step,
         member: NodeName,
         trouble: Option<Trouble>,
     ) {
-        // As many as have been told, so that they are counted one by one.
-        let told = self.told.entry(step).or_default();
+        // Count the reported members, so that the number rises by one with each event.
+        let reported = self.reported.entry(step).or_default();
         if trouble.is_none() {
-            told.insert(member.clone());
+            reported.insert(member.clone());
         }
-        let progress = MigrationProgress { step, member, trouble, done: told.len(), total: self.total() };
+        let progress = MigrationProgress { step, member, trouble, done: reported.len(), total: self.total() };
         context.act(Action::Progress { id: self.task, progress });
     }
 
@@ -262,13 +261,13 @@ fn ask_step(
     failed: usize,
 ) -> ExchangeId {
     let kind = migration.kind();
-    let wire = way_to(context, to.addr, kind, failed);
+    let wire = layers_for(context, to.addr, kind, failed);
     let known = token.is_some();
     let token = token.unwrap_or_default();
     let nonce = context.nonces.next();
     let (token, body) = match migration {
         Migration::Key(key) => {
-            // Sent to members that have shown to be of ours, never unencrypted.
+            // The key is sent only to members that have responded to the survey, and never unencrypted.
             let sent = known && step == Step::Accept && wire.encrypts() && migration.sends_key();
             let body = if sent { key.as_bytes().to_vec() } else { Vec::new() };
             (seal_token(key, nonce, kind, step, token), body)
@@ -286,9 +285,9 @@ fn ask_step(
     id
 }
 
-/// The layers in which to speak to a member: the own ones or, if that was in vain, as a member may need them
-/// that was restarted with the old ones.
-fn way_to(context: &Context, to: SocketAddr, kind: MigrationKind, failed: usize) -> Arc<Wire> {
+/// The layers for a request to a member: the usual ones or, after failures, those of a member that was restarted with
+/// the old settings.
+fn layers_for(context: &Context, to: SocketAddr, kind: MigrationKind, failed: usize) -> Arc<Wire> {
     let own = context.layers.to(to);
     let mut wire = Wire::clone(own);
     match kind {
@@ -296,7 +295,7 @@ fn way_to(context: &Context, to: SocketAddr, kind: MigrationKind, failed: usize)
             let keys = wire.keyring.keys();
             let key = keys.get(failed % keys.len().max(1)).cloned();
             if let Some(key) = key {
-                // It is one of the ring.
+                // This can't fail: the key is in the keyring.
                 let _ = wire.keyring.use_key(&key);
             }
         }

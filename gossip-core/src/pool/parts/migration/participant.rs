@@ -1,7 +1,7 @@
-//! A node takes the steps of a migration, asked by another or by itself.
+//! Takes the steps of a migration that this node or another one runs.
 //!
-//! A peer that asks must hold a key of the pool (see `remote_migration`) and have the token that this node gave
-//! last. Steps are taken in their order; one that is taken already is not an error.
+//! A request must prove that the peer has a key of the pool (see `remote_migration`), and must carry this node's latest
+//! token. Steps are taken in order. A request for a step that is already taken isn't an error.
 
 use std::time::Duration;
 
@@ -21,12 +21,12 @@ use crate::wire::keyring::Key;
 use crate::wire::limits::LABEL_MAX;
 use crate::wire::step::{self, StepAnswer, StepRequest, Token, Took};
 
-/// How long after a step no other migration is obeyed.
+/// How long other migrations are refused after a step.
 const LEASE: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub(crate) struct Participant {
-    /// What the next request must carry.
+    /// The token that the next request must carry.
     token: Option<Token>,
     /// The migration in progress, and when its latest step was.
     lease: Option<(Migration, Time)>,
@@ -52,7 +52,7 @@ impl Participant {
         by: NodeName,
     ) {
         let Some(stream) = context.inbound(id) else { return };
-        // It is at work, also if it was idle before: the change that it asks for leaves it alone.
+        // The connection is no longer idle, so the change of layers doesn't close it.
         stream.idle_since = None;
         let (to, token) = match read_step(context, request, encrypted) {
             Ok(read) => read,
@@ -79,7 +79,7 @@ impl Participant {
         to: Option<&Migration>,
         result: Result<Took, StepRefusal>,
     ) {
-        // The other refusals say what the coordinator is to do before.
+        // The other refusals are part of the normal flow.
         if let Err(refusal @ (StepRefusal::Forbidden | StepRefusal::Clear | StepRefusal::Impossible)) = result
         {
             context.stats.steps_refused += 1;
@@ -105,12 +105,12 @@ impl Participant {
             || matches!(to, Migration::Label(label) if would_cut_off_members(context, label))
     }
 
-    /// Others have to wait until this migration has come to its end, or has not for a while.
+    /// Other migrations must wait until this one has ended, or has taken no step for a while.
     fn keep_lease(&mut self, now: Time, to: &Migration, step: Step) {
         self.lease = Some((to.clone(), now)).filter(|_| step < Step::Require);
     }
 
-    /// Takes a step, unless it is taken already. False: it is being taken, by the host.
+    /// Takes a step, unless it is already taken. Returns false if the host has yet to change the labels.
     pub(super) fn take_step(
         &mut self,
         context: &mut Context,
@@ -136,7 +136,7 @@ impl Participant {
                 return Ok(false);
             }
             rekey(context, to, step).map_err(|error| {
-                debug!(%error, "a step of a migration is impossible");
+                debug!(%error, "a migration step is impossible");
                 StepRefusal::Impossible
             })?;
             step_taken(context, migrated);
@@ -168,7 +168,7 @@ fn would_cut_off_members(context: &Context, label: &Bytes) -> bool {
     is_third && live.any(|record| context.layers.to(record.node.addr.socket_addr()).label != own.label)
 }
 
-/// Where a request leads, and its token; or why it is not obeyed.
+/// The migration and the token of a request, or the reason to refuse it.
 fn read_step(
     context: &Context,
     request: &StepRequest,
@@ -234,8 +234,8 @@ pub(super) fn reached(context: &Context, to: &Migration) -> Option<Step> {
     }
 }
 
-/// Whether something that this node began before its layers changed is in progress: it speaks as before, and does
-/// not understand what is new.
+/// Whether an exchange is in progress that this node began before its layers changed. It still uses the old layers, and
+/// doesn't understand the new ones.
 pub(super) fn drains(context: &Context) -> bool {
     let may_stay =
         |purpose: Purpose| purpose.is_inbound() || matches!(purpose, Purpose::Idle | Purpose::Step);
@@ -250,7 +250,7 @@ fn took(context: &Context) -> Took {
 fn step_taken(context: &mut Context, migrated: Migrated) {
     context.stats.steps_taken += 1;
     let Migrated { kind, step, by } = &migrated;
-    info!(kind = kind.name(), step = step.name(), %by, "step of a migration taken");
+    info!(kind = kind.name(), step = step.name(), %by, "migration step completed");
     context.notify(Notice::Migrated(migrated));
 }
 

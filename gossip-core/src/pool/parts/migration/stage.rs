@@ -1,4 +1,4 @@
-//! How far a migration has come, by member, and what follows.
+//! The progress of a migration for each member, and its next stage.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::pool::exchange::ExchangeError;
 use crate::swim::node::State;
 use crate::wire::step::{StepAnswer, Token, Took};
 
-/// Until a member that did not answer, or is not ready, is asked again.
+/// The pause before a member that did not respond, or isn't ready, is asked again.
 pub(super) const AGAIN: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
@@ -32,17 +32,17 @@ pub(crate) struct Coordinator {
     pub(super) peers: BTreeMap<NodeName, MigratingPeer>,
     /// The members that are asked, by exchange.
     pub(super) asked: BTreeMap<ExchangeId, NodeName>,
-    /// Those that have not done what this stage is for.
+    /// The members that have not completed this stage.
     undone: BTreeSet<NodeName>,
     /// The members that aren't skipped, ordered by their latest steps.
     by_step: BTreeSet<(Option<Step>, NodeName)>,
     pub(super) lost: BTreeSet<NodeName>,
-    /// Version of the table of members that `peers` and `lost` were read from.
-    pub(super) met: Option<u64>,
+    /// The version of the member table from which `peers` and `lost` were read.
+    pub(super) members_version: Option<u64>,
     pub(super) members_hash: u64,
     pub(super) own_trouble: Option<Trouble>,
-    /// Steps of members that the application has been told of.
-    pub(super) told: BTreeMap<Step, BTreeSet<NodeName>>,
+    /// The members whose steps have been reported to the application.
+    pub(super) reported: BTreeMap<Step, BTreeSet<NodeName>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,16 +55,16 @@ pub(super) enum MigrationStage {
 
 #[derive(Debug, Default)]
 pub(super) struct MigratingPeer {
-    /// It has done what this stage is for.
+    /// It has completed this stage.
     pub(super) done: bool,
-    /// Its steps are taken by hand.
-    pub(super) passed: bool,
+    /// It is skipped, because an operator takes its steps by hand.
+    pub(super) is_skipped: bool,
     pub(super) reached: Option<Step>,
     pub(super) draining: bool,
     pub(super) token: Option<Token>,
     pub(super) trouble: Option<Trouble>,
     pub(super) is_asked: bool,
-    /// When it may be asked again, and how often it has been in vain.
+    /// When it may be asked again, and how many requests in a row have failed.
     pub(super) again: Time,
     pub(super) failed: usize,
     /// The exchange in progress has been answered.
@@ -84,14 +84,14 @@ impl Coordinator {
             undone: BTreeSet::new(),
             by_step: BTreeSet::new(),
             lost: BTreeSet::new(),
-            met: None,
+            members_version: None,
             members_hash: 0,
             own_trouble: None,
-            told: BTreeMap::new(),
+            reported: BTreeMap::new(),
         }
     }
 
-    /// Changes what is known of a member, and what is counted of all. An answer costs no look at all members.
+    /// Changes a member's state and updates the sets, so that a response needs no pass over all members.
     pub(super) fn change<T>(
         &mut self,
         name: &NodeName,
@@ -101,24 +101,24 @@ impl Coordinator {
         self.by_step.remove(&(peer.reached, name.clone()));
         self.undone.remove(name);
         let changed = change(peer);
-        self.by_step.extend((!peer.passed).then(|| (peer.reached, name.clone())));
-        self.undone.extend((!peer.passed && !peer.done).then(|| name.clone()));
+        self.by_step.extend((!peer.is_skipped).then(|| (peer.reached, name.clone())));
+        self.undone.extend((!peer.is_skipped && !peer.done).then(|| name.clone()));
         Some(changed)
     }
 
     /// Builds the sets again that `change` keeps up to date.
     fn count(&mut self) {
-        let peers = || self.peers.iter().filter(|(_, peer)| !peer.passed);
+        let peers = || self.peers.iter().filter(|(_, peer)| !peer.is_skipped);
         self.undone = peers().filter(|(_, peer)| !peer.done).map(|(name, _)| name.clone()).collect();
         self.by_step = peers().map(|(name, peer)| (peer.reached, name.clone())).collect();
     }
 
-    /// Follows the member table; `lost` has the names of members that died and are looked for.
-    pub(super) fn meet(&mut self, context: &Context, lost: &BTreeSet<NodeName>) {
-        if self.met == Some(context.swim.version()) {
+    /// Follows the member table. `lost` are the lost members.
+    pub(super) fn follow_members(&mut self, context: &Context, lost: &BTreeSet<NodeName>) {
+        if self.members_version == Some(context.swim.version()) {
             return;
         }
-        self.met = Some(context.swim.version());
+        self.members_version = Some(context.swim.version());
         self.members_hash = members_hash(context);
         let (mut live, mut lost) = (BTreeSet::new(), lost.clone());
         let own = context.swim.name();
@@ -181,7 +181,7 @@ impl Coordinator {
                     self.reached = Some(step);
                     return None;
                 }
-                // As long as a ping is waited for: what is in progress longer counts as lost.
+                // A datagram that takes longer than a ping may take counts as lost.
                 let wait = if step == Step::Speak { context.config.probe_timeout } else { Duration::ZERO };
                 Some(MigrationStage::Settle(step, now + wait))
             }
@@ -195,7 +195,7 @@ impl Coordinator {
     }
 
     pub(super) fn enter(&mut self, stage: MigrationStage) {
-        debug!(?stage, "migration goes on");
+        debug!(?stage, "migration enters the next stage");
         self.stage = stage;
         if let MigrationStage::Settle(..) = stage {
             return;
@@ -212,12 +212,12 @@ impl Coordinator {
         is_last && self.others_are_done() && reached(context, &self.to) >= Some(step)
     }
 
-    /// Whether some member is in the way for good, and none has still to answer.
+    /// Whether a member blocks the migration permanently, and no response is outstanding.
     pub(super) fn must_stop(&self) -> bool {
         if !self.asked.is_empty() {
             return false;
         }
-        // News that is still in progress would only fill the report.
+        // Wait for updates that are still spreading; they would only clutter the report.
         let settles = self.peers.values().any(|peer| peer.trouble == Some(Trouble::Disagrees));
         !settles
             && (self.has_lost_members()
@@ -240,7 +240,7 @@ impl Coordinator {
         let miss = |member: &NodeName, trouble| Missing { member: member.clone(), trouble };
         for (name, peer) in &self.peers {
             match &peer.trouble {
-                _ if peer.passed => report.by_hand.push(name.clone()),
+                _ if peer.is_skipped => report.by_hand.push(name.clone()),
                 None if is_complete || peer.done => report.members.push(name.clone()),
                 None if peer.is_asked && !peer.answered => {
                     report.missing.push(miss(name, Trouble::Unanswered(ExchangeError::Timeout)));
@@ -277,10 +277,10 @@ impl MigrationStage {
 impl MigratingPeer {
     /// Whether it blocks the migration, however often it is asked.
     pub(super) fn blocks(&self) -> bool {
-        !self.passed && self.trouble.as_ref().is_some_and(Trouble::is_final)
+        !self.is_skipped && self.trouble.as_ref().is_some_and(Trouble::is_final)
     }
 
-    /// What to ask it for: as far as the others are, step by step.
+    /// The step to request next. A member that is behind catches up step by step.
     pub(super) fn next_step(&self, stage: MigrationStage) -> Step {
         let goal = stage.step().unwrap_or(Step::Accept);
         match self.reached {
@@ -329,7 +329,7 @@ impl MigratingPeer {
     }
 }
 
-/// Whether an operator has to do the steps there; `never_sent`: also if it is the key that is missing.
+/// Whether an operator must take this member's steps. If the key is `never_sent`, that includes a member without it.
 pub(super) fn peer_is_manual(peer: &MigratingPeer, never_sent: bool) -> bool {
     match peer.trouble {
         Some(Trouble::Manual | Trouble::Refused(StepRefusal::Forbidden)) => true,

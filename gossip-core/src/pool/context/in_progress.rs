@@ -1,4 +1,4 @@
-//! What is in progress: commands and questions of the application, and exchanges.
+//! Commands, questions and exchanges that are in progress.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -12,10 +12,10 @@ use crate::wire::onion::Wire;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TaskKind {
     Join,
-    /// A join that the machine began by itself: the application is not told of its end.
+    /// An automatic join. The application isn't notified of its end.
     Rejoin,
     Leave {
-        /// The goodbye has been gossiped often enough.
+        /// The leave message has been gossiped often enough.
         gossiped: bool,
     },
     Update,
@@ -49,7 +49,7 @@ impl Tasks {
         self.0.values().any(|other| *other == kind)
     }
 
-    /// How many the application waits for.
+    /// The number of commands that the application waits for.
     pub(crate) fn open(&self) -> usize {
         self.0.values().filter(|kind| **kind != TaskKind::Rejoin).count()
     }
@@ -88,9 +88,9 @@ impl Topic {
 /// What an exchange is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// A peer began it, and sends messages, a ping or a request, or has not said yet what it wants.
+    /// Opened by a peer for messages, a ping or a request, or for a purpose that isn't known yet.
     Inbound,
-    /// A peer began it for a push/pull.
+    /// Opened by a peer for a push/pull.
     InboundPushPull,
     /// A push/pull of this node with a member.
     PushPull,
@@ -98,7 +98,7 @@ pub(crate) enum Purpose {
     TcpPing,
     Doctor,
     Message,
-    /// This node began it, and keeps it for the next message.
+    /// Opened by this node, and kept for the next message.
     Idle,
     Step,
     Map,
@@ -116,9 +116,9 @@ pub(crate) struct Stream {
     pub(crate) peer: SocketAddr,
     /// The [generation](super::layers::Layers::generation) of the layers when it began.
     pub(crate) generation: u64,
-    /// Its layers, if they are not those for everything that goes to its peer.
+    /// Its layers, if they differ from the usual ones for its peer.
     pub(crate) wire: Option<Arc<Wire>>,
-    /// Since when it waits for the application to take a message, or has been idle since one was taken;
-    /// [`Time::FAR`] while the next one arrives.
+    /// Since when it has been idle, or waiting for the application to accept a message. It is [`Time::FAR`] while the
+    /// next message is arriving.
     pub(crate) idle_since: Option<Time>,
 }

@@ -1,4 +1,4 @@
-//! Connections of others on which no message has come whole. Everyone can open them, also without a key of the pool.
+//! Inbound connections on which no complete message has arrived yet. Any host can open them, even without a key.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -9,37 +9,37 @@ use crate::base::ids::ExchangeId;
 use crate::base::time::Time;
 use crate::pool::context::{Context, Purpose, Stream};
 
-/// This many are left alone when places run short: a large message takes its time.
+/// This many are kept even if connections run short, because a large message takes time.
 const MAX: usize = 64;
 
-/// Members need less for the first message, unless it is large or the machine is busy.
+/// A member sends its first message within this time, unless the message is large or the host is busy.
 const PATIENCE: Duration = Duration::from_secs(1);
 const URGENT: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Default)]
-pub(super) struct Strangers {
+pub(super) struct UnprovenStreams {
     /// When there were too many, and the newest of them at that time.
     noticed: Option<(Time, ExchangeId)>,
 }
 
-/// What is to be done about them when places run short.
+/// What to do about them when connections run short.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Advice {
-    /// They are few.
+    /// There are few of them.
     Ignore,
-    /// They are too many, but may be members that have only just come.
+    /// There are too many, but they may be members that have only just connected.
     Wait,
     /// Close this one, the oldest of the source that has the most.
     Close(ExchangeId),
 }
 
-impl Strangers {
-    pub(super) fn look(&mut self, context: &Context, is_urgent: bool) -> Advice {
-        // The purpose of a push/pull is known once it has come whole or, without a key, once it has begun; of those
-        // there is a limit.
-        let is_stranger = |stream: &Stream| stream.purpose == Purpose::Inbound && stream.idle_since.is_none();
-        let strangers = || context.streams.iter().filter(|(_, stream)| is_stranger(stream));
-        let Some((&newest, _)) = strangers().next_back().filter(|_| strangers().count() > MAX) else {
+impl UnprovenStreams {
+    pub(super) fn advise(&mut self, context: &Context, is_urgent: bool) -> Advice {
+        // A push/pull is recognised when it is complete or, if unencrypted, when it begins. Push/pulls have their own
+        // limit.
+        let is_unproven = |stream: &Stream| stream.purpose == Purpose::Inbound && stream.idle_since.is_none();
+        let unproven = || context.streams.iter().filter(|(_, stream)| is_unproven(stream));
+        let Some((&newest, _)) = unproven().next_back().filter(|_| unproven().count() > MAX) else {
             self.noticed = None;
             return Advice::Ignore;
         };
@@ -50,7 +50,7 @@ impl Strangers {
         }
         let mut sources = BTreeMap::new();
         // Ids ascend, so the first of a source is its oldest.
-        for (id, stream) in strangers().take_while(|(id, _)| **id <= last) {
+        for (id, stream) in unproven().take_while(|(id, _)| **id <= last) {
             sources.entry(source(stream.peer.ip())).or_insert((0, Reverse(*id))).0 += 1;
         }
         let Some((_, Reverse(oldest))) = sources.into_values().max() else {
@@ -81,31 +81,31 @@ mod tests {
 
     #[test]
     fn the_source_with_the_most_gives_up_its_oldest() {
-        let (mut context, mut strangers) = (Context::of(PoolConfig::lan(1)), Strangers::default());
+        let (mut context, mut unproven) = (Context::of(PoolConfig::lan(1)), UnprovenStreams::default());
         for member in open(&mut context, "10.0.0.1", 200) {
             context.streams.get_mut(&member).unwrap().idle_since = Some(Time::ZERO);
         }
         open(&mut context, "10.0.0.2", MAX / 2);
         let first = open(&mut context, "fd00::1", 1)[0];
         open(&mut context, "fd00::2", MAX / 2 - 1);
-        assert_eq!(strangers.look(&context, true), Advice::Ignore, "these may be large messages");
+        assert_eq!(unproven.advise(&context, true), Advice::Ignore, "these may be large messages");
         open(&mut context, "fd00::3", 1);
-        assert_eq!(strangers.look(&context, true), Advice::Wait);
+        assert_eq!(unproven.advise(&context, true), Advice::Wait);
 
         context.advance(context.now() + URGENT);
         let new = open(&mut context, "10.0.0.3", MAX);
         assert_eq!(
-            [true, false].map(|urgent| strangers.look(&context, urgent)),
+            [true, false].map(|urgent| unproven.advise(&context, urgent)),
             [Advice::Close(first), Advice::Wait]
         );
         context.advance(context.now() + PATIENCE);
-        assert_eq!(strangers.look(&context, false), Advice::Close(first));
+        assert_eq!(unproven.advise(&context, false), Advice::Close(first));
 
         // Once those are gone, the next ones get their time.
         context.streams.retain(|id, _| *id >= new[0]);
         open(&mut context, "10.0.0.3", 1);
-        assert_eq!(strangers.look(&context, false), Advice::Wait);
+        assert_eq!(unproven.advise(&context, false), Advice::Wait);
         context.advance(context.now() + PATIENCE);
-        assert_eq!(strangers.look(&context, false), Advice::Close(new[0]));
+        assert_eq!(unproven.advise(&context, false), Advice::Close(new[0]));
     }
 }

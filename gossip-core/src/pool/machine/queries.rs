@@ -1,4 +1,4 @@
-//! What a host can read of a machine.
+//! The state and counters that a host can read from a machine.
 
 use crate::base::time::Time;
 use crate::pool::api::config::PoolConfig;
@@ -42,7 +42,7 @@ impl Machine {
         &self.context.config
     }
 
-    /// Commands and exchanges that have not ended: what a host must still expect.
+    /// The number of commands, exchanges and questions that have not ended.
     pub fn outstanding(&self) -> usize {
         let Context { tasks, streams, questions, .. } = &self.context;
         tasks.open() + streams.len() + questions.len()
@@ -53,8 +53,7 @@ impl Machine {
         self.broadcast.waiting()
     }
 
-    /// Notes that it is `now`, for a host that looks at a machine at rest: what is sampled by the clock
-    /// is as of then. Nothing is done that is due.
+    /// Advances the time of an idle machine, so that its sampled statistics are current. It runs no timers.
     pub fn note_time(&mut self, now: Time) {
         self.at(now);
     }
@@ -91,8 +90,8 @@ impl Machine {
             if let Some(count) = stats.members.get_mut(record.state as usize) {
                 *count += 1;
             }
-            let is_deaf = !record.relays() && record.state.is_live() && record.node.name != *swim.name();
-            stats.relay_deaf += u64::from(is_deaf);
+            let lacks_relay = !record.relays() && record.state.is_live() && record.node.name != *swim.name();
+            stats.relay_deaf += u64::from(lacks_relay);
         }
         stats
     }
