@@ -166,6 +166,7 @@ def test_messages(agent: StartAgent, make_node: MakeNode) -> None:
     assert a.tell_apart("meta", "role=db").returncode == 0
     recorder.wait_for("notify_update", lambda member: member.meta == b"role=db")
 
+    assert a.tell("send", "b", "--pool", "1", "three").stdout == "sent 5 bytes to b in pool 1\n"
     done = a.tell("send", "nobody", "x")
     assert (done.returncode, done.stdout) == (1, "")
     assert "pool 1 has no member 'nobody'" in done.stderr

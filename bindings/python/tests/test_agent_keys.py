@@ -362,3 +362,38 @@ def test_a_spare_key_does_not_make_the_next_rotation_repeat_the_last(agent: Star
     assert a.tell("keys", "rotate").returncode == 0
 
     assert ring(a)[0] not in (first, fingerprint(OTHER))
+
+
+def test_a_blocked_rotation_does_not_continue_with_a_spare_key(
+    agent: StartAgent, tmp_path: Path, make_node: MakeNode
+) -> None:
+    a = agent("a", "--key-file", key_file(tmp_path, OLD))
+    assert a.tell("keys", "install", key_file(folder(tmp_path, "spare"), OTHER)).returncode == 0
+    pool = make_node("b").register_pool(pool_config(keys=[OLD], remote_migration="never"))
+    pool.join([a.endpoint], timeout=DEADLINE)
+    a.event("join", name="b")
+    assert a.tell("keys", "rotate").returncode == 1
+    pool.leave(timeout=DEADLINE)
+    a.event("leave", name="b")
+
+    assert a.tell("keys", "rotate").returncode == 0
+
+    assert ring(a)[0] not in (fingerprint(OLD), fingerprint(OTHER))
+
+
+def test_keys_that_were_changed_by_hand_are_not_mistaken_for_a_rotation(node: gossip.Gossip, tmp_path: Path) -> None:
+    config, latest = pool_config(keys=[OLD]), bytes([9]) * 32
+    pool = node.register_pool(config)
+    files = KeyFiles(Settings(node.config, (config,), key_files={1: key_file(tmp_path, OLD)}), node.pools)
+    pool.keyring.add(NEW)
+    pool.keyring.use(NEW)
+    pool.keyring.remove(OLD)
+
+    pool.migrate(key=latest, until="accept", timeout=DEADLINE)
+    files.follow(pool)
+    assert files.unfinished(pool) == latest
+
+    pool.keyring.use(latest)
+    pool.keyring.remove(NEW)
+    pool.keyring.add(OTHER)
+    assert files.unfinished(pool) is None

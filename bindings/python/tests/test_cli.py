@@ -143,6 +143,7 @@ def test_what_cannot_work_is_said_in_one_line(
         ("pool = [1]\n", "[[pool]] 1 of FILE is int, must be a table"),
         ("[[pool]]\nid = 1\nkey_file = '~no-such-user/key'\n", "~no-such-user/key cannot be read"),
         ('[[pool]]\nid = 1\nkey_file = "a\\u0000"\n', "cannot be read: the path contains a NUL"),
+        ("[[pool]]\nid = 1\ndns_config_path = ['x']\n", "dns_config_path of [[pool]] 1 of FILE is ['x'], must be text"),
         ("[agent]\nhttp = 1\n", "http in [agent] of FILE is 1, must be text in quotes"),
         ("name = 'x'\n", "has no setting 'name'; move it to [node] or [[pool]]"),
         ("[[pool]]\nid = 1\ntoken_file = 'x'\n", "has no setting 'token_file'; move it to [agent]"),

@@ -2,6 +2,7 @@
 
 import json
 import socket
+import struct
 import time
 from collections.abc import Iterator
 from email.utils import parsedate_to_datetime
@@ -11,7 +12,7 @@ import gossip
 import pytest
 from cli import Served, ask, drain, get, serving
 from gossip_agent.dashboard import Access
-from support import DEADLINE, pool_config
+from support import DEADLINE, eventually, pool_config
 
 CHUNKED = b"POST /control/send HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: Chunked\r\n\r\n"
 
@@ -126,3 +127,12 @@ def test_later_versions_empty_lines_and_dates(served: Served) -> None:
     assert status(answer) == 200 and json.loads(body)["node"]["name"] == "a"
     date = next(line for line in head.decode().split("\r\n") if line.startswith("Date: "))
     assert abs(parsedate_to_datetime(date[6:]).timestamp() - time.time()) < DEADLINE
+
+
+def test_a_client_that_resets_its_connection_is_not_logged(served: Served, caplog: pytest.LogCaptureFixture) -> None:
+    with socket.create_connection(served.address, timeout=DEADLINE) as client:
+        client.sendall(b"GET /healthz HTTP/1.1\r\n")
+        eventually(lambda: served.server._tasks)
+        client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    eventually(lambda: not served.server._tasks)
+    assert "a request failed" not in caplog.text

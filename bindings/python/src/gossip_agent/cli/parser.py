@@ -31,7 +31,12 @@ class Parser(argparse.ArgumentParser):
 
 def parse(argv: Sequence[str] | None) -> argparse.Namespace:
     """Parses the arguments. `run` is the function that executes the command."""
-    return build().parse_args(sys.argv[1:] if argv is None else argv)
+    arguments, rest = build().parse_known_args(sys.argv[1:] if argv is None else argv)
+    late = Parser(prog="gossip", add_help=False)
+    # In `send NAME --reliable TEXT`, Python 3.11 stops looking for TEXT at the option.
+    if arguments.run is handlers.send and arguments.message is None:
+        _add_message(late)
+    return late.parse_args(rest, arguments)
 
 
 def build() -> argparse.ArgumentParser:

@@ -169,9 +169,9 @@ def _file_pools(tables: Any, path: str | None) -> dict[int, dict[str, Any]]:
             raise Failure(f"{where} needs an id from 0 to 255", USAGE)
         if id in pools:
             raise Failure(f"{where} has id {id}, which is already in use", USAGE)
-        if not isinstance(values.get("key_file", ""), str):
-            raise Failure(f"key_file of {where} is {values['key_file']!r}, must be text", USAGE)
         for name in ("key_file", "dns_config_path"):
+            if not isinstance(values.get(name, ""), str):
+                raise Failure(f"{name} of {where} is {values[name]!r}, must be text", USAGE)
             if path and values.get(name):
                 values[name] = beside(values[name], path)
         pools[id] = values

@@ -342,8 +342,8 @@ class Agent:
     async def _save_keys(self, id: int, step: str) -> None:
         """Writes the keys of a rotation to the key file, for the next start."""
         pool = self.view.node.pools[id]
-        to_do = await asyncio.to_thread(self._key_files.follow, pool)
         primary = pool.keyring.primary
+        to_do = await asyncio.to_thread(self._key_files.follow, pool, None if step == "accept" else primary)
         # From the second step on, members encrypt with the new key. The rotation may stop there, so warn now.
         if to_do and step != "accept" and self._warned.get(id) != primary:
             self._warned[id] = primary

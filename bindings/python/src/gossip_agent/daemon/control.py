@@ -193,7 +193,7 @@ class Commands:
                 except MigrationError as error:
                     raise ValueError(f"pool {each.id}: {_with_hints(error, send_key)}") from None
                 finally:
-                    to_do = self._key_files.follow(each)
+                    to_do = self._key_files.follow(each, key)
                 texts.append(f"pool {each.id}: {report}")
         return {**self._ring(pool), "text": "\n".join(texts), "file": self._key_files.file(pool.id), "to_do": to_do}
 

@@ -35,6 +35,7 @@ class KeyFiles:
         self._known = {pool.id: set(pool.keys) for pool in settings.pools}
         self._replaced: dict[int, set[bytes]] = {}
         self._latest: dict[int, bytes] = {}
+        self._outgoing: dict[int, set[bytes]] = {}
 
     def apply(self, pool: Pool, keys: Sequence[bytes], file: str | None) -> str | None:
         """Applies the changes in the file to the keyring, and returns a warning or `None`.
@@ -88,17 +89,20 @@ class KeyFiles:
     def unfinished(self, pool: Pool) -> bytes | None:
         """The new key of an unfinished rotation. Members refuse a different rotation for a while."""
         ring, latest = pool.keyring.keys(), self._latest.get(pool.id)
-        return latest if len(ring) > 1 and latest in ring else None
+        # Only keys that the rotation has yet to remove count, not those that were installed later.
+        return latest if latest in ring and self._outgoing.get(pool.id, set()).intersection(ring) else None
 
-    def follow(self, pool: Pool) -> str | None:
-        """Writes the keyring to the pool's file after a rotation step, and returns what is left to do by hand."""
+    def follow(self, pool: Pool, new: bytes | None = None) -> str | None:
+        """Writes the keyring to the pool's file after a rotation step, and returns what is left to do by hand.
+
+        `new` is the key of the rotation. By default, it is the key that was added last.
+        """
         with self._lock:
             ring = tuple(pool.keyring.keys())
-            if new := [key for key in ring if key not in self._known[pool.id]]:
-                self._latest[pool.id] = ring[0] if ring[0] in new else new[-1]
-            if ring == (self._latest.get(pool.id),):
-                # The rotation is complete. A key that is installed later must not make it look unfinished.
-                del self._latest[pool.id]
+            new = new or next((key for key in reversed(ring) if key not in self._known[pool.id]), None)
+            if new is not None and new in ring:
+                self._latest[pool.id] = new
+                self._outgoing[pool.id] = set(ring) - {new}
             self._known[pool.id].update(ring)
             self._replaced[pool.id] = self._known[pool.id] - set(ring)
             if (file := self._files.get(pool.id)) is None:

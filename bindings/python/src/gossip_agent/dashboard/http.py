@@ -168,7 +168,7 @@ class Server:
             # It may contain the name of a member that isn't UTF-8.
             text = f"{error}\n".encode("utf-8", "backslashreplace")
             response = Response(text, status=error.status, headers=error.headers)
-        except asyncio.IncompleteReadError:
+        except (asyncio.IncompleteReadError, ConnectionError):
             return writer.close()
         except Exception:
             log.exception("%s: a request failed", peer or "control socket")
