@@ -27,6 +27,7 @@
 #include <signal.h>
 #include <spawn.h>
 #include <stdatomic.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 
@@ -208,6 +209,10 @@ static void start_programs(void *user_data, const gossip_member_t *member)
 
 static void programs_that_a_callback_starts_can_be_ended(void)
 {
+    char name[16];
+
+    /* The kernel cuts the name of a process after 15 bytes, even inside a character. */
+    CHECK(prctl(PR_GET_NAME, name) == 0 && prctl(PR_SET_NAME, "gossip-worker-\xc3\xa4") == 0);
     for (int has_handler = 0; has_handler < 2; has_handler++) {
         gossip_delegate_t delegate = {.struct_size = sizeof delegate, .user_data = &has_handler, .notify_join = start_programs};
         gossip_t *node = open_node("node");
@@ -220,7 +225,7 @@ static void programs_that_a_callback_starts_can_be_ended(void)
         gossip_free(node);
         gossip_pool_free(pool);
     }
-    CHECK(signal(SIGTERM, SIG_DFL) != SIG_ERR);
+    CHECK(signal(SIGTERM, SIG_DFL) != SIG_ERR && prctl(PR_SET_NAME, name) == 0);
 }
 
 static void threads_of_the_library_block_all_signals(void)

@@ -227,7 +227,8 @@ impl Masks {
 fn signals_from_proc() -> Option<(Signals, Signals)> {
     loop {
         let changes = MAIN.changes.load(SeqCst);
-        let (blocked, caught) = signals_of(&fs::read_to_string("/proc/self/status").ok()?)?;
+        // The file contains the name of the process, which may not be UTF-8.
+        let (blocked, caught) = signals_of(&String::from_utf8_lossy(&fs::read("/proc/self/status").ok()?))?;
         let blocked = if changes.is_multiple_of(2) { blocked } else { MAIN.mask.load(SeqCst) };
         if changes == MAIN.changes.load(SeqCst) {
             return Some((blocked, caught));
