@@ -23,7 +23,12 @@ impl Swim {
             Some(PingFor::EndedProbe(name)) => self.late_response(now, received, from, &name.clone(), true),
             Some(PingFor::Contact) => {}
             Some(PingFor::Hearsay(name)) => self.hearsay_answered(now, &name.clone()),
-            Some(PingFor::Inquiry(_)) => self.inquiry_answered(now, ack.seq, Some(from)),
+            Some(PingFor::Inquiry(_)) => {
+                if ack.start != 0 {
+                    self.announce_to_newcomer(ack.seq);
+                }
+                self.inquiry_answered(now, ack.seq, Some(from));
+            }
             Some(PingFor::Leave { .. }) => self.goodbye_acked(now, ack.seq),
             Some(&PingFor::Member { requester, seq, .. }) => {
                 self.pings.remove(ack.seq);

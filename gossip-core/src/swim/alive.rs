@@ -156,6 +156,7 @@ impl Swim {
     pub(super) fn accept(&mut self, now: Time, alive: &Alive<'_>, addr: NodeAddr, waiter: Option<TaskId>) {
         self.drop_suspicion(&alive.node);
         self.settle_silence(&alive.node);
+        self.newcomer_accepted(addr.socket_addr());
         self.broadcast(&alive.node, waiter, |out| encode_alive(alive, out));
         self.counters.alives += 1;
         self.version += 1;

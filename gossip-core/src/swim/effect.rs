@@ -32,7 +32,7 @@ pub enum Body {
     Check { seq: u32, node: NodeName, full: bool },
     /// A ping and the suspicion (Lifeguard's buddy system), without broadcasts, so that both fit.
     PingSuspect { seq: u32, node: NodeName, incarnation: u32 },
-    /// This node's announcement, for a node that has not received a refutation.
+    /// This node's announcement, for a node that doesn't know this one or has missed its refutation.
     Alive,
     /// A suspicion for its subject alone, which responds with an announcement.
     Suspect { node: NodeName, incarnation: u32 },

@@ -43,7 +43,6 @@ pub(super) enum SwimTimer {
     PushPullTick,
     CatchUp,
     Goodbye,
-
     NewcomerEnds(SocketAddr),
 }
 
@@ -96,7 +95,6 @@ impl Swim {
             name,
             addr,
             start,
-
             broadcasts: BroadcastQueue::default(),
             encoded: Vec::new(),
             timers: Timers::default(),
@@ -149,7 +147,7 @@ impl Swim {
                 }
                 SwimTimer::CatchUp => self.catch_up(now),
                 SwimTimer::Goodbye => self.goodbye_due(now),
-                SwimTimer::NewcomerEnds(addr) => self.newcomer_ends(now, addr),
+                SwimTimer::NewcomerEnds(addr) => self.forget_newcomer(addr),
             }
         }
     }

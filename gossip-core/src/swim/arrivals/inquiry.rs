@@ -19,6 +19,11 @@ use crate::swim::node::Node;
 use crate::swim::pings::{About, Inquiry, PingFor};
 use crate::swim::swim::Swim;
 
+/// Pings before an address counts as silent. Lost members and newcomers are asked again later, so they need fewer.
+const LOST_PINGS: u32 = 2;
+pub(super) const NEWCOMER_PINGS: u32 = 3;
+const CLAIM_PINGS: u32 = 4;
+
 impl Swim {
     /// Asks the address of a lost member; `Effect::Found` tells if it answers.
     pub fn look_for(&mut self, now: Time, node: Arc<Node>) {
@@ -31,33 +36,28 @@ impl Swim {
         let inquiry = Inquiry { node: Arc::clone(&node), about, pings: 1, helpers: Vec::new() };
         let seq = self.expect_ack(PingFor::Inquiry(inquiry), Some(now + self.tuning.probe_timeout));
         self.post_to(&node, Body::Ping { seq, node: node.name.clone() });
-
         seq
     }
 
     /// A ping was not answered in time.
-    pub(in crate::swim) fn inquiry_due(&mut self, now: Time, seq: u32, mut inquiry: Inquiry) {
-        let is_lost = matches!(inquiry.about, About::Lost);
-        let pings = match inquiry.about {
-            // It is asked again later.
-            About::Lost => 2,
-            About::Newcomer(..) => 3,
-            _ => 4,
-        };
-        let timeout = self.tuning.probe_timeout;
-        if inquiry.pings >= pings {
-            return match inquiry.about {
-                About::Claim(claim) => self.claim_unopposed(now, inquiry.node, claim),
-                About::Move(from, _) => self.is_old_news(&from.name),
-                About::Newcomer(..) => self.newcomer_silent(now, inquiry.node.addr.socket_addr()),
-                About::Withdrawn => self.has_left_unheard(now, inquiry.node.name.as_bytes()),
-                About::Lost => {}
-            };
+    pub(in crate::swim) fn inquiry_due(&mut self, now: Time, seq: u32, inquiry: Inquiry) {
+        match inquiry.about {
+            About::Newcomer(_, number) => self.newcomer_late(now, seq, inquiry, number),
+            About::Lost if inquiry.pings < LOST_PINGS => self.ping_again(now, seq, inquiry, LOST_PINGS),
+            About::Lost => {}
+            _ if inquiry.pings < CLAIM_PINGS => self.ping_again(now, seq, inquiry, CLAIM_PINGS),
+            About::Claim(claim) => self.claim_unopposed(now, inquiry.node, claim),
+            About::Move(from, _) => self.is_old_news(&from.name),
+            About::Withdrawn => self.has_left_unheard(now, inquiry.node.name.as_bytes()),
         }
-        let node = &inquiry.node;
+    }
+
+    /// Sends the next of `pings`, also over TCP and through other members.
+    pub(super) fn ping_again(&mut self, now: Time, seq: u32, mut inquiry: Inquiry, pings: u32) {
+        let (node, timeout) = (&inquiry.node, self.tuning.probe_timeout);
         self.post_to(node, Body::Ping { seq, node: node.name.clone() });
         // This node has to reach a lost member itself, so the answers of others do not help.
-        if !is_lost {
+        if !matches!(inquiry.about, About::Lost) {
             (inquiry.helpers, _) = self.ask_helpers(seq, node, false);
         }
         if inquiry.pings == 1 && self.tuning.stream_pings && node.understands(3) {
@@ -65,10 +65,7 @@ impl Swim {
             self.effects.push_back(Effect::StreamPing { seq, node: Arc::clone(node), deadline });
         }
         inquiry.pings += 1;
-
-        let newcomer = if let About::Newcomer(_, number) = inquiry.about { Some(number) } else { None };
         self.pings.insert(seq, PingFor::Inquiry(inquiry), Some(now + timeout));
-        newcomer.into_iter().for_each(|number| self.newcomer_heard(now, number));
     }
 
     /// Whether a newcomer has answered a few of the helpers alone. A member that this node reaches through some of

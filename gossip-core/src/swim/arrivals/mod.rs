@@ -5,12 +5,12 @@ mod inquiry;
 mod newcomers;
 pub(super) mod takeover;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use crate::base::name::NodeName;
-use crate::base::time::Time;
 use crate::swim::arrivals::claims::Claims;
+use crate::swim::timers::TimerKey;
 use crate::wire::message::Alive;
 
 #[derive(Debug, Default)]
@@ -30,6 +30,10 @@ struct Newcomers {
     asked: usize,
     last_asked: u64,
     told: u64,
+    /// The inquiries of those that missed their first ping, and wait for a turn over TCP and through other members.
+    late: BTreeMap<u64, u32>,
+    /// Those that have this turn.
+    escalated: BTreeSet<u64>,
 }
 
 #[derive(Debug)]
@@ -45,7 +49,7 @@ enum NewcomerStage {
     /// The inquiry of this number runs.
     Asked(u32),
     /// It did not answer.
-    Silent(Time),
+    Silent(TimerKey),
     /// The node of this name has answered. Without a name, it was reached over a connection.
-    Answered(Time, Option<NodeName>),
+    Answered(TimerKey, Option<NodeName>),
 }

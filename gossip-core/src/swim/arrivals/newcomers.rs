@@ -1,18 +1,23 @@
 //! Makes a node a member only after it has answered.
 //!
-//! The rule: a node becomes a member here only after it has answered this node, under its name and at its address.
-//! The word of others is not enough. A host that was suspended for an hour still lists members that have left since,
-//! and a datagram may be late, or recorded and sent again. Until the node answers, neither the application nor other
-//! members are told of it, and nobody looks for it. A node answers by announcing itself in a datagram from its own
-//! address, by speaking on a connection that this node opened, and by joining through this node. All others are pinged,
-//! nearly 200 at a time, so that a list of thousands takes a few round trips. They are also pinged over TCP and through
-//! other members. An answer through other members counts only if each member that was asked has got one, because a node
-//! that few members reach would come and go. An address that doesn't answer isn't pinged again for a while.
+//! The word of other members is not enough. A host that was suspended for an hour still lists members that have left
+//! since, and a datagram may be late, or recorded and sent again. Until a node has answered, under its name and at its
+//! address, neither the application nor other members learn of it.
+//!
+//! A node answers by announcing itself in a datagram from its own address, by speaking on a connection that this node
+//! opened, or by joining through this node. All others are pinged, nearly 200 at a time, so that a list of thousands
+//! takes a few round trips. If the ack shows that the node doesn't know this one, it gets an announcement. So a joining
+//! node is a member everywhere after one and a half round trips, and no member has to ping it.
+//!
+//! A node that misses its first ping is also pinged over TCP and through other members. An answer through other members
+//! counts only if each of them has got one, because a node that few members reach would come and go. An address that
+//! doesn't answer isn't pinged again for a while.
 //!
 //! A datagram of a node that left may be late, too. So this node pings a node that it knows to be gone, even if that
-//! announces itself, unless its incarnation has risen since.
+//! node announces itself, unless its incarnation has risen since.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::debug;
@@ -20,9 +25,10 @@ use tracing::debug;
 use crate::base::addr::{NodeAddr, WireIp};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
+use crate::swim::arrivals::inquiry::NEWCOMER_PINGS;
 use crate::swim::arrivals::takeover::Claim;
 use crate::swim::arrivals::{Claimed, Newcomer, NewcomerStage};
-use crate::swim::effect::Effect;
+use crate::swim::effect::{Body, Effect};
 use crate::swim::node::Node;
 use crate::swim::pings::{About, Inquiry, PingFor};
 use crate::swim::roster::Record;
@@ -31,6 +37,10 @@ use crate::wire::message::{Alive, Dead, blob_bytes};
 
 /// Nodes that are pinged at a time and have not been silent yet.
 const AT_ONCE: usize = 192;
+
+/// Late nodes that are pinged over TCP and through other members at a time. That costs twenty times as much as a ping,
+/// and in an overloaded cluster all nodes are late.
+const ESCALATED_MAX: usize = 4;
 
 /// How long a silent address is left alone. After that, the latest message about it is heard again.
 const SILENT_FOR: Duration = Duration::from_secs(10);
@@ -141,10 +151,53 @@ impl Swim {
     }
 
     /// A newcomer has answered, or was silent for the first time: the next one is asked.
-    pub(super) fn newcomer_heard(&mut self, now: Time, number: u64) {
+    fn newcomer_heard(&mut self, now: Time, number: u64) {
         if self.arrivals.newcomers.fresh.remove(&number).is_some() {
             self.arrivals.newcomers.asked -= 1;
             self.ask_newcomers(now);
+        }
+    }
+
+    /// A ping of the newcomer `number` has timed out.
+    pub(super) fn newcomer_late(&mut self, now: Time, seq: u32, mut inquiry: Inquiry, number: u64) {
+        let newcomers = &mut self.arrivals.newcomers;
+        let record = self.roster.get(inquiry.node.name.as_bytes());
+        if record.is_some_and(|record| record.state.is_live() && record.node.addr == inquiry.node.addr) {
+            // It has announced itself meanwhile.
+            self.pings.insert(seq, PingFor::Inquiry(inquiry), None);
+            return self.inquiry_answered(now, seq, None);
+        }
+        if newcomers.escalated.len() < ESCALATED_MAX || newcomers.escalated.contains(&number) {
+            newcomers.escalated.insert(number);
+            if inquiry.pings < NEWCOMER_PINGS {
+                self.ping_again(now, seq, inquiry, NEWCOMER_PINGS);
+            } else {
+                self.newcomer_silent(now, inquiry.node.addr.socket_addr());
+                self.inquiry_ended(now, number);
+            }
+        } else {
+            newcomers.late.insert(number, seq);
+            let timeout = (inquiry.pings < NEWCOMER_PINGS).then(|| now + self.tuning.probe_timeout);
+            if timeout.is_some() {
+                inquiry.pings += 1;
+                self.post_to(&inquiry.node, Body::Ping { seq, node: inquiry.node.name.clone() });
+            }
+            self.pings.insert(seq, PingFor::Inquiry(inquiry), timeout);
+        }
+        self.newcomer_heard(now, number);
+    }
+
+    /// The inquiry of a newcomer is over, so others get their turn.
+    fn inquiry_ended(&mut self, now: Time, number: u64) {
+        self.newcomer_heard(now, number);
+        let newcomers = &mut self.arrivals.newcomers;
+        newcomers.late.remove(&number);
+        if newcomers.escalated.remove(&number)
+            && let Some((next, seq)) = newcomers.late.pop_first()
+            && let Some(inquiry) = self.pings.remove_inquiry(seq)
+        {
+            newcomers.escalated.insert(next);
+            self.pings.insert(seq, PingFor::Inquiry(Inquiry { pings: 1, ..inquiry }), Some(now));
         }
     }
 
@@ -154,7 +207,25 @@ impl Swim {
             self.request_announcement(node);
         }
         self.effects.push_back(Effect::HearAgain(claim));
-        self.newcomer_heard(now, number);
+        self.inquiry_ended(now, number);
+    }
+
+    /// The ack of the inquiry `seq` has a start number, which a node only sends to nodes that it doesn't know.
+    pub(in crate::swim) fn announce_to_newcomer(&mut self, seq: u32) {
+        if !self.has_left()
+            && let Some(Inquiry { node, about: About::Newcomer(..), .. }) = self.pings.inquiry(seq)
+        {
+            let node = Arc::clone(node);
+            self.post_to(&node, Body::Alive);
+        }
+    }
+
+    /// A node has become a member, so its answer has served its purpose.
+    pub(in crate::swim) fn newcomer_accepted(&mut self, addr: SocketAddr) {
+        let newcomer = self.arrivals.newcomers.at.get(&addr);
+        if newcomer.is_some_and(|newcomer| matches!(newcomer.stage, NewcomerStage::Answered(_, Some(_)))) {
+            self.forget_newcomer(addr);
+        }
     }
 
     /// A node was reached at this address over a connection. If it is the member there, nothing is new.
@@ -166,44 +237,29 @@ impl Swim {
     }
 
     pub(super) fn note_answer(&mut self, now: Time, addr: SocketAddr, name: Option<NodeName>) {
-        // Rounded up, so that the answers of a join expire in one wake-up.
-        let seconds = (now + self.tuning.query_timeout + ANSWER_HOLDS).since(Time::ZERO).as_secs();
-        let until = Time::ZERO + Duration::from_secs((seconds + 1).next_multiple_of(4));
-        self.timers.set(until, SwimTimer::NewcomerEnds(addr));
-        let answered = Newcomer { stage: NewcomerStage::Answered(until, name), next: None };
-        let (claim, next) = match self.arrivals.newcomers.at.insert(addr, answered) {
-            Some(Newcomer { stage: NewcomerStage::Waits(claim), next }) => (Some(claim), next),
-            before => (None, before.and_then(|before| before.next)),
-        };
-        self.effects.extend(claim.into_iter().chain(next).map(Effect::HearAgain));
+        let until = now + self.tuning.query_timeout + ANSWER_HOLDS;
+        let stage = NewcomerStage::Answered(self.timers.set(until, SwimTimer::NewcomerEnds(addr)), name);
+        self.forget_newcomer(addr);
+        self.arrivals.newcomers.at.insert(addr, Newcomer { stage, next: None });
     }
 
     /// It did not answer at all.
-    pub(super) fn newcomer_silent(&mut self, now: Time, addr: SocketAddr) {
+    fn newcomer_silent(&mut self, now: Time, addr: SocketAddr) {
         let newcomer = self.arrivals.newcomers.at.get_mut(&addr);
-        let Some(newcomer) =
-            newcomer.filter(|newcomer| !matches!(newcomer.stage, NewcomerStage::Answered(..)))
-        else {
-            return;
-        };
-        debug!(%addr, "a node that others list does not respond");
-        let until = now + SILENT_FOR;
-        self.timers.set(until, SwimTimer::NewcomerEnds(addr));
-        newcomer.stage = NewcomerStage::Silent(until);
-    }
-
-    pub(in crate::swim) fn newcomer_ends(&mut self, now: Time, addr: SocketAddr) {
-        let is_over = match self.arrivals.newcomers.at.get(&addr).map(|newcomer| &newcomer.stage) {
-            Some(NewcomerStage::Silent(until) | NewcomerStage::Answered(until, _)) => *until <= now,
-            _ => false,
-        };
-        if is_over {
-            self.forget_newcomer(addr);
+        if let Some(Newcomer { stage: stage @ NewcomerStage::Asked(_), .. }) = newcomer {
+            debug!(%addr, "a node that others list does not respond");
+            *stage = NewcomerStage::Silent(self.timers.set(now + SILENT_FOR, SwimTimer::NewcomerEnds(addr)));
         }
     }
 
-    fn forget_newcomer(&mut self, addr: SocketAddr) {
-        let next = self.arrivals.newcomers.at.remove(&addr).and_then(|newcomer| newcomer.next);
+    /// Forgets what is known of an address. The messages that waited for it are handled again.
+    pub(in crate::swim) fn forget_newcomer(&mut self, addr: SocketAddr) {
+        let Some(Newcomer { stage, next }) = self.arrivals.newcomers.at.remove(&addr) else { return };
+        match stage {
+            NewcomerStage::Waits(claim) => self.effects.push_back(Effect::HearAgain(claim)),
+            NewcomerStage::Asked(_) => {}
+            NewcomerStage::Silent(timer) | NewcomerStage::Answered(timer, _) => _ = self.timers.cancel(timer),
+        }
         self.effects.extend(next.map(Effect::HearAgain));
     }
 
@@ -228,7 +284,7 @@ impl Swim {
         for (_, ping) in self.pings.remove_all(is_meant) {
             if let PingFor::Inquiry(Inquiry { node, about: About::Newcomer(_, number), .. }) = ping {
                 self.forget_newcomer(node.addr.socket_addr());
-                self.newcomer_heard(now, number);
+                self.inquiry_ended(now, number);
             }
         }
     }

@@ -21,6 +21,6 @@ struct CatchUp {
     pause: Duration,
     /// Exchanges in a row without news.
     idle: u32,
-    /// Members that were known at the last exchange.
-    known: usize,
+    /// How many newcomers others had reported at the last exchange.
+    told: u64,
 }

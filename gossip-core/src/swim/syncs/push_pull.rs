@@ -71,7 +71,7 @@ impl Swim {
     pub(in crate::swim) fn begin_catch_up(&mut self, now: Time) {
         if self.syncs.catch_up.is_none() && !self.tuning.push_pull_interval.is_zero() {
             let pause = (self.tuning.gossip_interval / 3).max(PAUSE_MIN);
-            self.syncs.catch_up = Some(CatchUp { pause, idle: 0, known: self.roster.len() });
+            self.syncs.catch_up = Some(CatchUp { pause, idle: 0, told: self.newcomers_told() });
             // Random, so that nodes that joined together do not exchange states at the same time.
             let first = pause / 2 + self.rng.up_to(pause / 2);
             self.timers.set(now + first, SwimTimer::CatchUp);
@@ -81,12 +81,12 @@ impl Swim {
     pub(in crate::swim) fn catch_up(&mut self, now: Time) {
         let period = self.tuning.push_pull_interval;
         let last = self.syncs.catch_up.take().filter(|last| last.pause < period);
-        let Some(CatchUp { pause, idle, known: before }) = last else { return };
-        let known = self.roster.len();
-        // The storm goes on while gossip reports new members.
-        let idle = if self.is_news(known.saturating_sub(before) as u64) { 0 } else { idle };
+        let Some(CatchUp { pause, idle, told: before }) = last else { return };
+        let told = self.newcomers_told();
+        // The storm goes on while others report nodes that haven't announced themselves here.
+        let idle = if self.is_news(told - before) { 0 } else { idle };
         if idle < IDLE_MAX {
-            self.syncs.catch_up = Some(CatchUp { pause: pause + pause / 2, idle: idle + 1, known });
+            self.syncs.catch_up = Some(CatchUp { pause: pause + pause / 2, idle: idle + 1, told });
             self.timers.set(now + pause, SwimTimer::CatchUp);
             self.push_pull_tick();
         }
