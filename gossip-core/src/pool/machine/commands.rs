@@ -75,7 +75,7 @@ impl Machine {
     /// resolved. Joins those that aren't members.
     pub fn set_seeds(&mut self, now: Time, targets: Vec<Target>, unresolved: usize) {
         self.at(now);
-        self.with_map(|map, context| map.on_join(context));
+        self.with_map(|map, context| map.on_lookup(context));
         let missing = self.rejoin.on_seeds(&mut self.context, targets, unresolved);
         self.begin_rejoin(missing);
     }

@@ -191,8 +191,8 @@ impl Machine {
             let messages = self.broadcast.on_section(&mut self.context, &state, join.is_some());
             messages.into_iter().for_each(|message| self.context.deliver(message));
         }
-        if let (Some(map), Some((task, _)), Some(seed)) = (&mut self.map, join, state.sender()) {
-            map.on_seed(&self.context, &seed.name, self.context.tasks.kind(task) != Some(TaskKind::Join));
+        if let (Some(map), Some((task, _))) = (&mut self.map, join) {
+            map.on_seed(&self.context, task, &state);
         }
         if !state.user_state.is_empty() {
             let RemoteState { join, user_state: state, from, .. } = state;

@@ -8,7 +8,7 @@ use crate::base::time::Time;
 use crate::pool::api::action::Action;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::map::{MapView, Put};
-use crate::pool::context::{Context, TaskKind};
+use crate::pool::context::Context;
 use crate::pool::machine::Machine;
 use crate::pool::parts::map::{MapNeed, SharedMap};
 
@@ -67,12 +67,8 @@ impl Machine {
     /// The join `task` has merged the members of the seed at `addr`. Returns whether it must wait for the map.
     pub(super) fn waits_for_map(&mut self, task: TaskId, addr: SocketAddr) -> bool {
         let swim = &self.context.swim;
-        let Some(map) = self.map.as_mut().filter(|_| swim.has_peers() && !swim.has_left()) else {
-            return false;
-        };
-        let waits = self.context.tasks.kind(task) == Some(TaskKind::Join);
-        map.on_arrival(&mut self.context, waits.then_some((task, addr)));
-        waits
+        let map = self.map.as_mut().filter(|_| swim.roster().len() > 1 && !swim.has_left());
+        map.is_some_and(|map| map.on_arrival(&mut self.context, task, addr))
     }
 
     pub(super) fn map_asked(&mut self, id: ExchangeId, message: &[u8]) {

@@ -294,6 +294,12 @@ impl Swim {
         matches!(self.arrivals.newcomers.at.get(&addr), Some(Newcomer { stage: NewcomerStage::Asked(_), .. }))
     }
 
+    /// Whether others have reported a node at this address that hasn't answered so far.
+    pub(crate) fn awaits_answer(&self, addr: SocketAddr) -> bool {
+        let newcomer = self.arrivals.newcomers.at.get(&addr);
+        newcomer.is_some_and(|newcomer| !matches!(newcomer.stage, NewcomerStage::Answered(..)))
+    }
+
     /// How many newcomers others have told of.
     pub(crate) fn newcomers_told(&self) -> u64 {
         self.arrivals.newcomers.told

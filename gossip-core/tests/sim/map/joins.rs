@@ -1,7 +1,13 @@
 //! A join brings the whole map, and a leave hands it over.
 
+use std::net::SocketAddr;
+
+use gossip_core::pool::action::{Action, Asks};
+use gossip_core::pool::exchange::{ExchangeError, ExchangeNews};
+use gossip_core::pool::machine::{Identity, Machine};
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::seed::for_each_seed;
+use gossip_core::wire::nonce::Nonces;
 
 use super::*;
 
@@ -151,5 +157,122 @@ fn what_a_member_writes_just_before_it_leaves_survives() {
         world.crash(nodes[0]);
 
         world.run_until(SECOND * 2, |world| nodes[2..].iter().all(|&node| map(world, node).len() == 3000));
+    });
+}
+
+#[test]
+fn members_that_leave_together_hand_their_writes_to_the_one_that_stays() {
+    for_each_seed(5, |world| {
+        let nodes = pool(world, 12, &config());
+        for &node in &nodes[1..] {
+            fill(world, node, &format!("{node:?}"), 300);
+        }
+
+        let mut leaves: Vec<_> = nodes[1..].iter().map(|&node| (node, world.leave(node))).collect();
+        while !leaves.is_empty() {
+            assert!(!world.run_some(world.now() + SECOND * 10, 1));
+            let ended: Vec<_> =
+                leaves.extract_if(.., |(node, task)| world.outcome(*node, *task).is_some()).collect();
+            ended.into_iter().for_each(|(node, _)| world.crash(node));
+        }
+
+        assert_eq!(map(world, nodes[0]).len(), 11 * 300);
+    });
+}
+
+#[test]
+fn many_seeds_of_one_cluster_cause_no_more_comparisons_than_one() {
+    for_each_seed(2, |world| {
+        let old = pool(world, 40, &config());
+        fill(world, old[0], "key", 10);
+        world.run_for(SECOND);
+        world.set_quality(Quality::wan().with_loss(0.0));
+
+        let (node, seeds) =
+            (world.spawn(1, &config())[0], old.iter().map(|&node| world.target(node)).collect());
+        let join = world.task(node, |machine, now| machine.join(now, seeds, Some(SECOND * 5)));
+
+        finish_joins(world, vec![(node, join)], |world, node| assert_eq!(map(world, node).len(), 10));
+        assert!(world.machine(node).stats().map_comparisons <= 4);
+    });
+}
+
+#[test]
+fn a_node_that_replaces_the_only_member_gets_its_map() {
+    for_each_seed(20, |world| {
+        let [seed, node] = world.spawn(2, &config())[..] else { unreachable!() };
+        fill(world, seed, "key", 100);
+        world.set_quality(Quality::wan().with_loss(0.0));
+        let join = world.join(node, seed);
+        world.run_until(SECOND, |world| world.state(seed, node).is_some());
+
+        let later = world.rng().up_to(SECOND / 5);
+        world.after(later, move |world| _ = world.leave(seed));
+
+        finish_joins(world, vec![(node, join)], |world, node| assert_eq!(map(world, node).len(), 100));
+    });
+}
+
+/// A member with ten entries, and a seed without a map in its cluster.
+fn holder_and_seed(world: &mut World) -> (HostId, HostId) {
+    let (holder, seed) = (world.spawn(1, &config())[0], world.spawn(1, &PoolConfig::lan(1))[0]);
+    fill(world, holder, "key", 10);
+    world.join(holder, seed);
+    world.run_for(SECOND * 3);
+    (holder, seed)
+}
+
+#[test]
+fn a_join_through_a_seed_without_a_map_waits_for_the_member_that_has_it() {
+    for_each_seed(5, |world| {
+        let (holder, seed) = holder_and_seed(world);
+        let [early, late] = world.spawn(2, &config())[..] else { unreachable!() };
+        world.pause(holder);
+
+        let join = world.join(early, seed);
+        world.run_until(SECOND * 4, |world| world.outcome(early, join).is_some());
+        assert!(
+            matches!(world.outcome(early, join), Some(Outcome::Join(report)) if report.reached.is_empty())
+        );
+
+        let (holder, seed) = holder_and_seed(world);
+        world.pause(holder);
+        world.after(SECOND, move |world| world.resume(holder));
+        let join = world.join(late, seed);
+        finish_joins(world, vec![(late, join)], |world, node| assert_eq!(map(world, node).len(), 10));
+    });
+}
+
+#[test]
+fn a_node_that_has_members_gets_the_map_of_the_cluster_that_it_joins() {
+    for_each_seed(10, |world| {
+        let (_, seed) = holder_and_seed(world);
+        let pair = pool(world, 2, &config());
+
+        let join = world.join(pair[0], seed);
+
+        finish_joins(world, vec![(pair[0], join)], |world, node| assert_eq!(map(world, node).len(), 10));
+    });
+}
+
+#[test]
+fn the_map_is_not_complete_while_seeds_are_being_looked_up() {
+    for_each_seed(1, |world| {
+        let config = PoolConfig { seeds: vec!["slow".to_owned()], ..config() };
+        let identity = Identity { name: "n".into(), addr: SocketAddr::from(([10, 0, 0, 9], 1)).into() };
+        let (pool, now) = (config.check().unwrap(), world.now());
+        let mut machine = Machine::new(pool, identity, Asks::default(), 1, Nonces::seeded(1), now).unwrap();
+
+        machine.try_seeds(now, vec![SocketAddr::from(([10, 0, 0, 8], 1)).into()]);
+        while let Some(action) = machine.poll_action() {
+            if let Action::Open { id, .. } = action {
+                machine.handle_exchange(now, id, ExchangeNews::Failed(ExchangeError::Timeout));
+            }
+        }
+        assert!(!machine.map().unwrap().is_complete());
+
+        machine.set_seeds(now, Vec::new(), 1);
+        while machine.poll_action().is_some() {}
+        assert!(machine.map().unwrap().is_complete());
     });
 }

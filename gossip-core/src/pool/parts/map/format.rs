@@ -50,7 +50,7 @@ pub(super) enum MapResponse {
     Batch { finished: u16, after: Vec<u8>, wanted: Vec<u64>, entries: Vec<MapEntry> },
     /// Try again later.
     Busy,
-    /// The responder has no map, has left, or has another name. It is the empty ack of older releases.
+    /// The responder has no map, has left and takes no entries, or has another name. It is the empty ack of older releases.
     Absent,
 }
 
@@ -63,6 +63,8 @@ pub(super) enum Holding {
     Joining,
     /// It has dropped entries for lack of room.
     Full,
+    /// It has left, and accepts no entries.
+    Leaving,
 }
 
 pub(super) fn checksum(name: &NodeName) -> u32 {
@@ -156,7 +158,8 @@ impl MapResponse {
         Some(match bytes.try_get_u8() {
             Ok(0x82) => Self::Merged,
             Ok(0x83) => {
-                let all = [Holding::Whole, Holding::Loading, Holding::Joining, Holding::Full];
+                let all =
+                    [Holding::Whole, Holding::Loading, Holding::Joining, Holding::Full, Holding::Leaving];
                 Self::Differences {
                     holding: *all.get(usize::from(bytes.try_get_u8().ok()?))?,
                     members: numbers(&mut bytes)?,
@@ -210,8 +213,12 @@ fn entries(now: Time, mut bytes: &[u8], most: usize) -> Option<Vec<MapEntry>> {
     while !bytes.is_empty() {
         let fields = EntryFields::read(block(&mut bytes)?)?;
         check_entry(str::from_utf8(fields.key).ok()?, fields.value.unwrap_or_default()).ok()?;
-        if entries.len() == most || fields.version.stamp > STAMP_MAX || fields.kept < fields.expires {
+        if entries.len() == most || fields.kept < fields.expires {
             return None;
+        }
+        // An honest member may have written over a forged stamp. That must not cost the rest of its batch.
+        if fields.version.stamp > STAMP_MAX {
+            continue;
         }
         entries
             .push(EntryFields { expires: local(fields.expires), kept: local(fields.kept), ..fields }.at(now));

@@ -1,29 +1,36 @@
 //! From which members a joining node gets the map, and when it has all of it.
 //!
 //! The node first compares with a random member, so that many newcomers don't all load from one seed. Then it compares
-//! with its seeds, which costs little by then. It is done if these members had the whole map. When a cluster starts,
+//! with its seed, which costs little by then. It is done if these members had the whole map. When a cluster starts,
 //! no member has: then the first node that has compared with every other member is done, and the others follow.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::format::{Holding, checksum};
+use super::survey::Survey;
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::context::{Context, TaskKind};
 use crate::pool::exchange::ExchangeError;
-use crate::swim::node::Node;
+use crate::swim::node::{Node, State};
 use crate::swim::roster::Record;
+use crate::wire::message::feature;
+use crate::wire::push_pull::RemoteState;
 
 /// The wait after a comparison that didn't help grows by this much each time, up to ten times as much.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// The longest wait for members whose own entries have arrived before them. They may have failed meanwhile.
+/// The longest wait for nodes that have entries, but haven't answered a ping yet. They may have failed meanwhile.
 const OWNERS_WAIT: Duration = Duration::from_secs(2);
+
+/// The most members that are asked although their records don't say that they have a map. Those that have one usually
+/// send their complete record, so this is only for packet loss.
+const BLIND_MAX: usize = 16;
 
 #[derive(Debug, Default)]
 pub(super) struct Loading {
@@ -33,6 +40,9 @@ pub(super) struct Loading {
     joining_until: Option<Time>,
     /// Seeds that have a map, and that the node has yet to compare with.
     seeds: BTreeSet<NodeName>,
+    /// The seeds of the configuration have been looked up once.
+    has_looked_up: bool,
+    surveys: BTreeMap<TaskId, Survey>,
     attempt: Option<LoadAttempt>,
 }
 
@@ -43,11 +53,17 @@ struct LoadAttempt {
     joins: Vec<(TaskId, SocketAddr)>,
     /// Members that have nothing which this node lacks.
     compared: BTreeSet<NodeName>,
-    /// One of them had the whole map.
+    /// Members that this node had before the join. They have the whole map, but not that of the seed's cluster.
+    brought: BTreeSet<NodeName>,
+    /// A member had the whole map.
     has_source: bool,
     /// A member has failed or doesn't respond. It may have been the one with the map.
     has_gap: bool,
     has_overflowed: bool,
+    /// Nodes with a map that the seeds have listed, and that weren't members here.
+    unheard: Vec<SocketAddr>,
+    /// How many members without feature bits were asked.
+    blind: usize,
     /// A member that has sent its total, and so has the whole map.
     hint: Option<Arc<Node>>,
     turns: u32,
@@ -60,6 +76,8 @@ struct LoadAttempt {
 pub(super) enum Compared {
     /// The peer had the whole map.
     Whole,
+    /// The peer has left. It sent what it had, but accepts no entries.
+    Leaving,
     /// The peer had a part. If it knows members that this node doesn't, one of those may have the rest.
     Part {
         knows_others: bool,
@@ -110,10 +128,24 @@ impl Loading {
         }
     }
 
+    pub(super) fn on_lookup(&mut self, context: &Context) {
+        self.has_looked_up = true;
+        self.on_join(context);
+    }
+
+    /// This node leaves, so it loads no more.
+    pub(super) fn on_leave(&mut self) {
+        *self = Self { has_looked_up: self.has_looked_up, ..Self::default() };
+    }
+
     /// Notices that all joins have ended without reaching another node.
     pub(super) fn has_join_ended(&mut self, context: &Context) -> bool {
-        let is_over =
-            |_: &mut Time| !context.tasks.has(TaskKind::Join) && !context.tasks.has(TaskKind::Rejoin);
+        self.surveys.retain(|task, _| context.tasks.kind(*task).is_some());
+        let is_over = |_: &mut Time| {
+            (self.has_looked_up || context.config.seeds.is_empty())
+                && !context.tasks.has(TaskKind::Join)
+                && !context.tasks.has(TaskKind::Rejoin)
+        };
         let has_ended = self.joining_until.take_if(is_over).is_some();
         self.is_complete |= has_ended && !self.has_met_a_member;
         has_ended
@@ -131,15 +163,38 @@ impl Loading {
         self.attempt.iter_mut().for_each(|attempt| attempt.has_gap = true);
     }
 
-    pub(super) fn on_seed(&mut self, seed: NodeName) {
-        self.seeds.insert(seed);
+    /// The join `task` has merged the state of a seed.
+    pub(super) fn on_seed(&mut self, context: &Context, task: TaskId, state: &RemoteState) {
+        if self.surveys.entry(task).or_default().add(context, state) {
+            let seed = state.sender().filter(|seed| seed.relay & feature::MAP != 0);
+            self.seeds.extend(seed.map(|seed| seed.name.as_ref().into()));
+        }
     }
 
-    pub(super) fn on_arrival(&mut self, now: Time, join: Option<(TaskId, SocketAddr)>) {
-        let mut joins = self.attempt.take().map(|attempt| attempt.joins).unwrap_or_default();
-        joins.extend(join);
+    /// Whether the join `task` has found a map that it hasn't begun to load.
+    pub(super) fn needs_attempt(&self, task: TaskId) -> bool {
+        self.surveys.get(&task).is_some_and(|survey| survey.has_new_cluster)
+            || !self.is_complete && self.attempt.is_none()
+    }
+
+    pub(super) fn begin_attempt(&mut self, context: &Context, task: TaskId) {
+        let LoadAttempt { joins, mut unheard, .. } = self.attempt.take().unwrap_or_default();
+        let mut brought = BTreeSet::new();
+        if let Some(survey) = self.surveys.get_mut(&task) {
+            survey.has_new_cluster = false;
+            unheard.append(&mut survey.unheard);
+            let unlisted = others(context).map(|record| &record.node.name).filter(|name| !survey.lists(name));
+            brought.extend(unlisted.filter(|_| self.is_complete).cloned());
+        }
         (self.has_met_a_member, self.joining_until) = (true, None);
-        self.attempt = Some(LoadAttempt { begun: now, joins, ..LoadAttempt::default() });
+        let (begun, compared) = (context.now(), brought.clone());
+        self.attempt =
+            Some(LoadAttempt { begun, joins, compared, brought, unheard, ..LoadAttempt::default() });
+    }
+
+    /// Lets a join wait for the running attempt. False if there is none.
+    pub(super) fn delay(&mut self, task: TaskId, seed: SocketAddr) -> bool {
+        self.attempt.as_mut().map(|attempt| attempt.joins.push((task, seed))).is_some()
     }
 
     pub(super) fn on_total(&mut self, sender: &Arc<Node>) {
@@ -169,7 +224,10 @@ impl Loading {
             return LoadStep::Compare(peer);
         }
         self.seeds.clear();
-        if lacks_owners && context.now() < *attempt.loaded.get_or_insert_with(|| context.now()) + OWNERS_WAIT
+        let lacks_source =
+            !attempt.has_source && attempt.unheard.iter().any(|addr| context.swim.awaits_answer(*addr));
+        if (lacks_owners || lacks_source)
+            && context.now() < *attempt.loaded.get_or_insert_with(|| context.now()) + OWNERS_WAIT
         {
             self.attempt = Some(LoadAttempt { due: context.now() + PAUSE, ..attempt });
             return LoadStep::Wait;
@@ -179,11 +237,15 @@ impl Loading {
             Err(ExchangeError::Incompatible(
                 "the shared map is larger than this node's map_size allows".to_owned(),
             ))
-        } else if attempt.has_gap && !attempt.has_source {
+        } else if lacks_source || attempt.has_gap && !attempt.has_source {
             Err(ExchangeError::Timeout)
         } else {
             Ok(())
         };
+        if result.is_err() {
+            // The other seeds of these joins must not succeed without the map.
+            self.surveys.clear();
+        }
         LoadStep::Done(attempt.joins, result)
     }
 
@@ -202,7 +264,7 @@ impl Loading {
             // Its own entries stay hidden until its record is complete.
             Compared::Whole => takes_part || is_overdue,
             Compared::Part { knows_others, .. } => takes_part && !knows_others || is_overdue,
-            Compared::Overflowed | Compared::Absent => true,
+            Compared::Leaving | Compared::Overflowed | Compared::Absent => true,
             Compared::Busy => false,
             // A Go node closes the connection.
             Compared::Failed => !takes_part || is_overdue,
@@ -213,7 +275,7 @@ impl Loading {
             attempt.has_source |= result == Compared::Whole;
             attempt.has_gap |= result == Compared::Failed && takes_part;
             attempt.has_overflowed |= result == Compared::Overflowed;
-            if !is_part {
+            if !is_part || attempt.has_source {
                 self.seeds.remove(peer);
             }
         }
@@ -229,19 +291,28 @@ impl Loading {
 impl LoadAttempt {
     /// The next member to compare with, unless the map is complete.
     fn choose(&mut self, context: &Context, seeds: &BTreeSet<NodeName>, rng: &mut Rng) -> Option<Arc<Node>> {
+        // A member that leaves meanwhile may be the only one with the map.
+        let has_just_left = |record: &&Record| record.state == State::Left && record.since >= self.begun;
+        let leaving = || context.swim.roster().iter().filter(has_just_left).filter(|record| record.has_map());
         let mut any = |is_meant: &dyn Fn(&Record) -> bool| {
-            let meant: Vec<_> = others(context).filter(|record| is_meant(record)).collect();
+            let meant: Vec<_> = others(context).chain(leaving()).filter(|record| is_meant(record)).collect();
             meant.get(rng.below(meant.len())).map(|record| Arc::clone(&record.node))
         };
         let is_open = |record: &Record| !self.compared.contains(&record.node.name);
         let seed = any(&|record| seeds.contains(&record.node.name));
-        if self.has_overflowed || self.has_source && seed.is_none() {
+        if self.has_overflowed {
             return None;
         }
-        // Go nodes pass on records without their feature bits, so a member without any may have a map.
-        let open = any(&|record| is_open(record) && record.has_map())
-            .or_else(|| any(&|record| is_open(record) && !record.runs_this_library()))?;
-        let hint = self.hint.take().filter(|_| !self.has_source);
+        if self.has_source {
+            return seed;
+        }
+        let Some(open) = any(&|record| is_open(record) && record.has_map()) else {
+            // Go nodes pass on records without their feature bits, so a member without any may have a map.
+            let stripped = any(&|record| is_open(record) && !record.runs_this_library());
+            self.blind += usize::from(stripped.is_some());
+            return stripped.filter(|_| self.blind <= BLIND_MAX);
+        };
+        let hint = self.hint.take().filter(|hint| !self.brought.contains(&hint.name));
         hint.or_else(|| seed.filter(|_| self.turns % 2 == 1)).or(Some(open))
     }
 }
@@ -261,8 +332,10 @@ pub(super) fn members(context: &Context) -> Vec<u64> {
 
 /// How a comparison with a peer that has said this of itself will end, if all goes well.
 pub(super) fn prospect(context: &Context, holding: Holding, members: &[u64]) -> Compared {
-    if holding == Holding::Whole {
-        return Compared::Whole;
+    match holding {
+        Holding::Whole => return Compared::Whole,
+        Holding::Leaving => return Compared::Leaving,
+        Holding::Loading | Holding::Joining | Holding::Full => {}
     }
     let known: BTreeSet<u64> =
         context.swim.roster().iter().map(|record| checksum(&record.node.name).into()).collect();

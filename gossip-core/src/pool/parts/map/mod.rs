@@ -10,6 +10,7 @@ mod format;
 mod loading;
 mod spreading;
 mod streams;
+mod survey;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -30,9 +31,11 @@ use crate::pool::api::error::CommandError;
 use crate::pool::api::map::{MapView, Put, check_entry};
 use crate::pool::api::map_entry::{EntryFields, EntryVersion, MapEntry};
 use crate::pool::api::stats::Stats;
-use crate::pool::context::{Context, Pace, Timer};
+use crate::pool::context::{Context, Pace, TaskKind, Timer};
 use crate::pool::exchange::ExchangeError;
 use crate::swim::node::{Member, Node, State};
+use crate::swim::roster::Record;
+use crate::wire::push_pull::RemoteState;
 use comparison::Comparison;
 use format::{CLOCK_MAX, MapMessage};
 use loading::{Compared, LoadStep, Loading};
@@ -49,8 +52,8 @@ const FULL_PAUSE_MAX: Duration = Duration::from_secs(120);
 /// Between two batches of work.
 const BREATH: Duration = Duration::from_millis(1);
 
-/// A leaving node tries to hand its map to so many members, until one has it.
-const HEIRS: usize = 4;
+/// A leaving node stops handing over its map when so many members haven't responded.
+const HEIRS_SILENT_MAX: usize = 4;
 
 #[derive(Debug)]
 pub(crate) struct SharedMap {
@@ -67,6 +70,7 @@ pub(crate) struct SharedMap {
     /// While a leaving node hands over its map: the members that it has not tried yet.
     heirs: Option<Vec<Arc<Node>>>,
     next_heir: Time,
+    heirs_silent: usize,
     overflow: Option<MapOverflow>,
     /// The entry with the highest stamp since the clocks were last checked.
     newest: Option<MapEntry>,
@@ -130,6 +134,7 @@ impl SharedMap {
             served: BTreeSet::new(),
             heirs: None,
             next_heir: Time::ZERO,
+            heirs_silent: 0,
             overflow: None,
             newest: None,
             members_version: 0,
@@ -194,6 +199,10 @@ impl SharedMap {
             EntryFate::New => {
                 context.stats.map_merged += 1;
                 self.on_change(now);
+                if let (None, Some(overflow)) = (fields.value, &mut self.overflow) {
+                    // An operator is making room, and the other deletions must follow soon.
+                    overflow.until = overflow.until.min(now + FULL_PAUSE);
+                }
                 if self.newest.as_ref().is_none_or(|newest| newest.fields().version < fields.version) {
                     self.newest = Some(entry.clone());
                 }
@@ -238,7 +247,9 @@ impl SharedMap {
         self.table.follow(now, name, start_of(context, name.as_bytes()));
         self.has_news = true;
         if member.state == State::Dead {
-            self.loading.on_failure();
+            if context.swim.roster().get(name.as_bytes()).is_none_or(Record::has_map) {
+                self.loading.on_failure();
+            }
         } else if member.state.is_live() && name != context.swim.name() {
             self.loading.on_member(now);
             // It may bring the map of the other side of a partition.
@@ -260,34 +271,46 @@ impl SharedMap {
         }
     }
 
-    /// A join begins, or the seeds have been looked up.
+    /// A join begins.
     pub(crate) fn on_join(&mut self, context: &Context) {
         self.heirs = self.heirs.take().filter(|_| context.swim.has_left());
         self.loading.on_join(context);
         self.has_news = true;
     }
 
-    /// A join has merged the members that the node `seed` knows.
-    pub(crate) fn on_seed(&mut self, context: &Context, seed: &[u8], is_automatic: bool) {
-        let Some(record) = context.swim.roster().get(seed).filter(|record| record.has_map()) else { return };
-        if record.node.name == *context.swim.name() {
+    /// All seeds of the configuration have been looked up.
+    pub(crate) fn on_lookup(&mut self, context: &Context) {
+        self.loading.on_lookup(context);
+        self.has_news = true;
+    }
+
+    /// The join `task` has merged the state of a seed.
+    pub(crate) fn on_seed(&mut self, context: &Context, task: TaskId, state: &RemoteState) {
+        let seed = state.sender().and_then(|seed| context.swim.roster().get(&seed.name));
+        if seed.is_some_and(|seed| seed.node.name == *context.swim.name()) {
             return;
         }
-        if is_automatic && self.loading.is_complete() {
-            self.totals.insist(context.now(), Arc::clone(&record.node));
-        } else {
-            self.loading.on_seed(record.node.name.clone());
+        if self.must_load(context, task) {
+            self.loading.on_seed(context, task, state);
+        } else if let Some(seed) = seed.filter(|seed| seed.has_map()) {
+            self.totals.insist(context.now(), Arc::clone(&seed.node));
         }
         self.has_news = true;
     }
 
-    /// A join has made this node a member. If it is the application's, it waits for [`MapNeed::EndJoin`].
-    pub(crate) fn on_arrival(&mut self, context: &mut Context, join: Option<(TaskId, SocketAddr)>) {
-        if join.is_some() || !self.loading.is_complete() {
+    /// The application's joins load the map. Automatic ones only do so until it is complete.
+    fn must_load(&self, context: &Context, task: TaskId) -> bool {
+        context.tasks.kind(task) == Some(TaskKind::Join) || !self.loading.is_complete()
+    }
+
+    /// The join `task` has made this node a member. Returns whether it must wait for [`MapNeed::EndJoin`].
+    pub(crate) fn on_arrival(&mut self, context: &mut Context, task: TaskId, seed: SocketAddr) -> bool {
+        if self.must_load(context, task) && self.loading.needs_attempt(task) {
             // They began before the join, so they prove nothing about it.
             self.close_comparisons(context);
-            self.loading.on_arrival(context.now(), join);
+            self.loading.begin_attempt(context, task);
         }
+        context.tasks.kind(task) == Some(TaskKind::Join) && self.loading.delay(task, seed)
     }
 
     /// Whether the join waits for the map.
@@ -298,8 +321,9 @@ impl SharedMap {
     /// This node leaves. It may be the only one that has some entries, so it compares once more.
     pub(crate) fn on_leave(&mut self, context: &mut Context) {
         self.close_comparisons(context);
-        self.loading = Loading::default();
-        self.heirs = (self.table.used() > 0).then(|| self.random_members(context, HEIRS));
+        self.heirs_silent = 0;
+        self.loading.on_leave();
+        self.heirs = (self.table.used() > 0).then(|| self.random_members(context, usize::MAX));
     }
 
     pub(crate) fn is_handing_over(&self) -> bool {
@@ -363,7 +387,10 @@ impl SharedMap {
     }
 
     fn hand_over(&mut self, context: &mut Context) {
-        self.heirs.as_mut().and_then(Vec::pop).into_iter().for_each(|heir| self.compare(context, heir));
+        let heir = self.heirs.as_mut().and_then(Vec::pop);
+        if let Some(heir) = heir.filter(|heir| start_of(context, heir.name.as_bytes()).is_some()) {
+            self.compare(context, heir);
+        }
     }
 
     fn load(&mut self, context: &mut Context) {

@@ -68,6 +68,8 @@ impl SharedMap {
 
     fn on_total(&mut self, context: &mut Context, from: SocketAddr, total: u64) {
         if !self.totals.differs(context.now(), total) && self.loading.is_complete() {
+            // What this node has dropped may be gone everywhere.
+            self.overflow.take_if(|overflow| overflow.until <= context.now());
             return;
         }
         let sender = context.peer_at(from).map(|(node, _)| Arc::clone(node));

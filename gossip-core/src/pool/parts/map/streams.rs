@@ -10,7 +10,7 @@ use super::comparison::{self, Comparison};
 use super::format::{Holding, MapMessage, MapResponse};
 use super::loading::{self, Compared};
 use super::table::EntryFate;
-use super::{MapNeed, RunningComparison, SharedMap};
+use super::{HEIRS_SILENT_MAX, MapNeed, RunningComparison, SharedMap};
 use crate::base::ids::ExchangeId;
 use crate::base::time::Time;
 use crate::pool::api::action::Action;
@@ -96,6 +96,9 @@ impl SharedMap {
         match (MapResponse::decode(context.now(), bytes), &mut running.rest) {
             (Some(MapResponse::Differences { holding, members, buckets }), None) => {
                 running.result = loading::prospect(context, holding, &members);
+                if holding == Holding::Leaving && context.swim.has_left() {
+                    return Err(Compared::Absent);
+                }
                 running.rest = Some(Comparison::of(buckets));
             }
             (Some(MapResponse::Batch { finished, after, wanted, entries }), Some(rest)) => {
@@ -140,6 +143,10 @@ impl SharedMap {
             _ => {}
         }
         let record = context.swim.roster().get(peer.name.as_bytes());
+        if result == Compared::Failed && record.is_some_and(|record| record.state.is_live()) {
+            self.heirs_silent += 1;
+            self.heirs.iter_mut().filter(|_| self.heirs_silent >= HEIRS_SILENT_MAX).for_each(Vec::clear);
+        }
         match &mut self.heirs {
             Some(heirs) if has_succeeded => {
                 heirs.clear();
@@ -164,9 +171,14 @@ impl SharedMap {
         let now = context.now();
         let response = match MapMessage::decode(now, context.swim.name(), bytes) {
             Some(MapMessage::Fetch { after, buckets }) if self.admits(context, id) => {
-                comparison::fetch(&self.table, after, buckets, self.overflow.is_none())
+                let has_room = self.overflow.is_none() && !context.swim.has_left();
+                comparison::fetch(&self.table, after, buckets, has_room)
             }
             Some(MapMessage::Fetch { .. }) => MapResponse::Busy,
+            Some(MapMessage::Sums(sums)) if context.swim.has_left() => {
+                let buckets = comparison::differences(&self.table, &sums);
+                MapResponse::Differences { holding: Holding::Leaving, members: Vec::new(), buckets }
+            }
             // Another node that leaves must not take this one for its heir.
             Some(_) if context.swim.has_left() => MapResponse::Absent,
             Some(MapMessage::Sums(sums)) => {
