@@ -5,6 +5,7 @@ use std::time::Duration;
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::pool::machine::Received;
 use gossip_core::sim::app::{Habit, News, Script};
+use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::seed::for_each_seed;
@@ -217,5 +218,51 @@ fn a_pool_does_not_merge_with_that_of_a_node_that_got_the_address_of_a_lost_memb
 
         assert!(nodes[..2].iter().all(|&node| world.state(node, others[0]).is_none()));
         assert!(others.iter().all(|&other| world.state(other, nodes[0]).is_none()));
+    });
+}
+
+#[test]
+fn a_joining_node_is_a_member_everywhere_before_gossip_could_have_spread() {
+    for_each_seed(5, |world| {
+        let nodes = acquainted(world, 100);
+        let newcomer = world.spawn(1, &PoolConfig::lan(1))[0];
+
+        world.join(newcomer, nodes[7]);
+
+        world.run_until(SECOND / 50, |world| nodes.iter().all(|&node| world.state(node, newcomer).is_some()));
+    });
+}
+
+#[test]
+fn late_acks_cause_few_tcp_pings() {
+    for_each_seed(5, |world| {
+        let nodes = acquainted(world, 60);
+        let newcomer = world.spawn(1, &PoolConfig::lan(1))[0];
+        for &node in &nodes[1..] {
+            world.set_quality_between(node, newcomer, Quality::lan().with_latency(Latency::Fixed(SECOND)));
+        }
+
+        world.join(newcomer, nodes[0]);
+        world.run_until(SECOND * 2, |world| world.machine(newcomer).stats().members[0] == 61);
+
+        let accepted = |&node| world.machine(node).stats().streams_accepted;
+        assert!(nodes.iter().map(accepted).sum::<u64>() < 30);
+    });
+}
+
+#[test]
+fn a_node_without_udp_finds_all_members_over_tcp() {
+    for_each_seed(5, |world| {
+        let nodes = acquainted(world, 60);
+        let newcomer = world.spawn(1, &PoolConfig::lan(1))[0];
+        let _firewall = world.rule(move |packet: &Packet<'_>| {
+            let is_blocked =
+                packet.carrier == Carrier::Datagram && [packet.from, packet.to].contains(&newcomer);
+            if is_blocked { Verdict::Drop } else { Verdict::Pass }
+        });
+
+        world.join(newcomer, nodes[0]);
+
+        world.run_until(SECOND, |world| world.machine(newcomer).stats().members[0] == 61);
     });
 }

@@ -21,6 +21,6 @@ struct CatchUp {
     pause: Duration,
     /// Exchanges in a row without news.
     idle: u32,
-    /// How many newcomers others had reported at the last exchange.
-    told: u64,
+    /// The number of known nodes when the pause began.
+    known: usize,
 }

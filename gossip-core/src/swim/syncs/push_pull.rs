@@ -1,16 +1,16 @@
 //! When whole states are exchanged with random members: periodically, and more often after a join.
 //!
-//! A join brings the state of one member at one moment. If many nodes start at once, that state lacks
-//! most of them, and gossip does not repair it: messages are sent a number of times that grows with the
-//! pool, and the pool is still small for their senders. With memberlist one in six starts of fifty nodes
-//! therefore waits half a minute for the periodic push/pulls. Here a node that joined, or was joined and
-//! learned something, exchanges states again soon, after growing pauses, until that brings nothing new.
-//! Early in a storm its partners may know no more than it does. So it goes on while gossip reports new
-//! members, and begins again if a state brings news within a push/pull period after the join.
+//! A join brings the state of one member at one moment. If many nodes start at once, that state lacks most of them.
+//! Nodes running this library announce themselves to every member that they know, but Go nodes don't, and gossip is
+//! unreliable while the pool is still small for its senders. With memberlist, one in six starts of fifty nodes
+//! therefore waits half a minute for the periodic push/pulls.
 //!
-//! An exchange costs as much as the pool is large, and in a pool of thousands something is always new.
-//! Gossip is reliable there, so news of few members does not count. In a small pool all news counts: gossip
-//! takes seconds for the last members of two hundred that join at once.
+//! So a node that has joined, or has learnt something from a joining node, catches up: it waits until its member list
+//! stops growing, and exchanges states after growing pauses until that brings nothing new. It begins again if a state
+//! brings updates within a push/pull period after the join.
+//!
+//! An exchange costs as much as the pool is large, and in a pool of thousands something is always new. Gossip is
+//! reliable there, so updates about a few members don't count.
 
 use std::time::Duration;
 
@@ -71,7 +71,7 @@ impl Swim {
     pub(in crate::swim) fn begin_catch_up(&mut self, now: Time) {
         if self.syncs.catch_up.is_none() && !self.tuning.push_pull_interval.is_zero() {
             let pause = (self.tuning.gossip_interval / 3).max(PAUSE_MIN);
-            self.syncs.catch_up = Some(CatchUp { pause, idle: 0, told: self.newcomers_told() });
+            self.syncs.catch_up = Some(CatchUp { pause, idle: 0, known: self.roster.len() });
             // Random, so that nodes that joined together do not exchange states at the same time.
             let first = pause / 2 + self.rng.up_to(pause / 2);
             self.timers.set(now + first, SwimTimer::CatchUp);
@@ -81,14 +81,17 @@ impl Swim {
     pub(in crate::swim) fn catch_up(&mut self, now: Time) {
         let period = self.tuning.push_pull_interval;
         let last = self.syncs.catch_up.take().filter(|last| last.pause < period);
-        let Some(CatchUp { pause, idle, told: before }) = last else { return };
-        let told = self.newcomers_told();
-        // The storm goes on while others report nodes that haven't announced themselves here.
-        let idle = if self.is_news(told - before) { 0 } else { idle };
-        if idle < IDLE_MAX {
-            self.syncs.catch_up = Some(CatchUp { pause: pause + pause / 2, idle: idle + 1, told });
+        let Some(CatchUp { pause, idle, known: before }) = last else { return };
+        let known = self.roster.len();
+        let is_growing = self.is_news(known.saturating_sub(before) as u64);
+        if is_growing || idle < IDLE_MAX {
+            let idle = if is_growing { 0 } else { idle + 1 };
+            self.syncs.catch_up = Some(CatchUp { pause: pause + pause / 2, idle, known });
             self.timers.set(now + pause, SwimTimer::CatchUp);
-            self.push_pull_tick();
+            // An exchange in the middle of many joins would only list nodes whose announcements are on their way.
+            if !is_growing {
+                self.push_pull_tick();
+            }
         }
     }
 
