@@ -24,6 +24,9 @@ use crate::base::time::Time;
 /// Bytes of a slot.
 const SLOT: usize = 2048;
 
+/// A slot has this size until it needs more. A join brings hundreds of small datagrams at once.
+const SMALL_SLOT: usize = 256;
+
 /// The minimum limit of a port: 16 MiB.
 const SLOTS: usize = 8192;
 
@@ -49,7 +52,7 @@ pub(super) struct Buffers {
 
 #[derive(Debug, Default)]
 struct Free {
-    slots: Vec<Box<[u8]>>,
+    slots: Vec<Vec<u8>>,
     /// The most slots held at once, in this window and in the one before.
     peaks: [usize; 2],
     window_ends: Time,
@@ -57,7 +60,7 @@ struct Free {
 
 impl Free {
     /// `held` is the number of slots in use, including this one.
-    fn take(&mut self, now: Time, held: usize) -> Option<Box<[u8]>> {
+    fn take(&mut self, now: Time, held: usize) -> Option<Vec<u8>> {
         if now >= self.window_ends {
             let is_next = now < self.window_ends + WINDOW;
             self.peaks = [0, if is_next { self.peaks[0] } else { 0 }];
@@ -69,7 +72,7 @@ impl Free {
         self.slots.pop()
     }
 
-    fn put(&mut self, slot: Box<[u8]>, held: usize) {
+    fn put(&mut self, slot: Vec<u8>, held: usize) {
         if self.slots.len() + held < self.kept() {
             self.slots.push(slot);
         }
@@ -129,20 +132,19 @@ impl Account {
         let storage = if slots > 1 {
             bytes.into()
         } else {
-            let free = self.buffers.free.lock().take(now, all_held);
-            let mut slot = free.unwrap_or_else(|| vec![0; SLOT].into());
-            slot[..bytes.len()].copy_from_slice(bytes);
+            let mut slot = self.buffers.free.lock().take(now, all_held).unwrap_or_default();
+            slot.clear();
+            slot.reserve_exact(if bytes.len() <= SMALL_SLOT { SMALL_SLOT } else { SLOT });
+            slot.extend_from_slice(bytes);
             slot
         };
-        Some(PacketBuf { storage, len: bytes.len(), asked: None, account: Arc::clone(self) })
+        Some(PacketBuf { storage, asked: None, account: Arc::clone(self) })
     }
 }
 
 /// The bytes of one datagram. Its slot goes back to the port when it is dropped.
 pub struct PacketBuf {
-    storage: Box<[u8]>,
-    /// At most `storage.len()`.
-    len: usize,
+    storage: Vec<u8>,
     /// The address of this host that the datagram was sent to, where there are several.
     pub(super) asked: Option<IpAddr>,
     account: Arc<Account>,
@@ -151,19 +153,19 @@ pub struct PacketBuf {
 impl Deref for PacketBuf {
     type Target = [u8];
     fn deref(&self) -> &[u8] {
-        &self.storage[..self.len]
+        &self.storage
     }
 }
 
 impl DerefMut for PacketBuf {
     fn deref_mut(&mut self) -> &mut [u8] {
-        &mut self.storage[..self.len]
+        &mut self.storage
     }
 }
 
 impl Drop for PacketBuf {
     fn drop(&mut self) {
-        let (buffers, slots) = (&self.account.buffers, self.storage.len().div_ceil(SLOT));
+        let (buffers, slots) = (&self.account.buffers, self.storage.len().div_ceil(SLOT).max(1));
         self.account.held.fetch_sub(slots, Relaxed);
         let held = buffers.held.fetch_sub(slots, Relaxed) - slots;
         if slots == 1 {
@@ -174,7 +176,7 @@ impl Drop for PacketBuf {
 
 impl fmt::Debug for PacketBuf {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} bytes", self.len)
+        write!(f, "{} bytes", self.len())
     }
 }
 

@@ -36,6 +36,9 @@ const PER_TURN: usize = 128;
 /// The size of the first read. Most datagrams arrive alone, and an unused second slot saves another system call.
 const AT_FIRST: usize = 2;
 
+/// Reads stay small for this many datagrams, because each buffer that was used once keeps a page of memory.
+const BURST: usize = 32;
+
 /// The receive buffers. They are mapped separately, so that untouched pages use no memory.
 pub(super) fn scratch() -> std::io::Result<MmapMut> {
     MmapMut::map_anon(AT_ONCE * LONGEST)
@@ -138,7 +141,7 @@ impl PacketLoop {
             if !matches!(result, Ok(true)) {
                 break;
             }
-            most = AT_ONCE;
+            most = if count < BURST { 2 * AT_FIRST } else { AT_ONCE };
         }
         if let (Some(inbox), false) = (&table.packets, batch.packets.is_empty()) {
             self.hand_over(inbox, &mut batch.packets);
