@@ -1,6 +1,7 @@
 //! The rules for alive messages, in the order of Go's `aliveNode` and `refute`.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use tracing::debug;
@@ -173,22 +174,25 @@ impl Swim {
             }
             return self.tell(Effect::Joined, &alive.node);
         };
-        let node = &record.node;
-        let versions = announced.unwrap_or(node.versions);
-        let new_meta = node.meta != meta;
-        if new_meta || node.addr != addr || node.versions != versions {
-            record.node = Node { name: node.name.clone(), addr, meta, versions }.into();
-        }
+        let versions = announced.unwrap_or(record.node.versions);
+        let facts = Node { name: record.node.name.clone(), addr, meta, versions };
+        let (new_meta, has_moved) = (facts.meta != record.node.meta, addr != record.node.addr);
+        let node = if facts == *record.node { Arc::clone(&record.node) } else { facts.into() };
         record.incarnation = incarnation;
         record.relay = relay;
-        let stripped = (record.start != 0 && alive.start == 0).then(|| record.node.clone());
+        let is_stripped = record.start != 0 && alive.start == 0;
         let has_restarted = record.set_start(alive.start);
         let (was_live, was_suspect) = (record.state.is_live(), record.state == State::Suspect);
         if record.state != State::Alive {
             record.state = State::Alive;
             record.since = now;
         }
-        if let Some(node) = stripped {
+        if has_moved || !was_live {
+            self.roster.relocate(Arc::clone(&node));
+        } else {
+            record.node = Arc::clone(&node);
+        }
+        if is_stripped {
             self.request_announcement(&node);
         }
         if has_restarted {

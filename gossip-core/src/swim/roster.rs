@@ -1,10 +1,11 @@
-//! The table of all known nodes: a list in random order, and an index by name.
+//! The table of all known nodes: a list in random order, and indexes by name and by address.
 //!
 //! Probes follow the list. So new nodes get random places, and the list is shuffled after each round of
 //! probes (SWIM section 4.3).
 
 use std::collections::{HashSet, VecDeque};
-use std::hash::Hasher;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use hashbrown::HashTable;
@@ -92,6 +93,8 @@ pub struct Roster {
     list: Vec<Record>,
     /// Positions in `list` by the hash of the name.
     index: HashTable<u32>,
+    /// Positions by the hash of the address. An address leads to one record, that of the node that answered there last.
+    addrs: HashTable<u32>,
     /// Secret, so that an attacker cannot choose names with equal hashes.
     salt: u64,
     /// Removed members, the latest last.
@@ -100,7 +103,8 @@ pub struct Roster {
 
 impl Roster {
     pub fn new(rng: &mut Rng) -> Self {
-        Self { list: Vec::new(), index: HashTable::new(), salt: rng.child_seed(), gone: VecDeque::new() }
+        let (index, addrs) = (HashTable::new(), HashTable::new());
+        Self { list: Vec::new(), index, addrs, salt: rng.child_seed(), gone: VecDeque::new() }
     }
 
     pub fn get(&self, name: &[u8]) -> Option<&Record> {
@@ -111,8 +115,23 @@ impl Roster {
         self.position(name).and_then(|position| self.list.get_mut(position))
     }
 
+    /// The live member at an address.
+    pub(crate) fn live_at(&self, addr: SocketAddr) -> Option<&Record> {
+        let position =
+            self.addrs.find(hash(self.salt, addr), |&other| addr_at(&self.list, other) == Some(addr))?;
+        self.list.get(*position as usize).filter(|record| record.state.is_live())
+    }
+
+    /// Replaces the facts of a known node that has answered at their address.
+    pub(super) fn relocate(&mut self, node: Arc<Node>) {
+        let Some(position) = self.position(node.name.as_bytes()) else { return };
+        self.release_addr(position);
+        self.list.get_mut(position).into_iter().for_each(|record| record.node = Arc::clone(&node));
+        self.claim_addr(position, true);
+    }
+
     /// The record of a node, even if it was removed recently.
-    pub(super) fn last_known(&self, name: &[u8]) -> Option<&Record> {
+    pub(crate) fn last_known(&self, name: &[u8]) -> Option<&Record> {
         self.get(name).or_else(|| self.gone.iter().rfind(|record| record.node.name.as_bytes() == name))
     }
 
@@ -158,13 +177,24 @@ impl Roster {
             // By an eighth, not by half: the list is a large part of the memory for each member.
             self.list.reserve_exact(last / 8 + 8);
         }
-        self.list.push(record);
-        self.enter(last);
         let place = rng.below(last + 1);
-        if place != last {
-            self.list.swap(place, last);
-            self.renumber(place, last);
+        // The record at that place moves to the end.
+        let had_addr = self.release_addr(place);
+        if let Ok(entry) =
+            self.index.find_entry(name_hash(self.salt, &self.list, place as u32), |&at| at as usize == place)
+        {
+            entry.remove();
         }
+        self.list.push(record);
+        self.list.swap(place, last);
+        if place != last {
+            self.enter(last);
+        }
+        if had_addr {
+            self.claim_addr(last, true);
+        }
+        self.enter(place);
+        self.claim_addr(place, true);
     }
 
     /// Adds records of new names, with random places for all.
@@ -180,8 +210,11 @@ impl Roster {
         rng.shuffle(&mut self.list);
         self.index.clear();
         self.index.reserve(self.list.len(), |_| 0);
+        self.addrs.clear();
+        self.addrs.reserve(self.list.len(), |_| 0);
         for position in 0..self.list.len() {
             self.enter(position);
+            self.claim_addr(position, false);
         }
         removed
     }
@@ -229,39 +262,55 @@ impl Roster {
         index.insert_unique(own, position as u32, rehash);
     }
 
-    /// Two records have changed places.
-    fn renumber(&mut self, one: usize, other: usize) {
-        for (now, before) in [(one, other), (other, one)] {
-            let own = name_hash(self.salt, &self.list, now as u32);
-            // Meanwhile both entries may have equal numbers. The hash of the name tells them apart.
-            if let Ok(entry) = self.index.find_entry(own, |&position| position as usize == before) {
-                entry.remove();
-            }
+    /// Lets the address of a record lead to it. Unless it `has_answered`, a likelier record at that address stays.
+    fn claim_addr(&mut self, position: usize, has_answered: bool) {
+        let Self { list, addrs, salt, .. } = self;
+        let position = position as u32;
+        let Some(addr) = addr_at(list, position) else { return };
+        let rank = |position: u32| {
+            let record = list.get(position as usize)?;
+            Some((record.state.is_live(), record.state == State::Alive, record.since))
+        };
+        let rehash = |&other: &u32| addr_at(list, other).map_or(0, |addr| hash(*salt, addr));
+        let entry = addrs.entry(hash(*salt, addr), |&other| addr_at(list, other) == Some(addr), rehash);
+        let holder = entry.or_insert(position).into_mut();
+        if has_answered || rank(position) > rank(*holder) {
+            *holder = position;
         }
-        self.enter(one);
-        self.enter(other);
     }
+
+    /// Returns whether the address of the record led to it.
+    fn release_addr(&mut self, position: usize) -> bool {
+        let Some(addr) = addr_at(&self.list, position as u32) else { return false };
+        let entry = self.addrs.find_entry(hash(self.salt, addr), |&other| other as usize == position);
+        entry.map(|entry| entry.remove()).is_ok()
+    }
+}
+
+fn addr_at(list: &[Record], position: u32) -> Option<SocketAddr> {
+    list.get(position as usize).map(|record| record.node.addr.socket_addr())
 }
 
 fn name_hash(salt: u64, list: &[Record], position: u32) -> u64 {
     list.get(position as usize).map_or(0, |record| hash(salt, record.node.name.as_bytes()))
 }
 
-fn hash(salt: u64, name: &[u8]) -> u64 {
-    let mut hasher = std::collections::hash_map::DefaultHasher::new();
-    hasher.write_u64(salt);
-    hasher.write(name);
+fn hash(salt: u64, key: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    (salt, key).hash(&mut hasher);
     hasher.finish()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::net::SocketAddr;
+
+    fn addr(number: usize) -> SocketAddr {
+        ([10, 0, 0, 1], number as u16).into()
+    }
 
     fn record(number: usize) -> Record {
-        let addr = SocketAddr::from(([10, 0, 0, 1], 7946));
-        let node = Node::at(addr, format!("n{number}").as_str().into());
+        let node = Node::at(addr(number), format!("n{number}").as_str().into());
         Record::alive(node.into(), 1, Time::ZERO)
     }
 
@@ -286,6 +335,23 @@ mod tests {
     }
 
     #[test]
+    fn an_address_leads_to_the_member_that_answered_there_last() {
+        let mut rng = Rng::from_seed(3);
+        let mut roster = roster(500, &mut rng);
+        let name_at = |roster: &Roster, number| Some(roster.live_at(addr(number))?.node.name.to_string());
+
+        roster.relocate(Node::at(addr(1), "n0".into()).into());
+        roster.get_mut(b"n1").unwrap().state = State::Suspect;
+        roster.get_mut(b"n2").unwrap().state = State::Dead;
+
+        for _ in 0..2 {
+            assert_eq!([0, 1, 2].map(|number| name_at(&roster, number)), [None, Some("n0".to_owned()), None]);
+            assert!((3..500).all(|number| name_at(&roster, number) == Some(format!("n{number}"))));
+            roster.reap_and_shuffle(|_| true, &mut rng);
+        }
+    }
+
+    #[test]
     fn picks_are_distinct_and_eligible() {
         let mut rng = Rng::from_seed(2);
         for size in [1, 5, 8, 9, 100] {
@@ -304,11 +370,11 @@ mod tests {
     #[test]
     fn a_record_and_its_node_fit_the_budget_of_a_member() {
         // At the worst: the record and an eighth that the list has in advance, the node behind its Arc with a
-        // short name and 32 bytes of metadata, an index entry at its worst load, the member of the view. What
+        // short name and 32 bytes of metadata, two index entries at their worst load, the member of the view. What
         // the benchmark measures is the average, which is lower.
         let record = size_of::<Record>() * 9 / 8;
-        let index = (size_of::<u32>() + 1) * 16 / 7;
+        let index = 2 * (size_of::<u32>() + 1) * 16 / 7;
         let bytes = record + 16 + size_of::<Node>() + 32 + index + size_of::<Member>();
-        assert!(bytes <= 210, "a member costs {bytes} bytes");
+        assert!(bytes <= 221, "a member costs {bytes} bytes");
     }
 }

@@ -263,18 +263,13 @@ impl Context {
     }
 
     /// The live member at an address, and whether it supports relayed broadcasts.
-    pub(crate) fn peer_at(&mut self, addr: SocketAddr) -> Option<(&Arc<Node>, bool)> {
-        self.peers.refresh(self.now, &self.swim);
-        let (node, understands) = self.peers.at(addr)?;
-        // That may be known for less time than the index stands.
-        let has_learnt = || self.swim.roster().get(node.name.as_bytes()).is_some_and(Record::relays);
-        Some((node, understands || has_learnt()))
+    pub(crate) fn peer_at(&self, addr: SocketAddr) -> Option<(&Arc<Node>, bool)> {
+        self.record_at(addr).map(|record| (&record.node, record.relay > 0))
     }
 
-    /// The record of the live member at an address.
-    pub(crate) fn record_at(&mut self, addr: SocketAddr) -> Option<&Record> {
-        self.peers.refresh(self.now, &self.swim);
-        self.swim.roster().get(self.peers.at(addr)?.0.name.as_bytes())
+    /// The record of the live member at an address, unless that is this node.
+    pub(crate) fn record_at(&self, addr: SocketAddr) -> Option<&Record> {
+        self.swim.roster().live_at(addr).filter(|record| record.node.name != *self.swim.name())
     }
 
     /// Refuses an address without a name where the configuration requires one.

@@ -1,6 +1,5 @@
-//! The live members, ordered by a hash of their names and by address.
+//! The live members, ordered by a hash of their names.
 
-use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,9 +14,9 @@ use crate::swim::swim::Swim;
 /// Parts that a range is cut into: with 8, 4 hops reach 8 + 8² + 8³ + 8⁴ = 4680 members.
 const FANOUT: usize = 8;
 
-/// How long an index stands, for each member beyond the first `SMALL`. To build it takes about a twentieth of that.
+/// How long an index is kept, for each member beyond the first `SMALL`. Building it takes about a twentieth of that.
 /// One datagram may change the member table thousands of times.
-const STANDS_EACH: Duration = Duration::from_micros(2);
+const KEPT_EACH: Duration = Duration::from_micros(2);
 const SMALL: usize = 32;
 
 /// The other live members. Rebuilt on use, after the member table has changed.
@@ -25,13 +24,10 @@ const SMALL: usize = 32;
 pub(crate) struct PeerIndex {
     version: Option<u64>,
     /// It is not rebuilt earlier.
-    stands_until: Time,
+    kept_until: Time,
     /// Members that support relayed broadcasts, and those that take part in the shared map.
     relaying: Circle,
     with_map: Circle,
-    /// All members, by a hash of their address, and whether they support relayed broadcasts. Looked
-    /// up for every datagram: the hashes lie together in memory, the nodes do not.
-    addrs: Vec<(u32, bool, Arc<Node>)>,
     /// The first member, by name, that does not understand them.
     plain: Option<NodeName>,
 }
@@ -76,21 +72,18 @@ pub(crate) struct Share {
 
 impl PeerIndex {
     pub(crate) fn refresh(&mut self, now: Time, swim: &Swim) {
-        if self.version == Some(swim.version()) || now < self.stands_until {
+        if self.version == Some(swim.version()) || now < self.kept_until {
             return;
         }
         let many = u32::try_from(swim.roster().len().saturating_sub(SMALL)).unwrap_or(u32::MAX);
-        (self.version, self.stands_until) = (Some(swim.version()), now + STANDS_EACH.saturating_mul(many));
+        (self.version, self.kept_until) = (Some(swim.version()), now + KEPT_EACH.saturating_mul(many));
         self.relaying.hashes.clear();
         self.with_map.hashes.clear();
-        self.addrs.clear();
         self.plain = None;
-        self.addrs.reserve_exact(swim.roster().len());
         let others =
             swim.roster().iter().filter(|record| record.state.is_live() && record.node.name != *swim.name());
         for record in others {
             let (node, understands) = (&record.node, record.relay > 0);
-            self.addrs.push((addr_hash(node.addr.socket_addr()), understands, Arc::clone(node)));
             if record.has_map() {
                 self.with_map.hashes.push((hash(node.name.as_bytes()), Arc::clone(node)));
             }
@@ -103,25 +96,11 @@ impl PeerIndex {
         for circle in [&mut self.relaying, &mut self.with_map] {
             circle.hashes.sort_unstable_by(|(a, one), (b, other)| (a, &one.name).cmp(&(b, &other.name)));
         }
-        let whole = |node: &Arc<Node>| (node.addr.socket_addr(), node.name.clone());
-        self.addrs.sort_unstable_by(|(a, _, one), (b, _, other)| {
-            a.cmp(b).then_with(|| whole(one).cmp(&whole(other)))
-        });
     }
 
     /// A live member that does not support relayed broadcasts.
     pub(crate) fn plain(&self) -> Option<&NodeName> {
         self.plain.as_ref()
-    }
-
-    /// The live member at an address, and whether it supports relayed broadcasts.
-    pub(crate) fn at(&self, addr: SocketAddr) -> Option<(&Arc<Node>, bool)> {
-        let hash = addr_hash(addr);
-        let first = self.addrs.partition_point(|(other, _, node)| {
-            other.cmp(&hash).then_with(|| node.addr.socket_addr().cmp(&addr)).is_lt()
-        });
-        let (_, understands, node) = self.addrs.get(first)?;
-        (node.addr.socket_addr() == addr).then_some((node, *understands))
     }
 
     pub(crate) fn relaying(&self) -> &Circle {
@@ -188,15 +167,6 @@ impl Circle {
         };
         (0..parts).filter_map(share).collect()
     }
-}
-
-/// Addresses of the same hash are compared, so it need not be secret.
-fn addr_hash(addr: SocketAddr) -> u32 {
-    let ip = match addr.ip() {
-        IpAddr::V4(ip) => ip.to_bits(),
-        IpAddr::V6(ip) => hash(&ip.octets()),
-    };
-    ip ^ u32::from(addr.port()) << 16
 }
 
 /// FNV-1a, 32 bits.

@@ -31,7 +31,6 @@ use crate::swim::arrivals::{Claimed, Newcomer, NewcomerStage};
 use crate::swim::effect::{Body, Effect};
 use crate::swim::node::Node;
 use crate::swim::pings::{About, Inquiry, PingFor};
-use crate::swim::roster::Record;
 use crate::swim::swim::{Swim, SwimTimer};
 use crate::wire::message::{Alive, Dead, blob_bytes};
 
@@ -230,8 +229,7 @@ impl Swim {
 
     /// A node was reached at this address over a connection. If it is the member there, nothing is new.
     pub fn introduce(&mut self, now: Time, addr: SocketAddr) {
-        let is_there = |record: &Record| record.state.is_live() && record.node.addr.socket_addr() == addr;
-        if !self.roster.iter().any(is_there) {
+        if self.roster.live_at(addr).is_none() {
             self.note_answer(now, addr, None);
         }
     }

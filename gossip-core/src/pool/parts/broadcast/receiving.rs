@@ -135,7 +135,7 @@ impl Broadcast {
             pool: context.config.id,
             bytes: kept.slice(kept.len() - body.payload.len()..),
             from: transport.from,
-            sender: context.peers.at(transport.from).map(|(node, _)| node.name.clone()),
+            sender: context.peer_at(transport.from).map(|(node, _)| node.name.clone()),
             reliable: false,
             encrypted: transport.in_state.unwrap_or_default(),
             at: transport.at,
@@ -197,7 +197,7 @@ impl Broadcast {
         if std::mem::replace(&mut self.asked, asked) == asked {
             return on_invalid(context, from);
         }
-        let Some((node, _)) = context.peers.at(from) else { return };
+        let Some((node, _)) = context.peer_at(from) else { return };
         let (crc, node) = (node.understands(5), node.clone());
         let ids = || entries.iter().flat_map(DigestEntry::ids).take(MISSING_MAX);
         let age = DigestEntry::membership(entries).unwrap_or(Duration::MAX);
@@ -219,7 +219,7 @@ impl Broadcast {
 
     /// Requests messages from the member at `to`, as many as a datagram takes.
     pub(super) fn request(&mut self, context: &mut Context, to: SocketAddr, ids: &Catalogue) {
-        let Some((node, _)) = context.peers.at(to) else { return };
+        let Some((node, _)) = context.peer_at(to) else { return };
         let crc = node.understands(5);
         let mut fits = within(context.message_limit().saturating_sub(MARK.len() + 1));
         let entries = self.membership(context.now()).into_iter().chain(ids.entries());

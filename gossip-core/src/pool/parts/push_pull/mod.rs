@@ -209,8 +209,6 @@ impl PushPull {
             _ => self.local_state.clone(),
         };
         match waiting {
-            // The caller of the join has given up.
-            ParkedPushPull::Opening { id, .. } if !context.streams.contains_key(&id) => {}
             ParkedPushPull::Opening { id, to, join } => {
                 self.requests.push_back(PushPullNeed::Open { id, to, join, user_state });
             }
