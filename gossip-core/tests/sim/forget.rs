@@ -81,3 +81,21 @@ fn a_living_member_that_is_named_by_mistake_stays() {
         assert!(world.machine(named).stats().swim.refutations > 0);
     });
 }
+
+#[test]
+fn a_member_can_be_forgotten_on_a_node_that_has_stopped_reconnecting_to_it() {
+    for_each_seed(3, |world| {
+        let nodes = cluster(world, 3, &PoolConfig::lan(1));
+        let impatient =
+            world.spawn(1, &PoolConfig { reconnect_timeout: Duration::ZERO, ..PoolConfig::lan(1) })[0];
+        world.join(impatient, nodes[0]);
+        world.run_until_agreed();
+        world.crash(nodes[2]);
+        world.run_for(2 * MINUTE);
+        assert_eq!((world.state(impatient, nodes[2]), lost(world, &nodes[..2])), (None, 2));
+
+        forget(world, impatient, nodes[2]).unwrap();
+
+        world.run_until(MINUTE, |world| lost(world, &nodes[..2]) == 0);
+    });
+}

@@ -118,3 +118,19 @@ fn a_lost_node_is_declared_and_may_come_back() {
 fn sees(world: &World, observer: HostId, subject: HostId) -> bool {
     world.state(observer, subject).is_some_and(State::is_live)
 }
+
+#[test]
+fn broadcasts_that_a_long_partition_has_swallowed_are_reported_as_lost() {
+    for (seconds, reports) in [(20, 0), (300, 1)] {
+        for_each_seed(3, |world| {
+            let nodes = cluster(world, 4, &PoolConfig::lan(1));
+            let partition = world.partition(&[&nodes[..2], &nodes[2..]]);
+            world.run_for(Duration::from_secs(seconds));
+
+            drop(partition);
+            world.run_until_agreed();
+
+            assert!(nodes.iter().all(|&node| world.app(node).broadcasts_lost.len() == reports));
+        });
+    }
+}

@@ -238,8 +238,9 @@ impl Machine {
         }
         match effect {
             Effect::Joined(member) => {
+                let lost_since = self.rejoin.lost_since(context, &member);
                 self.rejoin.on_member(context, &member);
-                self.broadcast.on_member(context);
+                self.broadcast.on_member(context, lost_since);
                 self.doctor.on_member(&member);
             }
             Effect::Left(member) => {

@@ -116,6 +116,7 @@ pub(crate) struct Rejoin {
 struct Lost {
     node: Arc<Node>,
     incarnation: u32,
+    start: u64,
     at: Time,
 }
 
@@ -323,6 +324,16 @@ impl Rejoin {
         }
     }
 
+    /// When a member that is back was declared dead, if it was on the other side of a network partition: it is still
+    /// the same process, and it doesn't return alone.
+    pub(crate) fn lost_since(&self, context: &Context, member: &Member) -> Option<Time> {
+        let start = context.swim.start_of(member.name().as_bytes());
+        self.lost
+            .get(member.name())
+            .filter(|lost| self.returned > 0 && start != 0 && lost.start == start)
+            .map(|lost| lost.at)
+    }
+
     pub(crate) fn on_member(&mut self, context: &mut Context, member: &Member) {
         if member.name() == context.swim.name() {
             return;
@@ -346,8 +357,12 @@ impl Rejoin {
         let is_lost = member.state == State::Dead && !left && member.name() != context.swim.name();
         if is_lost && !context.config.reconnect_timeout.is_zero() {
             context.stats.lost_overflowed += u64::from(make_room(&mut self.lost, LOST_MAX, |lost| lost.at));
-            let lost =
-                Lost { node: Arc::clone(&member.node), incarnation: member.incarnation, at: context.now() };
+            let lost = Lost {
+                node: Arc::clone(&member.node),
+                incarnation: member.incarnation,
+                start: context.swim.start_of(member.name().as_bytes()),
+                at: context.now(),
+            };
             self.lost.insert(member.name().clone(), lost);
             let interval = context.config.reconnect_interval;
             if context.timers.get(Timer::Rejoin).is_none() && !interval.is_zero() {
@@ -378,7 +393,8 @@ impl Rejoin {
     /// Makes all members stop reconnecting to a lost member. Returns false if the name is unknown.
     pub(crate) fn forget(&mut self, context: &mut Context, name: &[u8]) -> bool {
         let lost = self.lost.remove(&context.swim.roster().name(name)).map(|lost| lost.incarnation);
-        let known = context.swim.roster().get(name).map(|record| record.incarnation);
+        let known = context.swim.roster().last_known(name).filter(|record| record.state == State::Dead);
+        let known = context.swim.roster().get(name).or(known).map(|record| record.incarnation);
         let Some(incarnation) = lost.max(known) else { return false };
         info!(member = %String::from_utf8_lossy(name), "lost member forgotten");
         context.swim.give_up(name, incarnation);

@@ -153,9 +153,9 @@ impl Broadcast {
         self.isolated_since = has_died.then_some(now);
     }
 
-    /// There is another member.
-    pub(crate) fn on_member(&mut self, context: &mut Context) {
-        if let Some(since) = self.isolated_since.take() {
+    /// A member has joined. If it was lost, it may have broadcast on the other side of a network partition.
+    pub(crate) fn on_member(&mut self, context: &mut Context, lost_since: Option<Time>) {
+        if let Some(since) = self.isolated_since.take().into_iter().chain(lost_since).min() {
             // Members are listed as dead only some time after they fell silent.
             self.miss(context, context.now().since(since) + STORED_LEAST / 2);
         }
