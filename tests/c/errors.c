@@ -1,5 +1,4 @@
 /* Every status that C can provoke, and errors that list all that is wrong. */
-#include "names.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -1,5 +1,4 @@
 /* The targets of messages and pings: a member, an address, a text. And what a join reached. */
-#include "names.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>

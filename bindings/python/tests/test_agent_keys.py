@@ -264,7 +264,9 @@ def test_a_node_that_was_restarted_in_a_rotation_is_told_to_wait(make_node: Make
     again = make_node("b").register_pool(pool_config(keys=[OLD, NEW]))
     again.join([first.local_node], timeout=DEADLINE)
 
-    with pytest.raises(gossip.MigrationError, match="a refuses: another migration is under way .* wait and call again"):
+    with pytest.raises(
+        gossip.MigrationError, match="a refuses: another migration is in progress .* wait and call again"
+    ):
         again.rotate_key(OTHER, timeout=1)
 
 

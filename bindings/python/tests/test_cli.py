@@ -76,7 +76,7 @@ def test_the_entry_point_is_the_same() -> None:
     [
         ([], {}, "the following arguments are required: COMMAND"),
         (["agnet"], {}, "invalid choice: 'agnet'"),
-        (["members", "--agent", "host:port"], {}, "endpoint 'host:port' has no number as port"),
+        (["members", "--agent", "host:port"], {}, "endpoint 'host:port' must have a number as its port"),
         (["members", "--agent", "10.0.0..1:7946"], {}, "agent: 10.0.0..1:7946 is not a valid host name"),
         (["members", "--agent", "x" * 300], {}, "is not a valid host name"),
         (["members", "--agent", "https://localhost/"], {}, "is not supported; use ADDR:PORT"),

@@ -64,7 +64,7 @@ def test_pools_that_exclude_each_other_are_a_wrong_configuration(tmp_path: Path)
     pools = ["--pool", "1,framing=label:x", "--pool", "2,framing=label:x"]
     checked = run_here(tmp_path, "agent", "--check", *pools)
     for done in (checked, run(tmp_path, "agent", "--bind", "127.0.0.1:0", *pools)):
-        assert (done.returncode, done.stdout) == (2, "") and 'pool 2: label "x" is taken by pool 1' in done.stderr
+        assert (done.returncode, done.stdout) == (2, "") and 'pool 2: label "x" is in use by pool 1' in done.stderr
 
 
 def test_a_warning_names_pools_that_accept_each_others_messages(tmp_path: Path) -> None:

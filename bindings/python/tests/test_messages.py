@@ -58,7 +58,7 @@ def test_messages_say_where_they_come_from(make_node: MakeNode, keys: tuple[byte
     assert at_blue.send(green.address, b"again", reliable=True, timeout=DEADLINE) is Delivery.ACKNOWLEDGED
     assert at_blue.send(green.address, b"a datagram") is None
     # Blue takes no messages.
-    with pytest.raises(NotTakenError, match="its program takes no messages") as error:
+    with pytest.raises(NotTakenError, match="its program does not read messages") as error:
         at_green.send_reliable(blue.address, b"back", timeout=DEADLINE)
     assert error.value.reason is Refusal.UNHEARD
     assert isinstance(error.value, gossip.GossipError) and not isinstance(error.value, OSError)

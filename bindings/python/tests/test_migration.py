@@ -214,7 +214,7 @@ def test_ctrl_c_ends_a_migration_that_waits_for_a_member(make_node: MakeNode) ->
 
     def interrupt() -> None:
         eventually(lambda: a.stats().counters["commands_open"] == 1)
-        with pytest.raises(gossip.BusyError, match="under way"):
+        with pytest.raises(gossip.BusyError, match="in progress"):
             a.rotate_key(NEW, timeout=600)
         signal.raise_signal(signal.SIGINT)
 

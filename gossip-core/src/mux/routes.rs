@@ -75,15 +75,15 @@ pub enum Rest {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RouteError {
-    #[error("pool id {0} is taken")]
+    #[error("pool id {0} is in use")]
     PoolTaken(PoolId),
-    #[error("label \"{}\" is taken by pool {holder}", label.escape_ascii())]
+    #[error("label \"{}\" is in use by pool {holder}", label.escape_ascii())]
     LabelTaken { label: Bytes, holder: PoolId },
     #[error("label is {0} bytes, must be 1 to {MAX_LABEL}")]
     LabelLength(usize),
     #[error("pool {0} already handles traffic without a prefix or label; a port can have only one such pool")]
     BareTaken(PoolId),
-    #[error("listener {0} is taken")]
+    #[error("listener {0} is in use")]
     ListenerTaken(ListenerName),
     #[error("{owner} would take connections of {rival}, which begin with the same bytes")]
     Ambiguous { owner: Owner, rival: Owner },

@@ -88,6 +88,11 @@ impl Endpoint {
         &self,
         then: impl FnOnce(io::Result<Vec<SocketAddr>>) + Send + 'static,
     ) -> io::Result<()> {
+        // RFC 6761, section 6.4: such names never exist, and no server should be asked for them.
+        if self.host.trim_end_matches('.').to_ascii_lowercase().ends_with(".invalid") {
+            then(Ok(Vec::new()));
+            return Ok(());
+        }
         let host = (self.host.clone(), self.port);
         let ask = move || then((&*host.0, host.1).to_socket_addrs().map(Iterator::collect));
         gossip_fork::thread("gossip-resolve").spawn(ask).map(drop)

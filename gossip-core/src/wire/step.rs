@@ -203,7 +203,7 @@ pub enum StepRefusal {
     #[error("it does not hold the key; add it there first")]
     NoKey,
     /// Another migration runs there.
-    #[error("another migration is under way there, or stopped less than a minute ago; wait and call again")]
+    #[error("another migration is in progress there, or stopped less than a minute ago; wait and call again")]
     Busy,
     /// It has not taken the previous step.
     #[error("it has not taken the previous step")]

@@ -103,13 +103,18 @@ fn a_claim_to_ones_own_name_is_told_with_both_addresses_and_once_a_minute() {
 
     let mut claim = |after: Duration| claim(machine, start + after, "n0");
     claim(Duration::ZERO);
-    assert_warned(&["own name is claimed by another node", "10.0.0.0:7946", "10.0.0.9:7946", "suppressed=0"]);
+    assert_warned(&[
+        "another node claims this node's name",
+        "10.0.0.0:7946",
+        "10.0.0.9:7946",
+        "suppressed=0",
+    ]);
     claim(SECOND * 10);
     claim(SECOND * 50);
     assert_eq!(capture::take("WARN"), Vec::<String>::new());
     claim(SECOND * 60);
 
-    assert_warned(&["own name is claimed", "suppressed=2"]);
+    assert_warned(&["another node claims", "suppressed=2"]);
 }
 
 #[test]
@@ -131,7 +136,7 @@ fn datagrams_that_are_refused_are_told_with_peer_reason_and_remedy() {
     let labelled = PoolConfig { label: "dc1".into(), ..PoolConfig::lan(1) };
     let cases = [
         ("another key", encrypted(), &foreign_key, "reason=\"no_key\"", "another key or label"),
-        ("clear text", encrypted(), &plain, "reason=\"encryption_version\"", "sends clear text"),
+        ("clear text", encrypted(), &plain, "reason=\"encryption_version\"", "does not encrypt"),
         (
             "another label",
             labelled,

@@ -375,16 +375,16 @@ fn what_can_not_be_registered_is_refused_by_name_and_changes_nothing() {
     let mut routes = with_bare_pool();
     let long = Framing::Label(vec![b'x'; 256].into());
     let refused = [
-        (routes.add_pool(PoolId(7), Framing::Prefix), "pool id 7 is taken"),
-        (routes.add_pool(PoolId(8), Framing::Prefix), "pool id 8 is taken"),
-        (routes.add_pool(PoolId(1), label("dc1")), "label \"dc1\" is taken by pool 8"),
+        (routes.add_pool(PoolId(7), Framing::Prefix), "pool id 7 is in use"),
+        (routes.add_pool(PoolId(8), Framing::Prefix), "pool id 8 is in use"),
+        (routes.add_pool(PoolId(1), label("dc1")), "label \"dc1\" is in use by pool 8"),
         (routes.add_pool(PoolId(1), label("")), "label is 0 bytes, must be 1 to 255"),
         (routes.add_pool(PoolId(1), long), "label is 256 bytes, must be 1 to 255"),
         (
             routes.add_pool(PoolId(1), Framing::Bare),
             "pool 10 already handles traffic without a prefix or label; a port can have only one such pool",
         ),
-        (routes.add_listener(id(0x0102)), "listener id 0x0102 is taken"),
+        (routes.add_listener(id(0x0102)), "listener id 0x0102 is in use"),
         (
             routes.add_listener(id(0xF403)),
             "listener id 0xf403 would take connections of pool 8, which begin with the same bytes",
@@ -393,7 +393,7 @@ fn what_can_not_be_registered_is_refused_by_name_and_changes_nothing() {
             routes.add_listener(id(0x0683)),
             "listener id 0x0683 would take connections of pool 10, which begin with the same bytes",
         ),
-        (routes.add_listener(ListenerName::Native), "listener native is taken"),
+        (routes.add_listener(ListenerName::Native), "listener native is in use"),
         (routes.add_packet_receiver(), "the packet receiver is in use; a port can have only one"),
         (listener_id(0xFE07).map(drop), "listener id 0xfe07 is reserved for pools (0xfe00 to 0xfeff)"),
     ];
@@ -445,7 +445,7 @@ fn a_prefix_that_another_owner_may_be_meant_by_is_refused() {
     let refused: [(&'static [u8], String); 11] = [
         (b"", "listener prefix is 0 bytes, must be 1 to 64".into()),
         (&[b'x'; 65], "listener prefix is 65 bytes, must be 1 to 64".into()),
-        (b"SSH-", "listener prefix SSH- is taken".into()),
+        (b"SSH-", "listener prefix SSH- is in use".into()),
         (b"\xFE", r"listener prefix \xfe begins with 0xfe, which is reserved for pools".into()),
         (b"\xFE\x07x", r"listener prefix \xfe\x07x begins with 0xfe, which is reserved for pools".into()),
         (b"\x01", format!(r"listener prefix \x01 would take connections of listener id 0x0102, {SAME}")),

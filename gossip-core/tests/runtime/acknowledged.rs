@@ -198,7 +198,7 @@ fn answers_that_make_no_sense_are_errors_and_end_the_connection() {
     assert!(matches!(why(send(addr)), ExchangeError::RemoteError(text) if text == "what"));
     assert!(matches!(why(send(addr)), ExchangeError::Foreign(text) if text.starts_with("HTTP/1.1 400")));
     let unknown = why(send(addr)).to_string();
-    assert_eq!(unknown, "receiver did not take the message: reason 200");
+    assert_eq!(unknown, "receiver did not accept the message: reason 200");
 
     let stats = pool_b.stats().unwrap();
     assert_eq!(stats.machine.sends_not_taken, 1);

@@ -140,7 +140,7 @@ fn pools_that_could_not_be_told_apart_are_refused() {
 
     for (config, name) in [
         (quick(1), "pool 1 is already registered"),
-        (labelled(4, "east"), "label \"east\" is taken by pool 2"),
+        (labelled(4, "east"), "label \"east\" is in use by pool 2"),
         (bare(5), "pool 3 already handles traffic without a prefix or label"),
     ] {
         let error = gossip.register_pool(config, None).unwrap_err();
@@ -172,7 +172,7 @@ fn prefixes_that_could_be_meant_for_another_are_refused_and_so_are_backlogs_out_
         (b"", "listener prefix is 0 bytes, must be 1 to 64"),
         (&[7; 65], "listener prefix is 65 bytes, must be 1 to 64"),
         (b"\xFEx", r"listener prefix \xfex begins with 0xfe, which is reserved for pools"),
-        (b"\x16\x03", r"listener prefix \x16\x03 is taken"),
+        (b"\x16\x03", r"listener prefix \x16\x03 is in use"),
         (
             b"SSH-",
             "listener prefix SSH- would take connections of listener id 0x5353, which begin with the same bytes",

@@ -286,7 +286,7 @@ fn a_panic_in_a_callback_is_counted_and_harms_no_other() {
     told_a.expect("state published true");
     let to = member(&pool_a, "b");
     let panicked = pool_a.send_reliable(&to, b"panic", PATIENCE).unwrap_err();
-    assert!(panicked.to_string().ends_with("receiver did not take the message: its application failed"));
+    assert!(panicked.to_string().ends_with("receiver did not accept the message: its application failed"));
     pool_a.send_reliable(&to, b"all is well", PATIENCE).unwrap();
 
     told.expect("stream all is well");

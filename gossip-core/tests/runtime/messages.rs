@@ -127,7 +127,7 @@ fn a_reliable_message_says_that_it_was_taken_or_why_not() {
     assert_eq!(
         error.to_string(),
         format!(
-            "message to {}: receiver did not take the message: its program takes no messages",
+            "message to {}: receiver did not accept the message: its program does not read messages",
             a.local_addr()
         )
     );

@@ -91,7 +91,7 @@ fn a_label_that_cannot_be_is_refused_and_changes_nothing() {
     gossip.start().unwrap();
 
     for (refused, expected) in [
-        (pool.accept_label(b"taken"), "label \"taken\" is taken by pool 2"),
+        (pool.accept_label(b"taken"), "label \"taken\" is in use by pool 2"),
         (pool.accept_label(b""), "next_label is 0 bytes long, must differ from"),
         (pool.speak_label(&[b'x'; 256]), "framing is 262 bytes long, must be label: and 1 to 255 bytes"),
         (

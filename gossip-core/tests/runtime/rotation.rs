@@ -226,7 +226,10 @@ fn a_node_that_accepts_no_migration_is_named_before_anything_changes() {
     let error = cluster.pool(0).rotate_key(key(2), PATIENCE).unwrap_err();
 
     let forbids = "stubborn refuses: its remote_migration does not allow it";
-    assert_eq!(error.to_string(), format!("migration of the key: accept was not taken by all: {forbids}"));
+    assert_eq!(
+        error.to_string(),
+        format!("migration of the key: not all members completed the step accept: {forbids}")
+    );
     let report = missing(error);
     assert_eq!(report.missing[0].trouble, Trouble::Refused(StepRefusal::Forbidden));
     assert!(cluster.all_hold(&[key(1)]));

@@ -178,7 +178,7 @@ fn a_name_that_is_taken_is_told_by_both() {
     pool.join(&[first.local_addr().to_string()], PATIENCE).unwrap_err();
 
     for kept in [kept, second_kept] {
-        let warning = kept.expect_warning("own name is claimed by another node");
+        let warning = kept.expect_warning("another node claims this node's name");
         assert_eq!(warning.pool, Some(PoolId(1)));
     }
 }

@@ -92,7 +92,7 @@ def _split_text(text: str) -> HostPort:
         return text, DEFAULT_PORT
     host, colon, port = text.rpartition(":") if text.rfind(":") > bracket else (text, "", "")
     if colon and not (port.isascii() and port.isdigit()):
-        raise ValueError(f"endpoint {text!r} has no number as port; write it like 10.0.0.1:7946")
+        raise ValueError(f"endpoint {text!r} must have a number as its port; write it like 10.0.0.1:7946")
     return host.removeprefix("[").removesuffix("]"), int(port) if colon else DEFAULT_PORT
 
 

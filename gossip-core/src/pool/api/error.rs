@@ -29,7 +29,7 @@ pub enum CommandError {
     #[error("the doctor is already running in this pool; wait until it is done")]
     DoctorBusy,
     /// This node or another one is running a migration, or an interrupted change of label must be completed first.
-    #[error("a migration is under way in this pool; complete it, or wait a minute after its last step")]
+    #[error("a migration is in progress in this pool; complete it, or wait a minute after its last step")]
     MigrationBusy,
     #[error("pool is not encrypted; migrate to encryption first")]
     NotEncrypted,

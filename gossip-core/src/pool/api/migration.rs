@@ -114,7 +114,7 @@ impl std::fmt::Display for MigrationReport {
         if self.is_complete() {
             return write!(f, "{kind}: all {} members have taken {}", self.members.len(), self.until);
         }
-        write!(f, "{kind}: {} was not taken by all", self.step())?;
+        write!(f, "{kind}: not all members completed the step {}", self.step())?;
         for (place, missing) in self.missing.iter().enumerate() {
             let separator = if place == 0 { ": " } else { "; " };
             write!(f, "{separator}{} {}", missing.member, missing.trouble)?;

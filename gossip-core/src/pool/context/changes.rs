@@ -64,7 +64,7 @@ impl Context {
         let (now, limiter) = (self.now, &mut self.limiter);
         if name == self.swim.name() {
             warn_limited!(
-                limiter, now, "own name is claimed by another node",
+                limiter, now, "another node claims this node's name",
                 hint: "give each node its own name; if two clusters met by accident, give them different labels",
                 %name, %known, %claimed
             );

@@ -37,7 +37,7 @@ pub enum ExchangeError {
     #[error("no connection in time")]
     ConnectTimeout,
     /// The message arrived, but the peer's application refused it.
-    #[error("receiver did not take the message: {0}")]
+    #[error("receiver did not accept the message: {0}")]
     NotTaken(Refusal),
     /// The state was not merged, because the nodes have no protocol version in common. The text names them.
     #[error("{0}")]
@@ -72,7 +72,7 @@ pub enum Refusal {
     #[error("its queue is full")]
     QueueFull,
     /// The pool has no delegate and no open event queue.
-    #[error("its program takes no messages")]
+    #[error("its program does not read messages")]
     Unheard,
     /// A callback of the receiver panicked.
     #[error("its application failed")]

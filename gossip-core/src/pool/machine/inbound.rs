@@ -108,7 +108,7 @@ pub(super) fn remedy(why: Refused) -> &'static str {
             "the peer belongs to another cluster, or its label setting differs from this pool's"
         }
         Refused::NotEncrypted => {
-            "the peer sends clear text; give it the keys, or turn gossip_verify_incoming off while the cluster moves to encryption"
+            "the peer does not encrypt; give it the keys, or turn gossip_verify_incoming off while the cluster moves to encryption"
         }
         Refused::Encrypted => "the peer encrypts; give this pool the cluster's keys",
         Refused::NoKey
@@ -116,7 +116,7 @@ pub(super) fn remedy(why: Refused) -> &'static str {
         | Refused::EncryptedTooShort(_)
         | Refused::EncryptedEmpty
         | Refused::Padding => {
-            "the peer sends clear text, or has another key or label; give it the keys, or turn gossip_verify_incoming off \
+            "the peer does not encrypt, or has another key or label; give it the keys, or turn gossip_verify_incoming off \
              while the cluster moves to encryption"
         }
         Refused::TooMuchHeld => {

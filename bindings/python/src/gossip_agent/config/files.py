@@ -115,7 +115,9 @@ def _is_secret_of_container(descriptor: int, path: str) -> bool:
     if Path("/run/secrets") in Path(path).resolve().parents:
         return True
     device = os.fstat(descriptor).st_dev
-    mounts = (line.split(" - ") for line in Path("/proc/self/mountinfo").read_text().splitlines())
+    mounts = (
+        line.split(" - ") for line in Path("/proc/self/mountinfo").read_text(errors="replace").split("\n") if line
+    )
     kinds = {mount.split()[2]: rest.split()[0] for mount, rest in mounts}
     return kinds.get(f"{os.major(device)}:{os.minor(device)}") in ("tmpfs", "ramfs")
 
