@@ -1,0 +1,173 @@
+"""The manual's blocks of Python that aren't complete programs. Each test supplies the names that its block uses."""
+
+import ast
+import asyncio
+import contextlib
+import hashlib
+import logging
+import os
+import re
+import signal
+import socket
+import ssl
+from functools import partial
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import gossip
+import pytest
+from gossip import aio
+from gossip.testing import Simulation
+from loops import until
+from simulated import LOCAL, joined
+from support import DEADLINE, config, eventually, need, pool_config
+from test_servers import BODY, asgi, certificate, get
+
+__all__ = ["certificate"]
+
+FRAGMENTS: list[str] = [
+    block
+    for page in (Path(__file__).parents[3] / "docs").glob("python*.md")
+    for block in re.findall(r"(?<!<!-- tested -->\n)```python\n(.*?)```", page.read_text(), re.DOTALL)
+]
+
+
+def fragment(word: str) -> str:
+    (block,) = [block for block in FRAGMENTS if word in block]
+    return block
+
+
+def scope(**names: Any) -> dict[str, Any]:
+    modules = (asyncio, contextlib, gossip, hashlib, logging, os, pytest, signal)
+    return {"aio": aio, **{module.__name__: module for module in modules}, **names}
+
+
+def execute(code: str, names: dict[str, Any]) -> Any:
+    """Runs the code, or returns a coroutine if it awaits something."""
+    return eval(compile(code, "the manual", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT), names)
+
+
+async def greet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    writer.write(await reader.readline())
+    writer.close()
+
+
+async def is_echoed(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bool:
+    writer.write(b"hello\n")
+    answer = await reader.read()
+    writer.close()
+    await writer.wait_closed()
+    return answer == b"hello\n"
+
+
+def test_every_fragment_has_a_test() -> None:
+    assert len(FRAGMENTS) == len([name for name in globals() if name.startswith("test_")]) - 1
+
+
+def test_interrupt(node: gossip.Gossip, silent: socket.socket) -> None:
+    def seeds() -> Any:
+        names["request"].set()
+        yield silent.getsockname()
+
+    names = scope(pool=node.register_pool(pool_config()), seeds=seeds())
+
+    with pytest.raises(gossip.InterruptError):
+        execute(fragment("Interrupt()"), names)
+
+
+def test_logging(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+    logger = logging.getLogger("gossip")
+    with monkeypatch.context() as patch, contextlib.ExitStack() as stack:
+        patch.setattr(logging.root, "handlers", [])
+        stack.callback(logger.setLevel, logger.level)
+        execute(fragment("setLevel"), scope())
+        with gossip.Gossip(config("logged")) as node:
+            node.register_pool(pool_config())
+            eventually(lambda: re.search(r" gossip\.\S+ logged: ", capsys.readouterr().err))
+
+
+def test_keys_and_labels(node: gossip.Gossip, capsys: pytest.CaptureFixture[str]) -> None:
+    pool = node.register_pool(pool_config(keys=[bytes(32)]))
+
+    execute(fragment("rotate_key"), scope(pool=pool))
+
+    assert len(pool.keyring) == 1 and bytes(32) not in pool.keyring
+    assert "require: a is done" in capsys.readouterr().out
+
+
+def test_sigterm() -> None:
+    async def main() -> None:
+        names = scope(config=config("a"), handler=greet)
+        program = asyncio.create_task(execute(fragment("add_signal_handler"), names))
+        await until(lambda: "server" in names or program.done())
+        assert await is_echoed(*await asyncio.open_connection(*names["node"].address))
+        assert signal.getsignal(signal.SIGTERM) is not signal.SIG_DFL
+        signal.raise_signal(signal.SIGTERM)
+        await program
+        assert names["node"].closed
+
+    asyncio.run(asyncio.wait_for(main(), DEADLINE))
+
+
+def test_a_copy_of_a_service(node: gossip.Gossip, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(need("uvicorn").Config, "configure_logging", lambda self: None)
+    monkeypatch.setattr(gossip, "Config", partial(gossip.Config, bind_addr="127.0.0.1"))
+    node.register_pool(gossip.PoolConfig.lan(1, keys=[bytes(32)], map_size=64 << 20)).map["theme"] = b"dark"
+
+    async def main() -> None:
+        names = scope(name="copy", port=0, seeds=[node.address], key=bytes(32), app=asgi)
+        program = asyncio.create_task(execute(fragment("uvicorn.serve"), names))
+        await until(lambda: "listener" in names or program.done())
+        assert await asyncio.to_thread(get, names["node"].address) == BODY
+        assert names["pool"].map["theme"] == b"dark"
+        names["node"].stop_accepting()
+        await program
+
+    asyncio.run(asyncio.wait_for(main(), DEADLINE))
+
+
+def test_tls(certificate: Path) -> None:
+    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    context.load_cert_chain(certificate)
+    trusting = ssl.create_default_context(cafile=certificate)
+    # The certificate only names an IP address.
+    trusting.check_hostname = False
+    synchronous, rest = fragment("wrap_tls").split("\n", 1)
+
+    async def main() -> None:
+        async with aio.Gossip(config("ada")) as node:
+            httpd = SimpleNamespace()
+            execute(synchronous, scope(node=node.sync, httpd=httpd, context=context))
+            with httpd.socket:
+                assert httpd.socket.context is context
+            names = scope(node=node, member=node.address, handler=greet, context=context, trusting=trusting)
+            await execute(rest, names)
+            async with names["server"]:
+                assert names["writer"].get_extra_info("ssl_object").server_hostname == "ada.example"
+                assert await is_echoed(names["reader"], names["writer"])
+
+    asyncio.run(asyncio.wait_for(main(), DEADLINE))
+
+
+def test_rendezvous_hashing() -> None:
+    execute(fragment("def owner"), names := scope())
+
+    def owners(pool: gossip.BasePool) -> list[str]:
+        return [names["owner"](str(key), pool).name for key in range(30)]
+
+    with Simulation(1) as sim:
+        a, b, c = joined(sim, 3, LOCAL)
+        before = owners(a)
+        assert owners(b) == before
+        sim.wait(c.leave())
+        sim.run_until(lambda: len(a) == 2)
+        assert {old for old, new in zip(before, owners(a), strict=True) if old != new} == {c.name}
+
+
+def test_seeds() -> None:
+    execute(fragment("parametrize"), names := scope())
+    test = names["test_my_service"]
+
+    assert test.pytestmark[0].args == ("seed", gossip.testing.seeds(5))
+    test(0)
