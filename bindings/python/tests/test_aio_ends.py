@@ -53,6 +53,28 @@ def test_the_end_of_the_block_also_leaves_synchronous_pools() -> None:
     asyncio.run(main())
 
 
+@pytest.mark.parametrize("is_shared", [False, True])
+@pytest.mark.parametrize("in_thread", [False, True])
+def test_a_server_ends_when_its_synchronous_listener_is_closed(
+    run: Callable[[Main], None], node: gossip.Gossip, is_shared: bool, in_thread: bool
+) -> None:
+    async def main() -> None:
+        with node.listen_tcp() as own:
+            listener = own.share() if is_shared else own
+            descriptor = listener.fileno()
+            server = await aio.start_server(lambda reader, writer: None, listener)
+            await until(lambda: server.listener._watch._watched >= 0)
+            if in_thread:
+                await asyncio.to_thread(listener.close)
+            else:
+                listener.close()
+            await server.wait_closed()
+            # Otherwise the loop would ignore the next socket with this number.
+            assert not asyncio.get_running_loop().remove_reader(descriptor)
+
+    run(main)
+
+
 def test_a_listener_that_was_wrapped_before_a_fork_is_unwatched_in_the_child(node: gossip.Gossip) -> None:
     async def main(listener: aio.Listener) -> None:
         await cancelled(listener.accept())

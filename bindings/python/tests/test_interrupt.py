@@ -1,5 +1,6 @@
 """Waits that another thread ends, and connections that take no longer than they may."""
 
+import signal
 import socket
 import threading
 from collections.abc import Callable, Iterator
@@ -71,6 +72,47 @@ def test_another_thread_ends_a_wait(wait: Callable[..., object], node: gossip.Go
     thread.join(DEADLINE)
 
     assert ended and not thread.is_alive() and request.is_set()
+
+
+def test_steady_events_do_not_hide_an_interrupt(node: gossip.Gossip) -> None:
+    pool = node.register_pool(pool_config(map_size=1 << 20))
+    request, checks = gossip.Interrupt(), []
+
+    def causes_an_event(pool: gossip.Pool) -> bool:
+        checks.append(True)
+        pool.map["key"] = b"%d" % len(checks)
+        return len(checks) == 3
+
+    request.set()
+    with request, pytest.raises(gossip.InterruptError):
+        pool.wait_for(causes_an_event)
+
+
+def test_an_interrupt_leaves_calls_alone_that_need_not_wait(node: gossip.Gossip) -> None:
+    pool = node.register_pool(pool_config())
+    request, events, messages = gossip.Interrupt(), pool.events(), pool.messages()
+    request.set()
+
+    with request:
+        with pytest.raises(TimeoutError):
+            messages.get(0)
+        node.shutdown()
+        assert list(events)[-1] == gossip.PoolEnded(pool_id=1)
+
+
+def test_the_timeout_of_a_signal_handler_ends_wait_for(node: gossip.Gossip) -> None:
+    def expire(number: int, frame: object) -> None:
+        raise TimeoutError("the alarm")
+
+    pool = node.register_pool(pool_config())
+    before = signal.signal(signal.SIGALRM, expire)
+    try:
+        with pytest.raises(TimeoutError, match="the alarm"):
+            signal.setitimer(signal.ITIMER_REAL, 0.1)
+            pool.wait_for(2, timeout=DEADLINE)
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, 0)
+        signal.signal(signal.SIGALRM, before)
 
 
 def test_interrupts_can_be_nested_and_do_not_keep_a_node_open(make_node: MakeNode) -> None:

@@ -1,7 +1,6 @@
 """The synchronous API of a pool."""
 
 from collections.abc import Callable, Iterable
-from contextlib import suppress
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
@@ -19,6 +18,7 @@ from ._source import EventSource
 from ._subscription import Subscription
 from ._types import Buffer, Delivery, JoinResult, Member, Message
 from ._wait import deadline_of, left
+from .errors import ClosedError
 
 if TYPE_CHECKING:
     import socket
@@ -245,8 +245,10 @@ class Pool(BasePool, EventSource):
                     return
                 if (rest := left(deadline)) == 0 and not changes.ended:
                     raise TimeoutError(unmet(condition, len(self), timeout))
-                with suppress(TimeoutError):
-                    changes.get(min((wait for wait in (rest, pause) if wait is not None), default=None))
+                # Not `get`, whose `TimeoutError` can't be told from that of a signal handler.
+                wait = min((wait for wait in (rest, pause) if wait is not None), default=None)
+                if changes._wait(deadline_of(wait)) is None:
+                    raise ClosedError("subscription has ended")
                 changes.drain()
 
     def __repr__(self) -> str:

@@ -15,7 +15,7 @@ from time import sleep
 from typing import Any, NoReturn, Protocol, final
 
 from ._living import Living
-from ._socket import refuse_uvloop
+from ._socket import WatchedSocket, refuse_uvloop
 from ._types import HostPort
 from ._undisturbed import undisturbed
 from ._wait import deadline_of, readable
@@ -33,7 +33,7 @@ class _Accepting(Protocol):
 
 
 @final
-class SharedListener(socket.socket):
+class SharedListener(WatchedSocket):
     """A listener for worker processes, created by `Listener.share()`.
 
     To servers it looks like a listening `socket.socket`. A worker can inherit it through a fork, or receive it from
@@ -42,7 +42,7 @@ class SharedListener(socket.socket):
     """
 
     def __init__(self, fileno: int, address: Any, id: int | None) -> None:
-        super().__init__(fileno=fileno)
+        super().__init__(fileno)
         self._address = address
         self._id = id
 

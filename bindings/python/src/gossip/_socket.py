@@ -12,11 +12,13 @@ import sys
 import threading
 from typing import Generic, NoReturn, Protocol, TypeVar
 
+from . import _core
+from ._living import Living
 from ._types import HostPort, QueueStats
 from ._wait import serves_signals
 from .errors import ForkedError
 
-__all__ = ["QueueSocket", "refuse_uvloop"]
+__all__ = ["QueueSocket", "WatchedSocket", "refuse_uvloop"]
 
 T_co = TypeVar("T_co", covariant=True)
 T = TypeVar("T")
@@ -51,11 +53,32 @@ class ClosedSource:
         pass
 
 
-class QueueSocket(socket.socket, Generic[T]):
+class Watcher(Protocol):
+    """The tasks of `gossip.aio` that wait for a socket."""
+
+    def closing(self) -> contextlib.AbstractContextManager[None]: ...
+
+
+class WatchedSocket(socket.socket):
+    """A socket that tells its watchers when it is closed, because an event loop doesn't notice that."""
+
+    def __init__(self, fileno: int) -> None:
+        super().__init__(fileno=fileno)
+        self._watchers: Living[Watcher] = Living()
+
+    def close(self) -> None:
+        """Closes the socket, and wakes all waiting tasks."""
+        with contextlib.ExitStack() as stack:
+            for watcher in self._watchers:
+                stack.enter_context(watcher.closing())
+            super().close()
+
+
+class QueueSocket(WatchedSocket, Generic[T]):
     """A socket that is readable while a queue of the core has items."""
 
     def __init__(self, source: Source[T], address: HostPort, kind: socket.SocketKind) -> None:
-        super().__init__(fileno=source.face())
+        super().__init__(source.face())
         self._source: Source[T] | ClosedSource = source
         self._address = address
         self._kind = kind
@@ -118,6 +141,8 @@ class QueueSocket(socket.socket, Generic[T]):
             return item
         if timeout == 0:
             raise BlockingIOError(errno.EAGAIN, os.strerror(errno.EAGAIN))
+        # The core only checks after 50 ms without an item.
+        _core.check_interrupt()
         # The readiness isn't cleared here, so event loops still notice the end.
         if (item := self._source.wait(timeout, serves_signals())) is None:
             raise TimeoutError("timed out")

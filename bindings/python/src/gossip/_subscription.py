@@ -121,7 +121,11 @@ class Subscription(Generic[T_co]):
         return None
 
     def _wait(self, deadline: float | None) -> list[Call] | None:
-        return self._queue.wait(1, left(deadline), serves_signals())
+        """Waits for the next call. Returns an empty list at the deadline, and `None` at the end."""
+        # The core only checks after 50 ms without an event.
+        if (rest := left(deadline)) != 0 and not self.ended:
+            _core.check_interrupt()
+        return self._queue.wait(1, rest, serves_signals())
 
 
 _ALL = 1 << 30

@@ -36,6 +36,7 @@ class _Queue(Generic[S]):
         socket.socket.setblocking(sync, False)
         self._sync = sync
         self._watch = Watch(sync.fileno, repr(sync))
+        sync._watchers.add(self._watch)
 
     @property
     def sync(self) -> S:

@@ -1,10 +1,10 @@
-"""Lets tasks wait for a file descriptor. Only the loop's thread calls this module."""
+"""Lets tasks wait for a file descriptor. Only the loop's thread calls this module, except for `closing`."""
 
 import asyncio
 import os
 from collections import deque
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 
 __all__ = ["Watch"]
 
@@ -67,6 +67,16 @@ class Watch:
         for waiter in self._waiting:
             if not waiter.done():
                 waiter.set_result(None)
+
+    @contextmanager
+    def closing(self) -> Iterator[None]:
+        """Wakes every task after a block that closes the file descriptor. Any thread or signal handler may call it."""
+        if self._loop is asyncio._get_running_loop():
+            self._unwatch()
+        yield
+        if self._loop is not None and self._process == os.getpid():
+            with suppress(RuntimeError):  # the loop is closed
+                self._loop.call_soon_threadsafe(self.wake)
 
     def _ring(self) -> None:
         # Wakes one task. If that task doesn't read the item, the loop calls this again.
