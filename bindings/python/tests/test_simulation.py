@@ -347,3 +347,22 @@ def test_a_journal_is_values_that_can_be_kept() -> None:
     assert first == [("n000", gossip.MemberJoined), ("n001", gossip.MemberJoined)]
     assert [json.loads(message.data) for message in b.messages] == [{"a": 1}]
     assert sim.heard == sim.heard and sim.heard[-1].at <= sim.now
+
+
+def test_an_exception_also_ends_a_cut() -> None:
+    with Simulation(1) as sim:
+        a, b = joined(sim, 2, LOCAL)
+        with pytest.raises(TimeoutError), sim.isolate(b):
+            sim.wait(a.ping(b))
+
+        assert sim.wait(a.ping(b)) > 0
+
+
+def test_an_ip_address_can_be_the_name_of_a_dead_member() -> None:
+    with Simulation(1) as sim:
+        a, b = sim.spawn_one("a", PATIENT), sim.spawn_one("127.0.0.9", PATIENT)
+        sim.wait(b.join([a]))
+        b.crash()
+        sim.run_until(lambda: sim.state(a, b) is MemberState.DEAD)
+
+        assert sim.wait(a.doctor(b.name)).name == b.name

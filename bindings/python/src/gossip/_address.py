@@ -118,14 +118,16 @@ def direct(target: Target) -> Peer | str:
 
 
 def is_address(text: str) -> bool:
-    """Whether the text is an IP address, with or without `name/` and a port."""
+    """Whether the text is an IP address and a port, with or without `name/`. Without a port, it may be a name."""
     from ipaddress import ip_address
 
+    endpoint = text.rpartition("/")[2]
     try:
-        ip_address(split(text.rpartition("/")[2])[0])
+        host, _ = split(endpoint)
+        ip_address(host)
     except ValueError:
         return False
-    return True
+    return host != endpoint
 
 
 def name_of(name: str) -> bytes:

@@ -13,6 +13,7 @@ from .._delegate import Delegate
 from .._events import event
 from .._types import MemberState
 from ._clock import Clock
+from ._errors import ViolationError
 from ._loop import new_loop
 from ._node import Main, MakeDelegate, Node
 from ._task import CoroutineTask, Task, Timer
@@ -42,6 +43,9 @@ class Cut:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None, /
     ) -> None:
         if error is None:
+            return self.heal()
+        # After a violation, `heal` would raise it a second time.
+        with suppress(ViolationError):
             self.heal()
 
 
