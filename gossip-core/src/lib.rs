@@ -67,7 +67,7 @@
 
 #![forbid(unsafe_code)]
 
-// Some files take it from here, so that `loom` can give them another one.
+// Some files import `sync` from here, so that the `loom` tests can replace it.
 #[cfg(feature = "net")]
 use std::sync;
 
@@ -141,10 +141,9 @@ pub use runtime::{
     events::queue::{EventStream, Events},
     events::subscriber::{SubscribeOptions, Subscriber},
     handles::async_gossip::AsyncGossip,
-    handles::async_pool::AsyncPool,
     handles::dial::{dial, dial_async},
     handles::gossip::Gossip,
-    handles::pool::{Joined, Pool, PoolStats},
+    handles::pool::{AsyncPool, Joined, Pool, PoolStats},
     handles::recipient::Recipient,
     log::{LogLevel, LogSink, LogStats, Record},
     threads::interrupt::Interrupt,

@@ -14,15 +14,13 @@
 //!   Events::take           <--------- event queues -------'
 //! ```
 //!
-//! Each pool has one driver task, which owns its machine; nothing of a machine is shared
-//! or locked. What may be lost comes through bounded queues (packets, streams), what must
-//! not through `control`, which is bounded by what the machine and the application have
-//! outstanding. Each conversation over TCP has a task of its own, because its work is
-//! heavy. Callbacks run on other threads than all of these, in order for each pool.
+//! Each pool has one driver task, which owns its machine, so a machine is never shared or locked. Datagrams and
+//! connections may be dropped, and arrive through bounded queues. All other inputs arrive through `control`, which is
+//! limited by the open requests of the machine and the application. Each TCP connection has its own task, because its
+//! work can be heavy. Callbacks run on separate threads, in order for each pool.
 //!
-//! Functions that wait are futures (`handles/async_pool.rs`): they send a command and await its reply. The blocking
-//! ones block on these. When a driver ends, the replies it owes are disconnected, and those who wait get
-//! `Closed`.
+//! Functions that wait are futures: they send a command and await its reply. The blocking functions block on these
+//! futures. When a driver ends, it drops its reply channels, and the waiting callers get `Closed`.
 //!
 //! | folder | contents |
 //! | --- | --- |

@@ -392,7 +392,7 @@ mod tests {
         let node = Gossip::new(config).unwrap();
         let delegate = Arc::new(Stuck(Mutex::new(stuck)));
         let pool = node.register_pool(PoolConfig::local(1), Some(delegate)).unwrap();
-        (release, node, Arc::clone(&pool.0.callbacks))
+        (release, node, Arc::clone(&pool.shared().callbacks))
     }
 
     fn ask(callbacks: &Arc<Callbacks>, id: u64) {

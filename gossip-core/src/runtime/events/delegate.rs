@@ -83,7 +83,7 @@ pub trait Delegate: Send + Sync {
     /// [`Pool::keys`](crate::Pool::keys)), or the node can't join after a restart.
     fn notify_migrated(&self, migrated: &Migrated) {}
 
-    /// The seeds of a [`Pool::add_seeds`](crate::runtime::handles::pool::Pool::add_seeds) have been tried; see
+    /// The seeds of a [`Pool::add_seeds`](crate::Pool::add_seeds) have been tried; see
     /// [`Notice::SeedsTried`].
     fn notify_seeds(&self, tried: &Joined) {}
 

@@ -14,6 +14,24 @@ use crate::runtime::events::event::{Event, Source};
 use crate::runtime::events::queue::{Events, Waker};
 
 /// The options of [`Pool::subscribe`](crate::Pool::subscribe).
+///
+/// ```
+/// # use gossip_core::{Config, Error, Gossip, PoolConfig};
+/// use gossip_core::{Event, EventKind, EventKinds, Events, Notice, SubscribeOptions};
+///
+/// # fn main() -> Result<(), Error> {
+/// # let config = Config { name: "a".into(), bind_addr: vec![[127, 0, 0, 1].into()], bind_port: 0, ..Config::default() };
+/// # let node = Gossip::new(config)?;
+/// # let pool = node.register_pool(PoolConfig::local(1), None)?;
+/// # node.start()?;
+/// let kinds = EventKinds::from_iter([EventKind::Joined, EventKind::Left]);
+/// let events = Events::new(1024);
+/// pool.subscribe(&events, SubscribeOptions { kinds, with_members: true, ..Default::default() })?;
+/// let taken = events.take(1, None).unwrap();
+/// assert!(matches!(&taken[0], Event::Told { notice: Notice::Joined(own), .. } if own.name().as_bytes() == b"a"));
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SubscribeOptions {
     /// The events to queue. The end of the pool is reported only with [`EventKind::Ended`].

@@ -100,6 +100,6 @@ mod tests {
 
         (0..10).for_each(|_| pool.subscribe(&Events::new(1), SubscribeOptions::default()).unwrap());
 
-        assert_eq!(pool.0.subscribers.list.lock().len(), 1, "that of the last one");
+        assert_eq!(pool.shared().subscribers.list.lock().len(), 1, "that of the last one");
     }
 }

@@ -20,10 +20,8 @@ use crate::runtime::config::Config;
 use crate::runtime::driver::input::Task;
 use crate::runtime::error::Error;
 use crate::runtime::events::delegate::Delegate;
-use crate::runtime::handles::async_pool::{AsyncPool, begin, ended};
-use crate::runtime::handles::forwarded::shut_down_aside;
 use crate::runtime::handles::gossip::Gossip;
-use crate::runtime::handles::pool::Pool;
+use crate::runtime::handles::pool::{AsyncPool, Pool, shut_down_aside};
 use crate::runtime::log::{LogLevel, LogSink, LogStats};
 use crate::runtime::metrics;
 use crate::runtime::threads::callers::CallbackSite;
@@ -107,10 +105,11 @@ impl AsyncGossip {
     pub async fn leave(&self, timeout: Duration) -> Result<(), Error> {
         let node = self.0.node();
         node.check_open()?;
-        let begun: Vec<_> = node.all_pools().iter().map(|pool| begin(pool, Task::Leave, timeout)).collect();
+        let pools = node.all_pools();
+        let begun: Vec<_> = pools.iter().map(|pool| pool.run(Task::Leave, timeout)).collect();
         let mut result = Ok(());
         for leaving in begun {
-            let left = async { ended(leaving?.answer().await?, timeout) }.await;
+            let left = leaving.await;
             if !matches!(left, Err(Error::Command(CommandError::HasLeft))) {
                 result = result.and_then(|()| left.map(drop));
             }
@@ -118,7 +117,7 @@ impl AsyncGossip {
         result
     }
 
-    /// Ends the node: [`Gossip::shutdown`]. Once begun, the shutdown continues even if the future is dropped.
+    /// Shuts down the node: [`Gossip::shutdown`]. Once begun, the shutdown continues even if the future is dropped.
     pub async fn shutdown(&self, timeout: Duration) -> Result<(), Error> {
         let node = Arc::clone(self.0.node());
         shut_down_aside(CallbackSite { node: node.number, pool: None }, move || node.shutdown(timeout)).await

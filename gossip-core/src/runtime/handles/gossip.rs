@@ -38,12 +38,12 @@ use crate::runtime::threads::interrupt::{block_briefly, block_on};
 #[derive(Clone)]
 pub struct Gossip(Arc<NodeOwner>);
 
-/// Ends the node when the last clone is dropped.
+/// Shuts the node down when the last clone is dropped.
 struct NodeOwner(Arc<SharedNode>, Origin);
 
 impl Gossip {
     /// Checks the configuration and binds the port, TCP and UDP; nothing is served before
-    /// [`start`](Self::start). On an error nothing is open.
+    /// [`start`](Self::start). After an error nothing stays open.
     pub fn new(config: Config) -> Result<Self, Error> {
         SharedNode::open_port(config, None).map(Self::of)
     }
@@ -57,8 +57,8 @@ impl Gossip {
         SharedNode::open_port(config, Some(sockets)).map(Self::of)
     }
 
-    /// Serves the port and starts every registered pool. All or nothing; a second call
-    /// does nothing.
+    /// Serves the port and starts every registered pool. After an error nothing has started. A second call does
+    /// nothing.
     pub fn start(&self) -> Result<(), Error> {
         self.node().start()
     }
@@ -81,8 +81,8 @@ impl Gossip {
     /// The address advertised to other members. If none is configured, each pool uses the local address that leads to
     /// its seeds, and this returns the first pool's once it has started.
     pub fn advertise_addr(&self) -> SocketAddr {
-        let told = self.pools().first().and_then(|pool| Some(pool.local_node().ok()?.addr()));
-        told.unwrap_or_else(|| self.node().identity.addr.socket_addr())
+        let of_pool = self.pools().first().and_then(|pool| Some(pool.local_node().ok()?.addr()));
+        of_pool.unwrap_or_else(|| self.node().identity.addr.socket_addr())
     }
 
     /// The configuration of the node.
@@ -97,17 +97,17 @@ impl Gossip {
         config: PoolConfig,
         delegate: Option<Arc<dyn Delegate>>,
     ) -> Result<Pool, Error> {
-        self.node().register(config, delegate).map(Pool)
+        self.node().register(config, delegate).map(Pool::of)
     }
 
     /// The pool with this id.
     pub fn pool(&self, id: PoolId) -> Option<Pool> {
-        self.node().pools.lock().get(&id).cloned().map(Pool)
+        self.node().pools.lock().get(&id).cloned().map(Pool::of)
     }
 
     /// Every pool, sorted by id.
     pub fn pools(&self) -> Vec<Pool> {
-        self.node().all_pools().into_iter().map(Pool).collect()
+        self.node().all_pools().into_iter().map(Pool::of).collect()
     }
 
     /// Accepts connections that begin with the two bytes of `id`. Ids from `0xFE00` to `0xFEFF` are reserved for pools.
@@ -160,7 +160,7 @@ impl Gossip {
     /// Leaves all pools at the same time; see [`Pool::leave`]. If one fails, the others still leave, and the first
     /// error is returned.
     pub fn leave(&self, timeout: Duration) -> Result<(), Error> {
-        block_on(self.to_async().leave(timeout))?
+        block_on(self.to_async().leave(timeout))
     }
 
     /// Stops the node: wakes blocked calls, waits for running callbacks, and frees the port, threads and file
@@ -245,7 +245,7 @@ impl Drop for NodeOwner {
         if self.1.is_here() {
             self.0.abandon();
         } else {
-            // In a forked child: its threads are the parent's, its descriptors are closed.
+            // This is a forked child: the node's threads don't exist here, and its file descriptors are closed.
             mem::forget(Arc::clone(&self.0));
         }
     }

@@ -1,4 +1,4 @@
-//! Joining: seeds are resolved and contacted at the same time.
+//! Joining and leaving. Seeds are resolved and contacted at the same time.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -14,18 +14,61 @@ use crate::pool::api::joined::{Joined, SeedError};
 use crate::pool::exchange::ExchangeError;
 use crate::runtime::driver::input::{Input, Task};
 use crate::runtime::error::Error;
-use crate::runtime::handles::async_pool::{AsyncPool, unexpected};
-use crate::runtime::handles::pool::Pool;
-use crate::runtime::node::lookup::{ENOUGH, Lookups};
+use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
+use crate::runtime::node::lookup::{LOOKUP_GRACE, Lookups};
 use crate::runtime::threads::callers::ShutdownWait;
 
-impl AsyncPool {
-    /// Exchanges state with the seeds: [`Pool::join`](crate::Pool::join).
+interruptible!(
+    /// Joins the pool by exchanging state with `seeds`: `host`, `host:port`, `[v6]:port` or `name/host:port`. The
+    /// default port is the one to which this node is bound. A seed that doesn't resolve may be a live member's name.
+    ///
+    /// All seeds are resolved at once and their addresses are tried eight at a time, at most a random 64 for each name.
+    /// Once another member has been reached, names that take more than two seconds to resolve fail. Nothing continues
+    /// after `timeout`. The error is [`Error::Join`] if no seed was reached, or [`Error::Timeout`] if `timeout` is
+    /// zero. [`add_seeds`](Self::add_seeds) joins without blocking.
+    ///
+    /// The call also waits, within `timeout`, until [`merge_remote_state`](crate::Delegate::merge_remote_state) has
+    /// returned for the seeds' states, unless it is made from a callback of this pool. Event queues contain the states
+    /// when it returns.
     pub async fn join<S: AsRef<str>>(&self, seeds: &[S], timeout: Duration) -> Result<Joined, Error> {
         let seeds = seeds.iter().map(|seed| seed.as_ref().to_owned()).collect();
         self.join_after(self.0.leaves(), seeds, timeout).await
     }
 
+    /// Notifies the other members that this node leaves, and waits for that. After [`Error::Timeout`] the node has left
+    /// anyway and keeps announcing it. The pool can join again later.
+    pub async fn leave(&self, timeout: Duration) -> Result<(), Error> {
+        self.0.run(Task::Leave, timeout).await.map(drop)
+    }
+);
+
+immediate!(
+    /// Adds up to 64 seeds, in the format of [`join`](Self::join), and returns at once. Like the configured seeds, they
+    /// are retried whenever they aren't members. The pool keeps the last 64 that were added. A pool that has left joins
+    /// again.
+    ///
+    /// [`Notice::SeedsTried`](crate::Notice::SeedsTried) reports the first attempt within three times `tcp_timeout`.
+    /// Fails with [`Error::Config`] for an invalid seed, and with [`Error::NotStarted`] before the start.
+    pub fn add_seeds<S: AsRef<str>>(&self, seeds: &[S]) -> Result<(), Error> {
+        let seeds: Vec<_> = seeds.iter().map(|seed| seed.as_ref().to_owned()).collect();
+        PoolConfig { seeds: seeds.clone(), ..self.config().clone() }.check()?;
+        let (pool, leaves) = (self.clone(), self.0.leaves());
+        self.0.runtime()?.spawn(self.0.site.scope.clone().run(async move {
+            let timeout = pool.config().tcp_timeout.saturating_mul(3);
+            let tried = match pool.join_after(leaves, seeds.clone(), timeout).await {
+                Ok(joined) => joined,
+                Err(Error::Join(failed)) => Joined { failed, ..Joined::default() },
+                // `Notice::Ended` reports this.
+                Err(Error::Closed | Error::Fatal(_)) => return,
+                Err(error) => untried(&seeds, &error),
+            };
+            let _ = pool.0.send(Input::SeedsTried { seeds, tried });
+        }));
+        Ok(())
+    }
+);
+
+impl AsyncPool {
     /// Joins, unless there have been more than `leaves` leaves by the time that the seeds are resolved.
     async fn join_after(
         &self,
@@ -57,15 +100,15 @@ impl AsyncPool {
     /// Joins seeds as soon as their addresses are found.
     async fn join_found(&self, leaves: usize, mut lookups: Lookups, deadline: Time) -> Result<Joined, Error> {
         let (mut report, mut joins) = (JoinReport::default(), JoinSet::new());
-        let mut patience = pin!(sleep(ENOUGH));
+        let mut lookup_timer = pin!(sleep(LOOKUP_GRACE));
         loop {
             let (outcome, found) = tokio::select! {
                 Some(outcome) = joins.join_next() => (Some(outcome), None),
                 found = lookups.next(), if !lookups.are_done() => (None, found?),
-                () = &mut patience, if !report.reached.is_empty() && joins.is_empty() && !lookups.are_done() => {
+                () = &mut lookup_timer, if !report.reached.is_empty() && joins.is_empty() && !lookups.are_done() => {
                     // This node may have reached only itself.
-                    match self.0.view.load().len() {
-                        0 | 1 => patience.set(sleep(ENOUGH)),
+                    match self.num_members() {
+                        0 | 1 => lookup_timer.set(sleep(LOOKUP_GRACE)),
                         _ => lookups.give_up(),
                     }
                     continue;
@@ -79,7 +122,7 @@ impl AsyncPool {
                 }
                 Some(targets) if !targets.is_empty() => {
                     let pool = self.clone();
-                    joins.spawn(async move { pool.run(Task::Join(targets, leaves), left).await });
+                    joins.spawn(async move { pool.0.run(Task::Join(targets, leaves), left).await });
                 }
                 _ => {}
             }
@@ -92,9 +135,9 @@ impl AsyncPool {
                 None => {}
             }
         }
-        let has_namesake =
+        let is_name_in_use =
             report.failed.iter().any(|(_, error)| matches!(error, ExchangeError::NameInUse(_)));
-        if has_namesake && self.0.view.load().len() <= 1 {
+        if is_name_in_use && self.num_members() <= 1 {
             // The node has reached only itself, which must not hide the error.
             report.reached.clear();
         }
@@ -102,34 +145,8 @@ impl AsyncPool {
     }
 }
 
-impl Pool {
-    /// Adds up to 64 seeds, in the format of [`join`](Self::join), and returns at once. Like the configured seeds, they
-    /// are retried whenever they aren't members. The pool keeps the last 64 that were added. A pool that has left joins
-    /// again.
-    ///
-    /// [`Notice::SeedsTried`](crate::Notice::SeedsTried) reports the first attempt within three times `tcp_timeout`.
-    /// Fails with [`Error::Config`] for an invalid seed, and with [`Error::NotStarted`] before the start.
-    pub fn add_seeds<S: AsRef<str>>(&self, seeds: &[S]) -> Result<(), Error> {
-        let seeds: Vec<_> = seeds.iter().map(|seed| seed.as_ref().to_owned()).collect();
-        PoolConfig { seeds: seeds.clone(), ..self.config().clone() }.check()?;
-        let (pool, leaves) = (self.to_async(), self.0.leaves());
-        self.0.runtime()?.spawn(self.0.site.scope.clone().run(async move {
-            let patience = pool.0.config.config().tcp_timeout.saturating_mul(3);
-            let tried = match pool.join_after(leaves, seeds.clone(), patience).await {
-                Ok(joined) => joined,
-                Err(Error::Join(failed)) => Joined { failed, ..Joined::default() },
-                // `Notice::Ended` reports this.
-                Err(Error::Closed | Error::Fatal(_)) => return,
-                Err(error) => unjoined(&seeds, &error),
-            };
-            let _ = pool.0.send(Input::SeedsTried { seeds, tried });
-        }));
-        Ok(())
-    }
-}
-
-/// None of `seeds` was tried, for the reason `error`.
-fn unjoined(seeds: &[String], error: &Error) -> Joined {
+/// The result if none of `seeds` was tried because of `error`.
+fn untried(seeds: &[String], error: &Error) -> Joined {
     let failed = |seed: &String| SeedError { seed: seed.clone(), reason: error.to_string(), exchange: None };
     Joined { failed: seeds.iter().map(failed).collect(), ..Joined::default() }
 }

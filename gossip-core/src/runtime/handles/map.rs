@@ -8,67 +8,42 @@ use crate::pool::api::map_entry::MapEntry;
 use crate::pool::machine::Machine;
 use crate::runtime::clock::Clock;
 use crate::runtime::error::Error;
-use crate::runtime::handles::async_pool::AsyncPool;
-use crate::runtime::handles::pool::Pool;
-use crate::runtime::threads::interrupt::block_briefly;
+use crate::runtime::handles::pool::{AsyncPool, Pool};
 
-impl Pool {
+brief!(
     /// Writes an entry of the shared map, which needs a [`map_size`](crate::PoolConfig::map_size). This node sees it
     /// at once, and the other members milliseconds later. The call never waits for the network.
     ///
     /// A key has 1 to 255 bytes, none of them zero. A value has up to 1 MiB.
-    pub fn put(&self, key: &str, value: &[u8], put: Put) -> Result<(), Error> {
-        block_briefly(self.to_async().put(key, value, put))
-    }
-
-    /// Deletes the shared entry `key`, or this member's own. Returns whether this node had the entry.
-    pub fn remove(&self, key: &str, own: bool) -> Result<bool, Error> {
-        block_briefly(self.to_async().remove(key, own))
-    }
-
-    /// A snapshot of the shared map. It takes no lock and copies no entry.
-    pub fn map(&self) -> Result<MapView, Error> {
-        self.to_async().map()
-    }
-
-    /// The shared entry `key`.
-    pub fn get(&self, key: &str) -> Result<Option<MapEntry>, Error> {
-        self.to_async().get(key)
-    }
-
-    /// The shared and own entries whose keys begin with `prefix`, ordered by key and then by member.
-    pub fn entries(&self, prefix: &str) -> Result<Vec<MapEntry>, Error> {
-        self.to_async().entries(prefix)
-    }
-}
-
-impl AsyncPool {
-    /// Writes an entry of the shared map: [`Pool::put`].
     pub async fn put(&self, key: &str, value: &[u8], put: Put) -> Result<(), Error> {
         self.write(key, Some(value), put).await.map(drop)
     }
 
-    /// Deletes an entry of the shared map: [`Pool::remove`].
+    /// Deletes the shared entry `key`, or this member's own. Returns whether this node had the entry.
     pub async fn remove(&self, key: &str, own: bool) -> Result<bool, Error> {
         self.write(key, None, Put { own, ttl: None }).await
     }
+);
 
-    /// A snapshot of the shared map: [`Pool::map`].
+immediate!(
+    /// A snapshot of the shared map. It takes no lock and copies no entry.
     pub fn map(&self) -> Result<MapView, Error> {
-        let has_map = self.0.config.config().map_size > 0;
+        let has_map = self.config().map_size > 0;
         if has_map { Ok(MapView::clone(&self.0.map.load())) } else { Err(CommandError::NoMap.into()) }
     }
 
-    /// The shared entry `key`: [`Pool::get`].
+    /// The shared entry `key`.
     pub fn get(&self, key: &str) -> Result<Option<MapEntry>, Error> {
         Ok(self.map()?.get(key).cloned())
     }
 
-    /// The entries whose keys begin with `prefix`: [`Pool::entries`].
+    /// The shared and own entries whose keys begin with `prefix`, ordered by key and then by member.
     pub fn entries(&self, prefix: &str) -> Result<Vec<MapEntry>, Error> {
         Ok(self.map()?.entries(prefix).cloned().collect())
     }
+);
 
+impl AsyncPool {
     async fn write(&self, key: &str, value: Option<&[u8]>, put: Put) -> Result<bool, Error> {
         check_entry(key, value.unwrap_or_default())?;
         let (key, value, pool) = (key.to_owned(), value.map(<[u8]>::to_vec), Arc::downgrade(&self.0));

@@ -1,12 +1,17 @@
 //! The types that applications hold. They send commands to a driver and wait for its replies.
+//!
+//! `pool` defines `Pool` and `AsyncPool`; `joining`, `messages`, `keys` and `map` add the functions for their subjects.
+
+#[macro_use]
+mod forms;
 
 pub(crate) mod async_gossip;
-pub(crate) mod async_pool;
 pub mod dial;
-mod forwarded;
 pub mod gossip;
 mod joining;
+mod keys;
 mod map;
+mod messages;
 pub mod pool;
 mod pool_calls;
 mod queued_calls;

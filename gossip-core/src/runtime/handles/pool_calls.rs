@@ -1,12 +1,11 @@
-//! Requests become tasks of the node.
+//! Runs each request as a task of the node.
 
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use crate::runtime::call::{Call, Request, Response};
 use crate::runtime::error::Error;
-use crate::runtime::handles::async_pool::AsyncPool;
-use crate::runtime::handles::pool::Pool;
+use crate::runtime::handles::pool::{AsyncPool, Pool};
 
 impl Pool {
     /// Begins `request` and returns at once. Requests reach the pool in the order of the calls, except joins, `Doctor`
@@ -25,14 +24,14 @@ impl Pool {
         self.begin(async move { answer(&pool, request, timeout).await }, done)
     }
 
-    /// Does `work` on the threads of the node; `done` is called as by [`call`](Self::call).
+    /// Runs `work` on the node's threads; `done` is called as by [`call`](Self::call).
     pub(crate) fn begin<T: Send + 'static>(
         &self,
         work: impl Future<Output = Result<T, Error>> + Send + 'static,
         done: impl FnOnce(Result<T, Error>) + Send + 'static,
     ) -> Result<Call, Error> {
-        let runtime = self.0.runtime()?;
-        let mut done = Done { pool: self.to_async(), tell: Some(Box::new(done)) };
+        let runtime = self.shared().runtime()?;
+        let mut done = Done { pool: self.to_async(), report: Some(Box::new(done)) };
         // The first poll sends the command. Tasks start in any order, so it has to happen here.
         let mut work = Box::pin(work);
         let first = work.as_mut().poll(&mut Context::from_waker(Waker::noop()));
@@ -41,7 +40,7 @@ impl Pool {
                 Poll::Ready(result) => result,
                 Poll::Pending => work.await,
             };
-            done.tell(result);
+            done.report(result);
         });
         Ok(Call(call.abort_handle()))
     }
@@ -73,18 +72,18 @@ async fn answer(pool: &AsyncPool, request: Request, timeout: Duration) -> Result
     }
 }
 
-/// Calls the function that waits for the answer, whatever becomes of the task.
+/// Calls the caller's function exactly once, even if the task is aborted.
 struct Done<T> {
     pool: AsyncPool,
-    tell: Option<OnResult<T>>,
+    report: Option<OnResult<T>>,
 }
 
 type OnResult<T> = Box<dyn FnOnce(Result<T, Error>) + Send>;
 
 impl<T> Done<T> {
-    fn tell(&mut self, result: Result<T, Error>) {
-        if let Some(tell) = self.tell.take() {
-            tell(result);
+    fn report(&mut self, result: Result<T, Error>) {
+        if let Some(report) = self.report.take() {
+            report(result);
         }
     }
 }
@@ -92,6 +91,6 @@ impl<T> Done<T> {
 impl<T> Drop for Done<T> {
     fn drop(&mut self) {
         let why = self.pool.0.runtime().err().unwrap_or(Error::Cancelled);
-        self.tell(Err(why));
+        self.report(Err(why));
     }
 }

@@ -1,4 +1,4 @@
-//! Calls whose results come in an event queue, for programs that do everything in one loop.
+//! Calls whose results arrive in an event queue, for programs that do everything in one loop.
 //!
 //! ```text
 //!   Events::call --> a task of the node --> Event::Result, once for each call
@@ -24,6 +24,7 @@ impl Events {
     /// [`Pool::shutdown`] returns. If this function fails, no event follows.
     ///
     /// Running calls and results that have not been dropped are limited to the queue's capacity ([`Error::QueueFull`]).
+    /// [`Error::Closed`] means that the pool is shut down or that this queue is closed.
     ///
     /// ```
     /// # use gossip_core::{Config, Error, Gossip, PoolConfig};
@@ -98,7 +99,7 @@ impl Events {
             if queue.is_closed() { Err(Error::Closed) } else { calls.add(tag, pool.id()) }
         };
         let number = self.change(add).0?;
-        let Site { clock, wait_group, .. } = &*pool.0.site;
+        let Site { clock, wait_group, .. } = &*pool.shared().site;
         let reply = ResultSlot {
             events: Arc::downgrade(self),
             number,
@@ -115,26 +116,26 @@ impl Events {
     }
 }
 
-/// The way of a result into its queue.
+/// Delivers the result of one call to its queue.
 struct ResultSlot {
     /// Weak, so that the queue is freed with the program's last handle.
     events: Weak<Events>,
     number: u64,
     pool: Pool,
     deadline: Time,
-    /// The end of the pool waits until the program has been woken.
+    /// Makes the pool's shutdown wait until the program has been woken.
     _running: WaitGuard,
 }
 
 impl ResultSlot {
     fn give(self, outcome: CallOutcome) {
         let Some(events) = self.events.upgrade() else { return };
-        let is_late = self.pool.0.site.clock.now() >= self.deadline;
+        let is_late = self.pool.shared().site.clock.now() >= self.deadline;
         let (tasks, waker) = events.change(|queue, calls| {
             put_results(queue, calls.end(self.number, outcome, is_late).into_iter().collect())
         });
         let waker = waker.filter(|_| !tasks.is_empty());
         drop(tasks);
-        events.let_go().or(waker).into_iter().for_each(|waker| self.pool.0.callbacks.wake(waker));
+        events.let_go().or(waker).into_iter().for_each(|waker| self.pool.shared().callbacks.wake(waker));
     }
 }

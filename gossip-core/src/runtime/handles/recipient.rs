@@ -1,4 +1,4 @@
-//! The ways to name the other end of a message or ping.
+//! The ways to name the receiver of a message or ping.
 
 use crate::base::addr::Target;
 

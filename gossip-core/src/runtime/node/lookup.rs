@@ -17,7 +17,7 @@ use crate::base::rng::Rng;
 use crate::net::error::NetError;
 use crate::net::resolve::resolve;
 use crate::pool::api::action::JoinReport;
-pub use crate::pool::api::joined::Joined;
+use crate::pool::api::joined::Joined;
 use crate::pool::exchange::ExchangeError;
 use crate::runtime::entropy;
 use crate::runtime::error::{Error, SeedError};
@@ -27,7 +27,7 @@ use crate::runtime::view::View;
 pub const ADDRS_PER_SEED: usize = 64;
 
 /// A join that has reached another member waits no longer for names.
-pub(crate) const ENOUGH: Duration = Duration::from_secs(2);
+pub(crate) const LOOKUP_GRACE: Duration = Duration::from_secs(2);
 
 /// Addresses that are found within this time are joined together.
 const SOON: Duration = Duration::from_millis(50);
@@ -72,7 +72,7 @@ impl Lookup {
                 (self.dns_config.clone(), by_name.then(|| self.member(&seed)).flatten());
             tasks.spawn(async move {
                 // Leave time to reach the member.
-                let patience = if member.is_some() { ENOUGH.min(patience / 2) } else { patience };
+                let patience = if member.is_some() { LOOKUP_GRACE.min(patience / 2) } else { patience };
                 let result = resolve(&seed, default_port, dns_config.as_deref(), patience).await;
                 (
                     index,
@@ -135,7 +135,7 @@ impl Lookups {
     pub(crate) fn give_up(&mut self) {
         self.tasks = JoinSet::new();
         let late = |(index, seed)| {
-            let reason = format!("no address within {ENOUGH:?}");
+            let reason = format!("no address within {LOOKUP_GRACE:?}");
             (index, Err(SeedError { seed, reason, exchange: Some(ExchangeError::Timeout) }))
         };
         self.finds.extend(mem::take(&mut self.open).into_iter().map(late));

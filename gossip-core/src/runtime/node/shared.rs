@@ -10,6 +10,7 @@ use std::mem;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
@@ -23,8 +24,8 @@ use crate::base::ids::PoolId;
 use crate::base::time::Time;
 use crate::net::port::{POOL_STREAMS, PoolPort};
 use crate::net::stats::PoolCounters;
-use crate::pool::api::action::Asks;
 use crate::pool::api::action::kinds::EventKinds;
+use crate::pool::api::action::{Asks, Outcome};
 use crate::pool::api::check::CheckedPool;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::api::error::CommandError;
@@ -42,7 +43,8 @@ use crate::runtime::events::subscribers::Subscribers;
 use crate::runtime::node::lookup::Lookup;
 use crate::runtime::node::site::Site;
 use crate::runtime::stats::{DriverStats, Level, PoolStats};
-use crate::runtime::threads::wait_group::WaitGuard;
+use crate::runtime::threads::callers::ShutdownWait;
+use crate::runtime::threads::wait_group::{GRACE, WaitGuard};
 use crate::runtime::view::View;
 
 /// Datagrams of the application that the driver has not seen yet. A thread that sends more waits for it.
@@ -59,7 +61,7 @@ pub(crate) struct Shared {
     pub(crate) callbacks: Arc<Callbacks>,
     pub(crate) subscribers: Subscribers,
     pub(crate) port_counters: Arc<PoolCounters>,
-    pub(crate) pools: Weak<Pools>,
+    pools: Weak<Pools>,
     /// Room for datagrams of the application that are on their way to the driver.
     pub(crate) datagrams: Semaphore,
     pub(crate) asks: Asks,
@@ -179,6 +181,21 @@ impl Shared {
         }
     }
 
+    /// Stops the pool, waits for its callbacks and frees its id.
+    pub(crate) fn shutdown(self: &Arc<Self>, timeout: Duration) -> Result<(), Error> {
+        let _waiting = ShutdownWait::for_end_of(self.site.place())?;
+        let deadline = self.site.clock.now() + timeout.max(GRACE);
+        self.stop();
+        if !self.site.wait_group.wait(self.site.clock, deadline) {
+            return Err(Error::Timeout(timeout));
+        }
+        if let Some(pools) = self.pools.upgrade() {
+            // A new pool may already have the id.
+            pools.lock().retain(|_, pool| !Arc::ptr_eq(pool, self));
+        }
+        Ok(())
+    }
+
     /// How often the application has called `leave`.
     pub(crate) fn leaves(&self) -> usize {
         self.leaves.load(Relaxed)
@@ -235,6 +252,22 @@ impl Shared {
         command: impl FnOnce(oneshot::Sender<T>) -> Command,
     ) -> Result<T, Error> {
         PendingReply::begin(self, command)?.answer().await
+    }
+
+    /// Sends a command that takes time. It is sent at once, not when the future is polled.
+    pub(crate) fn run(
+        self: &Arc<Self>,
+        task: Task,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<Outcome, Error>> {
+        let pending = PendingReply::begin(self, |reply| Command::Task { task, timeout, reply });
+        async move {
+            match pending?.answer().await?? {
+                Outcome::Cancelled => Err(Error::Cancelled),
+                Outcome::TimedOut => Err(Error::Timeout(timeout)),
+                outcome => Ok(outcome),
+            }
+        }
     }
 
     /// Runs `work`, which needs tokio, on the node's threads. It stops when this future is dropped or the pool ends.
@@ -412,8 +445,6 @@ impl<T> Drop for PendingReply<T> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
     use crate::mux::prefix::Framing;
     use crate::runtime::config::Config;
@@ -451,9 +482,9 @@ mod tests {
     fn a_pool_that_a_panic_has_ended_says_so_until_it_is_registered_anew() {
         let node = started();
         let pool = node.register_pool(labelled(1, "x"), None).unwrap();
-        pool.0.stop();
+        pool.shared().stop();
         pool.shutdown(PATIENCE).unwrap();
-        pool.0.defect.set("as a test".to_owned()).unwrap();
+        pool.shared().defect.set("as a test".to_owned()).unwrap();
 
         let error = pool.broadcast(&b"x"[..], Duration::ZERO).unwrap_err();
 
@@ -472,7 +503,7 @@ mod tests {
         let (joined, asked) = std::thread::scope(|scope| {
             let joining = scope.spawn(|| pool.join(&[seed], PATIENCE).map(drop));
             let _connection = silent.accept().unwrap();
-            let asked = block_briefly(pool.0.ask::<()>(|_, _| panic!("as a test")));
+            let asked = block_briefly(pool.shared().ask::<()>(|_, _| panic!("as a test")));
             (joining.join().unwrap(), asked)
         });
 

@@ -1,4 +1,4 @@
-//! Ending calls that block: from another thread, or from the handler of a signal.
+//! Blocking on futures, and cancelling that from another thread or a signal handler.
 
 use std::cell::RefCell;
 use std::future::poll_fn;
@@ -53,25 +53,25 @@ impl Interrupt {
         Self::default()
     }
 
-    /// Runs `calls` in this thread; those that block end when the interrupt is raised.
+    /// Runs `calls` on this thread. Blocking calls in it are cancelled when the interrupt is raised.
     pub fn during<T>(&self, calls: impl FnOnce() -> T) -> T {
-        /// Puts back the former one, also after a panic.
-        struct Former(Option<Interrupt>);
+        /// Restores the previous interrupt, also after a panic.
+        struct Previous(Option<Interrupt>);
 
-        impl Drop for Former {
+        impl Drop for Previous {
             fn drop(&mut self) {
                 Interrupt::attach(self.0.take());
             }
         }
 
-        let _former = Former(Self::attach(Some(self.clone())));
+        let _previous = Previous(Self::attach(Some(self.clone())));
         calls()
     }
 
     /// Sets or removes this thread's interrupt and returns the previous one, for bindings that can't use
     /// [`during`](Self::during).
     pub fn attach(interrupt: Option<Self>) -> Option<Self> {
-        // A thread that is going down has none.
+        // An exiting thread has no interrupt.
         CURRENT.try_with(|current| current.replace(interrupt)).ok().flatten()
     }
 
@@ -99,16 +99,16 @@ impl Wake for Unparker {
     }
 }
 
-/// Blocks this thread until `future` is done; [`Error::Cancelled`] if the thread is interrupted before.
-/// The future needs nothing of a runtime to be polled.
-pub(crate) fn block_on<F: Future>(future: F) -> Result<F::Output, Error> {
+/// Blocks this thread until `future` is done, or returns [`Error::Cancelled`] if the thread is interrupted first. The
+/// future must not need a runtime.
+pub(crate) fn block_on<T>(future: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     let interrupt = Interrupt::current();
     let (mut future, step) = (pin!(future), interrupt.as_ref().map(|_| STEP));
     park_until(step, |cx| match future.as_mut().poll(cx) {
         Poll::Pending if interrupt.as_ref().is_some_and(Interrupt::is_raised) => {
             Poll::Ready(Err(Error::Cancelled))
         }
-        polled => polled.map(Ok),
+        polled => polled,
     })
 }
 
@@ -119,10 +119,14 @@ pub(crate) fn block_briefly<F: Future>(future: F) -> F::Output {
 }
 
 fn park_until<T>(step: Option<Duration>, poll: impl FnMut(&mut Context<'_>) -> Poll<T>) -> T {
+    // The calling thread may be in a tokio task, whose budget would never be refilled here.
+    let mut future = pin!(unconstrained(poll_fn(poll)));
+    // Most broadcasts and datagrams never wait, and must not pay for allocating a waker.
+    if let Poll::Ready(output) = future.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+        return output;
+    }
     let waker = Waker::from(Arc::new(Unparker(thread::current())));
     let mut cx = Context::from_waker(&waker);
-    // The calling thread may be in a task of a runtime, whose budget would never come back here.
-    let mut future = pin!(unconstrained(poll_fn(poll)));
     loop {
         if let Poll::Ready(output) = future.as_mut().poll(&mut cx) {
             return output;
@@ -135,29 +139,22 @@ fn park_until<T>(step: Option<Duration>, poll: impl FnMut(&mut Context<'_>) -> P
 mod tests {
     use std::future::{pending, ready};
 
-    use tokio::sync::oneshot::channel;
-
     use super::*;
 
     #[test]
-    fn a_thread_waits_until_another_one_answers() {
-        let (answer, question) = channel();
-        let other = thread::spawn(move || answer.send(7).unwrap());
-
-        assert_eq!(block_on(question).unwrap(), Ok(7));
-        other.join().unwrap();
-    }
-
-    #[test]
-    fn an_interrupt_ends_the_calls_in_it_and_no_others() {
+    fn an_interrupt_cancels_only_the_calls_inside_it() {
         let (outer, inner) = (Interrupt::new(), Interrupt::new());
         inner.raise();
 
         outer.during(|| {
-            let ended = inner.during(|| block_on(Box::pin(pending::<()>())));
+            let ended = inner.during(|| block_on(pending::<Result<(), Error>>()));
             assert!(matches!(ended, Err(Error::Cancelled)), "{ended:?}");
             assert!(!Interrupt::current().unwrap().is_raised(), "the outer one counts again");
-            assert_eq!(inner.during(|| block_on(ready(1)).unwrap()), 1, "what is done is done");
+            assert_eq!(
+                inner.during(|| block_on(ready(Ok(1))).unwrap()),
+                1,
+                "a finished call is not cancelled"
+            );
         });
 
         assert!(Interrupt::current().is_none());

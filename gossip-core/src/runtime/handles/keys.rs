@@ -1,0 +1,148 @@
+//! Changes of keys and labels: on this node step by step, or on all members in one migration.
+
+use std::pin::pin;
+use std::sync::mpsc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::mpsc::unbounded_channel;
+
+use crate::pool::api::action::Outcome;
+use crate::pool::api::migration::{Migration, MigrationOptions, MigrationProgress, MigrationReport, Step};
+use crate::runtime::driver::input::{Command, Progress, Task};
+use crate::runtime::error::Error;
+use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
+use crate::runtime::threads::interrupt::block_on;
+use crate::wire::keyring::Key;
+
+brief!(
+    /// The keys, primary first.
+    pub async fn keys(&self) -> Result<Vec<Key>, Error> {
+        self.0.ask(|machine, _| Ok(machine.keyring().keys().to_vec())).await
+    }
+
+    /// Accepts messages encrypted with `key`, too.
+    pub async fn add_key(&self, key: Key) -> Result<(), Error> {
+        self.0.ask(move |machine, _| machine.add_key(key)).await
+    }
+
+    /// Encrypts with `key`, which must have been added.
+    pub async fn use_key(&self, key: &Key) -> Result<(), Error> {
+        let key = key.clone();
+        self.0.ask(move |machine, _| machine.use_key(&key)).await
+    }
+
+    /// Removes `key`, which must not be the primary key.
+    pub async fn remove_key(&self, key: &Key) -> Result<(), Error> {
+        let key = key.clone();
+        self.0.ask(move |machine, _| machine.remove_key(&key)).await
+    }
+
+    /// Sets whether a pool with keys refuses unencrypted messages (`incoming`) and encrypts its own (`outgoing`).
+    ///
+    /// To encrypt a running cluster, finish each step on every node before the next: turn both off and call
+    /// [`add_key`](Self::add_key); turn on `outgoing`; turn on `incoming`.
+    pub async fn set_gossip_verify(&self, incoming: bool, outgoing: bool) -> Result<(), Error> {
+        self.0.ask(move |machine, _| machine.set_gossip_verify(incoming, outgoing)).await
+    }
+
+    /// Also accepts `label` (at most 255 bytes, empty for none), and uses it towards nodes that use it.
+    ///
+    /// This is the first step of changing a cluster's label, followed by [`speak_label`](Self::speak_label) and
+    /// [`require_label`](Self::require_label). Finish each step on every node before the next. The steps also turn a
+    /// bare pool into a label pool and back. Restart Go nodes with the new label after this step, one at a time;
+    /// messages to a restarted node may be lost until it has sent one.
+    ///
+    /// Fails without changing anything if the label is invalid, is in use by another pool, or leaves too little room in
+    /// a datagram.
+    pub async fn accept_label(&self, label: &[u8]) -> Result<(), Error> {
+        self.relabel(Step::Accept, label).await
+    }
+
+    /// The second step: sends with `label` and still accepts the old one. Call it with the old label to go back.
+    pub async fn speak_label(&self, label: &[u8]) -> Result<(), Error> {
+        self.relabel(Step::Speak, label).await
+    }
+
+    /// The last step: sends with `label` and accepts no other.
+    pub async fn require_label(&self, label: &[u8]) -> Result<(), Error> {
+        self.relabel(Step::Require, label).await
+    }
+);
+
+interruptible!(
+    /// Replaces the key on all members without losing messages: [`migrate`](Self::migrate) with the default options.
+    ///
+    /// Members that don't have `key` receive it encrypted with the old key. If that may have leaked, install the new
+    /// key on every member first, and pass [`key.never_sent()`](Key::never_sent).
+    pub async fn rotate_key(&self, key: Key, timeout: Duration) -> Result<MigrationReport, Error> {
+        self.migrate(Migration::Key(key), MigrationOptions::default(), timeout, None).await
+    }
+);
+
+impl Pool {
+    /// Moves all members to another key, to encryption or to another label, in three steps. Every member, including new
+    /// ones, completes a step before the next begins. `progress` runs on this thread whenever a member completes or
+    /// blocks a step. Allow a minute or more for hundreds of members.
+    ///
+    /// [`Error::Migration`] lists the members that are dead, refused or didn't respond in time; `options` can skip
+    /// some. The pool keeps working between two steps, and a later call on any member continues from there. Only one
+    /// migration runs at a time (`MigrationBusy`).
+    ///
+    /// Members take part if their `remote_migration` allows it. Their applications must save the new key or label for
+    /// the next start; see [`notify_migrated`](crate::Delegate::notify_migrated).
+    pub fn migrate(
+        &self,
+        to: Migration,
+        options: MigrationOptions,
+        timeout: Duration,
+        mut progress: impl FnMut(&MigrationProgress),
+    ) -> Result<MigrationReport, Error> {
+        let (sender, mut reports) = unbounded_channel();
+        let send = Box::new(move |report| _ = sender.send(report));
+        block_on(async {
+            let mut migration = pin!(self.0.run_migration(to, options, timeout, Some(send)));
+            loop {
+                tokio::select! {
+                    biased;
+                    Some(report) = reports.recv() => progress(&report),
+                    migrated = &mut migration => return migrated,
+                }
+            }
+        })
+    }
+}
+
+impl AsyncPool {
+    /// Moves all members to another key or label: [`Pool::migrate`].
+    pub async fn migrate(
+        &self,
+        to: Migration,
+        options: MigrationOptions,
+        timeout: Duration,
+        progress: Option<mpsc::Sender<MigrationProgress>>,
+    ) -> Result<MigrationReport, Error> {
+        // Dropping the receiver does not cancel the migration.
+        let send = |sender: mpsc::Sender<_>| -> Progress { Box::new(move |report| _ = sender.send(report)) };
+        self.run_migration(to, options, timeout, progress.map(send)).await
+    }
+
+    async fn run_migration(
+        &self,
+        to: Migration,
+        options: MigrationOptions,
+        timeout: Duration,
+        progress: Option<Progress>,
+    ) -> Result<MigrationReport, Error> {
+        match self.0.run(Task::Migrate(to, options, progress), timeout).await? {
+            Outcome::Migrated(report) if report.is_complete() => Ok(*report),
+            Outcome::Migrated(report) => Err(Error::Migration(report)),
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    async fn relabel(&self, step: Step, label: &[u8]) -> Result<(), Error> {
+        let label = Bytes::copy_from_slice(label);
+        self.0.request(|reply| Command::Relabel { step, label, reply }).await?
+    }
+}
