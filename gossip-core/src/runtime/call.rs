@@ -15,7 +15,7 @@ use crate::pool::api::migration::{Migration, MigrationOptions, MigrationProgress
 /// A call for [`Pool::call`](crate::Pool::call) or [`Events::call`](crate::Events::call).
 #[derive(Debug, Clone)]
 pub enum Request {
-    /// [`Pool::join`](crate::Pool::join) of these seeds.
+    /// [`Pool::join`](crate::Pool::join) with these seeds.
     Join(Vec<String>),
     /// [`Pool::leave`](crate::Pool::leave).
     Leave,
@@ -56,7 +56,7 @@ pub enum Response {
     Sent(Delivery),
     /// A migration is complete.
     Migrated(MigrationReport),
-    /// Everything else.
+    /// The result of all other requests.
     Done,
 }
 

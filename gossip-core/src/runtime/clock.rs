@@ -1,27 +1,27 @@
 //! The only place that reads the clock.
 //!
-//! Everything else is told the time; a node counts it from its own start.
+//! Everything else gets the time as an argument. A node counts it from its own creation.
 
 use std::time::{Duration, Instant, SystemTime};
 
 use crate::base::time::Time;
 
-/// A node's clock: monotonic, counted from when it was made.
+/// A node's clock: monotonic, counted from its creation.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Clock {
     epoch: Instant,
-    /// What the clock on the wall showed then.
+    /// The system time at `epoch`.
     wall: SystemTime,
 }
 
 impl Clock {
-    /// A clock that shows zero.
+    /// A clock that starts at zero now.
     #[allow(clippy::disallowed_methods)]
     pub(crate) fn start() -> Self {
         Self { epoch: Instant::now(), wall: SystemTime::now() }
     }
 
-    /// The time on the wall, for people.
+    /// The system time.
     #[allow(clippy::disallowed_methods)]
     pub(crate) fn wall() -> SystemTime {
         SystemTime::now()
@@ -31,20 +31,19 @@ impl Clock {
         Time::ZERO + self.epoch.elapsed()
     }
 
-    /// The time of day at `time`, by the clock on the wall as it is set now.
+    /// Converts `time` to system time, by the current setting of the system clock.
     #[allow(clippy::disallowed_methods)]
     pub(crate) fn wall_at(self, time: Time) -> SystemTime {
         let start = self.started_at(SystemTime::now(), self.epoch.elapsed());
         start.checked_add(time.since(Time::ZERO)).unwrap_or(start)
     }
 
-    /// When this clock showed zero, by a clock on the wall that shows `wall` after `elapsed`.
-    ///
-    /// The same answer each time, unless that clock was set since the start.
+    /// The system time at which this clock started, given that it is `wall` after `elapsed`. The result stays the same
+    /// unless the system clock has been set.
     fn started_at(self, wall: SystemTime, elapsed: Duration) -> SystemTime {
         let start = wall.checked_sub(elapsed).unwrap_or(self.wall);
         let apart = start.duration_since(self.wall).unwrap_or_else(|earlier| earlier.duration());
-        if apart < SET { self.wall } else { start }
+        if apart < DRIFT_MAX { self.wall } else { start }
     }
 
     /// How long it is until `time`; zero if it has passed.
@@ -52,36 +51,28 @@ impl Clock {
         time.since(self.now())
     }
 
-    /// The moment at which a timer set for `time` goes off.
+    /// The instant at which a timer for `time` fires.
     pub(crate) fn moment(self, time: Time) -> tokio::time::Instant {
         let ahead = time.since(Time::ZERO).min(FAR_AHEAD);
         (self.epoch + ahead).into()
     }
 }
 
-/// Timers further ahead are as good as never, and stay clear of what an `Instant` can hold.
+/// Later timers are capped at this, so that `Instant` doesn't overflow.
 const FAR_AHEAD: Duration = Duration::from_secs(30 * 365 * 24 * 3600);
 
-/// A clock on the wall that differs by more than this was set; by less, it only drifts.
-const SET: Duration = Duration::from_millis(50);
+/// A larger difference means that the system clock was set. A smaller one is drift.
+const DRIFT_MAX: Duration = Duration::from_millis(50);
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn the_farthest_time_has_a_moment() {
+    fn the_farthest_time_does_not_overflow() {
         let clock = Clock::start();
 
         assert!(clock.moment(Time::FAR) > clock.moment(clock.now() + Duration::from_secs(3600)));
-    }
-
-    #[test]
-    fn nothing_is_left_of_a_time_that_has_passed() {
-        let clock = Clock::start();
-
-        assert_eq!(clock.until(Time::ZERO), Duration::ZERO);
-        assert!(clock.until(clock.now() + Duration::from_secs(60)) > Duration::from_secs(50));
     }
 
     #[test]

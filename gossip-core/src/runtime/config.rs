@@ -11,8 +11,8 @@ use crate::base::keys::{self, Key, Kind, Range, parse_list, row, write_list};
 pub struct Config {
     /// The node's name, which must be unique in each pool. Default: the host name.
     pub name: String,
-    /// Addresses to listen on, all with the same port. `::` is every IPv6 interface and not
-    /// IPv4 too; together with `0.0.0.0` it is every interface. Default: all IPv4 interfaces.
+    /// Addresses to listen on, all with the same port. `::` means all IPv6 interfaces only; add `0.0.0.0` for IPv4.
+    /// Default: all IPv4 interfaces.
     pub bind_addr: Vec<IpAddr>,
     /// The TCP and UDP port; 0 chooses a free one. Default: 7946.
     pub bind_port: u16,
@@ -22,10 +22,10 @@ pub struct Config {
     pub advertise_addr: Option<IpAddr>,
     /// The port to advertise; 0 means the bound one.
     pub advertise_port: u16,
-    /// Threads for the network, 1 to 64. Default 2.
+    /// The number of network threads, 1 to 64. Default: 2.
     pub threads: usize,
-    /// A connection that says nothing for this long goes to the native listener, so that
-    /// protocols in which the server speaks first work. Default 3 s.
+    /// A connection that sends nothing for this long goes to the native listener, for protocols in which the server
+    /// speaks first. Default: 3 s.
     pub sniff_timeout: Duration,
     /// The limit on connections whose first bytes haven't arrived yet. More are closed and counted.
     pub max_sniffing: usize,
@@ -36,7 +36,7 @@ pub struct Config {
     pub listener_backlog: usize,
     /// The limit on datagrams queued for the packet receiver. More are dropped and counted.
     pub packet_queue: usize,
-    /// Receive buffer asked of the system for each UDP socket; halved until it is granted.
+    /// The receive buffer size to request for each UDP socket. It is halved until the system grants it.
     pub udp_recv_buffer: usize,
 }
 

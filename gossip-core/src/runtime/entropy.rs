@@ -1,4 +1,4 @@
-//! Randomness of the operating system: seeds for protocol choices, bytes for nonces.
+//! Random numbers from the operating system: seeds for the protocol's choices, and nonces.
 
 use std::io;
 
@@ -7,8 +7,7 @@ pub(crate) fn seed() -> io::Result<u64> {
     getrandom::u64().map_err(io::Error::other)
 }
 
-/// Overwrites `bytes` with unpredictable ones. Encrypting with anything less would
-/// give the key away, so a system that has run out of randomness ends the task.
+/// Fills `bytes` with unpredictable data. Panics if that fails, because a predictable nonce would break the encryption.
 pub(crate) fn fill(bytes: &mut [u8]) {
-    getrandom::fill(bytes).expect("the operating system has randomness, as it had at the start");
+    getrandom::fill(bytes).expect("the operating system no longer provides random numbers");
 }

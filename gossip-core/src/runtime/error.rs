@@ -26,7 +26,7 @@ pub enum Error {
     /// The pool refused the command. Nothing has changed.
     #[error(transparent)]
     Command(#[from] CommandError),
-    /// A pool with this id exists already; nothing has changed.
+    /// A pool with this id already exists. Nothing has changed.
     #[error("pool {0} is already registered")]
     PoolExists(PoolId),
     /// The node has not been started, so the pool cannot do that yet.
@@ -38,10 +38,10 @@ pub enum Error {
     /// The timeout expired. A leave, an update or a reliable message may still take effect.
     #[error("timed out after {0:?}")]
     Timeout(Duration),
-    /// No seed could be reached; the pool is as it was.
+    /// No seed could be reached. The pool is unchanged.
     #[error("could not join: {}", list(.0))]
     Join(Vec<SeedError>),
-    /// A reliable message did not arrive, or is not known to have.
+    /// A reliable message did not arrive, or its arrival was not confirmed.
     #[error("message to {to}: {error}")]
     Send {
         /// The receiver's address.
@@ -56,7 +56,7 @@ pub enum Error {
     /// This member or address didn't respond to a ping.
     #[error("no response from {0}")]
     NoResponse(String),
-    /// A callback asked for something that would wait for that callback to return.
+    /// A callback made a call that would wait for that callback to return.
     #[error("called from a callback that it would wait for; call it from another thread")]
     Deadlock,
     /// The event queue already has this many running calls and unread results.
@@ -83,7 +83,7 @@ fn list(seeds: &[SeedError]) -> String {
     seeds.iter().map(|seed| format!("{}: {}", seed.seed, seed.reason)).collect::<Vec<_>>().join("; ")
 }
 
-/// The error of a socket operation; a closed port is a closed node.
+/// Converts the error of a socket operation. A closed port means that the node is shut down.
 pub(crate) fn from_net(error: NetError) -> Error {
     match error {
         NetError::Closed => Error::Closed,

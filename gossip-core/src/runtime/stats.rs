@@ -1,4 +1,4 @@
-//! What a pool counts: its machine, its driver and what surrounds them.
+//! The statistics of a pool, from its machine, its driver, its port and its callbacks.
 
 use std::time::Duration;
 
@@ -20,18 +20,17 @@ pub struct PoolStats {
     pub inbox_no_buffer: u64,
     /// Datagrams and connections that were still queued when the pool ended.
     pub inbox_abandoned: u64,
-    /// Datagrams not sent because the socket would not take them.
+    /// Datagrams not sent because the socket did not accept them.
     pub send_dropped: u64,
     /// Inbound connections closed because the pool's queue was full.
     pub streams_dropped: u64,
     /// Inbound connections closed because too many were being served.
     pub streams_refused: u64,
-    /// User messages, and other notices that are no change of membership, dropped because
-    /// the delegate's queue was full.
+    /// Messages and other events dropped because the delegate's queue was full. Membership changes are never dropped.
     pub messages_dropped: u64,
     /// Events that were still queued for the delegate when the pool ended.
     pub notices_abandoned: u64,
-    /// Broadcasts of the application refused: the queue was full, or they were too large.
+    /// Broadcasts refused because the queue was full, they were too large, or the node had left.
     pub broadcasts_refused: u64,
     /// Callbacks that panicked.
     pub callback_panics: u64,
@@ -40,18 +39,16 @@ pub struct PoolStats {
     /// How often the process was paused for so long that a timer was 50 ms late.
     pub stalls: u64,
 
-    /// How long the turns of the pool's task took, from the first input to the end: while one
-    /// lasts, everything else of the pool waits.
+    /// How long the pool's task worked without a break. Everything else in the pool waits meanwhile.
     pub turn_duration: Histogram<Seconds>,
-    /// How long rounds of gossip took: from choosing members until the socket has the
-    /// datagrams, together with what else was due at that moment.
+    /// How long rounds of gossip took, from choosing members to sending, including other work that was due.
     pub gossip_duration: Histogram<Seconds>,
 
-    /// Datagrams that wait for the pool's task (gauge).
+    /// Datagrams queued for the pool's task (gauge).
     pub inbox: Level,
     /// The highest level of `inbox` at the start of a turn.
     pub inbox_peak: u64,
-    /// Connections that wait for the pool's task (gauge).
+    /// Connections queued for the pool's task (gauge).
     pub stream_inbox: Level,
     /// Inbound connections that are being served (gauge).
     pub streams_inbound: Level,
@@ -59,7 +56,7 @@ pub struct PoolStats {
     pub streams_outbound: u64,
     /// The capacity of the broadcast queue.
     pub broadcasts_limit: u64,
-    /// Threads that wait for room for a broadcast (gauge).
+    /// Calls that wait for room for a broadcast (gauge).
     pub broadcasters_waiting: u64,
     /// Events queued for the delegate (gauge). Membership changes can exceed the limit.
     pub delegate: Level,
@@ -67,7 +64,7 @@ pub struct PoolStats {
     pub delegate_peak: u64,
     /// Bytes of messages and states queued for the delegate (gauge).
     pub delegate_bytes: Level,
-    /// Questions that wait for the delegate (gauge).
+    /// Questions queued for the delegate (gauge).
     pub questions: Level,
     /// The pool's [`Events`](crate::Events) queue, if it has one. Pools that share a queue each report all of it.
     pub events: Option<QueueStats>,
@@ -83,8 +80,8 @@ pub struct Level {
 }
 
 impl From<Level> for u64 {
-    fn from(waiting: Level) -> Self {
-        waiting.now
+    fn from(level: Level) -> Self {
+        level.now
     }
 }
 
@@ -122,18 +119,18 @@ pub(crate) struct RuntimeCounters {
     pub(crate) stalls: Counter,
 }
 
-/// The counters of a driver and of what it drives.
+/// The counters of a driver and its machine.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct DriverStats {
     pub(crate) machine: Stats,
     pub(crate) turns: TurnStats,
-    /// Datagrams, and connections, that wait for the driver.
+    /// Datagrams and connections queued for the driver.
     pub(crate) packets_waiting: usize,
     pub(crate) streams_waiting: usize,
-    /// Conversations under way: those that others opened, and all.
+    /// Open connections: the inbound ones, and all.
     pub(crate) streams_inbound: usize,
     pub(crate) streams_open: usize,
-    /// Threads that wait for room for a broadcast.
+    /// Calls that wait for room for a broadcast.
     pub(crate) broadcasts_waiting: usize,
 }
 
@@ -142,15 +139,14 @@ pub(crate) struct DriverStats {
 pub(crate) struct TurnStats {
     /// Every turn, from its first input to its end.
     pub(crate) all: Histogram<Seconds>,
-    /// The timers of those turns in which a round of gossip was due: choosing members, packing
-    /// datagrams, giving them to the socket.
+    /// The time spent on timers in turns that included a round of gossip.
     pub(crate) gossip: Histogram<Seconds>,
-    /// The most datagrams that waited when a turn began.
+    /// The largest number of queued datagrams at the start of a turn.
     pub(crate) packets_peak: usize,
 }
 
 impl TurnStats {
-    /// Notes that a turn took so long and found so many datagrams waiting.
+    /// Records the duration of a turn, and the number of datagrams queued at its start.
     pub(crate) fn note(&mut self, took: Duration, packets: usize) {
         self.all.time(took);
         self.packets_peak = self.packets_peak.max(packets);

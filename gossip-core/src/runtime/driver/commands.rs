@@ -1,4 +1,4 @@
-//! What the application wants of a pool: the part of the driver that commands its machine.
+//! The part of the driver that carries out the application's commands.
 
 use std::time::Duration;
 
@@ -41,25 +41,24 @@ impl Driver {
         }
     }
 
-    /// Changes the labels: the port learns first what it must accept. If it or the machine refuses, nothing has
-    /// changed.
+    /// Changes the labels, first at the port and then in the machine. If either refuses, nothing changes.
     pub(super) fn relabel(&mut self, labels: Labels) -> Result<(), Error> {
         if labels == self.labels {
             return Ok(());
         }
-        self.accept_under(&labels)?;
+        self.route(&labels)?;
         if let Err(error) = self.machine.set_labels(labels.clone()) {
-            self.accept_under(&self.labels)?;
+            self.route(&self.labels)?;
             return Err(error.into());
         }
         self.labels = labels;
-        // They take room from broadcasts.
+        // Labels reduce the size of broadcasts.
         self.shared.publish_limit(&self.machine);
         Ok(())
     }
 
-    /// Lets the port give the pool what comes under these labels.
-    fn accept_under(&self, labels: &Labels) -> Result<(), Error> {
+    /// Makes the port route traffic with these labels to the pool.
+    fn route(&self, labels: &Labels) -> Result<(), Error> {
         let checked = self.shared.config.config().with_labels(labels).check()?;
         let (framing, other) = (checked.config().framing.clone(), checked.other_framing());
         self.shared.site.port.set_framing(self.shared.id(), framing, other).map_err(from_net)
@@ -92,9 +91,9 @@ impl Driver {
         self.note_queued();
     }
 
-    /// Tells those who broadcast how many have no room left for theirs.
+    /// Publishes the length of the broadcast queue, and reports when there is room again.
     pub(super) fn note_queued(&mut self) {
-        // After a leave there is room for none: each asks the machine, which says why.
+        // After a leave the queue counts as full, so that each call reaches the machine and gets its error.
         let queued = if self.machine.has_left() {
             usize::MAX / 2
         } else {
@@ -106,7 +105,7 @@ impl Driver {
         }
     }
 
-    /// Everything counted so far.
+    /// The counters of the machine and the driver.
     pub(super) fn driver_stats(&self) -> DriverStats {
         let (streams_inbound, streams_open) = self.streams.count();
         DriverStats {
@@ -121,9 +120,9 @@ impl Driver {
     }
 
     fn begin(&mut self, now: Time, task: Task, timeout: Duration, reply: TaskReply) {
-        let (mut told, is_leave) = (None, matches!(task, Task::Leave));
+        let (mut on_progress, is_leave) = (None, matches!(task, Task::Leave));
         if is_leave {
-            // What was accepted before is heard.
+            // Broadcasts that were already accepted must still be sent.
             self.waiting.retry(&mut self.machine, now, &self.shared.site.counters);
         }
         let begun = match task {
@@ -141,17 +140,17 @@ impl Driver {
             Task::Doctor(to) => self.machine.doctor(now, to, timeout),
             Task::Ping(to) => self.machine.ping(now, to, Some(timeout)),
             Task::Migrate(to, options, progress) => {
-                told = progress;
+                on_progress = progress;
                 self.machine.migrate(now, to, options, Some(timeout))
             }
         };
-        // Before the caller hears of a leave.
+        // This must happen before `leave` returns.
         self.note_queued();
         if is_leave {
             self.shared.permits.leave_seen();
         }
         match begun {
-            Ok(id) => self.tasks.begin(id, reply, told),
+            Ok(id) => self.tasks.begin(id, reply, on_progress),
             Err(error) => _ = reply.send(Err(error)),
         }
     }

@@ -1,8 +1,8 @@
-//! What this node asks on a connection that it has opened, until a member answers.
+//! Keeps the first request on an outbound connection until a member responds.
 //!
-//! A port gives a connection on which nothing comes for `sniff_timeout` to its application, for protocols in
-//! which the server speaks first. A lossy network can keep the first bytes of a request back for longer: the
-//! application answers them then, or ends the connection. So the request is made once more.
+//! A port passes a connection to its application if nothing arrives within `sniff_timeout`, for protocols in which the
+//! server speaks first. Packet loss can delay a request for longer than that. The application then responds to it or
+//! closes the connection, so the request is repeated once.
 
 use std::time::Duration;
 
@@ -10,27 +10,26 @@ use bytes::Bytes;
 
 use crate::wire::message::MessageType;
 
-/// Lost bytes are sent again after this time at the earliest (Linux: `TCP_RTO_MIN`). An answer that comes
-/// sooner is not one to late bytes.
+/// TCP retransmits no earlier than this (Linux: `TCP_RTO_MIN`), so a faster response rules out packet loss.
 const LATE: Duration = Duration::from_millis(200);
 
-/// Bytes of a foreign answer that are shown.
+/// How many bytes of another protocol's response the error shows.
 const SHOWN: usize = 40;
 
 /// The request on a connection.
 #[derive(Debug, Default)]
 pub(crate) enum FirstRequest {
-    /// There is none of ours, or a member has answered.
+    /// The connection is inbound, or a member has responded.
     #[default]
     Settled,
-    /// Made once.
+    /// Sent once.
     Made(Bytes),
-    /// Made once more, on another connection.
+    /// Sent again, on a new connection.
     Repeated(Bytes),
 }
 
 impl FirstRequest {
-    /// It begins with `bytes`, if nothing of it is known yet.
+    /// Keeps `bytes` if they are the first that are written.
     pub(crate) fn begin(&mut self, bytes: &Bytes) {
         if let Self::Made(request) = self
             && request.is_empty()
@@ -39,12 +38,12 @@ impl FirstRequest {
         }
     }
 
-    /// What is to be written first on a new connection.
+    /// The bytes to write first on a new connection.
     pub(crate) fn repeated(&self) -> Bytes {
         if let Self::Repeated(request) = self { request.clone() } else { Bytes::new() }
     }
 
-    /// Whether to make it once more, which can be done once.
+    /// Marks the request as repeated. Returns false if it can't be repeated.
     pub(crate) fn repeat(&mut self) -> bool {
         match std::mem::take(self) {
             Self::Made(request) if !request.is_empty() => {
@@ -55,13 +54,12 @@ impl FirstRequest {
         }
     }
 
-    /// Whether the connection may have been ended by an application that got late bytes: it has stood for
-    /// `stood`, and a packet takes `rtt` there and back.
-    pub(crate) fn may_be_late(&self, stood: Duration, rtt: Duration) -> bool {
-        matches!(self, Self::Made(_)) && stood >= LATE + rtt.min(LATE)
+    /// Whether the request may have arrived too late, on a connection that has been open for `age`.
+    pub(crate) fn may_be_late(&self, age: Duration, rtt: Duration) -> bool {
+        matches!(self, Self::Made(_)) && age >= LATE + rtt.min(LATE)
     }
 
-    /// The first bytes of an answer have come: how it begins, if it is of another protocol.
+    /// Returns the start of a response if it belongs to another protocol.
     pub(crate) fn foreign(&self, answer: &[u8]) -> Option<String> {
         use MessageType::{Ack, Compress, Encrypt, Err, HasLabel, PushPull};
 

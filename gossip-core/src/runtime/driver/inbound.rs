@@ -1,4 +1,4 @@
-//! Connections that others open: the part of the driver that serves them, as many as there is room for.
+//! The part of the driver that serves inbound connections, up to a limit.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::pool::exchange::Exchange;
 use crate::runtime::driver::input::Input;
 use crate::runtime::driver::{Driver, nonces};
 
-/// A pool that serves as many connections as it can lets a new one wait for so long, and then closes another one.
+/// At the limit, a new connection waits this long before the pool closes another one.
 const CROWDED_FOR: Duration = Duration::from_secs(1);
 
 /// How often the driver looks for room meanwhile.
@@ -19,11 +19,11 @@ pub(super) const CROWDED_INTERVAL: Duration = Duration::from_millis(20);
 /// With more unread connections and unhandled inputs than this, the node is slow rather than its peers.
 const BEHIND: usize = 32;
 
-/// How long that excuses the peers.
+/// How long a slow node waits before it closes connections anyway.
 const BEHIND_FOR: Duration = Duration::from_secs(10);
 
 impl Driver {
-    /// The next connection that others opened, unless one waits for room already.
+    /// The next inbound connection, unless one is already waiting for room.
     pub(super) fn next_stream(&mut self) -> Option<Input> {
         let is_next = self.held.is_none();
         is_next.then(|| self.inbound.try_recv().ok()).flatten().map(Input::Stream)

@@ -1,5 +1,4 @@
-//! Everything that a driver is told, as one enum: a pool's machine is a function of the
-//! sequence of these and of the times at which they were handled.
+//! The inputs of a driver. The state of its machine depends only on their order and on when they are handled.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,47 +22,45 @@ use crate::runtime::events::subscriber::Subscriber;
 use crate::runtime::node::lookup::Resolved;
 use crate::runtime::stats::DriverStats;
 
-/// Something for the driver of a pool.
+/// An input for the driver of a pool.
 pub(crate) enum Input {
     /// A datagram was read.
     Packet(Datagram),
-    /// Someone connected.
+    /// A peer has connected.
     Stream(InboundStream),
-    /// An exchange has news.
+    /// An exchange has made progress or ended.
     News(ExchangeId, ExchangeNews),
-    /// An exchange is gone, and leaves this to be counted.
+    /// The byte counts of an exchange that has ended.
     Traffic(Traffic),
     /// The application answered a question.
     Reply(AskId, Reply),
-    /// It refused, for this reason.
+    /// The application refused, for this reason.
     Refusal(AskId, String),
-    /// The seeds of the configuration have been looked up.
+    /// The pool's seeds have been resolved.
     Seeds(Resolved),
     /// Seeds that were added have been tried.
     SeedsTried { seeds: Vec<String>, tried: Joined },
-    /// Whether the application took the message of an exchange.
+    /// Whether the application accepted the message of an exchange.
     Verdict(ExchangeId, Verdict),
-    /// A message to everyone, for which room was taken from the [`BroadcastPermits`](super::permits::BroadcastPermits).
+    /// A broadcast for which room was reserved in the [`BroadcastPermits`](super::permits::BroadcastPermits).
     Broadcast { name: Bytes, message: Bytes },
-    /// A datagram of the application's, for which room was taken from `Shared::datagrams`.
+    /// A datagram of the application, for which room was reserved in `Shared::datagrams`.
     Send { to: Target, message: Bytes },
-    /// The application wants something.
+    /// A call of the application.
     Command(Command),
-    /// The pool is to end.
+    /// Ends the driver.
     Stop,
 }
 
-/// What the application wants. The sender waits at the other end of the channel in it; if the driver ends
-/// first, that end is disconnected.
+/// A call of the application. The caller waits for the reply channel, which is closed if the driver ends first.
 pub(crate) enum Command {
-    /// Something that takes time.
+    /// A command that takes time.
     Task { task: Task, timeout: Duration, reply: Sender<Result<Outcome, CommandError>> },
-    /// A message to everyone, in place of an older one of its name if it has one; waits for
-    /// room as long as `timeout` says.
+    /// A broadcast that waits up to `timeout` for room.
     Broadcast { name: Bytes, message: Bytes, timeout: Duration, reply: Sender<Result<(), CommandError>> },
-    /// The caller of some of those under way has gone.
+    /// A caller has stopped waiting for its command.
     Abandon,
-    /// Something that the machine does at once. Who wants it has put the way of the answer into it.
+    /// A function to run on the machine. It sends its own reply.
     Machine(AtOnce),
     /// A step towards another label, done at once.
     Relabel { step: Step, label: Bytes, reply: Sender<Result<(), Error>> },
@@ -88,8 +85,8 @@ pub(crate) enum Task {
 /// A command that completes at once.
 pub(crate) type AtOnce = Box<dyn FnOnce(&mut Machine, Time) + Send>;
 
-/// Is told how far a migration has come.
+/// Receives the progress reports of a migration.
 pub(crate) type Progress = Box<dyn Fn(MigrationProgress) + Send>;
 
-/// Something published, which may be given to more than one machine; on an error that is as before.
+/// Publishes a value. It may be applied to several machines, and changes nothing if it fails.
 pub(crate) type Change = Arc<dyn Fn(&mut Machine) -> Result<(), CommandError> + Send + Sync>;

@@ -3,9 +3,8 @@
 use crate::sync::atomic::AtomicU64;
 use crate::sync::atomic::Ordering::{AcqRel, Acquire};
 
-/// Room for broadcasts, taken by the thread that broadcasts: it need not wait for the driver.
-///
-/// What is accepted is never more than the queue of the machine holds.
+/// Lets a thread reserve room for a broadcast without waiting for the driver. It never accepts more than the machine's
+/// queue holds.
 #[derive(Debug, Default)]
 pub(crate) struct BroadcastPermits {
     /// High half: broadcasts on their way to the driver. Low half: those that it holds. One word, so that both are read
@@ -18,7 +17,7 @@ pub(crate) struct BroadcastPermits {
 const UNDER_WAY: u64 = 1 << 32;
 
 impl BroadcastPermits {
-    /// Takes room for one more, if `limit` leaves any.
+    /// Reserves room for one broadcast, unless `limit` is reached.
     pub(crate) fn reserve(&self, limit: usize) -> bool {
         let more = |counts| {
             let has_room = counts / UNDER_WAY + counts % UNDER_WAY < limit as u64;
@@ -27,7 +26,7 @@ impl BroadcastPermits {
         self.leaves.load(Acquire) == 0 && self.counts.fetch_update(AcqRel, Acquire, more).is_ok()
     }
 
-    /// There is no room from now on.
+    /// Refuses all reservations until the driver has seen this leave.
     pub(crate) fn leave_sent(&self) {
         self.leaves.fetch_add(1, AcqRel);
     }
@@ -42,10 +41,10 @@ impl BroadcastPermits {
         self.counts.fetch_sub(UNDER_WAY, AcqRel);
     }
 
-    /// How many the driver has.
+    /// Sets the number of broadcasts that the driver holds.
     pub(crate) fn note(&self, queued: usize) {
         let queued = u64::try_from(queued).unwrap_or(u64::MAX).min(UNDER_WAY - 1);
-        // An error says that it is the same number as before.
+        // An error means that the number is unchanged.
         let _ = self.counts.fetch_update(AcqRel, Acquire, |counts| {
             let noted = counts - counts % UNDER_WAY + queued;
             (noted != counts).then_some(noted)
@@ -58,20 +57,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_under_way_and_what_is_queued_share_the_room() {
+    fn reserved_and_queued_broadcasts_share_the_room() {
         let permits = BroadcastPermits::default();
 
         assert!(permits.reserve(2) && permits.reserve(2));
-        assert!(!permits.reserve(2), "both are under way");
+        assert!(!permits.reserve(2), "both are reserved");
         permits.note(1);
         permits.arrived();
-        assert!(!permits.reserve(2), "one is under way, one is queued");
+        assert!(!permits.reserve(2), "one is reserved, one is queued");
         permits.note(0);
         assert!(permits.reserve(2) && !permits.reserve(2));
     }
 
     #[test]
-    fn nothing_is_accepted_behind_a_leave_that_the_driver_has_not_seen() {
+    fn nothing_is_accepted_after_a_leave_that_the_driver_has_not_seen() {
         let permits = BroadcastPermits::default();
 
         permits.leave_sent();

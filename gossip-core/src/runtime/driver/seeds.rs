@@ -1,4 +1,4 @@
-//! The standing seeds of a pool: looked up beside its driver, and given to its machine.
+//! The part of the driver that resolves a pool's seeds and passes them to its machine.
 
 use tracing::debug;
 
@@ -10,21 +10,21 @@ use crate::runtime::error::SeedError;
 use crate::runtime::node::lookup::Resolved;
 
 impl Driver {
-    /// Looks up the standing seeds beside this task; what is found comes as an input.
+    /// Resolves the seeds in another task. The results arrive as inputs.
     pub(super) fn look_up_seeds(&self) {
         let (inputs, lookup) = (self.shared.site.inputs.clone(), self.shared.lookup());
         let seeds = self.machine.config().seeds.clone();
-        let patience = self.machine.config().tcp_timeout;
+        let timeout = self.machine.config().tcp_timeout;
         let is_alone = self.machine.members().filter(|member| member.state.is_live()).count() <= 1;
         tokio::spawn(self.shared.site.scope.clone().run(async move {
-            let mut lookups = lookup.seeds(seeds, patience, false);
+            let mut lookups = lookup.seeds(seeds, timeout, false);
             let found = loop {
                 let found = tokio::select! {
                     found = lookups.next() => found,
                     () = inputs.closed() => return,
                 };
                 match found {
-                    // Without randomness nothing was looked up: to be tried again.
+                    // The system provided no random numbers. The machine will try again.
                     Err(_) => break Resolved::default(),
                     Ok(Some(targets)) if !lookups.are_done() => {
                         if is_alone {

@@ -1,8 +1,7 @@
-//! The tasks that own exchanges: one for each TCP conversation of a pool.
+//! The tasks that own exchanges: one for each TCP connection of a pool.
 //!
-//! A task connects or is given an accepted connection, moves bytes between it and its
-//! `Exchange`, and sends the exchange's news to the driver. The driver holds the sending
-//! end of a channel of what the machine has for it: dropping it ends the task, and so the connection.
+//! A task opens a connection or gets an accepted one, moves bytes between it and its `Exchange`, and reports to the
+//! driver. The driver sends it instructions through a channel. Dropping the sender ends the task and the connection.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -42,23 +41,23 @@ const LOG: &str = "gossip_core::runtime::stream";
 /// After this much work, a task yields to others.
 pub(crate) const LONG_TURN: Duration = Duration::from_micros(500);
 
-/// Connections opened by others that a pool serves at one time.
+/// The limit on inbound connections that a pool serves at once.
 pub(crate) const INBOUND_MAX: usize = 256;
 
 /// The read buffer starts small and grows while reads fill it.
 const CHUNK: usize = 1024;
 const CHUNK_MAX: usize = 64 * 1024;
 
-/// Work on so many bytes in one go keeps other tasks waiting.
+/// Processing this many bytes at once would delay other tasks.
 const HEAVY: usize = 64 * 1024;
 
 /// The bounds of the wait for a reset after a FIN, which is otherwise two round trips.
 const RESET_WITHIN: [Duration; 2] = [Duration::from_millis(2), Duration::from_millis(100)];
 
-/// The conversations of a pool, as its driver holds them.
+/// The driver's handles to the connections of a pool.
 pub(crate) struct Streams {
     open: BTreeMap<ExchangeId, StreamHandle>,
-    /// How many of them others opened.
+    /// How many of them are inbound.
     inbound: usize,
     /// Each accepted connection holds a clone until its task has had its first turn.
     unread: Arc<()>,
@@ -81,7 +80,7 @@ impl Streams {
         self.inbound < INBOUND_MAX
     }
 
-    /// How many are under way: those that others opened, and all of them.
+    /// The number of inbound connections, and of all connections.
     pub(crate) fn count(&self) -> (usize, usize) {
         (self.inbound, self.open.len())
     }
@@ -111,7 +110,7 @@ impl Streams {
         Arc::strong_count(&self.unread) - 1
     }
 
-    /// Gives an exchange what it waits for.
+    /// Sends an instruction to an exchange.
     pub(crate) fn give(&self, id: ExchangeId, input: ExchangeInput) {
         if let Some(held) = self.open.get(&id) {
             let _ = held.instructions.send(Box::new(input));
@@ -122,29 +121,29 @@ impl Streams {
         self.open.contains_key(&id)
     }
 
-    /// Lets an exchange go; its connection is closed.
+    /// Ends an exchange and closes its connection.
     pub(crate) fn close(&mut self, id: ExchangeId) {
         self.inbound -= usize::from(self.open.remove(&id).is_some_and(|held| held.inbound));
     }
 
     fn hold(&mut self, id: ExchangeId, exchange: Exchange, inbound: bool) -> Conversation {
-        let (instructions, heard) = unbounded_channel();
+        let (instructions, receiver) = unbounded_channel();
         self.open.insert(id, StreamHandle { instructions, inbound });
         self.inbound += usize::from(inbound);
         let request = if inbound { FirstRequest::Settled } else { FirstRequest::Made(Bytes::new()) };
         let site = Arc::clone(&self.site);
-        Conversation { id, exchange, request, instructions: heard, is_reported: false, site }
+        Conversation { id, exchange, request, instructions: receiver, is_reported: false, site }
     }
 }
 
-/// One exchange and its surroundings.
+/// The state of the task that runs one exchange.
 struct Conversation {
     id: ExchangeId,
     exchange: Exchange,
     request: FirstRequest,
-    /// Ends when the driver lets the exchange go. Boxed: the channel has room for 32 from the start.
+    /// Closed when the driver ends the exchange. Boxed, because the channel allocates 32 slots at once.
     instructions: UnboundedReceiver<Box<ExchangeInput>>,
-    /// The driver knows of the end, or wants no news.
+    /// The driver knows that the exchange has ended.
     is_reported: bool,
     site: Arc<Site>,
 }
@@ -187,7 +186,7 @@ struct OpenSocket {
 #[derive(PartialEq)]
 enum SocketEnd {
     Over,
-    /// The request is to be repeated on a new connection.
+    /// The request must be repeated on a new connection.
     Repeat,
 }
 
@@ -230,7 +229,7 @@ impl Conversation {
                             return None;
                         }
                     }
-                    // Nothing is answered before the connection stands.
+                    // No instruction comes before the connection is open, so the channel was closed.
                     _ = self.instructions.recv() => return None,
                 }
             }
@@ -238,7 +237,7 @@ impl Conversation {
         let now = self.site.clock.now();
         match connected {
             Ok(stream) => {
-                // Without them it is slower or its end is seen later; the exchange has its deadline.
+                // A failure only costs time, and the exchange has a deadline.
                 let _ = set_stream_options(&stream);
                 Some((stream, now.since(begun)))
             }
@@ -394,11 +393,11 @@ async fn aside(heavy: &Semaphore, bytes: usize, step: impl FnOnce()) {
     if bytes < HEAVY {
         return step();
     }
-    // An error would say that it is closed, which it never is.
+    // The semaphore is never closed, so this can't fail.
     let turn = heavy.acquire().await;
     block_in_place(step);
     drop(turn);
-    // The node may have ended meanwhile. Then this task must not go on: timers of a runtime that has ended panic.
+    // If the node has shut down meanwhile, this task must stop here: the timers of an ended runtime panic.
     yield_now().await;
 }
 
@@ -414,7 +413,7 @@ fn broken(error: &io::Error) -> Broken {
     Broken { text: error.to_string(), os_error: error.raw_os_error() }
 }
 
-/// Waits for `time`, for ever if there is none.
+/// Waits until `time`, or for ever.
 async fn wait(clock: Clock, time: Option<Time>) {
     match time {
         Some(time) => tokio::time::sleep_until(clock.moment(time)).await,
@@ -430,8 +429,8 @@ mod tests {
 
     use super::*;
 
-    /// How many of eight steps over so many bytes, begun together, are under way at a time at the most;
-    /// each goes on until it was `wanted`, and a little longer.
+    /// The largest number of concurrent steps when eight are started together. Each step runs until that number has
+    /// reached `wanted`, and a little longer.
     fn at_a_time(bytes: usize, admitted: usize, wanted: usize) -> usize {
         const STEPS: usize = 8;
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(STEPS).build().unwrap();
@@ -471,7 +470,7 @@ mod tests {
     }
 
     #[test]
-    fn of_long_steps_no_more_run_at_a_time_than_are_admitted() {
+    fn the_number_of_concurrent_long_steps_is_limited() {
         assert!(at_a_time(HEAVY - 1, 2, 3) > 2, "short steps need no admission");
         for admitted in [1, 2, 3] {
             assert_eq!(at_a_time(HEAVY, admitted, admitted), admitted);

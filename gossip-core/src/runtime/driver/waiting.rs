@@ -1,4 +1,4 @@
-//! Who waits for the driver: for room for a broadcast, or for the end of a command.
+//! Calls that wait for room for a broadcast, or for the end of a command.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
@@ -17,11 +17,11 @@ use crate::runtime::stats::RuntimeCounters;
 
 /// Broadcasts that wait for room in the machine's queue, in order.
 ///
-/// At most as many as the queue itself holds, since not every one has a thread that waits.
+/// Their number is limited to the size of that queue, because not every call blocks a thread.
 #[derive(Debug, Default)]
 pub(crate) struct WaitingBroadcasts {
     queue: VecDeque<WaitingBroadcast>,
-    /// None gives up earlier.
+    /// No deadline in the queue is earlier.
     first_deadline: Time,
     refused: bool,
 }
@@ -32,7 +32,7 @@ pub(crate) struct WaitingBroadcast {
     pub(crate) name: Bytes,
     pub(crate) message: Bytes,
     pub(crate) deadline: Time,
-    /// Of the caller that waits, if there is one.
+    /// `None` if the call has already returned.
     pub(crate) reply: Option<Sender<Result<(), CommandError>>>,
 }
 
@@ -45,12 +45,12 @@ impl WaitingBroadcasts {
         self.queue.is_empty()
     }
 
-    /// When to [retry](Self::retry) at the latest, perhaps in vain.
+    /// The latest time for the next [`retry`](Self::retry).
     pub(crate) fn first_deadline(&self) -> Option<Time> {
         (!self.is_empty()).then_some(self.first_deadline)
     }
 
-    /// Broadcasts, or lines up behind those that wait already; behind `limit` of them it only tries.
+    /// Sends a broadcast, or queues it after those that are waiting. If `limit` are waiting, it is tried only once.
     pub(crate) fn put(
         &mut self,
         machine: &mut Machine,
@@ -71,13 +71,12 @@ impl WaitingBroadcasts {
         }
     }
 
-    /// Lets go of those whose caller has gone; they are never sent.
+    /// Drops the broadcasts whose calls were cancelled.
     pub(crate) fn abandon(&mut self) {
         self.queue.retain(|waiting| !waiting.reply.as_ref().is_some_and(Sender::is_closed));
     }
 
-    /// Tries again what waits, until there is no room, and gives up what has waited long
-    /// enough.
+    /// Sends waiting broadcasts while there is room, and fails those whose deadline has passed.
     pub(crate) fn retry(&mut self, machine: &mut Machine, now: Time, counters: &RuntimeCounters) {
         while let Some(first) = self.queue.pop_front() {
             if let Some(first) = self.attempt(machine, now, first, counters) {
@@ -90,7 +89,7 @@ impl WaitingBroadcasts {
             let (late, left): (VecDeque<_>, _) = all.partition(|waiting| waiting.deadline <= now);
             self.queue = left;
             self.first_deadline = self.queue.iter().map(|left| left.deadline).min().unwrap_or(Time::FAR);
-            // A last time, which tells the caller.
+            // The last attempt replies to the caller.
             late.into_iter().for_each(|late| _ = self.attempt(machine, now, late, counters));
         }
     }
@@ -100,7 +99,7 @@ impl WaitingBroadcasts {
         mem::take(&mut self.refused)
     }
 
-    /// Queues a broadcast; gives it back if it is to wait for room.
+    /// Passes a broadcast to the machine. Returns it if it has to wait for room.
     fn attempt(
         &mut self,
         machine: &mut Machine,
@@ -118,16 +117,16 @@ impl WaitingBroadcasts {
         if result.is_err() {
             counters.broadcasts_refused.raise();
         }
-        // One that has gone does not want the answer.
+        // The caller may have stopped waiting.
         let _ = waiting.reply.map(|reply| reply.send(result));
         None
     }
 }
 
-/// The way to the one who waits for a command.
+/// The channel to the caller of a command.
 pub(crate) type TaskReply = Sender<Result<Outcome, CommandError>>;
 
-/// The commands of a pool; for each the machine says exactly once that it is done.
+/// The running commands of a pool. The machine reports the end of each exactly once.
 #[derive(Default)]
 pub(crate) struct WaitingTasks {
     open: BTreeMap<TaskId, (TaskReply, Option<Progress>)>,
@@ -136,14 +135,14 @@ pub(crate) struct WaitingTasks {
 }
 
 impl WaitingTasks {
-    /// A command has begun; `progress` is told how far it has come.
+    /// Registers a command that has begun.
     pub(crate) fn begin(&mut self, id: TaskId, reply: TaskReply, progress: Option<Progress>) {
         self.open.insert(id, (reply, progress));
     }
 
     pub(crate) fn progress(&self, id: TaskId, progress: MigrationProgress) {
-        if let Some((_, Some(tell))) = self.open.get(&id) {
-            tell(progress);
+        if let Some((_, Some(report))) = self.open.get(&id) {
+            report(progress);
         }
     }
 
@@ -156,12 +155,12 @@ impl WaitingTasks {
         !self.done.is_empty()
     }
 
-    /// Tells those who wait what they wait for.
+    /// Sends the outcomes that were held back.
     pub(crate) fn answer(&mut self) {
         mem::take(&mut self.done).into_iter().for_each(|(reply, outcome)| _ = reply.send(Ok(outcome)));
     }
 
-    /// Those whose caller has gone.
+    /// The commands whose calls were cancelled.
     pub(crate) fn unwanted(&self) -> Vec<TaskId> {
         self.open.iter().filter(|(_, (reply, _))| reply.is_closed()).map(|(id, _)| *id).collect()
     }

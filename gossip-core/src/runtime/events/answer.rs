@@ -14,7 +14,7 @@ use crate::pool::api::action::{Question, Reply};
 /// once. [`PoolStats::questions_defaulted`](crate::PoolStats::questions_defaulted) counts both.
 #[must_use = "dropping it gives the default answer"]
 pub struct Answer {
-    /// `None` once it is given.
+    /// `None` after the reply has been sent.
     id: Option<AskId>,
     default: Reply,
     deadline: Time,

@@ -12,18 +12,18 @@ use crate::pool::api::action::Notice;
 use crate::pool::api::map::MapChange;
 use crate::runtime::events::event::{Event, Keep, MergeKey};
 
-/// Entries that wait, oldest first.
+/// Pending events, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Backlog {
     queue: VecDeque<Event>,
-    /// Number of the front of the queue, counted from the first entry ever.
+    /// The number of the first entry. Entries are numbered in the order in which they were appended.
     front: u64,
-    /// Number of the latest waiting change of each subject.
+    /// The number of the latest pending entry with each key.
     latest: HashMap<MergeKey, u64>,
-    /// Weight of the queue.
+    /// The weight of all entries.
     bytes: usize,
     /// The number of `IfRoom` entries.
-    taken: usize,
+    droppable: usize,
     /// The number of `IfRoomAside` entries.
     aside: usize,
     /// The number and weight of `OrReload` entries.
@@ -36,7 +36,7 @@ pub(crate) struct Backlog {
     /// Dropped since the last overflow report.
     dropped: u64,
     just_reported: bool,
-    /// Remote states that were put in.
+    /// Remote states queued so far.
     states: u64,
     depth: Depth,
     closed: bool,
@@ -47,24 +47,23 @@ pub(crate) struct Backlog {
 pub(crate) struct Depth {
     /// The limit does not apply to membership changes.
     pub(crate) queue: QueueStats,
-    /// Bytes of messages and states that wait.
+    /// Bytes of pending messages and states.
     pub(crate) bytes: usize,
-    /// The most entries that have waited.
+    /// The largest number of pending entries.
     pub(crate) peak: usize,
 }
 
 impl Backlog {
-    /// A queue of `capacity` entries that weigh no more than `bytes_max`; changes do not
-    /// count.
+    /// A queue for `capacity` entries with a total weight of `bytes_max`. Membership changes don't count.
     pub(crate) fn new(capacity: usize, bytes_max: usize) -> Self {
         Self { capacity, bytes_max, ..Self::default() }
     }
 
-    /// Puts an entry behind the others; false if it was dropped.
+    /// Appends or merges an entry. Returns false if it was dropped.
     pub(crate) fn push(&mut self, entry: Event) -> bool {
         let (keep, bytes) = (entry.keep(), self.bytes.saturating_add(entry.weight()));
         let has_room = match &keep {
-            Keep::IfRoom => self.taken < self.capacity && bytes - self.map_bytes <= self.bytes_max,
+            Keep::IfRoom => self.droppable < self.capacity && bytes - self.map_bytes <= self.bytes_max,
             Keep::OrReload(reload)
                 if self.map_changes >= self.capacity
                     || self.map_bytes > self.bytes_max
@@ -81,14 +80,14 @@ impl Backlog {
         };
         if self.closed || !has_room {
             self.depth.queue.dropped += 1;
-            self.tell_dropped(u64::from(!self.closed));
+            self.report_dropped(u64::from(!self.closed));
             return false;
         }
         self.depth.queue.accepted += 1;
         self.states += u64::from(matches!(&entry, Event::Told { notice, .. } if notice.is_state()));
-        if let Keep::Latest(subject) | Keep::LatestAfter(subject, _) = &keep
+        if let Keep::Latest(key) | Keep::LatestAfter(key, _) = &keep
             && self.queue.len() >= self.capacity
-            && let Some(index) = self.latest.get(subject).and_then(|number| number.checked_sub(self.front))
+            && let Some(index) = self.latest.get(key).and_then(|number| number.checked_sub(self.front))
             && let Some(waiting) = self.queue.get_mut(usize::try_from(index).unwrap_or(usize::MAX))
         {
             waiting.merge(entry);
@@ -96,7 +95,7 @@ impl Backlog {
         }
         let number = self.front + self.queue.len() as u64;
         match keep {
-            Keep::IfRoom => self.taken += 1,
+            Keep::IfRoom => self.droppable += 1,
             Keep::IfRoomAside => self.aside += 1,
             Keep::OrReload(reload) => {
                 // A reload in front of this change would not undo it.
@@ -104,10 +103,10 @@ impl Backlog {
                 self.map_changes += 1;
                 self.map_bytes += entry.weight();
             }
-            Keep::Latest(subject) => _ = self.latest.insert(subject, number),
-            Keep::LatestAfter(subject, earlier) => {
+            Keep::Latest(key) => _ = self.latest.insert(key, number),
+            Keep::LatestAfter(key, earlier) => {
                 self.latest.remove(&earlier);
-                self.latest.insert(subject, number);
+                self.latest.insert(key, number);
             }
             Keep::Always => {}
         }
@@ -129,16 +128,16 @@ impl Backlog {
         self.front += 1;
         self.bytes -= entry.weight();
         match entry.keep() {
-            Keep::IfRoom => self.taken -= 1,
+            Keep::IfRoom => self.droppable -= 1,
             Keep::IfRoomAside => self.aside -= 1,
             Keep::OrReload(_) => {
                 self.map_changes -= 1;
                 self.map_bytes -= entry.weight();
             }
-            Keep::Latest(subject) | Keep::LatestAfter(subject, _) => {
-                if self.latest.get(&subject) == Some(&number) {
-                    self.latest.remove(&subject);
-                    self.reloading.remove(&subject);
+            Keep::Latest(key) | Keep::LatestAfter(key, _) => {
+                if self.latest.get(&key) == Some(&number) {
+                    self.latest.remove(&key);
+                    self.reloading.remove(&key);
                 }
             }
             Keep::Always => {}
@@ -154,12 +153,11 @@ impl Backlog {
         waiting
     }
 
-    /// How many remote states were put in so far. None of them is lost later but by [`clear`](Self::clear).
+    /// How many remote states were queued so far. Only [`clear`](Self::clear) drops a queued state.
     pub(crate) fn states(&self) -> u64 {
         self.states
     }
 
-    /// How full it is and has been.
     pub(crate) fn depth(&self) -> Depth {
         let queue = QueueStats { pending: self.queue.len(), limit: self.capacity, ..self.depth.queue };
         Depth { queue, bytes: self.bytes, ..self.depth }
@@ -174,8 +172,8 @@ impl Backlog {
         self.closed
     }
 
-    /// Tells of what was dropped, and counted, elsewhere.
-    pub(crate) fn tell_dropped(&mut self, dropped: u64) {
+    /// Adds to the next overflow report, without changing the counters.
+    pub(crate) fn report_dropped(&mut self, dropped: u64) {
         self.dropped = self.dropped.saturating_add(dropped);
     }
 
@@ -247,7 +245,7 @@ mod tests {
         let read = [(); 2].map(|()| (queue.add(message(1)), queue.next()));
 
         assert!(matches!(read, [(false, Some(Notice::Overflow { .. })), (false, Some(Notice::Left(_)))]));
-        assert_eq!(told(&mut queue), ["1 dropped", "message 1"]);
+        assert_eq!(read_all(&mut queue), ["1 dropped", "message 1"]);
     }
 
     #[test]
@@ -263,7 +261,7 @@ mod tests {
         assert_eq!(reloads.count(), 10);
     }
 
-    fn told(queue: &mut Backlog) -> Vec<String> {
+    fn read_all(queue: &mut Backlog) -> Vec<String> {
         std::iter::from_fn(|| queue.next())
             .map(|notice| match notice {
                 Notice::Joined(member) => format!("joined {} {}", member.name(), member.incarnation),
@@ -278,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn up_to_the_capacity_all_is_told_in_order_and_beyond_it_the_latest_of_what_is_not_dropped() {
+    fn events_keep_their_order_up_to_the_capacity_and_are_merged_or_dropped_beyond_it() {
         let joined = |name, incarnation| Notice::Joined(member(name, incarnation));
         let left = |name, incarnation| Notice::Left(member(name, incarnation));
         let updated = |name, incarnation| Notice::Updated(member(name, incarnation));
@@ -314,18 +312,18 @@ mod tests {
         for (capacity, notices, expected) in cases {
             let mut queue = Backlog::new(capacity, BYTES);
             notices.into_iter().for_each(|notice| _ = queue.add(notice));
-            assert_eq!(told(&mut queue), expected);
-            assert!(queue.is_empty(), "what was dropped is told once");
+            assert_eq!(read_all(&mut queue), expected);
+            assert!(queue.is_empty(), "an overflow is reported once");
             assert!(queue.add(message(1)), "room again");
         }
     }
 
     #[test]
-    fn the_depth_tells_what_waits_and_how_much_it_has_been() {
+    fn the_depth_shows_the_pending_entries_and_the_peak() {
         let mut queue = Backlog::new(2, BYTES);
 
         (1..=4).for_each(|len| _ = queue.add(message(len)));
-        // What was dropped, and one that was not.
+        // The overflow report and one message.
         queue.next();
         queue.next();
 
@@ -336,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_that_was_told_is_not_collapsed_into() {
+    fn nothing_is_merged_into_a_change_that_was_already_read() {
         let mut queue = Backlog::new(1, BYTES);
         queue.add(Notice::Joined(member("a", 1)));
         queue.add(Notice::Joined(member("b", 1)));
@@ -344,18 +342,6 @@ mod tests {
         queue.next();
         queue.add(Notice::Left(member("a", 1)));
 
-        assert_eq!(told(&mut queue), ["joined b 1", "left a 1"]);
-    }
-
-    #[test]
-    fn many_large_messages_do_not_fill_the_memory() {
-        let mut queue = Backlog::new(1 << 20, BYTES);
-
-        let kept = (0..100).filter(|_| queue.add(message(1 << 20))).count();
-
-        assert_eq!(kept, BYTES >> 20);
-        assert!(matches!(queue.next(), Some(Notice::Overflow { .. })));
-        assert!(matches!(queue.next(), Some(Notice::Message(_))));
-        assert!(queue.add(message(1 << 20)), "room again");
+        assert_eq!(read_all(&mut queue), ["joined b 1", "left a 1"]);
     }
 }

@@ -25,16 +25,16 @@ pub struct CallResult {
     /// Whether the timeout had expired when the call ended.
     pub is_late: bool,
     /// Frees the slot when the result is dropped.
-    _place: OwnedSemaphorePermit,
+    _slot: OwnedSemaphorePermit,
 }
 
-/// The calls whose results a queue is to bring: a part of the queue, under its lock.
+/// The running calls of an event queue, protected by the queue's lock.
 #[derive(Debug)]
 pub(crate) struct OpenCalls {
     last: u64,
     calls: HashMap<u64, OpenCall>,
-    /// For calls that have not ended, and results that have not been taken.
-    places: Arc<Semaphore>,
+    /// One for each running call and each result that has not been dropped.
+    slots: Arc<Semaphore>,
     limit: usize,
 }
 
@@ -42,12 +42,12 @@ pub(crate) struct OpenCalls {
 struct OpenCall {
     tag: u64,
     pool: PoolId,
-    place: OwnedSemaphorePermit,
-    /// Missing for a moment, while it begins.
+    slot: OwnedSemaphorePermit,
+    /// `None` until the task has been spawned.
     call: Option<Call>,
 }
 
-/// What a call of the core ended with; a connection that was made is not in its response.
+/// The result of a call, with the socket if it was a `dial`.
 pub(crate) type CallOutcome = Result<(Response, Option<TcpStream>), Error>;
 
 /// A result and its task. Drop the task outside the queue's lock, which it may need.
@@ -57,14 +57,14 @@ impl OpenCalls {
     /// For a queue of `capacity` events.
     pub(crate) fn new(capacity: usize) -> Self {
         let limit = capacity.min(Semaphore::MAX_PERMITS);
-        Self { last: 0, calls: HashMap::new(), places: Arc::new(Semaphore::new(limit)), limit }
+        Self { last: 0, calls: HashMap::new(), slots: Arc::new(Semaphore::new(limit)), limit }
     }
 
-    /// Takes a place for a call, and gives it a number.
+    /// Reserves a slot for a call, and returns the call's number.
     pub(crate) fn add(&mut self, tag: u64, pool: PoolId) -> Result<u64, Error> {
-        let place = Arc::clone(&self.places).try_acquire_owned().map_err(|_| Error::QueueFull(self.limit))?;
+        let slot = Arc::clone(&self.slots).try_acquire_owned().map_err(|_| Error::QueueFull(self.limit))?;
         self.last += 1;
-        self.calls.insert(self.last, OpenCall { tag, pool, place, call: None });
+        self.calls.insert(self.last, OpenCall { tag, pool, slot, call: None });
         Ok(self.last)
     }
 
@@ -80,7 +80,7 @@ impl OpenCalls {
         self.calls.remove(&number).is_some()
     }
 
-    /// The result of a call, unless it has one already.
+    /// Ends a call. Returns `None` if it has already ended.
     pub(crate) fn end(&mut self, number: u64, outcome: CallOutcome, is_late: bool) -> Option<Ended> {
         Some(self.calls.remove(&number)?.end(outcome, is_late))
     }
@@ -94,11 +94,11 @@ impl OpenCalls {
 
 impl OpenCall {
     fn end(self, outcome: CallOutcome, is_late: bool) -> Ended {
-        let Self { tag, pool, place, call } = self;
+        let Self { tag, pool, slot, call } = self;
         let (result, connection) = match outcome {
             Ok((response, connection)) => (Ok(response), connection),
             Err(error) => (Err(error), None),
         };
-        (CallResult { tag, pool, result, connection, is_late, _place: place }, call)
+        (CallResult { tag, pool, result, connection, is_late, _slot: slot }, call)
     }
 }

@@ -6,9 +6,8 @@
 //!          --ask---> queue "ask": questions --> delegate.ask --> Answer --> driver, as an input
 //! ```
 //!
-//! A queue runs on a callback thread of the node while it has something to do;
-//! a callback that never returns holds up its own queue and nothing else. No lock is held
-//! during a callback.
+//! Each queue occupies a callback thread while it has items. A callback that never returns blocks only its own queue.
+//! No lock is held during a callback.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -46,14 +45,14 @@ const LOG: &str = "gossip_core::runtime::callbacks";
 /// The limit on queued questions, equal to the machine's. Further ones get the default answer.
 pub(crate) const QUESTIONS_MAX: usize = 4096;
 
-/// A callback that runs for longer is worth a warning.
+/// A callback that runs for longer is logged as a warning.
 const LONG: Duration = Duration::from_secs(10);
 
-/// Bytes of messages and states that may wait, besides the bound on their number.
+/// The limit on the bytes of queued messages and states.
 pub(crate) const BYTES_MAX: usize = 64 << 20;
 
 pub(crate) struct Callbacks {
-    /// Let go when the pool ends.
+    /// Dropped when the pool ends.
     delegate: Mutex<Option<Arc<dyn Delegate>>>,
     /// `None` if there is no delegate, or if event queues replace it.
     wants: Option<EventKinds>,
@@ -61,20 +60,18 @@ pub(crate) struct Callbacks {
     last_queue: Mutex<Option<QueueStats>>,
     tell: SerialQueue<Backlog>,
     ask: SerialQueue<VecDeque<PendingQuestion>>,
-    /// Remote states that the delegate has merged, of those that `tell` has counted.
+    /// How many of the remote states queued in `tell` the delegate has merged.
     merged: AtomicU64,
     state_merged: Notify,
-    /// Since when the callback of each queue runs.
+    /// When the running callback of each queue began.
     telling: Since,
     asking: Since,
     limiter: Mutex<Limiter>,
     site: Arc<Site>,
 }
 
-/// Since when something runs, if it does.
 type Since = Mutex<Option<Time>>;
 
-/// A question and the right to answer it.
 struct PendingQuestion {
     question: Question,
     answer: Answer,
@@ -101,7 +98,7 @@ impl Callbacks {
         })
     }
 
-    /// Whether the delegate is told anything.
+    /// Whether the delegate receives events by callback.
     pub(crate) fn are_told(&self) -> bool {
         self.wants.is_some()
     }
@@ -149,15 +146,14 @@ impl Callbacks {
         self.follow(then, Self::run_tell);
     }
 
-    /// The right to answer a question; the answer comes as an input.
+    /// Creates the `Answer` for a question. The driver receives the reply as an input.
     pub(crate) fn answer_to(&self, id: AskId, question: &Question, deadline: Time) -> Answer {
         Answer::new(id, question, deadline, Arc::clone(&self.site))
     }
 
     pub(crate) fn ask(self: &Arc<Self>, question: Question, answer: Answer) {
         let then = self.ask.put(|asked| {
-            // Behind a callback that does not return these would pile up. What is not
-            // asked is answered by default.
+            // Questions would pile up while a callback is stuck. Dropping one gives the default answer.
             while asked.front().is_some_and(|first| first.answer.is_late()) {
                 asked.pop_front();
             }
@@ -168,18 +164,18 @@ impl Callbacks {
         self.follow(then, Self::run_ask);
     }
 
-    /// Calls the waker of an event queue, once for all that is put in until then.
+    /// Calls the waker of an event queue, once for all events queued until then.
     pub(crate) fn wake(self: &Arc<Self>, waker: Arc<Waker>) {
         if waker.due.put(|due| *due = true) == Then::Run {
             self.start(move |callbacks| {
                 while waker.due.next(Waker::take_due).is_some() {
-                    callbacks.marked(|| waker.call());
+                    callbacks.guarded(|| waker.call());
                 }
             });
         }
     }
 
-    /// Waits until the delegate has merged the remote states that it has been told of so far, or the pool has ended.
+    /// Waits until the delegate has merged the remote states queued so far, or the pool has ended.
     pub(crate) async fn states_merged(&self) {
         let told = self.tell.look(Backlog::states);
         loop {
@@ -192,14 +188,14 @@ impl Callbacks {
         }
     }
 
-    /// What waits to be told, and how many questions wait.
+    /// The depth of the queue of events, and the number of queued questions.
     pub(crate) fn depth(&self) -> (Depth, usize) {
         (self.tell.look(Backlog::depth), self.ask.look(VecDeque::len))
     }
 
     /// The depth of the delegate's own queue, if it has one.
     pub(crate) fn delegate_queue(&self) -> Option<QueueStats> {
-        // The end of the pool waits until this thread has let go of the delegate, too.
+        // A shutdown must wait until this thread has dropped its reference to the delegate.
         let _running = self.site.wait_group.enter();
         // Not in the `match`, which would hold the lock while the delegate answers.
         let delegate = self.delegate.lock().clone();
@@ -209,14 +205,14 @@ impl Callbacks {
         }
     }
 
-    /// Warns of callbacks that do not return. Called now and then, inside the runtime.
+    /// Warns about callbacks that don't return. The driver calls it regularly.
     pub(crate) fn watch(&self, now: Time) {
         for (lane, since) in [("notifications", &self.telling), ("questions", &self.asking)] {
             let running = since.lock().map(|begun| now.since(begun));
             if let Some(running) = running.filter(|running| *running >= LONG)
                 && let Some(suppressed) = self.may_warn(now, "slow")
             {
-                let hint = "later events wait for it; do long work in a thread of your own";
+                let hint = "later events wait for it; do long work on another thread";
                 warn!(target: LOG, lane, ?running, suppressed, hint, "callback does not return");
             }
         }
@@ -238,10 +234,8 @@ impl Callbacks {
     }
 
     fn close_queues(&self) -> Then {
-        if self.ask.close(VecDeque::clear) == Then::Run {
-            // Nothing is left to run: this makes the queue idle again.
-            self.ask.next(VecDeque::pop_front);
-        }
+        // No question is left, so no run is needed.
+        let _ = self.ask.close(VecDeque::clear);
         self.tell.close(|queue| {
             let dropped = queue.clear();
             self.merged.store(u64::MAX / 2, Release);
@@ -257,8 +251,8 @@ impl Callbacks {
         }
     }
 
-    /// Runs code of the application on a callback thread; counted as running until it lets go of the callbacks.
-    pub(crate) fn start(self: &Arc<Self>, run: impl FnOnce(&Self) + Send + 'static) {
+    /// Runs application code on a callback thread. A shutdown waits until the job has dropped its references.
+    fn start(self: &Arc<Self>, run: impl FnOnce(&Self) + Send + 'static) {
         let (callbacks, running) = (Arc::clone(self), self.site.wait_group.enter());
         self.site.workers.run(move || {
             run(&callbacks);
@@ -275,7 +269,7 @@ impl Callbacks {
                     let take = |delegate: &dyn Delegate| delegate.take(self.site.id, message);
                     let verdict = match self.call(&self.telling, take) {
                         Ok(verdict) => verdict,
-                        // It has returned, which is what the sender waits for.
+                        // The callback has returned, and the sender waits only for that.
                         Err(panic) if panic.is::<CallbackFailed>() => Ok(()),
                         Err(_) => Err(Refusal::Failed),
                     };
@@ -292,7 +286,7 @@ impl Callbacks {
                 _ => {}
             }
             if is_last {
-                self.let_go();
+                self.drop_delegate();
             }
         }
     }
@@ -305,10 +299,10 @@ impl Callbacks {
         }
     }
 
-    /// What `callback` returns, or its panic.
+    /// Calls the delegate, and returns the result or the panic.
     fn call<T>(&self, since: &Since, callback: impl FnOnce(&dyn Delegate) -> T) -> thread::Result<T> {
         let Some(delegate) = self.delegate.lock().clone() else {
-            return Err(Box::new("the delegate has been let go"));
+            return Err(Box::new("the delegate has been dropped"));
         };
         *since.lock() = Some(self.site.clock.now());
         let result = self.caught(move || callback(&*delegate));
@@ -317,25 +311,25 @@ impl Callbacks {
     }
 
     /// Drops the delegate. Its destructor counts as a callback.
-    fn let_go(&self) {
-        self.marked(|| {
+    fn drop_delegate(&self) {
+        self.guarded(|| {
             let last = self.delegate_queue();
             *self.last_queue.lock() = last;
         });
         let delegate = self.delegate.lock().take();
-        self.marked(move || drop(delegate));
+        self.guarded(move || drop(delegate));
     }
 
     /// Runs application code. A panic is counted and logged.
-    pub(crate) fn marked<T>(&self, callback: impl FnOnce() -> T) -> Option<T> {
-        self.caught(callback).ok()
+    pub(crate) fn guarded(&self, callback: impl FnOnce()) {
+        let _ = self.caught(callback);
     }
 
     fn caught<T>(&self, callback: impl FnOnce() -> T) -> thread::Result<T> {
         let result = within(self.site.place(), || catch_unwind(AssertUnwindSafe(callback)));
         result.inspect_err(|panic| {
             self.site.counters.callback_panics.raise();
-            self.site.scope.enter(|| self.complain(panic.downcast_ref()));
+            self.site.scope.enter(|| self.log_failure(panic.downcast_ref()));
         })
     }
 
@@ -345,7 +339,7 @@ impl Callbacks {
     }
 
     /// Logs that a callback has panicked, or has failed in another language.
-    fn complain(&self, failed: Option<&CallbackFailed>) {
+    fn log_failure(&self, failed: Option<&CallbackFailed>) {
         let now = self.site.clock.now();
         let Some(CallbackFailed(why)) = failed else {
             if let Some(suppressed) = self.may_warn(now, "panic") {
@@ -384,7 +378,7 @@ mod tests {
         }
     }
 
-    /// A node with callbacks of which none returns before the sender is dropped.
+    /// A node whose callbacks block until the sender is dropped.
     fn stuck() -> (Sender<()>, Gossip, Arc<Callbacks>) {
         let (release, stuck) = channel();
         let bind_addr = vec![[127, 0, 0, 1].into()];
@@ -407,14 +401,14 @@ mod tests {
 
         (0..3 * QUESTIONS_MAX as u64).for_each(|id| ask(&callbacks, id));
 
-        // One is with the application or about to be.
+        // One question may have reached the application.
         assert!(callbacks.site.counters.questions_defaulted.get() >= 2 * QUESTIONS_MAX as u64 - 1);
         drop(release);
         node.shutdown(PATIENCE).unwrap();
     }
 
     #[test]
-    fn a_callback_that_does_not_return_is_told_while_it_runs_and_not_after() {
+    fn a_callback_that_does_not_return_is_logged_while_it_runs_and_not_after() {
         let (release, node, callbacks) = stuck();
         let kept = Arc::new(Mutex::new(Vec::new()));
         let keep = Arc::clone(&kept);

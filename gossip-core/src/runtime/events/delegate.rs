@@ -48,10 +48,10 @@ pub trait Delegate: Send + Sync {
     /// A member joined or came back. Also called for this node when it starts.
     fn notify_join(&self, member: &Member) {}
 
-    /// A node is gone: `member.state` says whether it died or left.
+    /// A member is gone: `member.state` says whether it died or left.
     fn notify_leave(&self, member: &Member) {}
 
-    /// A node changed its metadata.
+    /// A member changed its metadata.
     fn notify_update(&self, member: &Member) {}
 
     /// A member was restarted and has lost what it kept in memory; see [`Notice::Restarted`].
@@ -102,23 +102,24 @@ pub trait Delegate: Send + Sync {
     /// A probe of `member` was answered directly, `rtt` after it was sent.
     fn notify_ping_complete(&self, member: &Member, rtt: Duration, payload: &[u8]) {}
 
-    /// The state for a push/pull; `None` gives the published one. Asked if `asks` says so.
+    /// The state for a push/pull; `None` uses the published one. Called only if [`asks`](Self::asks) selects it.
     fn local_state(&self, join: bool) -> Option<Vec<u8>> {
         None
     }
 
-    /// Whether `member` may be a member; the reason of a refusal is logged. Asked for every
-    /// new node and every change of a known one, if `asks` says so.
+    /// Whether `member` may be a member. The reason for a refusal is logged. Called for every new node and every change
+    /// of a member, if [`asks`](Self::asks) selects it.
     fn notify_alive(&self, member: &Member) -> Result<(), String> {
         Ok(())
     }
 
-    /// Whether the state received in a join, with these nodes, may be merged. Asked if `asks` says so.
+    /// Whether the state received in a join, with these nodes, may be merged. Called only if [`asks`](Self::asks)
+    /// selects it.
     fn notify_merge(&self, members: &[Member]) -> Result<(), String> {
         Ok(())
     }
 
-    /// Whether a silent node may be pinged over TCP. Asked if `asks` says so.
+    /// Whether a member that doesn't respond may be pinged over TCP. Called only if [`asks`](Self::asks) selects it.
     fn allow_tcp_ping(&self, name: &[u8]) -> bool {
         true
     }

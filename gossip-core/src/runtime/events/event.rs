@@ -23,18 +23,18 @@ pub enum Event {
     },
     /// A pool has a question. It uses the default answer after [`Answer::time_left`].
     Asked {
-        /// Which pool.
+        /// The pool.
         source: Source,
-        /// What it asks.
+        /// The question.
         question: Question,
         /// Use this to reply. Dropping it gives the default answer.
         answer: Answer,
     },
     /// A node logged something; see [`Events::log_sink`](crate::Events::log_sink).
     Logged {
-        /// What was given to [`Events::log_sink`](crate::Events::log_sink).
+        /// The tag given to [`Events::log_sink`](crate::Events::log_sink).
         tag: u64,
-        /// What it logged.
+        /// The log record.
         record: Record,
     },
     /// Events were dropped because the queue was full. Membership changes and `Ended` are never dropped.
@@ -50,7 +50,7 @@ pub enum Event {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct Source {
-    /// What was given to [`Events::delegate`](crate::Events::delegate) or [`Pool::subscribe`](crate::Pool::subscribe).
+    /// The tag given to [`Events::delegate`](crate::Events::delegate) or [`Pool::subscribe`](crate::Pool::subscribe).
     pub tag: u64,
     /// The pool on its node.
     pub pool: PoolId,
@@ -66,7 +66,7 @@ impl Source {
     }
 }
 
-/// What becomes of an entry when there is no room.
+/// What happens to an entry if the queue is full.
 pub(crate) enum Keep {
     /// It is dropped.
     IfRoom,

@@ -1,4 +1,4 @@
-//! The delegate that leaves everything to an event queue.
+//! The delegate and the log sink that fill an event queue.
 
 use std::sync::Arc;
 

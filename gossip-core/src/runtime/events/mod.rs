@@ -1,11 +1,11 @@
-//! The way of an event from a driver to the application.
+//! How an event gets from a driver to the application.
 //!
 //! ```text
 //!   driver --> subscribers --+--> subscriber --> queue (Events)      the application takes events
 //!                            +--> callbacks  --> delegate            a callback thread delivers them
 //! ```
 //!
-//! On both ways, pending events are kept in a `backlog`, and `event` says which are dropped or merged.
+//! On both paths, pending events are kept in a `backlog`, and `event` says which are dropped or merged.
 
 pub(crate) mod answer;
 pub(crate) mod backlog;

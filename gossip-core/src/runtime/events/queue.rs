@@ -37,10 +37,10 @@ pub(crate) struct EventsState {
     waker: Option<Arc<Waker>>,
 }
 
-/// A function of the program's, called after something was queued.
+/// A function of the program that is called after something was queued.
 pub(crate) struct Waker {
     call: Box<dyn Fn() + Send + Sync>,
-    /// Whether it has to be called: by one thread at a time.
+    /// Whether a call is due. Only one callback thread calls it at a time.
     pub(crate) due: SerialQueue<bool>,
 }
 
@@ -108,8 +108,8 @@ impl Events {
     /// # let events = Events::new(1024);
     /// # node.register_pool(PoolConfig::local(1), Some(events.delegate(0, Asks::default())))?;
     /// # node.start()?;
-    /// let mut told = events.stream().filter(|event| std::future::ready(matches!(event, Event::Told { .. })));
-    /// println!("{:?}", told.next().await);
+    /// let mut notices = events.stream().filter(|event| std::future::ready(matches!(event, Event::Told { .. })));
+    /// println!("{:?}", notices.next().await);
     /// # Ok(())
     /// # }
     /// ```
@@ -134,7 +134,7 @@ impl Events {
         self.end().into_iter().for_each(|waker| waker.call());
     }
 
-    /// The same, but leaves it to the caller to call the waker.
+    /// Like `close`, but returns the waker instead of calling it.
     pub(crate) fn end(&self) -> Option<Arc<Waker>> {
         let (tasks, waker) = self.state.end(|state| {
             let tasks = put_results(&mut state.queue, state.calls.cancel(None));
@@ -145,7 +145,7 @@ impl Events {
         waker
     }
 
-    /// Whether it has been closed.
+    /// Whether the queue has been closed.
     pub fn is_closed(&self) -> bool {
         self.state.look(|state| state.queue.is_closed())
     }
@@ -158,8 +158,8 @@ impl Events {
     }
 
     /// Sets a function that wakes your event loop when an event is queued or the queue is closed. It runs with no lock
-    /// held, on a callback thread or the thread that calls `close` or `cancel`, and should do no other work. If events
-    /// are already queued, it is called at once.
+    /// held, on a callback thread, the log thread or the thread that calls `close` or `cancel`, and should do no other
+    /// work. If events are already queued, it is called at once.
     pub fn set_waker(&self, waker: impl Fn() + Send + Sync + 'static) {
         let waker = Waker::new(waker);
         let (waits, replaced) = self.state.put(|state| {
@@ -174,13 +174,12 @@ impl Events {
 
     /// Drops a temporary reference. If it was the last one, the returned waker frees the queue: that drops the
     /// program's waker, which must not happen on a network thread.
-    pub(crate) fn let_go(self: Arc<Self>) -> Option<Arc<Waker>> {
+    pub(crate) fn release(self: Arc<Self>) -> Option<Arc<Waker>> {
         let last = Mutex::new(Some(Arc::into_inner(self)?));
         Some(Waker::new(move || drop(last.lock().take())))
     }
 
-    /// Puts something in under one lock. The waker is to be called afterwards, on a thread that may run code
-    /// of the program.
+    /// Changes the queue under one lock. Call the returned waker afterwards, on a thread that may run application code.
     pub(crate) fn fill<T>(&self, fill: impl FnOnce(&mut Backlog) -> T) -> (T, Option<Arc<Waker>>) {
         self.change(|queue, _| fill(queue))
     }
@@ -197,7 +196,7 @@ impl Events {
     }
 }
 
-/// Puts in the results of calls. Their tasks are to be dropped without the lock of the queue.
+/// Queues the results of calls. Drop the returned tasks after releasing the queue's lock.
 pub(crate) fn put_results(queue: &mut Backlog, ended: Vec<Ended>) -> Vec<Option<Call>> {
     let put = |(result, task)| {
         queue.push(Event::Result(result));

@@ -1,4 +1,4 @@
-//! An event queue, and what a pool puts into it.
+//! The subscription of an event queue to a pool.
 
 use std::mem;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -36,10 +36,10 @@ use crate::runtime::events::queue::{Events, Waker};
 pub struct SubscribeOptions {
     /// The events to queue. The end of the pool is reported only with [`EventKind::Ended`].
     pub kinds: EventKinds,
-    /// Comes back with each event, as [`Source::tag`].
+    /// Returned with each event, as [`Source::tag`].
     pub tag: u64,
-    /// Begins with an event [`Joined`](Notice::Joined) for each present member, and with
-    /// [`Isolated`](Notice::Isolated) if this node reaches no other.
+    /// The queue first receives [`Joined`](Notice::Joined) for each current member, and [`Isolated`](Notice::Isolated)
+    /// if this node is isolated.
     pub with_members: bool,
     /// The queue is [closed](Events::close) when the pool ends.
     pub closes_queue: bool,
@@ -48,13 +48,13 @@ pub struct SubscribeOptions {
 /// Numbers the subscribers of this process.
 static SUBSCRIBERS: AtomicU64 = AtomicU64::new(0);
 
-/// An event queue that a pool fills itself.
+/// An event queue that a pool fills directly.
 #[derive(Debug, Clone)]
 pub struct Subscriber {
     /// Weak, so that the queue is freed with the program's last handle.
     events: Weak<Events>,
     pub(crate) options: SubscribeOptions,
-    /// The questions that are put into it.
+    /// The questions to queue.
     pub(crate) asks: Asks,
     /// It stays subscribed after its queue is closed, so that later events are counted as dropped.
     pub(crate) stays: bool,
@@ -63,7 +63,7 @@ pub struct Subscriber {
 
 pub(crate) struct PendingNotice {
     pub(crate) notice: Notice,
-    /// For a message whose sender waits: its exchange, and whether a queue has taken it.
+    /// For a message whose sender waits: its exchange, and whether a queue has accepted it.
     pub(crate) verdict: Option<(ExchangeId, Verdict)>,
 }
 
@@ -74,7 +74,7 @@ impl From<Notice> for PendingNotice {
 }
 
 impl Subscriber {
-    /// Puts events into `events` as `options` say, and the questions that `asks` names.
+    /// Fills `events` with the events that `options` selects and the questions that `asks` selects.
     pub fn new(events: Arc<Events>, options: SubscribeOptions, asks: Asks) -> Self {
         Self {
             events: Arc::downgrade(&events),
@@ -107,7 +107,7 @@ impl Subscriber {
         let filled = self.fill(|queue| {
             for PendingNotice { notice, verdict } in told {
                 if let Notice::Overflow { dropped } = notice {
-                    queue.tell_dropped(*dropped);
+                    queue.report_dropped(*dropped);
                     continue;
                 }
                 let notice = if is_last { mem::replace(notice, Notice::Ended) } else { notice.clone() };
@@ -125,7 +125,7 @@ impl Subscriber {
         filled.unwrap_or_default()
     }
 
-    /// Puts in a question; if there is no room or no queue, its answer is dropped, which gives the default.
+    /// Queues a question. If the queue is full or gone, the question gets its default answer.
     pub(crate) fn ask(&self, pool: PoolId, question: Question, answer: Answer) -> Option<Arc<Waker>> {
         let source = self.source(pool);
         self.fill(|queue| queue.push(Event::Asked { source, question, answer }))?.1
@@ -135,10 +135,10 @@ impl Subscriber {
     pub(crate) fn end(&self) -> Option<Arc<Waker>> {
         let events = self.events.upgrade()?;
         let waker = events.end();
-        events.let_go().or(waker)
+        events.release().or(waker)
     }
 
-    /// Whether the program has let go of the queue.
+    /// Whether the program has dropped the queue.
     pub(crate) fn is_abandoned(&self) -> bool {
         self.events.strong_count() == 0
     }
@@ -152,7 +152,7 @@ impl Subscriber {
     fn fill<T>(&self, fill: impl FnOnce(&mut Backlog) -> T) -> Option<(T, Option<Arc<Waker>>)> {
         let events = self.events.upgrade()?;
         let (filled, waker) = events.fill(fill);
-        Some((filled, events.let_go().or(waker)))
+        Some((filled, events.release().or(waker)))
     }
 
     fn source(&self, pool: PoolId) -> Source {

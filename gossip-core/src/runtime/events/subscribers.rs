@@ -32,7 +32,7 @@ impl Subscribers {
         list.push(subscriber);
     }
 
-    /// The kinds of events that one of them wants.
+    /// The kinds of events that any subscriber wants.
     pub(crate) fn wants(&self) -> EventKinds {
         let list = self.list.lock();
         list.iter().fold(EventKinds::NONE, |wants, subscriber| wants.union(subscriber.options.kinds))
@@ -56,7 +56,7 @@ impl Subscribers {
         callbacks.tell(told);
     }
 
-    /// Asks the one that answers questions; without one, the delegate.
+    /// Passes a question to the queue that answers questions, or else to the delegate.
     pub(crate) fn ask(&self, pool: PoolId, question: Question, answer: Answer, callbacks: &Arc<Callbacks>) {
         let list = self.list.lock();
         match list.iter().find(|subscriber| subscriber.asks != Asks::default()) {
@@ -100,6 +100,6 @@ mod tests {
 
         (0..10).for_each(|_| pool.subscribe(&Events::new(1), SubscribeOptions::default()).unwrap());
 
-        assert_eq!(pool.shared().subscribers.list.lock().len(), 1, "that of the last one");
+        assert_eq!(pool.shared().subscribers.list.lock().len(), 1, "only the last queue is left");
     }
 }

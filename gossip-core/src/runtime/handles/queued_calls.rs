@@ -136,6 +136,6 @@ impl ResultSlot {
         });
         let waker = waker.filter(|_| !tasks.is_empty());
         drop(tasks);
-        events.let_go().or(waker).into_iter().for_each(|waker| self.pool.shared().callbacks.wake(waker));
+        events.release().or(waker).into_iter().for_each(|waker| self.pool.shared().callbacks.wake(waker));
     }
 }

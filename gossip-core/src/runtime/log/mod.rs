@@ -4,9 +4,8 @@
 //!   any task or call --tracing--> Collector --> queue, bounded --> thread "gossip-log" --> sink
 //! ```
 //!
-//! A thread that logs never waits: what finds the queue full is counted, and told before the
-//! next record. The thread exists from the first sink to the end of the node. It holds no
-//! lock while the sink runs.
+//! A thread that logs never waits. If the queue is full, the record is dropped, and the sink is told the number before
+//! its next record. The log thread runs from the first sink to the shutdown, and holds no lock while the sink runs.
 
 pub(crate) mod record;
 
@@ -35,13 +34,13 @@ pub use crate::runtime::log::record::{LogLevel, Record};
 use crate::runtime::threads::callers::{CallbackSite, is_within, within};
 use crate::runtime::threads::wait_group::WaitGroup;
 
-/// Records that wait for the sink.
+/// The limit on queued records.
 const WAITING_MAX: usize = 1024;
 
 /// How long a shutdown keeps delivering queued records.
 const FLUSH_TIME: Duration = Duration::from_secs(1);
 
-/// A sink that runs for longer after that is worth a warning.
+/// If the sink still runs this long afterwards, a warning goes to stderr.
 const LONG: Duration = Duration::from_secs(2);
 
 /// A sink receives only this crate's records.
@@ -60,10 +59,10 @@ pub struct LogStats {
 }
 
 pub(crate) struct Log {
-    /// What happens to the node as a whole is logged in here.
+    /// The scope for records that concern no single pool.
     pub(crate) scope: Scope,
     outlet: Arc<Outlet>,
-    /// The collector while there is a sink. Held while that changes.
+    /// The collector, if there is a sink. The lock is held while the sink is changed.
     collector: Mutex<Option<Dispatch>>,
     /// The program has not called `set_log`.
     is_default: AtomicBool,
@@ -73,7 +72,7 @@ pub(crate) struct Log {
 /// A function that receives log records, one at a time, on a thread of the node.
 pub type LogSink = Arc<dyn Fn(&Record) + Send + Sync>;
 
-/// The way from those who log to the sink.
+/// Carries records from the threads that log to the sink.
 struct Outlet {
     place: CallbackSite,
     /// Writes records to stderr at once, instead of queueing them for a sink.
@@ -90,8 +89,8 @@ struct Outlet {
 #[derive(Default)]
 struct LogState {
     waiting: VecDeque<Record>,
-    /// Dropped since it was told last.
-    untold: u64,
+    /// Records dropped since the last report.
+    unreported: u64,
     sink: Option<LogSink>,
     has_thread: bool,
     end: LogEnd,
@@ -101,7 +100,7 @@ struct LogState {
 enum LogEnd {
     #[default]
     NotYet,
-    /// As soon as nothing waits any more.
+    /// When the queue is empty.
     Drained,
     Now,
 }
@@ -129,7 +128,7 @@ impl Log {
 
     /// Logs to `sink` from now on; without one, to the program's subscriber.
     pub(crate) fn set(&self, level: LogLevel, mut sink: Option<LogSink>) -> Result<(), Error> {
-        // Released before the old sink, or a refused one, is dropped: that runs code of the application.
+        // The lock is released before an old or refused sink is dropped, which runs application code.
         let mut collector = lock(&self.collector);
         let has_sink = sink.is_some();
         self.put(if has_sink { level } else { LogLevel::Off }, &mut sink)?;
@@ -148,10 +147,9 @@ impl Log {
         Ok(())
     }
 
-    /// Ends the log; false if the sink is still being called at `deadline`. Afterwards it
-    /// is called no more, and has been let go.
+    /// Closes the log and drops the sink. Returns false if the sink is still running at `deadline`.
     pub(crate) fn close(&self, clock: Clock, deadline: Time) -> bool {
-        // From now on no sink is taken, so no collector comes back.
+        // From now on `set` refuses sinks, so no new collector can appear.
         self.outlet.end(LogEnd::Drained);
         self.forget(lock(&self.collector).take());
         if self.wait_group.wait(clock, deadline.min(clock.now() + FLUSH_TIME)) {
@@ -176,7 +174,7 @@ impl Log {
         LogStats { delivered: delivered.get(), dropped: dropped.get(), panics: panics.get() }
     }
 
-    /// Exchanges the sink for the old one; refuses one that comes too late.
+    /// Swaps `sink` with the current one. Refuses a sink after the log has been closed.
     fn put(&self, level: LogLevel, sink: &mut Option<LogSink>) -> Result<(), Error> {
         let mut state = lock(&self.outlet.state);
         if sink.is_some() && state.end != LogEnd::NotYet {
@@ -192,9 +190,9 @@ impl Log {
             state.has_thread = true;
         }
         if sink.is_none() {
-            state.untold = 0;
+            state.unreported = 0;
         }
-        // What waited and is below the new level is dropped.
+        // Drop queued records that the new level excludes.
         self.outlet.level.store(level as u8, Relaxed);
         let waited = state.waiting.len();
         state.waiting.retain(|record| self.outlet.admits(record.level));
@@ -203,7 +201,7 @@ impl Log {
         Ok(())
     }
 
-    /// Without a collector nothing is asked any more whether it is to be logged.
+    /// Removes the collector, so that `tracing` can disable its call sites again.
     fn forget(&self, collector: Option<Dispatch>) {
         let Some(collector) = collector else { return };
         self.scope.set_sink(None);
@@ -227,25 +225,25 @@ impl Outlet {
         }
     }
 
-    /// Tells the sink what waits, until the end.
+    /// Passes queued records to the sink until the log is closed.
     fn run(&self) {
         while let Some((record, sink)) = self.next() {
-            let sunk = self.marked(move || {
+            let result = self.guarded(move || {
                 sink(&record);
                 drop(sink);
             });
-            match sunk {
+            match result {
                 Ok(()) => self.delivered.raise(),
                 Err(()) => self.panics.raise(),
             }
         }
         let sink = lock(&self.state).sink.take();
-        if self.marked(move || drop(sink)).is_err() {
+        if self.guarded(move || drop(sink)).is_err() {
             self.panics.raise();
         }
     }
 
-    /// Waits for the next record; with the sink that gets it.
+    /// Waits for the next record, and returns it with the current sink.
     fn next(&self) -> Option<(Record, LogSink)> {
         let mut state = lock(&self.state);
         loop {
@@ -255,8 +253,8 @@ impl Outlet {
             }
             if let Some(sink) = &state.sink {
                 let sink = Arc::clone(sink);
-                if state.untold > 0 {
-                    return Some((missing(std::mem::take(&mut state.untold)), sink));
+                if state.unreported > 0 {
+                    return Some((overflow_record(std::mem::take(&mut state.unreported)), sink));
                 }
                 if let Some(record) = state.waiting.pop_front() {
                     return Some((record, sink));
@@ -270,7 +268,7 @@ impl Outlet {
     }
 
     /// Runs application code and catches its panic.
-    fn marked(&self, action: impl FnOnce()) -> Result<(), ()> {
+    fn guarded(&self, action: impl FnOnce()) -> Result<(), ()> {
         within(self.place, || catch_unwind(AssertUnwindSafe(action))).map_err(drop)
     }
 
@@ -279,12 +277,12 @@ impl Outlet {
             return write_to_stderr(&record.to_string());
         }
         let mut state = lock(&self.state);
-        // The level may have changed since it was asked for.
+        // The level may have changed since it was checked.
         if state.sink.is_none() || state.end != LogEnd::NotYet || !self.admits(record.level) {
             return;
         }
         if state.waiting.len() >= WAITING_MAX {
-            state.untold += 1;
+            state.unreported += 1;
             self.dropped.raise();
             return;
         }
@@ -298,11 +296,11 @@ impl Outlet {
     }
 
     fn wants(&self, metadata: &Metadata<'_>) -> bool {
-        let is_ours = metadata.target().strip_prefix(CRATE).is_some_and(|rest| {
-            // Not a crate whose name merely begins like ours.
+        let is_this_crate = metadata.target().strip_prefix(CRATE).is_some_and(|rest| {
+            // Not a crate whose name merely begins like this one's.
             rest.is_empty() || rest.starts_with("::")
         });
-        is_ours && !metadata.is_span() && self.admits(LogLevel::from(*metadata.level()))
+        is_this_crate && !metadata.is_span() && self.admits(LogLevel::from(*metadata.level()))
     }
 
     fn admits(&self, level: LogLevel) -> bool {
@@ -338,13 +336,13 @@ fn write_to_stderr(text: &str) {
     let mut ready = [PollFd::new(&output, PollFlags::OUT)];
     let is_polled = poll(&mut ready, Some(&Timespec { tv_sec: 0, tv_nsec: 0 })).is_ok();
     if is_polled && has_stderr() && ready[0].revents() == PollFlags::OUT {
-        // Not by the standard library: the sink may hold its lock.
+        // Not through the standard library, whose lock on stderr the sink may hold.
         let _ = rustix::io::write(&output, line.as_bytes());
     }
 }
 
 /// The record that reports dropped records.
-fn missing(count: u64) -> Record {
+fn overflow_record(count: u64) -> Record {
     Record {
         level: LogLevel::Warn,
         target: module_path!(),
@@ -355,8 +353,7 @@ fn missing(count: u64) -> Record {
     }
 }
 
-/// The subscriber of a node's threads while it has a sink. Spans carry only what a sink
-/// knows already, so there are none.
+/// The subscriber of a node's threads while the node has a sink. It ignores spans, which would add nothing.
 struct Collector(Arc<Outlet>);
 
 impl Subscriber for Collector {
@@ -374,7 +371,7 @@ impl Subscriber for Collector {
     }
 
     fn event(&self, event: &Event<'_>) {
-        // What a sink causes in its own thread would come back to it for ever.
+        // Records that the sink causes on its own thread would loop for ever.
         if self.0.wants(event.metadata()) && !is_within(self.0.place) {
             self.0.push(Record::of(event, current_pool(), Clock::wall()));
         }

@@ -1,4 +1,4 @@
-//! What a log sink is given: levels and records.
+//! Log levels and records.
 
 use std::fmt::{self, Write};
 use std::str::FromStr;
@@ -16,11 +16,11 @@ use crate::swim::line::is_unfit;
 pub enum LogLevel {
     /// Nothing.
     Off,
-    /// A pool or the node cannot go on.
+    /// A bug has stopped a pool, or a C callback has failed.
     Error,
-    /// An operator should act; the field `hint` says how. Each at most once a minute.
+    /// An operator should act; the field `hint` says how. Each warning appears at most once a minute.
     Warn,
-    /// The life of the node and its pools.
+    /// Starts, joins, leaves, key changes and shutdowns.
     #[default]
     Info,
     /// Each event: a member joined, a message was refused.
@@ -76,16 +76,15 @@ impl From<Level> for LogLevel {
     }
 }
 
-/// One line of the log. `Display` writes level, target, message, pool and fields on one
-/// line, without the time.
+/// One line of the log. `Display` writes the level, target, message, pool and fields, but not the time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Record {
-    /// How important it is; never `Off`.
+    /// The level; never `Off`.
     pub level: LogLevel,
     /// The module that logged it, as a Rust path.
     pub target: &'static str,
-    /// What happened: a short text that is always the same for the same thing.
+    /// A short, constant text that says what happened.
     pub message: String,
     /// The details as `key=value`, separated by spaces. Values are quoted and escaped if they contain spaces,
     /// quotes, control characters or marks of the writing direction, so that the name of a member can neither
@@ -144,7 +143,7 @@ impl fmt::Display for Record {
     }
 }
 
-/// Fields as text. What is text already is not quoted twice.
+/// Converts fields to text, without quoting strings twice.
 impl Visit for Record {
     fn record_str(&mut self, field: &Field, value: &str) {
         self.add(field.name(), value);

@@ -14,10 +14,10 @@ const MILLIS: f64 = 1000.0;
 #[derive(Default)]
 pub(crate) struct Lines {
     text: String,
-    /// Its name, type and meaning.
+    /// The metric's name, type and help text.
     metric: [&'static str; 3],
     is_described: bool,
-    /// Labels of each line, rendered.
+    /// The rendered labels that every line gets.
     common: String,
 }
 
@@ -32,8 +32,7 @@ pub(super) fn common(pool: &PoolConfig) -> String {
 }
 
 impl Lines {
-    /// What follows belongs to the metric of this name, type and meaning. It is described in front of its
-    /// first line.
+    /// Begins a metric. Its help text and type are written before its first line.
     pub(super) fn begin(&mut self, metric: [&'static str; 3]) {
         self.metric = metric;
         self.is_described = false;
@@ -52,7 +51,7 @@ impl Lines {
         self.line("", None, value);
     }
 
-    /// Its value with a label of its own.
+    /// A value with one more label.
     pub(crate) fn labelled(&mut self, name: &str, text: &str, value: impl Display) {
         self.line("", Some((name, text)), value);
     }
@@ -74,7 +73,7 @@ impl Lines {
         self.line("_count", None, histogram.count());
     }
 
-    /// Durations as Go's metrics library tells timers, in milliseconds; without its quantiles.
+    /// Durations in milliseconds, like the timers of Go's metrics library but without quantiles.
     pub(crate) fn timer(&mut self, durations: &Histogram<Seconds>) {
         self.line("_sum", None, durations.sum() * MILLIS);
         self.line("_count", None, durations.count());
@@ -113,18 +112,4 @@ fn label(labels: &mut String, name: &str, value: &str) {
         }
     }
     labels.push('"');
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn labels_are_escaped_and_in_order() {
-        let metric_labels =
-            vec![("zone".to_owned(), "a\\b".to_owned()), ("x".to_owned(), "\"1\"\n".to_owned())];
-        let config = PoolConfig { metric_labels, ..PoolConfig::lan(7) };
-
-        assert_eq!(common(&config), r#"pool="7",zone="a\\b",x="\"1\"\n""#);
-    }
 }

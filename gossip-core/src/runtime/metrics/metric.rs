@@ -1,4 +1,4 @@
-//! What is known of a metric.
+//! The description of a metric.
 
 use crate::net::port::PortQueues;
 use crate::net::stats::PortStats;
@@ -29,12 +29,12 @@ pub enum MetricKind {
     Gauge,
     /// Samples in buckets.
     Histogram,
-    /// Samples of which only number and sum are told: a timer of memberlist's.
+    /// Only the count and sum of samples, like a timer of memberlist.
     Summary,
 }
 
 impl MetricKind {
-    /// The word for it in the text.
+    /// The name of the type in the Prometheus text.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Counter => "counter",
@@ -58,8 +58,8 @@ pub(super) struct PortReport {
     pub(super) queues: PortQueues,
 }
 
-/// A row of the table: what it is read from, type, name, field, meaning. With `by` it has a line for each
-/// field, or for what a function gives, under a label of that name.
+/// A row of the table: source, type, name, field and help text. With `by`, the metric has that label, and one line for
+/// each listed field or each value that a function returns.
 macro_rules! metric {
     (pool $kind:ident $name:ident by $label:ident = $values:ident, $help:literal) => {
         metric!(@ $kind $name ["pool", stringify!($label)] $help, Pool(|pool, lines| {

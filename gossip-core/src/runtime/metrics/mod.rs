@@ -1,10 +1,8 @@
-//! The metrics as text for Prometheus, made of one table.
+//! The metrics as text for Prometheus, generated from one table.
 //!
-//! [`table`] says of each metric its name, its type, what it means and
-//! where its values come from; `text` goes through it once, so that each metric is
-//! described once and its lines stand together. memberlist's own metrics have the names that
-//! its Prometheus sink gives them in Go, so that dashboards made for it work; all others are
-//! named as Prometheus wants it. `docs/metrics.md` is made of the same table.
+//! [`table`] lists the name, type, help text and source of each metric. `docs/metrics.md` is generated from it too.
+//! memberlist's own metrics have the names that its Prometheus sink gives them, so that existing dashboards work. All
+//! others follow the conventions of Prometheus.
 
 mod lines;
 mod metric;
@@ -28,7 +26,7 @@ pub(crate) async fn text(port: Option<&Port>, pools: &[Arc<Shared>]) -> String {
     let mut pools = Vec::with_capacity(asked.len());
     for (pool, asked) in asked {
         let answer = async { asked?.answer().await }.await;
-        // A driver that has ended has left its last counters behind.
+        // If the driver has ended, use its last counters.
         let driver_stats = answer.unwrap_or_else(|_| pool.remembered.lock().clone());
         pools.push((lines::common(pool.config.config()), pool.stats(driver_stats)));
     }

@@ -1,6 +1,6 @@
 //! The table of all metrics.
 //!
-//! `metric!` makes most rows: whose it is, its type and name, the field that it shows, and what it means.
+//! `metric!` makes most rows: source, type, name, field and help text.
 
 use crate::pool::exchange::ExchangeError;
 use crate::pool::machine::relay_limits::{OUTBOX_MAX, STORE_MAX};
@@ -13,7 +13,7 @@ pub fn all() -> impl Iterator<Item = &'static Metric> {
     [MEMBERLIST, POOL, PORT].into_iter().flatten()
 }
 
-/// What memberlist measures, under the names that its Prometheus sink makes of its own.
+/// memberlist's metrics, with the names that its Prometheus sink gives them.
 const MEMBERLIST: &[Metric] = &[
     metric!(pool Counter memberlist_udp_sent machine.bytes_sent, "Bytes of datagrams sent, including encryption, label and prefix."),
     metric!(pool Counter memberlist_udp_received machine.bytes_received, "Bytes of datagrams received, without the prefix of the pool."),
@@ -35,7 +35,7 @@ const MEMBERLIST: &[Metric] = &[
     metric!(pool Histogram memberlist_queue_broadcasts machine.broadcast_queue, "Length of the queue of membership updates, sampled every queue_check_interval."),
 ];
 
-/// What else a pool counts.
+/// The other metrics of a pool.
 const POOL: &[Metric] = &[
     metric!(pool Histogram gossip_pool_probe_duration_seconds machine.swim.probe_duration, "Time from the start of a probe until the response, or until the probe failed."),
     metric!(pool Histogram gossip_pool_push_pull_duration_seconds machine.push_pull_duration, "Duration of push/pulls that this node started, including joins."),
@@ -103,7 +103,7 @@ const POOL: &[Metric] = &[
     metric!(pool Gauge gossip_pool_queue_limit_bytes by queue = byte_limits, "Maximum number of bytes in a queue."),
 ];
 
-/// What the port counts.
+/// The metrics of the port.
 const PORT: &[Metric] = &[
     metric!(port Counter gossip_port_datagrams_received_total stats.packets_received, "All datagrams received, including those that were dropped later."),
     metric!(port Counter gossip_port_received_bytes_total stats.bytes_received, "Bytes of these datagrams, including prefixes."),
@@ -195,7 +195,7 @@ fn drops(pool: &PoolStats) -> [(&'static str, u64); 35] {
     ]
 }
 
-/// What waits where, or is under way.
+/// The length of each queue, and the number of running operations.
 fn depths(pool: &PoolStats) -> [(&'static str, u64); 20] {
     let machine = &pool.machine;
     [
@@ -222,7 +222,7 @@ fn depths(pool: &PoolStats) -> [(&'static str, u64); 20] {
     ]
 }
 
-/// The limits of those that have a fixed one.
+/// The limits of the queues that have a fixed one.
 fn limits(pool: &PoolStats) -> [(&'static str, u64); 6] {
     [
         ("inbox", pool.inbox.limit),
@@ -234,7 +234,7 @@ fn limits(pool: &PoolStats) -> [(&'static str, u64); 6] {
     ]
 }
 
-/// The most bytes that wait in those that hold messages.
+/// The limits in bytes of the queues that hold messages.
 fn byte_limits(pool: &PoolStats) -> [(&'static str, u64); 3] {
     [
         ("delegate", pool.delegate_bytes.limit),

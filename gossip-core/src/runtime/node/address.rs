@@ -21,11 +21,11 @@ use crate::swim::node::Member;
 /// Programs filter by log target, so it does not follow the module path.
 const LOG: &str = "gossip_core::runtime::address";
 
-/// How often the address is looked for on this host, and how often that alone wakes the pool.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a pool checks that the host still has its address: while it is busy, and while it is idle.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How long the sources of datagrams stay: routes and addresses change.
+/// How long the source addresses of datagrams are cached. Routes and addresses can change.
 const SOURCE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// How many members' routes are checked to choose a new address.
@@ -77,12 +77,12 @@ pub(crate) struct OwnAddress {
     advertised: NodeAddr,
     bound: Vec<SocketAddr>,
     is_chosen: bool,
-    /// It was chosen for want of a better one, and may lead to no member.
-    is_makeshift: bool,
-    /// It was on this host at the last look; `None` if it never was, as behind NAT.
+    /// The address was chosen because there was no better one. Members may be unable to reach it.
+    is_provisional: bool,
+    /// Whether the host had the address at the last check; `None` if it never had it, as behind NAT.
     is_here: Option<bool>,
-    is_missed: bool,
-    looked: Time,
+    is_loss_logged: bool,
+    checked: Time,
     source: Option<AdvertisedSource>,
     source_until: Time,
 }
@@ -94,16 +94,16 @@ impl OwnAddress {
             advertised,
             bound: bound.to_vec(),
             is_chosen,
-            is_makeshift: is_chosen && (ip.is_loopback() || is_for_guests(ip)),
+            is_provisional: is_chosen && (ip.is_loopback() || is_for_guests(ip)),
             is_here: (is_chosen || is_here(ip)).then_some(true),
-            is_missed: false,
-            looked: now,
+            is_loss_logged: false,
+            checked: now,
             source: AdvertisedSource::new(ip, bound).unwrap_or_default(),
             source_until: Time::ZERO,
         }
     }
 
-    /// The address to send a datagram to `to` from, if the system would take another one.
+    /// The source address for a datagram to `to`, if the system would choose a different one.
     pub(crate) fn source(&mut self, to: SocketAddr) -> Option<IpAddr> {
         self.source.as_mut()?.towards(to)
     }
@@ -120,23 +120,23 @@ impl OwnAddress {
             && let Some(ip) = addr_for_seeds(seeds, &self.bound, Some(self.advertised.ip.ip()))
             && self.change(now, machine, ip)
         {
-            self.is_makeshift = false;
+            self.is_provisional = false;
         }
     }
 
     /// When the next check is due.
     pub(crate) fn due(&self) -> Time {
         let waits_for_network = self.is_chosen && self.advertised.ip.ip().is_loopback();
-        self.looked + if waits_for_network { LOOK_INTERVAL } else { IDLE_INTERVAL }
+        self.checked + if waits_for_network { CHECK_INTERVAL } else { IDLE_INTERVAL }
     }
 
     /// Checks that the host still has the address, and otherwise chooses another or warns. Returns false if no check is
     /// due.
     pub(crate) fn look(&mut self, now: Time, machine: &mut Machine) -> bool {
-        if now.since(self.looked) < LOOK_INTERVAL {
+        if now.since(self.checked) < CHECK_INTERVAL {
             return false;
         }
-        self.looked = now;
+        self.checked = now;
         let ip = self.advertised.ip.ip();
         let (was_here, is_here) = (self.is_here, is_here(ip));
         self.is_here = if is_here { Some(true) } else { was_here.map(|_| false) };
@@ -147,19 +147,19 @@ impl OwnAddress {
             self.source = source;
             self.source_until = now + SOURCE_INTERVAL;
         }
-        if is_back && mem::take(&mut self.is_missed) {
+        if is_back && mem::take(&mut self.is_loss_logged) {
             info!(target: LOG, addr = %self.advertised, "this host has its advertised address again");
         }
         machine.miss_address(self.is_here == Some(false));
-        // An interface that restarts has none for a moment.
+        // Wait for a second check: an interface that restarts has no address for a moment.
         let is_gone = !is_here && was_here == Some(false);
         if self.is_chosen
-            && (is_gone || self.is_makeshift)
+            && (is_gone || self.is_provisional)
             && let Some(ip) = self.best(machine)
             && self.change(now, machine, ip)
         {
-            self.is_makeshift = true;
-        } else if is_gone && !mem::replace(&mut self.is_missed, true) {
+            self.is_provisional = true;
+        } else if is_gone && !mem::replace(&mut self.is_loss_logged, true) {
             let hint = match self.is_chosen {
                 true => "check the network of this host; the node advertises a new address when there is one",
                 false => "restore the address, or change advertise_addr and restart",
@@ -173,8 +173,7 @@ impl OwnAddress {
         true
     }
 
-    /// The address that leads to other members; while all of them are on this host, any that other hosts may
-    /// reach.
+    /// The address that leads to other members. If they are all on this host, any address that other hosts may reach.
     fn best(&self, machine: &Machine) -> Option<IpAddr> {
         let peers = || self.others(machine).map(|member| member.addr()).take(PEERS);
         if peers().any(|peer| !is_here(peer.ip())) {
@@ -209,7 +208,7 @@ impl OwnAddress {
 mod tests {
     use super::*;
 
-    /// The driver would take an overdue check for a pause of the process.
+    /// The driver would mistake an overdue check for a pause of the process.
     #[test]
     fn the_first_check_of_a_pool_that_starts_late_is_not_overdue() {
         let (now, addr) = (Time::ZERO + Duration::from_secs(3600), SocketAddr::from(([127, 0, 0, 1], 7946)));

@@ -1,4 +1,4 @@
-//! The start of a pool's driver, and what follows its end.
+//! Starts a pool's driver, and cleans up after it.
 
 use std::any::Any;
 use std::future::poll_fn;
@@ -23,40 +23,40 @@ const LOG: &str = "gossip_core::runtime::launch";
 pub(crate) fn launch(pool: &Arc<Shared>, mut machine: Machine, runtime: &Handle) {
     let Some(parked) = pool.start(runtime) else { return };
     let Parked { port, control, changes, running } = *parked;
-    // What was published since the machine was made; the rest is in it already.
+    // The program may have published something since the machine was created.
     for change in changes.into_values() {
         if let Err(error) = change(&mut machine) {
             pool.site.scope.enter(
-                || warn!(target: LOG, %error, hint = "publish less, see the error", "a state or ack payload is too large and is not sent"),
+                || warn!(target: LOG, %error, hint = "make it smaller; the error gives the limit", "a state or ack payload is too large and is not sent"),
             );
         }
     }
     pool.publish(&machine);
     let _runtime = runtime.enter();
-    // In a place of its own: each task that it passes through would otherwise have room for it.
+    // Boxed, or each future that wraps it would reserve room for it.
     let driver = Box::new(Driver::new(machine, Arc::clone(pool), control, port, pool.site.port.sender()));
     runtime.spawn(pool.site.scope.clone().run(supervise(Arc::clone(pool), driver, running)));
 }
 
-/// Runs the driver, and ends what is around it.
+/// Runs the driver, then ends the pool's callbacks and event queues.
 async fn supervise(pool: Arc<Shared>, mut driver: Box<Driver>, running: WaitGuard) {
-    tell_of_the_start(&pool);
-    let defect = unpanicked(driver.run()).await.err().map(describe);
-    if let Some(text) = &defect {
+    log_start(&pool);
+    let bug = catch_panic(driver.run()).await.err().map(describe);
+    if let Some(text) = &bug {
         let hint = "report this bug, then shut the pool down and register it again";
         error!(target: LOG, text, hint, "a bug in the library stopped the pool");
     } else {
         info!(target: LOG, "pool ended");
     }
-    pool.end(defect);
-    // Those who wait for it find out why it has ended.
+    pool.end(bug);
+    // Only now, so that waiting callers find the reason for the end.
     drop(driver);
     drop(pool);
     drop(running);
 }
 
-/// Runs `future` to its end or to a panic, whose payload is the error.
-async fn unpanicked<T>(future: impl Future<Output = T>) -> Result<T, Box<dyn Any + Send>> {
+/// Runs `future`. If it panics, the payload is the error.
+async fn catch_panic<T>(future: impl Future<Output = T>) -> Result<T, Box<dyn Any + Send>> {
     let mut future = pin!(future);
     poll_fn(|context| match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context))) {
         Ok(polled) => polled.map(Ok),
@@ -65,7 +65,7 @@ async fn unpanicked<T>(future: impl Future<Output = T>) -> Result<T, Box<dyn Any
     .await
 }
 
-fn tell_of_the_start(pool: &Shared) {
+fn log_start(pool: &Shared) {
     let config = pool.config.config();
     let (addr, is_encrypted) = (pool.site.identity.addr, !config.keyring.is_empty());
     info!(target: LOG, %addr, framing = ?config.framing, encrypted = is_encrypted, "pool started");

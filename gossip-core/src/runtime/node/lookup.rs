@@ -23,23 +23,23 @@ use crate::runtime::entropy;
 use crate::runtime::error::{Error, SeedError};
 use crate::runtime::view::View;
 
-/// How many addresses of one seed are tried. If none of so many responds, more won't help.
+/// How many addresses of one seed are tried. If none of these responds, more won't help.
 pub const ADDRS_PER_SEED: usize = 64;
 
-/// A join that has reached another member waits no longer for names.
+/// Once a join has reached another member, it waits only this long for names to resolve.
 pub(crate) const LOOKUP_GRACE: Duration = Duration::from_secs(2);
 
 /// Addresses that are found within this time are joined together.
 const SOON: Duration = Duration::from_millis(50);
 
-/// How the names given to a pool are looked up.
+/// The settings and members with which a pool resolves names.
 #[derive(Debug)]
 pub(crate) struct Lookup {
     /// The bound port, not the advertised one, as in memberlist.
     pub(crate) default_port: u16,
     /// The addresses of this node.
     pub(crate) bound: Vec<SocketAddr>,
-    /// The file whose name servers are asked; without one the system is.
+    /// A `resolv.conf` file. Without it, the system's resolver is used.
     pub(crate) dns_config: Option<String>,
     pub(crate) members: Arc<View>,
 }
@@ -53,57 +53,51 @@ impl Lookup {
         [text, text.trim()].iter().find_map(|name| self.members.find(name.as_bytes())).map(Target::from)
     }
 
-    /// Looks up `endpoint`: of several addresses the first that this node has a socket for. A lookup that takes
-    /// longer than `patience` is given up; dropped, it ends.
-    pub(crate) async fn find(&self, endpoint: Endpoint, patience: Duration) -> Result<Target, Error> {
-        let addrs = endpoint.lookup(self.dns_config.as_deref(), patience).await?;
+    /// Resolves `endpoint` to its first address for which this node has a socket. Dropping the future cancels that.
+    pub(crate) async fn find(&self, endpoint: Endpoint, timeout: Duration) -> Result<Target, Error> {
+        let addrs = endpoint.lookup(self.dns_config.as_deref(), timeout).await?;
         let reachable = |addr: &&SocketAddr| self.bound.iter().any(|bound| bound.is_ipv4() == addr.is_ipv4());
-        // There is one at least.
+        // A successful lookup has at least one address.
         let addr = addrs.iter().find(reachable).unwrap_or(&addrs[0]);
         Ok(Target { name: endpoint.name, addr: *addr })
     }
 
-    /// Looks up seeds, all at once; one that takes longer than `patience` has failed. With `by_name`, a seed that
+    /// Resolves all seeds at once, each within `timeout`. With `by_name`, a seed that
     /// does not resolve may be a member. DNS comes first because it knows earlier where a restarted host is.
-    pub(crate) fn seeds(&self, seeds: Vec<String>, patience: Duration, by_name: bool) -> Lookups {
+    pub(crate) fn seeds(&self, seeds: Vec<String>, timeout: Duration, by_name: bool) -> Lookups {
         let (mut tasks, default_port) = (JoinSet::new(), self.default_port);
         for (index, seed) in seeds.iter().cloned().enumerate() {
             let (dns_config, member) =
                 (self.dns_config.clone(), by_name.then(|| self.member(&seed)).flatten());
             tasks.spawn(async move {
                 // Leave time to reach the member.
-                let patience = if member.is_some() { LOOKUP_GRACE.min(patience / 2) } else { patience };
-                let result = resolve(&seed, default_port, dns_config.as_deref(), patience).await;
-                (
-                    index,
-                    result.or_else(|error| {
-                        member.map(|member| vec![member]).ok_or_else(|| unfound(seed, &error))
-                    }),
-                )
+                let timeout = if member.is_some() { LOOKUP_GRACE.min(timeout / 2) } else { timeout };
+                let result = resolve(&seed, default_port, dns_config.as_deref(), timeout).await;
+                let to_member =
+                    |error| member.map(|member| vec![member]).ok_or_else(|| unresolved(seed, &error));
+                (index, result.or_else(to_member))
             });
         }
         let open = seeds.into_iter().enumerate().collect();
-        Lookups { tasks, open, finds: Vec::new(), resolved: Resolved::default() }
+        Lookups { tasks, open, results: Vec::new(), resolved: Resolved::default() }
     }
 }
 
-/// Seeds that are being looked up, in tasks that end with this. A name whose server does not answer holds up no
-/// other seed.
+/// Running lookups of seeds. Each has its own task, so a slow name delays no other seed. Dropping this cancels them.
 #[derive(Debug)]
 pub(crate) struct Lookups {
-    tasks: JoinSet<Find>,
-    /// Seeds whose task has not ended, by their place.
+    tasks: JoinSet<SeedResult>,
+    /// Seeds whose task has not ended, by index.
     open: BTreeMap<usize, String>,
-    /// Not in `resolved` yet.
-    finds: Vec<Find>,
+    /// Results that are not in `resolved` yet.
+    results: Vec<SeedResult>,
     pub(crate) resolved: Resolved,
 }
 
 impl Lookups {
-    /// The addresses that were found since the last call, perhaps none; `None` after all seeds. The future may be
-    /// dropped and made again.
+    /// The addresses found since the last call, which may be none, or `None` after the last seed. It is cancel-safe.
     pub(crate) async fn next(&mut self) -> Result<Option<Vec<Target>>, Error> {
-        if self.finds.is_empty() {
+        if self.results.is_empty() {
             match self.tasks.join_next().await {
                 Some(find) => self.take(find)?,
                 None => return Ok(None),
@@ -120,52 +114,52 @@ impl Lookups {
                 () = &mut soon => break,
             }
         }
-        self.resolved.add(mem::take(&mut self.finds)).map(Some)
+        self.resolved.add(mem::take(&mut self.results)).map(Some)
     }
 
-    fn take(&mut self, find: Result<Find, JoinError>) -> Result<(), Error> {
+    fn take(&mut self, find: Result<SeedResult, JoinError>) -> Result<(), Error> {
         // A task is lost only when the node ends.
         let find = find.map_err(|_| Error::Closed)?;
         self.open.remove(&find.0);
-        self.finds.push(find);
+        self.results.push(find);
         Ok(())
     }
 
-    /// Ends all lookups: seeds that have no address yet have failed.
+    /// Cancels all lookups. Seeds that have no address yet count as failed.
     pub(crate) fn give_up(&mut self) {
         self.tasks = JoinSet::new();
         let late = |(index, seed)| {
             let reason = format!("no address within {LOOKUP_GRACE:?}");
             (index, Err(SeedError { seed, reason, exchange: Some(ExchangeError::Timeout) }))
         };
-        self.finds.extend(mem::take(&mut self.open).into_iter().map(late));
+        self.results.extend(mem::take(&mut self.open).into_iter().map(late));
     }
 
-    /// Whether nothing is looked up any more.
+    /// Whether all results have been returned.
     pub(crate) fn are_done(&self) -> bool {
-        self.tasks.is_empty() && self.finds.is_empty()
+        self.tasks.is_empty() && self.results.is_empty()
     }
 }
 
-/// The place of a seed among the others, and its addresses.
-type Find = (usize, Result<Vec<Target>, SeedError>);
+/// The index of a seed, and its addresses.
+type SeedResult = (usize, Result<Vec<Target>, SeedError>);
 
-/// A seed without an address, and whether the time was up.
-fn unfound(seed: String, error: &NetError) -> SeedError {
+/// The error for a seed that did not resolve.
+fn unresolved(seed: String, error: &NetError) -> SeedError {
     let is_late = error.io_kind() == Some(ErrorKind::TimedOut);
     SeedError { seed, reason: error.to_string(), exchange: is_late.then_some(ExchangeError::Timeout) }
 }
 
-/// What became of the names of the seeds.
+/// The results of resolving seeds.
 #[derive(Debug, Default)]
 pub(crate) struct Resolved {
-    /// Every address, each once; those that were found together in the order of their seeds.
+    /// All addresses, without duplicates. Addresses that were found together are in the order of their seeds.
     pub(crate) targets: Vec<Target>,
     /// Seeds without an address.
     pub(crate) failed: Vec<SeedError>,
     /// Addresses beyond [`ADDRS_PER_SEED`].
     untried: usize,
-    /// More may be found: these are only to be joined for now.
+    /// Other lookups are still running, so these addresses don't replace the known seeds.
     pub(crate) is_partial: bool,
 }
 
@@ -175,13 +169,13 @@ impl Resolved {
         Self { targets, is_partial: true, ..Self::default() }
     }
 
-    /// Adds what was found, and gives back the new addresses.
-    fn add(&mut self, mut finds: Vec<Find>) -> Result<Vec<Target>, Error> {
-        finds.sort_unstable_by_key(|(index, _)| *index);
+    /// Adds results, and returns the new addresses.
+    fn add(&mut self, mut results: Vec<SeedResult>) -> Result<Vec<Target>, Error> {
+        results.sort_unstable_by_key(|(index, _)| *index);
         let mut rng = Rng::from_seed(entropy::seed().map_err(Error::System)?);
         let known = self.targets.len();
         let mut seen: BTreeSet<_> = self.targets.iter().map(|it| (it.name.clone(), it.addr)).collect();
-        for (_, find) in finds {
+        for (_, find) in results {
             match find {
                 Ok(mut targets) => {
                     if targets.len() > ADDRS_PER_SEED {
@@ -220,8 +214,7 @@ impl Resolved {
     }
 }
 
-/// Added seeds that are kept. A program that adds whatever its service discovery finds goes on for
-/// years: the oldest make room.
+/// The limit on added seeds. A program may add seeds from service discovery for years, so the oldest are dropped.
 const ADDED_MAX: usize = 64;
 
 /// The seeds that were added to a pool, the latest last.
@@ -247,7 +240,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_latest_seeds_are_kept_behind_those_of_the_configuration() {
+    fn the_latest_seeds_are_kept_after_the_configured_ones() {
         let (mut added, configured) = (Added::default(), ["c".to_owned()]);
         let numbers = |from: usize, to: usize| (from..to).map(|number| number.to_string());
 

@@ -1,12 +1,12 @@
-//! The node behind its handles: the port, the threads, the pools, and their common end.
+//! The node behind its handles: its port, threads and pools, from start to shutdown.
 //!
 //! ```text
 //!   New --start--> Running --stop--> Stopping --finish--> Stopped
 //!     \-----------------------stop------^
 //! ```
 //!
-//! `stop` begins the end and never waits, so it may be called from anywhere; `finish`
-//! waits for callbacks that run, then frees threads and port, and ends the log.
+//! `stop` begins the shutdown and never waits, so it may be called from anywhere. `finish` waits for running callbacks,
+//! frees the threads and the port, and closes the log.
 
 pub(crate) mod address;
 mod launch;
@@ -58,7 +58,7 @@ use crate::runtime::node::site::Site;
 use crate::runtime::stats::RuntimeCounters;
 use crate::runtime::threads::callers::{CallbackSite, ShutdownWait, in_callback};
 use crate::runtime::threads::network;
-use crate::runtime::threads::wait_group::GRACE;
+use crate::runtime::threads::wait_group::{GRACE, WaitGroup};
 use crate::runtime::threads::workers::Workers;
 use crate::wire::budget::Budget;
 use crate::wire::nonce::Nonces;
@@ -66,10 +66,10 @@ use crate::wire::nonce::Nonces;
 /// Numbers the nodes of this process.
 static NODES: AtomicU64 = AtomicU64::new(0);
 
-/// How long the drop of the last handle waits for the port to be free.
-const DROP_PATIENCE: Duration = Duration::from_secs(1);
+/// How long dropping the last handle waits for the port to be free.
+const DROP_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A node. Handles to it are in `gossip.rs`.
+/// The state that the handles of a node share.
 pub(crate) struct SharedNode {
     pub(crate) number: u64,
     pub(crate) config: Config,
@@ -78,9 +78,9 @@ pub(crate) struct SharedNode {
     pub(crate) port: Arc<Port>,
     pub(crate) log: Log,
     pub(crate) workers: Arc<Workers>,
-    /// Admits the long steps of conversations, as many at a time as there are threads for the network.
+    /// Limits concurrent long steps of TCP exchanges to the number of network threads.
     pub(crate) heavy: Arc<Semaphore>,
-    /// What the messages of streams may take of memory, of all pools.
+    /// The memory that the TCP messages of all pools may use.
     budget: Budget,
     pub(crate) pools: Arc<Pools>,
     state: Mutex<NodeState>,
@@ -97,16 +97,16 @@ enum Phase {
     New,
     Running,
     Stopping,
-    /// A thread frees the others.
+    /// One thread is ending the node's threads.
     Freeing,
     Stopped,
 }
 
 impl SharedNode {
-    /// Binds the port, or takes over the `sockets` of a bound one.
+    /// Binds the port, or takes over `sockets` that are already bound.
     pub(crate) fn open_port(mut config: Config, sockets: Option<Sockets>) -> Result<Arc<Self>, Error> {
         if sockets.is_some() {
-            // What is said of binding does not count.
+            // The configured addresses are not used, so they must not fail the check.
             config.bind_addr = Config::default().bind_addr;
         }
         config.check()?;
@@ -115,16 +115,16 @@ impl SharedNode {
         let number = NODES.fetch_add(1, Relaxed);
         let log = Log::new(number, &name);
         let limits = port_config(&config);
-        let tell = |bound: &[SocketAddr]| first_addr(&config, bound);
+        let advertised = |bound: &[SocketAddr]| first_addr(&config, bound);
         let (port, addr) = match sockets {
             None => {
                 let port = Port::bind(limits)?;
-                let addr = tell(port.local_addrs())?;
+                let addr = advertised(port.local_addrs())?;
                 (port, addr)
             }
             Some(sockets) => {
                 // First, because a program may keep copies of these sockets, and taking them over changes those.
-                let addr = tell(&sockets.addrs()?)?;
+                let addr = advertised(&sockets.addrs()?)?;
                 let port = Port::adopt(sockets, limits)?;
                 config.bind_addr = port.local_addrs().iter().map(SocketAddr::ip).collect();
                 config.bind_port = port.local_addr().port();
@@ -152,12 +152,12 @@ impl SharedNode {
     pub(crate) fn start(&self) -> Result<(), Error> {
         self.log.choose_default();
         if with_stack(|| self.start_all()).map_err(Error::System)?? {
-            self.log.scope.enter(|| self.tell_of_the_start());
+            self.log.scope.enter(|| self.log_start());
         }
         Ok(())
     }
 
-    /// False if the node runs already.
+    /// Returns false if the node is already running.
     fn start_all(&self) -> Result<bool, Error> {
         let mut state = self.open()?;
         if state.phase == Phase::Running {
@@ -186,7 +186,7 @@ impl SharedNode {
         Ok(true)
     }
 
-    fn tell_of_the_start(&self) {
+    fn log_start(&self) {
         info!(
             name = %self.identity.name,
             bound = ?self.port.local_addrs(),
@@ -214,14 +214,14 @@ impl SharedNode {
         }
     }
 
-    /// Adds a pool, and starts it if the node runs.
+    /// Adds a pool, and starts it if the node is running.
     pub(crate) fn register(
         self: &Arc<Self>,
         config: PoolConfig,
         delegate: Option<Arc<dyn Delegate>>,
     ) -> Result<Arc<Shared>, Error> {
-        // The application's code, so before any lock; and if the pool is refused, the last
-        // hold on the delegate is let go after it.
+        // These calls run application code, so no lock may be held. The same goes for the delegate's destructor if the
+        // pool is refused, which `_hold` delays.
         let (asks, subscribers) =
             delegate.as_ref().map(|delegate| (delegate.asks(), delegate.subscribers())).unwrap_or_default();
         let wants = delegate.as_ref().filter(|_| subscribers.is_empty()).map(|delegate| delegate.wants());
@@ -238,7 +238,7 @@ impl SharedNode {
         subscribers: Vec<Subscriber>,
     ) -> Result<Arc<Shared>, Error> {
         let id = checked.config().id;
-        // Whether the pool can start is known now.
+        // Fails now if the pool could not start later.
         let machine = self.machine(&checked, asks)?;
         // Held, so that the node neither starts nor ends meanwhile.
         let state = self.open()?;
@@ -257,23 +257,24 @@ impl SharedNode {
         Ok(pool)
     }
 
-    /// The place of a pool, and what its driver is told.
+    /// Creates the site of a pool, and the channel to its driver.
     fn site(&self, pool: &PoolConfig) -> (Site, UnboundedReceiver<Input>) {
-        // It needs no bound. A thread or a `Call` waits for each command. Broadcasts have room in
-        // `BroadcastPermits`, datagrams in `datagrams`. A verdict was a message in the queue of the program.
-        // There are at most INBOUND_MAX conversations and those of the machine, and each carries one message.
+        // The channel needs no limit. A thread or a `Call` waits for each command. `BroadcastPermits` limits
+        // broadcasts, and `datagrams` limits datagrams. Each verdict belongs to a message in a bounded queue.
+        // Connections are limited by INBOUND_MAX and by the machine, and each carries one message at a time.
         let (inputs, control) = unbounded_channel();
+        let scope = self.log.scope.of_pool(&self.identity.name, pool.id);
         let site = Site {
             node: self.number,
             id: pool.id,
             identity: self.identity_in(pool),
             chooses_addr: is_chosen(&self.config, self.port.local_addrs()),
             clock: self.clock,
-            scope: self.log.scope.of_pool(&self.identity.name, pool.id),
             port: Arc::clone(&self.port),
             inputs,
             counters: RuntimeCounters::default(),
-            wait_group: Arc::default(),
+            wait_group: WaitGroup::warning_in(scope.clone()),
+            scope,
             workers: Arc::clone(&self.workers),
             heavy: Arc::clone(&self.heavy),
         };
@@ -287,15 +288,15 @@ impl SharedNode {
         let mut machine = Machine::new(config.clone(), identity, asks, seed, nonces, self.clock.now())?;
         machine.set_budget(self.budget.clone());
         machine.report_details();
-        // The program needs descriptors as well. Without a limit there are more than connections.
+        // Leave half of the file descriptors to the program.
         let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
         machine.set_sends_max(usize::try_from(descriptors / 2).unwrap_or(usize::MAX));
         Ok(machine)
     }
 
-    /// Who this node is in a pool: itself, unless the pool gives it another name. Where the library chooses the
-    /// address, it is the one from which this host reaches the seeds of the pool.
-    pub(crate) fn identity_in(&self, pool: &PoolConfig) -> Identity {
+    /// This node's name and address in a pool. The pool's configuration can override the name. If the library chooses
+    /// the address, it takes the one that leads to the pool's seeds.
+    fn identity_in(&self, pool: &PoolConfig) -> Identity {
         let Identity { name, mut addr } = self.identity.clone();
         let bound = self.port.local_addrs();
         if is_chosen(&self.config, bound) {
@@ -323,7 +324,7 @@ impl SharedNode {
         lock(&self.state).phase == Phase::Running
     }
 
-    /// Ends the node and waits for it; may be called again, and by several threads.
+    /// Stops the node and waits for that. It may be called again, and by several threads.
     pub(crate) fn shutdown(&self, timeout: Duration) -> Result<(), Error> {
         let _waiting = ShutdownWait::for_end_of(CallbackSite { node: self.number, pool: None })?;
         let deadline = self.clock.now() + timeout.max(GRACE);
@@ -331,8 +332,7 @@ impl SharedNode {
         if self.finish(deadline) { Ok(()) } else { Err(Error::Timeout(timeout)) }
     }
 
-    /// Ends the node when the last handle is gone: waits a little where it may,
-    /// and leaves the rest to a thread of its own.
+    /// Shuts down after the last handle was dropped. It waits briefly if that is safe; a new thread does the rest.
     pub(crate) fn abandon(self: &Arc<Self>) {
         let phase = lock(&self.state).phase;
         if phase == Phase::Running {
@@ -341,10 +341,10 @@ impl SharedNode {
         self.stop();
         match phase {
             Phase::Stopped => {}
-            // There are no threads to end. A farewell may be under way, perhaps in this thread.
+            // There are no threads to end. `notify_shutdown` may be running, perhaps on this thread.
             Phase::New => {
-                let patience = if in_callback() { Duration::ZERO } else { DROP_PATIENCE };
-                self.finish(self.clock.now() + patience);
+                let timeout = if in_callback() { Duration::ZERO } else { DROP_TIMEOUT };
+                self.finish(self.clock.now() + timeout);
             }
             Phase::Running | Phase::Stopping | Phase::Freeing => {
                 let node = Arc::clone(self);
@@ -357,9 +357,9 @@ impl SharedNode {
                 let may_wait = !in_callback() && Handle::try_current().is_err();
                 if spawned {
                     if may_wait {
-                        let _ = waiting.recv_timeout(DROP_PATIENCE);
+                        let _ = waiting.recv_timeout(DROP_TIMEOUT);
                     }
-                } else if !may_wait || !self.finish(self.clock.now() + DROP_PATIENCE) {
+                } else if !may_wait || !self.finish(self.clock.now() + DROP_TIMEOUT) {
                     self.log.close(self.clock, self.clock.now());
                     let runtime = lock(&self.state).runtime.take();
                     self.workers.end(Duration::ZERO);
@@ -378,12 +378,12 @@ impl SharedNode {
         }
     }
 
-    /// Whether the node has not ended.
+    /// Fails if the node has been stopped.
     pub(crate) fn check_open(&self) -> Result<(), Error> {
         self.open().map(drop)
     }
 
-    /// Begins the end: calls of the API that block return `Closed`.
+    /// Begins the shutdown. Blocked calls return `Closed`.
     fn stop(&self) {
         let pools = {
             let mut state = lock(&self.state);
@@ -397,8 +397,7 @@ impl SharedNode {
         pools.iter().for_each(|pool| pool.stop());
     }
 
-    /// Waits for the end that has begun, and frees what is left; false if `deadline` comes
-    /// first.
+    /// Waits for the stopped pools and frees all resources. Returns false if `deadline` comes first.
     fn finish(&self, deadline: Time) -> bool {
         let pools = self.all_pools();
         if !pools.iter().all(|pool| pool.site.wait_group.wait(self.clock, deadline)) {
@@ -440,15 +439,14 @@ impl SharedNode {
     }
 }
 
-/// Ends the threads. Inside of an async context, where the application may well be, a
-/// runtime refuses to wait; only there it takes a thread more.
-fn end(runtime: Runtime, patience: Duration) {
+/// Ends the network threads. tokio refuses to wait inside an async context, so there another thread does it.
+fn end(runtime: Runtime, timeout: Duration) {
     if Handle::try_current().is_err() {
-        return runtime.shutdown_timeout(patience);
+        return runtime.shutdown_timeout(timeout);
     }
     let mut runtime = Some(runtime);
     thread::scope(|scope| {
-        let end = || runtime.take().into_iter().for_each(|runtime| runtime.shutdown_timeout(patience));
+        let end = || runtime.take().into_iter().for_each(|runtime| runtime.shutdown_timeout(timeout));
         gossip_fork::thread("gossip-reap").spawn_scoped(scope, end).map(drop)
     })
     .unwrap_or_else(|_| runtime.into_iter().for_each(Runtime::shutdown_background));

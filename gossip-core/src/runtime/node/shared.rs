@@ -1,8 +1,8 @@
 //! What the handles of a pool, its driver and its callbacks share.
 //!
 //! ```text
-//!   Registered --start--> Running --stop, or a defect--> Ended
-//!        \-----------------stop---------------------------^
+//!   Registered --start--> Running --stop, or a panic--> Ended
+//!        \-----------------stop--------------------------^
 //! ```
 
 use std::collections::BTreeMap;
@@ -47,7 +47,7 @@ use crate::runtime::threads::callers::ShutdownWait;
 use crate::runtime::threads::wait_group::{GRACE, WaitGuard};
 use crate::runtime::view::View;
 
-/// Datagrams of the application that the driver has not seen yet. A thread that sends more waits for it.
+/// The limit on the application's datagrams that are queued for the driver. Further calls wait for the driver.
 const DATAGRAMS_MAX: usize = 1024;
 
 /// The shared state of one pool.
@@ -67,20 +67,20 @@ pub(crate) struct Shared {
     pub(crate) asks: Asks,
     leaves: AtomicUsize,
     life: Mutex<Life>,
-    /// What went wrong, if the driver panicked.
-    defect: OnceLock<String>,
+    /// The message of the driver's panic.
+    bug: OnceLock<String>,
     /// Closed when the pool has ended and [`closed`](Self::closed) knows why.
     ended: Semaphore,
-    /// What the driver had counted when it was last asked, or ended.
+    /// The driver's last reported counters, for the time after its end.
     pub(crate) remembered: Mutex<DriverStats>,
 }
 
 pub(crate) type Pools = Mutex<BTreeMap<PoolId, Arc<Shared>>>;
 
 enum Life {
-    /// Not yet started: what the driver will own.
+    /// Not started yet.
     Registered(Box<Parked>),
-    /// The handle is dropped at the end: it keeps file descriptors open, and programs keep pools.
+    /// The handle keeps file descriptors open, so it is dropped at the end: programs may keep a pool for longer.
     Running(Handle),
     Ended,
 }
@@ -89,14 +89,14 @@ enum Life {
 pub(crate) struct Parked {
     pub(crate) port: PoolPort,
     pub(crate) control: UnboundedReceiver<Input>,
-    /// What was published before the start, by its name.
+    /// What was published before the start, by name.
     pub(crate) changes: BTreeMap<&'static str, Change>,
     /// Makes a shutdown wait until `Ended` has been delivered.
     pub(crate) running: WaitGuard,
 }
 
 impl Shared {
-    /// Registers the pool at the port; on an error nothing has changed. `control` is what comes from `inputs`.
+    /// Registers the pool at the port. After an error nothing has changed. `control` is the other end of `site.inputs`.
     pub(crate) fn register(
         site: Site,
         control: UnboundedReceiver<Input>,
@@ -111,7 +111,6 @@ impl Shared {
         let port =
             site.port.add_pool_with(site.id, framing, other, *handoff_queue_depth).map_err(from_net)?;
         let port_counters = Arc::clone(&port.counters);
-        site.wait_group.log_in(&site.scope);
         let parked = Parked { port, control, changes: BTreeMap::new(), running: site.wait_group.enter() };
         let site = Arc::new(site);
         Ok(Arc::new(Self {
@@ -129,7 +128,7 @@ impl Shared {
             asks,
             leaves: AtomicUsize::new(0),
             life: Mutex::new(Life::Registered(Box::new(parked))),
-            defect: OnceLock::new(),
+            bug: OnceLock::new(),
             ended: Semaphore::new(0),
             remembered: Mutex::default(),
         }))
@@ -147,10 +146,10 @@ impl Shared {
         if let Life::Registered(parked) = registered { Some(parked) } else { None }
     }
 
-    /// Cleans up after the driver. `defect` is the message of its panic.
-    pub(crate) fn end(&self, defect: Option<String>) {
-        if let Some(text) = defect {
-            let _ = self.defect.set(text);
+    /// Cleans up after the driver. `bug` is the message of its panic.
+    pub(crate) fn end(&self, bug: Option<String>) {
+        if let Some(text) = bug {
+            let _ = self.bug.set(text);
         }
         *self.life.lock() = Life::Ended;
         self.ended.close();
@@ -159,8 +158,7 @@ impl Shared {
         self.callbacks.close();
     }
 
-    /// Begins the end of the pool, and does not wait for it: commands under way are
-    /// answered, and no callback begins any more, soon after.
+    /// Begins the pool's shutdown without waiting. Soon afterwards, open commands fail and no new callback begins.
     pub(crate) fn stop(&self) {
         let mut life = self.life.lock();
         self.ended.close();
@@ -169,7 +167,7 @@ impl Shared {
                 drop(life);
                 self.site.port.remove_pool(self.id());
                 self.subscribers.end(self.id(), |waker| {
-                    self.callbacks.marked(|| waker.call());
+                    self.callbacks.guarded(|| waker.call());
                 });
                 self.callbacks.close_here();
                 drop(parked);
@@ -212,8 +210,8 @@ impl Shared {
         if self.running(send)? { Ok(()) } else { Err(self.closed()) }
     }
 
-    /// Sends a broadcast if there is room, and gives it back otherwise. Room is taken under the lock under which
-    /// leaves are sent: what is accepted comes before them.
+    /// Sends a broadcast if there is room, and returns it otherwise. Leaves are sent under the same lock, so an
+    /// accepted broadcast reaches the driver before a leave.
     pub(crate) fn broadcast_at_once(
         &self,
         name: Bytes,
@@ -298,7 +296,7 @@ impl Shared {
         self.callbacks.wants().union(self.subscribers.wants())
     }
 
-    /// Adds a subscriber to a pool that has not started; gives it back if it has.
+    /// Adds a subscriber if the pool has not started, and returns it otherwise.
     pub(crate) fn subscribe(&self, subscriber: Subscriber) -> Option<Subscriber> {
         let life = self.life.lock();
         if !matches!(*life, Life::Registered(_)) {
@@ -308,7 +306,7 @@ impl Shared {
         None
     }
 
-    /// Keeps what is published before the start, in place of an older one of that name; false after it.
+    /// Keeps a change for the start, replacing an older one with that name. Returns false if the pool has started.
     pub(crate) fn park(&self, name: &'static str, change: &Change) -> bool {
         let Life::Registered(parked) = &mut *self.life.lock() else { return false };
         parked.changes.insert(name, Arc::clone(change));
@@ -360,12 +358,12 @@ impl Shared {
         }
     }
 
-    /// Why the pool takes no commands any more.
+    /// The error for a pool that has ended.
     pub(crate) fn closed(&self) -> Error {
-        self.defect.get().map_or(Error::Closed, |text| Error::Fatal(text.clone()))
+        self.bug.get().map_or(Error::Closed, |text| Error::Fatal(text.clone()))
     }
 
-    /// Why there is no answer to a command: the pool ends, or it is the command at which the driver panicked.
+    /// The error for a command whose reply was dropped. After a panic, it waits until the panic's message is known.
     pub(crate) async fn ended(&self) -> Error {
         // It has no permits, and gives an error once it is closed.
         let _ = self.ended.acquire().await;
@@ -386,13 +384,13 @@ impl Shared {
         }
     }
 
-    /// Shows readers the state of `machine`.
+    /// Publishes the member list and the broadcast limit.
     pub(crate) fn publish(&self, machine: &Machine) {
         self.publish_limit(machine);
         self.view.store(Arc::new(View::of(machine)));
     }
 
-    /// Shows readers the shared map, if it has changed.
+    /// Publishes the shared map, if it has changed.
     pub(crate) fn publish_map(&self, machine: &mut Machine) {
         if let Ok(map) = machine.map()
             && map.revision() != self.map.load().revision()
@@ -407,8 +405,7 @@ impl Shared {
     }
 }
 
-/// The answer to a command, to be awaited by a thread or a task. If it is dropped before, the driver
-/// abandons the command.
+/// The future reply to a command. If it is dropped early, the driver cancels the command.
 pub(crate) struct PendingReply<T> {
     shared: Arc<Shared>,
     answer: oneshot::Receiver<T>,
@@ -466,7 +463,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pool_that_has_ended_leaves_the_labels_of_its_successor_alone() {
+    fn an_ended_pool_cannot_change_the_labels_of_its_successor() {
         let node = started();
         let ended = node.register_pool(labelled(1, "x"), None).unwrap();
         ended.shutdown(PATIENCE).unwrap();
@@ -475,28 +472,14 @@ mod tests {
         let error = ended.require_label(b"z").unwrap_err();
 
         assert!(matches!(error, Error::Closed), "{error}");
-        node.register_pool(labelled(2, "y"), None).expect_err("its label is still taken");
+        node.register_pool(labelled(2, "y"), None).expect_err("its label is still in use");
     }
 
     #[test]
-    fn a_pool_that_a_panic_has_ended_says_so_until_it_is_registered_anew() {
+    fn a_panic_of_the_driver_fails_all_calls_until_the_pool_is_registered_again() {
         let node = started();
         let pool = node.register_pool(labelled(1, "x"), None).unwrap();
-        pool.shared().stop();
-        pool.shutdown(PATIENCE).unwrap();
-        pool.shared().defect.set("as a test".to_owned()).unwrap();
-
-        let error = pool.broadcast(&b"x"[..], Duration::ZERO).unwrap_err();
-
-        assert!(matches!(&error, Error::Fatal(text) if text == "as a test"), "{error}");
-        node.register_pool(labelled(1, "x"), None).unwrap();
-    }
-
-    #[test]
-    fn all_who_wait_when_the_driver_panics_hear_of_it() {
-        let node = started();
-        let pool = node.register_pool(labelled(1, "x"), None).unwrap();
-        // Takes connections and never answers.
+        // Accepts connections and never responds.
         let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let seed = silent.local_addr().unwrap().to_string();
 
@@ -507,8 +490,11 @@ mod tests {
             (joining.join().unwrap(), asked)
         });
 
-        for result in [joined, asked] {
+        pool.shutdown(PATIENCE).unwrap();
+
+        for result in [joined, asked, pool.broadcast(b"x", Duration::ZERO)] {
             assert!(matches!(&result, Err(Error::Fatal(text)) if text == "as a test"), "{result:?}");
         }
+        node.register_pool(labelled(1, "x"), None).unwrap();
     }
 }

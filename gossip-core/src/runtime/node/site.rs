@@ -1,4 +1,4 @@
-//! What all that serves one pool has in common.
+//! The resources that all tasks and callbacks of a pool use.
 
 use std::sync::Arc;
 
@@ -25,21 +25,21 @@ pub(crate) struct Site {
     /// The number of the node.
     pub(crate) node: u64,
     pub(crate) id: PoolId,
-    /// Who the node is in this pool.
+    /// The node's name and first address in this pool.
     pub(crate) identity: Identity,
     /// The library chose the address, and may choose again.
     pub(crate) chooses_addr: bool,
     pub(crate) clock: Clock,
-    /// Around what is logged of the pool, and not around callbacks: they have a log of their own.
+    /// The pool's log. Callbacks run outside it, because the application has its own.
     pub(crate) scope: Scope,
     pub(crate) port: Arc<Port>,
-    /// What goes to the driver.
+    /// The channel to the driver.
     pub(crate) inputs: UnboundedSender<Input>,
     pub(crate) counters: RuntimeCounters,
-    /// The pool until it has ended, and callbacks that run.
+    /// Counts the driver and the running callbacks.
     pub(crate) wait_group: Arc<WaitGroup>,
     pub(crate) workers: Arc<Workers>,
-    /// Admits the long steps of conversations, of all pools of the node.
+    /// Limits the long steps of TCP exchanges, for all pools of the node together.
     pub(crate) heavy: Arc<Semaphore>,
 }
 

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use crate::base::ids::PoolId;
 use crate::runtime::error::Error;
 
-/// Where code of the application is called, or whose end is waited for.
+/// The pool or node to which a callback belongs, or whose shutdown is awaited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct CallbackSite {
     /// Unique among the nodes of the process.
@@ -22,7 +22,7 @@ pub(crate) struct CallbackSite {
 }
 
 impl CallbackSite {
-    /// Whether the end of this place waits for code of the application at `caller`.
+    /// Whether a shutdown of this site waits for a callback of `caller`.
     fn waits_for(self, caller: Self) -> bool {
         self.node == caller.node && (self.pool.is_none() || self.pool == caller.pool)
     }
@@ -32,17 +32,17 @@ impl CallbackSite {
 const DEPTH: usize = 8;
 
 thread_local! {
-    /// The callbacks that this thread is in, the innermost last. Nothing that has a destructor: a callback may
-    /// call `exit`, which destroys such values of its thread first and then runs the program's handlers.
+    /// The callbacks that this thread is in, the innermost last. The type must have no destructor: a callback may call
+    /// `exit`, which destroys thread-local values before it runs the program's exit handlers.
     static CALLBACKS: Cell<[Option<CallbackSite>; DEPTH]> = const { Cell::new([None; DEPTH]) };
 }
 
-/// Whether the calling thread is in a callback, or in the sink of a log, of any node.
+/// Whether the calling thread is in a callback or log sink of any node.
 pub(crate) fn in_callback() -> bool {
     CALLBACKS.get()[0].is_some()
 }
 
-/// Whether it is in one at `place`.
+/// Whether the calling thread is in a callback of `place`.
 pub(crate) fn is_within(place: CallbackSite) -> bool {
     CALLBACKS.get().contains(&Some(place))
 }
@@ -60,25 +60,25 @@ pub(crate) fn within<T>(place: CallbackSite, callback: impl FnOnce() -> T) -> T 
     done
 }
 
-/// The waits of all callbacks of the process: few, as each is a thread.
+/// The waits of all callbacks in the process. There are few, because each blocks a thread.
 static WAITS: PerProcess<Mutex<Vec<Wait>>> = PerProcess::new(Mutex::default);
 
-/// Code of the application at `from` waits for the end of `target`.
+/// A callback of `from` waits for the shutdown of `target`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Wait {
     from: CallbackSite,
     target: CallbackSite,
 }
 
-/// Waits that go on until this is dropped: one for each callback that the thread is in.
+/// One registered wait for each callback that the thread is in. Dropping it removes them.
 #[derive(Debug)]
 pub(crate) struct ShutdownWait(Vec<Wait>);
 
 impl ShutdownWait {
-    /// The calling thread is about to wait for the end of `target`; `Deadlock` if it is in
-    /// a callback for which that end waits.
+    /// Registers that this thread will wait for the shutdown of `target`. Fails with `Deadlock` if that shutdown would
+    /// wait for this thread.
     pub(crate) fn for_end_of(target: CallbackSite) -> Result<Self, Error> {
-        // No end waits for a thread that is in no callback.
+        // A shutdown waits only for threads that are in a callback.
         let own: Vec<_> = CALLBACKS.get().into_iter().flatten().map(|from| Wait { from, target }).collect();
         if own.is_empty() {
             return Ok(Self(own));
@@ -103,7 +103,7 @@ impl Drop for ShutdownWait {
     }
 }
 
-/// Whether the end of `target` waits for `caller`, itself or through others.
+/// Whether a shutdown of `target` waits for `caller`, directly or through other callbacks.
 fn waits_for(waits: &[Wait], target: CallbackSite, caller: CallbackSite) -> bool {
     let mut reached = vec![target];
     let mut next = 0;
@@ -129,18 +129,18 @@ mod tests {
         CallbackSite { node, pool: Some(PoolId(pool)) }
     }
 
-    /// A node, or the sink of its log.
+    /// A node, or its log sink.
     fn node(node: u64) -> CallbackSite {
         CallbackSite { node, pool: None }
     }
 
     #[test]
-    fn a_circle_is_found_through_any_number_of_pools_and_nodes() {
+    fn a_cycle_is_found_through_any_number_of_pools_and_nodes() {
         let waits = [
             (pool(0, 1), pool(0, 2)),
             (pool(0, 2), node(1)),
             (pool(1, 9), pool(2, 0)),
-            // Others, and a circle that leads nowhere.
+            // An unrelated cycle.
             (pool(3, 0), pool(4, 0)),
             (pool(4, 0), pool(3, 0)),
         ]

@@ -1,5 +1,4 @@
-//! A serial queue: things done one after the other, by a thread that exists only while
-//! there is something to do.
+//! A queue whose items are handled one at a time. It occupies a thread only while it has items.
 //!
 //! ```text
 //!   push to an idle queue    --> the caller starts a run
@@ -7,14 +6,13 @@
 //!   run: take, do, take, do ... nothing left --> idle
 //! ```
 //!
-//! Whether it runs and what waits change under one lock, so nothing is left
-//! behind by a run that was just ending, and two runs never overlap.
+//! The items and the flag `running` share one lock, so a run that is ending misses no item, and two runs never overlap.
 
 use std::mem;
 
 use parking_lot::Mutex;
 
-/// Things in `Q` that are done one after the other.
+/// Handles the items in `Q` one at a time.
 #[derive(Debug)]
 pub(crate) struct SerialQueue<Q> {
     state: Mutex<SerialState<Q>>,
@@ -31,9 +29,9 @@ struct SerialState<Q> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[must_use]
 pub(crate) enum Then {
-    /// Nothing: a run is under way, or the queue is closed.
+    /// Nothing: a run is in progress, or the queue is closed.
     Leave,
-    /// Start a run: call [`SerialQueue::next`] until it gives nothing.
+    /// Start a run: call [`SerialQueue::next`] until it returns `None`.
     Run,
 }
 
@@ -42,7 +40,7 @@ impl<Q> SerialQueue<Q> {
         Self { state: Mutex::new(SerialState { queue, running: false, open: true }) }
     }
 
-    /// Changes the queue; a closed one stays as it is.
+    /// Changes the queue, unless it is closed.
     pub(crate) fn put(&self, change: impl FnOnce(&mut Q)) -> Then {
         self.change(true, change)
     }
@@ -51,7 +49,7 @@ impl<Q> SerialQueue<Q> {
         look(&self.state.lock().queue)
     }
 
-    /// Changes the queue for the last time: whatever is put later is ignored.
+    /// Changes the queue for the last time. Later changes are ignored.
     pub(crate) fn close(&self, change: impl FnOnce(&mut Q)) -> Then {
         self.change(false, change)
     }
@@ -66,7 +64,7 @@ impl<Q> SerialQueue<Q> {
         if mem::replace(&mut state.running, true) { Then::Leave } else { Then::Run }
     }
 
-    /// What `take` finds next in a run. Without anything the run is over and the queue idle.
+    /// The next item of a run. If there is none, the run is over and the queue is idle.
     pub(crate) fn next<T>(&self, take: impl FnOnce(&mut Q) -> Option<T>) -> Option<T> {
         let mut state = self.state.lock();
         let item = take(&mut state.queue);
@@ -88,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_push_to_an_idle_lane_starts_a_run() {
+    fn only_a_push_to_an_idle_queue_starts_a_run() {
         let serial = SerialQueue::new(VecDeque::new());
 
         assert_eq!(serial.put(|queue| queue.push_back(1)), Then::Run);
@@ -98,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn a_closed_lane_takes_nothing_but_its_last_words() {
+    fn a_closed_queue_accepts_nothing_after_its_last_change() {
         let serial = SerialQueue::new(VecDeque::from([1]));
 
         assert_eq!(serial.close(|queue| *queue = VecDeque::from([9])), Then::Run);
@@ -108,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_left_behind_and_the_order_is_kept_when_pushes_race_with_runs() {
+    fn no_item_is_missed_and_the_order_is_kept_when_pushes_race_with_runs() {
         const COUNT: u32 = 20_000;
         let serial = Arc::new(SerialQueue::new(VecDeque::new()));
         let seen = Arc::new(Mutex::new(Vec::new()));

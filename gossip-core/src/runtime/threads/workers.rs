@@ -15,7 +15,7 @@ use crate::base::lock::{lock, wait_while};
 /// Two for each of 256 pools, and some for the migration of keys and labels.
 const THREADS_MAX: usize = 2 * 256 + 64;
 
-/// How long a thread without work stays, if it is not the only one.
+/// How long an idle thread is kept, unless it is the only one.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 
 type Job = Box<dyn FnOnce() + Send>;
@@ -34,15 +34,15 @@ struct WorkersState {
     threads: Vec<JoinHandle<()>>,
     /// Threads that have not ended.
     running: usize,
-    /// Those of them that wait for a job.
+    /// Threads that wait for a job.
     idle: usize,
-    /// How many there have ever been.
+    /// Threads started so far.
     started: usize,
     closed: bool,
 }
 
 impl Workers {
-    /// Starts the thread that stays; an error if there is none to be had.
+    /// Starts the permanent thread.
     pub(crate) fn start(self: &Arc<Self>) -> io::Result<()> {
         let mut state = lock(&self.state);
         self.add(&mut state)?;
@@ -50,7 +50,7 @@ impl Workers {
         Ok(())
     }
 
-    /// Does `job` on one of the threads; after the end it is dropped.
+    /// Runs `job` on one of the threads. After `end`, it drops the job.
     pub(crate) fn run(self: &Arc<Self>, job: impl FnOnce() + Send + 'static) {
         let mut state = lock(&self.state);
         if state.closed {
@@ -67,13 +67,12 @@ impl Workers {
         }
     }
 
-    /// Takes no more work, and lets the threads end when they have done what waits. Waits for that, but no
-    /// longer than `patience`.
-    pub(crate) fn end(&self, patience: Duration) {
+    /// Refuses new jobs, and waits up to `timeout` until the threads have run the queued ones and ended.
+    pub(crate) fn end(&self, timeout: Duration) {
         let mut state = lock(&self.state);
         state.closed = true;
         self.changed.notify_all();
-        let mut state = wait_while(&self.ended, state, Some(patience), |state| state.running > 0);
+        let mut state = wait_while(&self.ended, state, Some(timeout), |state| state.running > 0);
         let ended = if state.running == 0 { std::mem::take(&mut state.threads) } else { Vec::new() };
         drop(state);
         for thread in ended {
@@ -96,15 +95,14 @@ impl Workers {
         loop {
             if let Some(job) = state.jobs.pop_front() {
                 drop(state);
-                // The application's panics are caught and counted before; the thread must stay in any case.
+                // Jobs catch and count the application's panics themselves. The thread must survive any other.
                 let _ = catch_unwind(AssertUnwindSafe(job));
                 state = lock(&self.state);
                 continue;
             }
-            let patience = (state.running > 1).then_some(KEEP_ALIVE);
+            let timeout = (state.running > 1).then_some(KEEP_ALIVE);
             state.idle += 1;
-            state =
-                wait_while(&self.changed, state, patience, |state| state.jobs.is_empty() && !state.closed);
+            state = wait_while(&self.changed, state, timeout, |state| state.jobs.is_empty() && !state.closed);
             state.idle -= 1;
             if state.jobs.is_empty() && (state.closed || state.running > 1) {
                 break;
@@ -145,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_at_the_end_is_done_and_what_comes_later_is_dropped() {
+    fn jobs_queued_before_the_end_run_and_later_ones_are_dropped() {
         let (workers, (release, blocked), (tell, told)) = (Arc::<Workers>::default(), channel(), channel());
         lock(&workers.state).running = THREADS_MAX - 1;
         workers.run(move || blocked.recv().unwrap());
