@@ -76,7 +76,9 @@ impl Backlog {
                     || self.push(Event::Told { source: reload.0, notice });
             }
             Keep::IfRoomAside => self.aside < self.capacity,
-            Keep::Latest(_) | Keep::LatestAfter(..) | Keep::OrReload(_) | Keep::Always => true,
+            Keep::Latest(_) | Keep::LatestAfter(..) | Keep::OrReload(_) | Keep::Last(_) | Keep::Always => {
+                true
+            }
         };
         if self.closed || !has_room {
             self.depth.queue.dropped += 1;
@@ -107,6 +109,10 @@ impl Backlog {
             Keep::LatestAfter(key, earlier) => {
                 self.latest.remove(&earlier);
                 self.latest.insert(key, number);
+            }
+            Keep::Last(ended) => {
+                self.latest.retain(|(source, _), _| *source != ended);
+                self.reloading.retain(|(source, _)| *source != ended);
             }
             Keep::Always => {}
         }
@@ -140,7 +146,7 @@ impl Backlog {
                     self.reloading.remove(&key);
                 }
             }
-            Keep::Always => {}
+            Keep::Last(_) | Keep::Always => {}
         }
         Some(entry)
     }
@@ -286,7 +292,7 @@ mod tests {
         let rejoined = (0..3).flat_map(|round| [joined("a", round), joined("b", round)]);
         let restarts = (1..1000)
             .flat_map(|round| [joined("a", round), Notice::Restarted(member("a", round)), left("a", round)]);
-        let cases: [(usize, Vec<Notice>, &[&str]); 7] = [
+        let cases: [(usize, Vec<Notice>, &[&str]); 8] = [
             (1, restarts.collect(), &["joined a 1", "restarted a 999", "left a 999"]),
             (
                 4,
@@ -301,6 +307,8 @@ mod tests {
                 &["message 3", "Healed { returned: 5, missing: 7 }", "joined a 1"],
             ),
             (1, vec![message(3), healed(1), Notice::Isolated], &["message 3", "Isolated"]),
+            // The pool is registered again.
+            (1, vec![joined("a", 1), Notice::Ended, joined("a", 2)], &["joined a 1", "Ended", "joined a 2"]),
             // Changes take no room from messages.
             (
                 2,

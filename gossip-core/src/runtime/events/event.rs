@@ -79,6 +79,8 @@ pub(crate) enum Keep {
     Latest(MergeKey),
     /// Like `Latest`, and later entries about the second key do not overtake it.
     LatestAfter(MergeKey, MergeKey),
+    /// The end of a pool. It is appended, and the events of a new pool with the same id don't overtake it.
+    Last(Source),
     /// It is appended.
     Always,
 }
@@ -164,7 +166,8 @@ impl Notice {
             Self::BroadcastsLost => latest(NoticeTopic::Broadcasts),
             Self::Migrated(migrated) => latest(NoticeTopic::Migration(migrated.kind)),
             Self::SeedsTried(_) => latest(NoticeTopic::Seeds),
-            Self::Overflow { .. } | Self::Ended => Keep::Always,
+            Self::Ended => Keep::Last(source),
+            Self::Overflow { .. } => Keep::Always,
             Self::Conflict { .. } | Self::Message(_) | Self::Pinged { .. } => Keep::IfRoom,
             Self::RemoteState { .. } | Self::RemoteStateFrom(_) => Keep::IfRoom,
         }
