@@ -1,34 +1,41 @@
 //! Warnings go to stderr unless the program has chosen something else.
 
+use std::panic::resume_unwind;
 use std::process::Command;
 use std::sync::Arc;
 
-use gossip_core::LogLevel;
+use gossip_core::{CallbackFailed, LogLevel};
 
 use super::support::*;
 
 const CHOICE: &str = "GOSSIP_TEST_LOG_CHOICE";
 
-fn cause_a_warning(choice: &str) {
+fn cause_a_warning_and_an_error(choice: &str) {
     let a = node("a");
     match choice {
         "off" => a.set_log(LogLevel::Off, None).unwrap(),
+        "errors" => a.set_log(LogLevel::Error, None).unwrap(),
         "sink" => a.set_log(LogLevel::Warn, Some(Arc::new(|_| {}))).unwrap(),
         "logger" => log::set_max_level(log::LevelFilter::Info),
         "reused" => rustix::io::fcntl_setfd(std::io::stderr(), rustix::io::FdFlags::CLOEXEC).unwrap(),
         _ => {}
     }
-    let pool = a.register_pool(quick(1), Some(on_message(|_| panic!("as a test")))).unwrap();
+    let delegate = on_message(|message| {
+        assert_ne!(message.bytes, "warning", "as a test");
+        resume_unwind(Box::new(CallbackFailed("as a test".to_owned())));
+    });
+    let pool = a.register_pool(quick(1), Some(delegate)).unwrap();
     a.start().unwrap();
-    pool.send_reliable("a", b"x", PATIENCE).unwrap_err();
+    pool.send_reliable("a", b"warning", PATIENCE).unwrap_err();
+    pool.send_reliable("a", b"error", PATIENCE).unwrap();
 }
 
 #[test]
 fn only_without_other_logging() {
     if let Ok(choice) = std::env::var(CHOICE) {
-        return cause_a_warning(&choice);
+        return cause_a_warning_and_an_error(&choice);
     }
-    for choice in ["nothing", "off", "sink", "logger", "reused"] {
+    for choice in ["nothing", "off", "errors", "sink", "logger", "reused"] {
         let mut child = Command::new(std::env::current_exe().unwrap());
         let output = child
             .args(["--exact", "stderr::only_without_other_logging"])
@@ -40,6 +47,8 @@ fn only_without_other_logging() {
         assert!(output.status.success(), "{output:?}");
         let warning = "gossip: warn  gossip_core::runtime::callbacks: callback panicked pool=1";
         assert_eq!(text.contains(warning), choice == "nothing", "{choice}: {text}");
+        let shows_errors = ["nothing", "errors"].contains(&choice);
+        assert_eq!(text.contains("callback failed"), shows_errors, "{choice}: {text}");
         assert!(!text.contains("node started") && !text.contains("udp receive buffer"), "{text}");
     }
 }

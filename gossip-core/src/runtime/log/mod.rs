@@ -122,7 +122,7 @@ impl Log {
     pub(crate) fn choose_default(&self) {
         let _changing = lock(&self.collector);
         if self.is_default.load(Relaxed) {
-            self.scope.set_sink(fallback());
+            self.scope.set_sink(fallback(LogLevel::Warn));
         }
     }
 
@@ -142,7 +142,7 @@ impl Log {
             }
         } else {
             self.forget(collector.take());
-            self.scope.set_sink(if level < LogLevel::Warn { None } else { fallback() });
+            self.scope.set_sink(fallback(level));
         }
         Ok(())
     }
@@ -309,16 +309,24 @@ impl Outlet {
 }
 
 /// Where a node without a sink logs: to stderr, unless the program has set up logging of its own.
-fn fallback() -> Option<Dispatch> {
-    static STDERR: LazyLock<Dispatch> = LazyLock::new(|| {
-        let level = AtomicU8::new(LogLevel::Warn as u8);
-        collect_into(&Arc::new(Outlet { is_stderr: true, level, ..Outlet::new(u64::MAX) }))
-    });
+fn fallback(level: LogLevel) -> Option<Dispatch> {
+    static ERRORS: LazyLock<Dispatch> = LazyLock::new(|| to_stderr(LogLevel::Error));
+    static WARNINGS: LazyLock<Dispatch> = LazyLock::new(|| to_stderr(LogLevel::Warn));
 
+    let stderr = match level {
+        LogLevel::Off => return None,
+        LogLevel::Error => &ERRORS,
+        _ => &WARNINGS,
+    };
     // `tracing` stops forwarding to a `log` logger, in the whole process, once any subscriber has been used.
     let has_logger = log::max_level() != log::LevelFilter::Off;
     (!has_logger && has_stderr() && dispatcher::get_default(Dispatch::is::<NoSubscriber>))
-        .then(|| STDERR.clone())
+        .then(|| Dispatch::clone(stderr))
+}
+
+fn to_stderr(level: LogLevel) -> Dispatch {
+    let level = AtomicU8::new(level as u8);
+    collect_into(&Arc::new(Outlet { is_stderr: true, level, ..Outlet::new(u64::MAX) }))
 }
 
 /// False if a daemon has closed stderr, or has visibly reused its number for a file or connection of its own.
