@@ -198,7 +198,7 @@ fn an_ipv4_address_behind_ipv6_is_the_ipv4_address_everywhere() {
 }
 
 #[test]
-fn behind_a_wildcard_an_address_of_this_host_is_told_or_the_error_says_what_to_set() {
+fn a_wildcard_advertises_an_address_of_this_host_or_the_error_says_what_to_set() {
     let mut config = loopback("a");
     keys::set(KEYS, &mut config, "bind_addr", "0.0.0.0, ::").unwrap();
 

@@ -205,13 +205,13 @@ fn run(command: &str) {
 }
 
 #[test]
-fn containers_do_not_change_what_is_told() {
+fn containers_do_not_change_the_advertised_address() {
     let setup = format!(
         "card eth0 45.67.89.10/24; ip route add default via 45.67.89.1; card vpn 10.8.0.2/24; \
                  {DOCKER}; \
                  mount -t tmpfs none /proc"
     );
-    on_a_host("containers_do_not_change_what_is_told", &setup, || {
+    on_a_host("containers_do_not_change_the_advertised_address", &setup, || {
         assert_eq!(told(&["0.0.0.0"], &[]), Ok(ip("10.8.0.2")));
         run("ip link del vpn");
         assert_eq!(told(&["0.0.0.0"], &[]), Ok(ip("45.67.89.10")));
@@ -219,9 +219,9 @@ fn containers_do_not_change_what_is_told() {
 }
 
 #[test]
-fn the_address_that_leads_to_the_seeds_is_told() {
+fn the_address_that_leads_to_the_seeds_is_advertised() {
     let setup = "card eth0 10.1.0.5/24; ip route add default via 10.1.0.1; card eth1 10.2.0.5/24 fd00::5/64";
-    on_a_host("the_address_that_leads_to_the_seeds_is_told", setup, || {
+    on_a_host("the_address_that_leads_to_the_seeds_is_advertised", setup, || {
         assert_eq!(told(&["0.0.0.0"], &[]), Ok(ip("10.1.0.5")));
         assert_eq!(told(&["0.0.0.0"], &["10.2.0.9"]), Ok(ip("10.2.0.5")));
         assert_eq!(told(&["0.0.0.0", "::"], &["[fd00::9]:7946", "10.1.0.9"]), Ok(ip("fd00::5")));
@@ -237,8 +237,8 @@ fn the_address_that_leads_to_the_seeds_is_told() {
 }
 
 #[test]
-fn a_host_with_ipv6_alone_tells_it_or_says_what_to_bind() {
-    on_a_host("a_host_with_ipv6_alone_tells_it_or_says_what_to_bind", "card eth0 2600::5/64", || {
+fn a_host_with_only_ipv6_advertises_it_or_says_what_to_bind() {
+    on_a_host("a_host_with_only_ipv6_advertises_it_or_says_what_to_bind", "card eth0 2600::5/64", || {
         assert_eq!(told(&["::"], &[]), Ok(ip("2600::5")));
         let error = told(&["0.0.0.0"], &[]).unwrap_err();
         assert!(error.contains("2600::5") && error.contains("add :: to bind_addr"), "{error}");
@@ -260,9 +260,9 @@ fn wait_for_loss(of: &str, warnings: &Receiver<String>) {
 }
 
 #[test]
-fn a_host_whose_address_changes_tells_the_new_one() {
+fn a_host_whose_address_changes_advertises_the_new_one() {
     let setup = format!("card eth0 10.0.0.5/24; {DOCKER}");
-    on_a_host("a_host_whose_address_changes_tells_the_new_one", &setup, || {
+    on_a_host("a_host_whose_address_changes_advertises_the_new_one", &setup, || {
         let (a, pool_a) = on_all("a", |_| {});
         let warnings = warnings(&a);
         let b = Gossip::new(loopback("b")).unwrap();

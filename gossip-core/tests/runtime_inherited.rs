@@ -85,7 +85,7 @@ fn inherited_sockets_are_closed_at_the_end_and_on_an_error() {
 }
 
 #[test]
-fn inherited_sockets_become_what_ours_are() {
+fn inherited_sockets_get_the_usual_options() {
     let addr: SocketAddr = "127.0.4.2:0".parse().unwrap();
     let raw = |addr: SocketAddr, kind| {
         let socket = Socket::new(Domain::IPV4, kind, None).unwrap();
@@ -221,7 +221,7 @@ fn an_ipv6_wildcard_that_takes_ipv4_too_is_both_wildcards() {
 }
 
 #[test]
-fn sockets_that_make_no_port_are_refused_by_what_is_wrong() {
+fn unsuitable_sockets_are_refused_with_the_reason() {
     let [(tcp, udp), (other_tcp, other_udp)] = [pair("127.0.4.3"), pair("127.0.4.3")];
     let addr = tcp.local_addr().unwrap();
     let (port, other_port) = (addr.port(), other_tcp.local_addr().unwrap().port());

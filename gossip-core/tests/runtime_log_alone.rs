@@ -21,7 +21,7 @@ fn started(name: &str) -> (Gossip, Pool) {
 }
 
 #[test]
-fn what_a_silent_node_says_first_is_heard_when_the_other_says_it() {
+fn a_record_reaches_a_sink_even_if_a_node_without_one_logged_it_first() {
     let ((_silent, silent_pool), (loud, loud_pool)) = (started("silent"), started("loud"));
     let (heard, hears) = channel();
     let sink = move |record: &Record| drop(heard.send(record.message.clone()));

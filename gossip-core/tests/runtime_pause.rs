@@ -15,7 +15,7 @@ use std::time::Duration;
 use gossip_core::{Config, Gossip, Pool, PoolConfig, State};
 
 const PATIENCE: Duration = Duration::from_secs(30);
-const TEST: &str = "a_paused_node_does_not_accuse_its_peers";
+const TEST: &str = "a_paused_node_does_not_suspect_its_peers";
 const SEED: &str = "GOSSIP_TEST_SEED";
 const PAUSES: usize = 3;
 
@@ -114,7 +114,7 @@ fn a_process_with_little_cpu_time_hears_what_it_is_sent() {
 }
 
 #[test]
-fn a_paused_node_does_not_accuse_its_peers() {
+fn a_paused_node_does_not_suspect_its_peers() {
     if let Ok(seed) = env::var(SEED) {
         return paused(&seed);
     }

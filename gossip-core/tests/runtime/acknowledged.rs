@@ -1,4 +1,4 @@
-//! Reliable messages whose receiver is slow, gone, hostile or waits itself: the sender hears it.
+//! Reliable messages to a receiver that is slow, gone, hostile or blocked: the sender gets the right result.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -48,7 +48,7 @@ fn why(result: Result<Delivery, Error>) -> ExchangeError {
 }
 
 #[test]
-fn a_callback_that_does_not_return_lets_the_time_of_its_senders_pass() {
+fn senders_time_out_while_a_callback_is_stuck() {
     let (a, _, began, release) = stuck("a");
     let (_b, pool_b, _) = started("b");
     join(&pool_b, &a);
@@ -67,7 +67,7 @@ fn a_callback_that_does_not_return_lets_the_time_of_its_senders_pass() {
 }
 
 #[test]
-fn two_nodes_that_send_from_callbacks_hold_each_other_up_until_the_time_is_up() {
+fn two_nodes_that_send_from_callbacks_block_each_other_until_the_timeout() {
     let nodes = [node("a"), node("b")];
     let (results, heard) = channel();
     let [pool_a, pool_b] = [(0, "b"), (1, "a")].map(|(own, other)| {
@@ -104,7 +104,7 @@ fn two_nodes_that_send_from_callbacks_hold_each_other_up_until_the_time_is_up() 
 }
 
 #[test]
-fn a_sender_that_is_shut_down_ends_what_is_under_way_and_what_rests() {
+fn a_shutdown_closes_the_busy_and_idle_connections_of_a_sender() {
     let (a, pool_a, began, _release) = stuck("a");
     let (b, pool_b, _) = started("b");
     join(&pool_b, &a);
@@ -126,7 +126,7 @@ fn a_sender_that_is_shut_down_ends_what_is_under_way_and_what_rests() {
 
 /// It does not know that it is a node of ours there, so a good end would mean that it has it.
 #[test]
-fn a_receiver_that_ends_with_a_message_in_hand_resets_the_connection() {
+fn a_receiver_that_shuts_down_before_it_acknowledges_resets_the_connection() {
     let (a, pool_a, began, release) = stuck("a");
     let (_b, pool_b, _) = started("b");
     let addr = a.local_addr();

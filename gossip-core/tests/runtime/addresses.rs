@@ -1,7 +1,7 @@
-//! Which addresses a node binds, tells others, takes for its own, and sends from.
+//! The addresses that a node binds, advertises and sends to.
 
 use std::io::{Read, Write};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
 
 use gossip_core::base::addr::Target;
@@ -10,12 +10,11 @@ use gossip_core::pool::error::CommandError;
 use gossip_core::runtime::config::{Config, KEYS};
 use gossip_core::runtime::error::Error;
 use gossip_core::runtime::gossip::Gossip;
-use gossip_core::{Asks, Event, Events, Notice};
 
 use super::support::*;
 
 #[test]
-fn the_told_address_and_the_bound_one_are_kept_apart_and_the_port_is_the_real_one() {
+fn the_advertised_address_is_separate_from_the_bound_one_and_has_the_real_port() {
     let told = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 7));
     let gossip = Gossip::new(Config { advertise_addr: Some(told), ..loopback("a") }).unwrap();
     let pool = gossip.register_pool(quick(1), None).unwrap();
@@ -49,7 +48,7 @@ fn neighbours(advertise_port: u16) -> [Gossip; 2] {
 }
 
 #[test]
-fn a_seed_without_a_port_is_looked_for_on_the_bound_port() {
+fn a_seed_without_a_port_gets_the_bound_port() {
     let [a, b] = neighbours(9);
     let [_, pool] = [&a, &b].map(|gossip| {
         let pool = gossip.register_pool(quick(1), None).unwrap();
@@ -64,47 +63,7 @@ fn a_seed_without_a_port_is_looked_for_on_the_bound_port() {
 }
 
 #[test]
-fn one_node_serves_both_families_on_one_port() {
-    if TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).is_err() {
-        assert!(std::env::var_os("CI").is_none(), "no IPv6 here");
-        eprintln!("skipped: no IPv6 here");
-        return;
-    }
-    let both = vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
-    let a = Gossip::new(Config { bind_addr: both, ..loopback("a") }).unwrap();
-    let pool_a = a.register_pool(quick(1), None).unwrap();
-    let (native, packets) = (a.listen_tcp().unwrap(), a.packets().unwrap());
-    a.start().unwrap();
-    let [v4, v6] = a.local_addrs() else { panic!("{:?}", a.local_addrs()) };
-    assert_eq!((v4.is_ipv4(), v6.is_ipv6(), v4.port()), (true, true, v6.port()));
-
-    for (addr, name) in [(v4, "four"), (v6, "six")] {
-        let other = Gossip::new(Config { bind_addr: vec![addr.ip()], ..loopback(name) }).unwrap();
-        let pool = other.register_pool(quick(1), None).unwrap();
-        other.start().unwrap();
-        // The text form that is printed is the one that is read.
-        let joined = pool.join(&[addr.to_string()], PATIENCE).unwrap();
-        assert_eq!(joined.reached, [*addr]);
-        eventually("it is a member", || pool_a.members().find(name.as_bytes()).is_some());
-        assert_eq!(member(&pool_a, name).addr(), other.local_addr());
-        pool.ping(*addr, PATIENCE).unwrap();
-
-        let mut client = TcpStream::connect(addr).unwrap();
-        client.write_all(b"GET").unwrap();
-        let (server, peer) = native.accept(Some(PATIENCE)).unwrap();
-        assert_eq!((server.local_addr().unwrap(), peer), (*addr, client.local_addr().unwrap()));
-
-        let udp = UdpSocket::bind((addr.ip(), 0)).unwrap();
-        udp.set_read_timeout(Some(PATIENCE)).unwrap();
-        udp.send_to(b"hello", addr).unwrap();
-        let question = packets.recv(Some(PATIENCE)).unwrap();
-        packets.send_to(b"answer", question.from).unwrap();
-        assert_eq!(udp.recv_from(&mut [0; 16]).unwrap(), (6, *addr));
-    }
-}
-
-#[test]
-fn a_second_address_that_cannot_be_bound_lets_go_of_the_first() {
+fn the_first_address_is_released_if_the_second_cannot_be_bound() {
     let holder = TcpListener::bind("127.0.2.9:0").unwrap();
     let taken = holder.local_addr().unwrap();
     let both = vec![[127, 0, 2, 10].into(), taken.ip()];
@@ -119,7 +78,7 @@ fn a_second_address_that_cannot_be_bound_lets_go_of_the_first() {
 }
 
 #[test]
-fn a_host_name_is_no_bind_address_and_binds_nothing() {
+fn a_host_name_is_not_a_valid_bind_address() {
     let mut config = Config::default();
 
     for text in ["localhost", "example.com", "*", "1.2.3", "1.2.3.4:5", "[::1"] {
@@ -174,36 +133,6 @@ fn where_names_are_required_a_bare_address_is_refused_and_a_name_in_front_is_eno
     pool_b.join(&[format!("a/{addr}")], PATIENCE).unwrap();
     pool_b.send_best_effort(&member(&pool_b, "a"), b"by name").unwrap();
     told_a.expect("datagram by name");
-}
-
-#[test]
-fn a_message_says_who_sent_it_and_how() {
-    let (a, events) = (node("a"), Events::new(64));
-    a.register_pool(quick(1), Some(events.delegate(0, Asks::default()))).unwrap();
-    a.start().unwrap();
-    let (b, pool_b, _) = started("b");
-    join(&pool_b, &a);
-    let next = || loop {
-        for event in events.take(1, Some(PATIENCE)).unwrap() {
-            if let Event::Told { notice: Notice::Message(message), .. } = event {
-                return message;
-            }
-        }
-    };
-
-    pool_b.send_best_effort(&member(&pool_b, "a"), b"datagram").unwrap();
-    let message = next();
-    assert_eq!(
-        (&message.bytes[..], message.from, message.reliable),
-        (&b"datagram"[..], b.local_addr(), false)
-    );
-
-    pool_b.send_reliable(&member(&pool_b, "a"), b"stream", PATIENCE).unwrap();
-    let message = next();
-    assert_eq!(
-        (&message.bytes[..], message.from.ip(), message.reliable),
-        (&b"stream"[..], b.local_addr().ip(), true)
-    );
 }
 
 #[test]

@@ -1,5 +1,4 @@
-//! Calls without a waiting thread: answered as the blocking functions answer, and
-//! broken off when they are dropped.
+//! Calls that block no thread: they give the results of the blocking functions, and dropping cancels them.
 
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
@@ -60,17 +59,6 @@ fn endless(to: SocketAddr) -> Vec<Request> {
     ]
 }
 
-/// A pool that does nothing of its own accord.
-fn idle() -> PoolConfig {
-    let off = Duration::ZERO;
-    PoolConfig { probe_interval: off, gossip_interval: off, push_pull_interval: off, ..quick(1) }
-}
-
-fn under_way(pool: &Pool) -> u64 {
-    let stats = pool.stats().unwrap();
-    stats.machine.commands_open + stats.machine.exchanges_outbound + stats.streams_outbound
-}
-
 #[test]
 fn every_request_is_answered_as_its_blocking_function_answers() {
     let ((a, at_a, told_a), (_b, at_b, _)) = (started("a"), started("b"));
@@ -125,7 +113,7 @@ fn errors_are_those_of_the_blocking_functions() {
 }
 
 #[test]
-fn a_call_that_is_dropped_is_broken_off_and_leaves_nothing_behind() {
+fn a_dropped_call_is_cancelled_and_leaves_nothing_behind() {
     let (_a, at_a, _) = started_with("a", idle());
     let (_listener, addr) = silent_address();
 
@@ -184,7 +172,7 @@ fn a_broadcast_that_is_dropped_while_it_waits_for_room_is_never_sent() {
 }
 
 #[test]
-fn the_end_of_the_pool_or_node_answers_what_is_under_way() {
+fn a_shutdown_fails_the_running_calls() {
     for end_node in [false, true] {
         let (a, at_a, _) = started_with("a", idle());
         let (_listener, addr) = silent_address();
@@ -203,16 +191,6 @@ fn the_end_of_the_pool_or_node_answers_what_is_under_way() {
         let late = at_a.call(Request::Leave, PATIENCE, |_| panic!("answered"));
         assert!(matches!(late, Err(Error::Closed)));
     }
-}
-
-#[test]
-fn before_the_start_there_are_no_calls() {
-    let a = node("a");
-    let pool = a.register_pool(quick(1), None).unwrap();
-
-    let early = pool.call(Request::Leave, PATIENCE, |_| panic!("answered"));
-
-    assert!(matches!(early, Err(Error::NotStarted)));
 }
 
 /// The next result that a queue brings, and its tag.

@@ -1,4 +1,4 @@
-//! Callbacks that end each other's pools: a call that would close a circle of waits is refused.
+//! Callbacks that shut down each other's pools: a call that would close a cycle of waits is refused.
 
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Barrier, Mutex, OnceLock};
@@ -73,7 +73,7 @@ fn two_callbacks_that_end_each_others_pool_do_not_wait_for_ever() {
 }
 
 #[test]
-fn a_circle_of_nodes_does_not_wait_for_ever() {
+fn a_cycle_of_nodes_does_not_wait_for_ever() {
     const NODES: usize = 3;
     let (results, ended) = channel();
     let meet = Arc::new(Barrier::new(NODES));
@@ -102,7 +102,7 @@ fn a_circle_of_nodes_does_not_wait_for_ever() {
 }
 
 #[test]
-fn the_last_words_of_a_pool_said_inside_another_callback_cannot_end_that_ones_pool() {
+fn a_nested_notify_shutdown_cannot_shut_down_the_pool_of_the_outer_callback() {
     struct Farewell(Victim, Sender<Result<(), Error>>);
     impl Delegate for Farewell {
         fn notify_shutdown(&self) {

@@ -1,4 +1,4 @@
-//! What is refused leaves nothing behind.
+//! An invalid configuration is refused and leaves nothing behind.
 
 use std::net::{TcpListener, UdpSocket};
 use std::time::Duration;
@@ -153,7 +153,7 @@ fn pools_that_could_not_be_told_apart_are_refused() {
 }
 
 #[test]
-fn ids_of_listeners_that_are_taken_or_reserved_are_refused() {
+fn listener_ids_that_are_in_use_or_reserved_are_refused() {
     let gossip = node("a");
     let _first = gossip.listen(0x1234).unwrap();
 
@@ -164,7 +164,7 @@ fn ids_of_listeners_that_are_taken_or_reserved_are_refused() {
 }
 
 #[test]
-fn prefixes_that_could_be_meant_for_another_are_refused_and_so_are_backlogs_out_of_range() {
+fn ambiguous_prefixes_and_invalid_backlogs_are_refused() {
     let gossip = node("a");
     let _id = gossip.listen(0x5353).unwrap();
     let _prefix = gossip.listen_prefix(b"\x16\x03").unwrap();
@@ -188,22 +188,6 @@ fn prefixes_that_could_be_meant_for_another_are_refused_and_so_are_backlogs_out_
         assert_eq!(error.to_string(), format!("backlog is {backlog}, must be from 1 to 65536"));
     }
     assert_eq!(gossip.listen_tcp().unwrap().name(), &ListenerName::Native);
-}
-
-#[test]
-fn before_the_start_a_pool_says_that_it_has_not_begun() {
-    let gossip = node("a");
-    let pool = gossip.register_pool(quick(1), None).unwrap();
-
-    assert!(matches!(pool.local_node(), Err(Error::NotStarted)));
-    assert!(matches!(pool.join(&["127.0.0.1:1"], PATIENCE), Err(Error::NotStarted)));
-    assert!(matches!(pool.leave(PATIENCE), Err(Error::NotStarted)));
-    assert!(matches!(pool.broadcast(b"", PATIENCE), Err(Error::NotStarted)));
-    assert!(matches!(pool.stats(), Err(Error::NotStarted)));
-    assert!(pool.members().is_empty());
-    gossip.start().unwrap();
-    gossip.start().unwrap();
-    assert_eq!(names(&pool), ["a"]);
 }
 
 #[test]

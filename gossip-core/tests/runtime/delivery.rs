@@ -1,4 +1,4 @@
-//! Nothing is lost without a word: what was accepted is delivered once, or reported as not delivered.
+//! Nothing is lost silently: an accepted message is delivered once, or reported as not delivered.
 
 use std::collections::BTreeSet;
 use std::net::UdpSocket;
@@ -38,7 +38,7 @@ fn messages(events: Vec<Event>) -> (Vec<String>, u64) {
 }
 
 #[test]
-fn broadcasts_that_will_not_arrive_any_more_are_told() {
+fn lost_broadcasts_are_reported() {
     let kinds = EventKinds::from_iter([EventKind::BroadcastsLost]);
     let (gossip, pool, events) = queued("a", 10, kinds);
     let stranger = UdpSocket::bind("127.0.0.1:0").unwrap();
@@ -58,7 +58,7 @@ fn broadcasts_that_will_not_arrive_any_more_are_told() {
 }
 
 #[test]
-fn every_reliable_message_is_taken_once_or_its_sender_hears_that_it_was_not() {
+fn every_reliable_message_is_received_once_or_fails_at_its_sender() {
     const EACH: usize = 150;
     let (a, _, events) = queued("a", 1, EventKinds::NONE.with(EventKind::Message));
     let (_b, pool_b, _) = started("b");
@@ -114,7 +114,7 @@ fn every_broadcast_is_taken_once_or_counted_as_dropped() {
 }
 
 #[test]
-fn who_reads_late_still_hears_of_every_member_as_it_is() {
+fn a_slow_reader_gets_the_latest_state_of_every_member() {
     let kinds = EventKinds::from_iter([EventKind::Joined, EventKind::Left, EventKind::Updated]);
     let (a, pool_a, events) = queued("a", 1, kinds);
     let others: Vec<_> = (0..8).map(|number| started(&format!("n{number}"))).collect();

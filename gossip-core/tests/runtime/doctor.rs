@@ -1,4 +1,4 @@
-//! Why a member is suspected, and what is wrong with the way to a peer: over real sockets.
+//! `explain` and `doctor` over real sockets.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream, UdpSocket};
@@ -142,7 +142,7 @@ fn other_keys_labels_pools_and_protocols_are_told_apart() {
 }
 
 #[test]
-fn what_the_system_refuses_is_told_with_its_number() {
+fn system_errors_are_reported_with_their_numbers() {
     let (_a, pool, _) = started("a");
     let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
 

@@ -1,4 +1,4 @@
-//! Event queues by themselves: what is put in by a delegate comes out in order, collapsed or counted.
+//! Event queues without a node: events come out in order, or are merged or counted.
 
 use std::cell::Cell;
 use std::future::Future;
@@ -100,7 +100,7 @@ fn more_are_taken_than_under_one_lock() {
 }
 
 #[test]
-fn what_was_dropped_is_told_once() {
+fn an_overflow_is_reported_once() {
     let (events, delegate) = queue(1);
     for text in ["a", "b", "c"] {
         delegate.tell(POOL, message(text));
@@ -139,7 +139,7 @@ fn closing_wakes_a_waiting_thread_once_everything_is_taken() {
 }
 
 #[test]
-fn the_waker_hears_of_everything_even_of_what_came_before_it() {
+fn the_waker_is_also_called_for_events_queued_before_it_was_set() {
     let ((events, delegate), calls) = (queue(8), Arc::new(AtomicUsize::new(0)));
     delegate.tell(POOL, message("a"));
 
@@ -174,7 +174,7 @@ fn changes_collapse_for_each_member_and_pool_and_node() {
 }
 
 #[test]
-fn the_end_of_a_pool_is_told_even_by_a_full_queue_that_stays_open() {
+fn a_full_queue_reports_the_end_of_a_pool_and_stays_open() {
     let (events, delegate) = queue(1);
     delegate.tell(POOL, message("a"));
     delegate.tell(POOL, Notice::Ended);
@@ -187,7 +187,7 @@ fn the_end_of_a_pool_is_told_even_by_a_full_queue_that_stays_open() {
 }
 
 #[test]
-fn what_was_dropped_before_the_queue_is_told_with_the_rest() {
+fn an_earlier_overflow_is_added_to_that_of_the_queue() {
     let (events, delegate) = queue(1);
 
     delegate.tell(POOL, Notice::Overflow { dropped: 5 });
@@ -207,10 +207,12 @@ fn bytes_are_bounded_besides_the_number() {
     }
 
     assert_eq!(texts(&events.take(8, None).unwrap()), ["1 dropped", "four", "x"]);
+    delegate.tell(POOL, message("again"));
+    assert_eq!(texts(&events.take(8, None).unwrap()), ["again"]);
 }
 
 #[test]
-fn the_descriptor_is_readable_while_something_waits_be_it_only_an_overflow() {
+fn the_file_descriptor_is_readable_while_an_event_or_overflow_is_pending() {
     use rustix::event::{PollFd, PollFlags, Timespec, poll};
     let (events, delegate) = queue(1);
     let readable = || {

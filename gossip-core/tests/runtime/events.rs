@@ -1,4 +1,4 @@
-//! What pools tell and ask, taken from a queue instead of by callbacks.
+//! The events and questions of pools, read from a queue instead of callbacks.
 
 use std::collections::VecDeque;
 use std::net::{TcpStream, UdpSocket};
@@ -37,7 +37,7 @@ impl Taker {
         self.taken.pop_front().unwrap()
     }
 
-    /// The next notice that `wanted` likes, and where it comes from; the others are lost.
+    /// The source of the next notice that `wanted` selects. Other events are dropped.
     fn notice(&mut self, wanted: impl Fn(&Notice) -> bool) -> Source {
         let mut others = Vec::new();
         while others.len() < IN_VAIN {
@@ -49,12 +49,16 @@ impl Taker {
         panic!("no such notice but {others:?}");
     }
 
-    /// The next question that `wanted` likes; others have their default.
+    /// The next question that `wanted` selects. Other questions stay open for a later reader.
     fn question(&mut self, wanted: impl Fn(&Question) -> bool) -> Answer {
         let mut others = Vec::new();
         while others.len() < IN_VAIN {
             match self.next() {
-                Event::Asked { question, answer, .. } if wanted(&question) => return answer,
+                Event::Asked { question, answer, .. } if wanted(&question) => {
+                    let open = others.into_iter().filter(|event| matches!(event, Event::Asked { .. }));
+                    open.rev().for_each(|event| self.taken.push_front(event));
+                    return answer;
+                }
                 other => others.push(other),
             }
         }
@@ -141,7 +145,7 @@ fn the_end_of_one_pool_is_an_event_and_the_others_go_on() {
 }
 
 #[test]
-fn a_queue_that_is_added_begins_with_who_is_there_and_goes_on_from_there() {
+fn a_subscription_begins_with_the_current_members_and_misses_no_join() {
     let (a, pool_a, told_a) = started("a");
     let others: Vec<_> = ["b", "c", "d"].map(started).into();
     let kinds = EventKinds::from_iter([EventKind::Joined, EventKind::Ended]);
@@ -285,7 +289,7 @@ fn the_verdict_on_a_merge_and_the_state_for_it_are_given_to_the_queue() {
         let error = refused.join().unwrap().unwrap_err();
         assert!(matches!(&error, Error::Join(failed) if failed[0].reason.contains("not today")), "{error:?}");
 
-        // a knows b now and may tell of itself, upon which b asks for states besides.
+        // a knows b now and may announce itself, which makes b begin further push/pulls.
         scope.spawn(move || {
             loop {
                 match taker.next() {
@@ -301,9 +305,10 @@ fn the_verdict_on_a_merge_and_the_state_for_it_are_given_to_the_queue() {
         reach(&pool_b, &a).unwrap();
         told_a.expect("state asked true");
         told_a.expect("state asked again true");
-        assert_eq!(names(&pool_b), ["a", "b"]);
-        assert_eq!(defaulted(&pool_b), 0);
+        let seen = (names(&pool_b), defaulted(&pool_b));
+        // First, or a failure would leave the scope waiting for its thread.
         b.shutdown(PATIENCE).unwrap();
+        assert_eq!(seen, (vec!["a".to_owned(), "b".to_owned()], 0));
     });
 }
 

@@ -1,5 +1,4 @@
-//! A strict reader of the text format of Prometheus: whatever a line is that it does not
-//! know, it refuses.
+//! A strict parser of the Prometheus text format. It refuses any line that it doesn't know.
 
 use std::collections::{BTreeMap, BTreeSet};
 

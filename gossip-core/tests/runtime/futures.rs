@@ -1,4 +1,4 @@
-//! The functions of a node as futures, on executors that are none of the library's.
+//! The async functions, on the program's own executors.
 
 use std::future::Future;
 use std::io::{Read, Write};
@@ -199,7 +199,7 @@ async fn a_task_that_gives_up_leaves_the_connection_to_others() {
 }
 
 #[tokio::test]
-async fn an_address_that_does_not_answer_and_an_id_that_is_none_are_errors() {
+async fn a_closed_port_and_an_invalid_id_are_errors() {
     let closed = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
 
     let refused = dial_async(&closed, None, PATIENCE).await.unwrap_err();

@@ -1,4 +1,4 @@
-//! Standing seeds, lost members, names that move: over real sockets, without a call of `join`.
+//! Configured seeds, lost members and new addresses, over real sockets and without a call of `join`.
 
 use std::net::UdpSocket;
 use std::time::Duration;
@@ -49,7 +49,7 @@ fn a_node_enters_the_pool_of_its_seeds_by_itself() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
-fn the_start_does_not_wait_for_seeds_and_who_finds_none_is_told_until_one_is_there() {
+fn a_node_starts_without_its_seeds_and_is_isolated_until_one_appears() {
     // At an address of its own, where no other test is given the port meanwhile.
     let addr = UdpSocket::bind("127.77.0.1:0").unwrap().local_addr().unwrap();
     let seeds = [addr.to_string(), "node.invalid:1".to_owned()];
@@ -161,7 +161,7 @@ fn a_node_that_restarts_elsewhere_takes_its_name_along_at_once() {
 }
 
 #[test]
-fn seeds_that_cannot_be_are_refused_by_name() {
+fn the_error_for_an_invalid_seed_names_it() {
     let refused = |seeds: &[&str]| {
         let config = PoolConfig { seeds: seeds.iter().map(|seed| (*seed).to_owned()).collect(), ..quick(1) };
         node("a").register_pool(config, None).unwrap_err().to_string()

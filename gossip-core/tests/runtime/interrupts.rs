@@ -1,26 +1,15 @@
-//! Calls that block in one thread, and end because another one says so.
+//! Blocking calls that another thread cancels.
 
 use std::net::{SocketAddr, TcpListener};
 use std::sync::mpsc::channel;
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::{Error, Interrupt, Migration, MigrationOptions, Pool, PoolConfig};
+use gossip_core::{Error, Interrupt, Migration, MigrationOptions, Pool};
 
 use super::support::*;
 
 const HOUR: Duration = Duration::from_secs(3600);
-
-/// A pool that does nothing of its own accord.
-fn idle() -> PoolConfig {
-    let off = Duration::ZERO;
-    PoolConfig { probe_interval: off, gossip_interval: off, push_pull_interval: off, ..quick(1) }
-}
-
-fn under_way(pool: &Pool) -> u64 {
-    let stats = pool.stats().unwrap();
-    stats.machine.commands_open + stats.machine.exchanges_outbound + stats.streams_outbound
-}
 
 #[test]
 fn a_blocked_call_is_ended_from_another_thread_and_leaves_nothing_behind() {

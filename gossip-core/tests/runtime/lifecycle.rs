@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use gossip_core::base::ids::PoolId;
 use gossip_core::pool::config::PoolConfig;
+use gossip_core::runtime::call::Request;
 use gossip_core::runtime::config::Config;
 use gossip_core::runtime::error::Error;
 use gossip_core::wire::keyring::Key;
@@ -50,12 +51,17 @@ fn before_the_start_every_call_that_needs_it_says_so() {
         pool.use_key(&key).err(),
         pool.remove_key(&key).err(),
         pool.stats().err(),
+        pool.call(Request::Leave, PATIENCE, |_| panic!("it has begun")).err(),
     ];
 
     for (number, error) in refused.iter().enumerate() {
         assert!(matches!(error, Some(Error::NotStarted)), "call {number}: {error:?}");
     }
     assert_eq!((pool.num_members(), pool.health_score(), pool.protocol_version()), (0, 0, 2));
+    assert!(pool.members().is_empty());
+    gossip.start().unwrap();
+    gossip.start().expect("a second start does nothing");
+    assert_eq!(names(&pool), ["a"]);
 }
 
 #[test]

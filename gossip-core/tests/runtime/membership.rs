@@ -53,7 +53,7 @@ impl Delegate for Slow {
 }
 
 #[test]
-fn who_gave_up_a_join_does_not_become_a_member_later() {
+fn a_node_whose_join_timed_out_does_not_become_a_member_later() {
     let (a, (go_on, told)) = (node("a"), channel());
     let config = PoolConfig { query_timeout: PATIENCE, ..quick(1) };
     let pool_a = a.register_pool(config, Some(std::sync::Arc::new(Slow(Mutex::new(told))))).unwrap();
@@ -181,7 +181,7 @@ fn a_join_says_what_it_reached_and_what_not() {
 }
 
 #[test]
-fn a_text_names_whom_a_message_is_for() {
+fn look_up_resolves_names_and_addresses() {
     let (a, _, _) = started("a");
     let (_b, pool_b, _) = started("b");
     join(&pool_b, &a);
@@ -242,17 +242,6 @@ fn a_join_of_no_seeds_reaches_none_and_is_no_error() {
     let joined = pool.join::<&str>(&[], PATIENCE).unwrap();
 
     assert!(joined.reached.is_empty() && joined.failed.is_empty());
-}
-
-#[test]
-fn a_join_gives_up_in_time() {
-    // Takes connections and never answers.
-    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let (_a, pool, _) = started("a");
-
-    let error = pool.join(&[silent.local_addr().unwrap().to_string()], Duration::from_millis(50));
-
-    assert!(matches!(error, Err(Error::Join(_) | Error::Timeout(_))), "{error:?}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! What applications say to each other, and the events that tell of it.
+//! Messages and broadcasts, and their events.
 
 use std::io::Read;
 use std::net::TcpListener;
@@ -163,7 +163,7 @@ fn an_event_queue_takes_what_it_has_room_for() {
 
 /// As memberlist does: reads the message, and closes.
 #[test]
-fn a_receiver_that_closes_in_good_order_without_a_word_may_have_it() {
+fn a_receiver_that_closes_normally_without_an_acknowledgement_counts_as_reached() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let addr = listener.local_addr().unwrap();
     let peer = thread::spawn(move || {
@@ -235,14 +235,7 @@ fn what_does_not_fit_a_packet_is_refused_with_the_limit() {
 
 /// Two members of a pool from which no broadcast ever leaves.
 fn silent_pool() -> PoolConfig {
-    PoolConfig {
-        broadcast_mode: BroadcastMode::Plain,
-        broadcast_queue_depth: 2,
-        gossip_interval: Duration::ZERO,
-        probe_interval: Duration::ZERO,
-        push_pull_interval: Duration::ZERO,
-        ..quick(1)
-    }
+    PoolConfig { broadcast_mode: BroadcastMode::Plain, broadcast_queue_depth: 2, ..idle() }
 }
 
 #[test]
@@ -311,7 +304,7 @@ fn what_is_accepted_is_sent_however_many_broadcast_at_once() {
 }
 
 #[test]
-fn whoever_broadcasts_beside_a_leave_is_told_if_no_member_hears_it() {
+fn a_broadcast_during_a_leave_is_sent_or_fails() {
     let (a, _, _) = started("a");
     let (_b, pool_b, _) = started("b");
     let refused = AtomicU64::new(0);
@@ -333,20 +326,6 @@ fn whoever_broadcasts_beside_a_leave_is_told_if_no_member_hears_it() {
     }
 
     assert_eq!(pool_b.stats().unwrap().broadcasts_refused, refused.load(SeqCst));
-}
-
-#[test]
-fn datagrams_beyond_the_depth_of_the_queue_are_dropped_and_counted() {
-    let (gossip, pool, _) = started_with("a", PoolConfig { handoff_queue_depth: 1, ..quick(1) });
-    let flood = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
-    let message = [&PoolId(1).prefix()[..], b"\x08flood"].concat();
-
-    eventually("some were dropped", || {
-        for _ in 0..1000 {
-            let _ = flood.send_to(&message, gossip.local_addr());
-        }
-        pool.stats().unwrap().inbox_dropped > 0
-    });
 }
 
 #[test]

@@ -47,7 +47,7 @@ fn for_pool(rest: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn nodes_beyond_the_most_that_are_held_are_counted() {
+fn nodes_over_the_member_limit_are_counted() {
     let (a, pool_a, _) = started_with("a", PoolConfig { max_members: 1, ..mute(1) });
     let (_b, pool_b, _) = started_with("b", mute(1));
 
@@ -105,7 +105,7 @@ fn connections_and_what_they_carried_are_counted_at_both_ends() {
 }
 
 #[test]
-fn members_news_and_probes_are_counted() {
+fn members_updates_and_probes_are_counted() {
     let (a, ..) = started("a");
     let (b, pool_b, _) = started("b");
     join(&pool_b, &a);
@@ -300,7 +300,7 @@ fn connections_that_say_nothing_yet_are_seen() {
 }
 
 #[test]
-fn every_metric_of_the_table_and_no_other_is_told() {
+fn the_text_has_exactly_the_metrics_of_the_table() {
     let gossip = node("a");
     let _pools = [3, 1, 2].map(|id| gossip.register_pool(quick(id), None).unwrap());
     let (_native, _packets) = (gossip.listen_tcp().unwrap(), gossip.packets().unwrap());
@@ -330,7 +330,7 @@ fn every_metric_of_the_table_and_no_other_is_told() {
 }
 
 #[test]
-fn configured_labels_stand_on_every_line_of_their_pool() {
+fn configured_labels_are_on_every_line_of_their_pool() {
     let odd = "a\\b \"c\"\nü";
     let metric_labels = vec![("zone".to_owned(), odd.to_owned()), ("rack".to_owned(), "7".to_owned())];
     let gossip = node("a");
@@ -348,7 +348,7 @@ fn configured_labels_stand_on_every_line_of_their_pool() {
 }
 
 #[test]
-fn metrics_are_told_in_every_state_and_counters_only_rise() {
+fn metrics_work_in_every_state_and_counters_only_rise() {
     let (a, pool_a, _) = started("a");
     let b = node("b");
     let pool_b = b.register_pool(quick(1), Some(Recorder::new())).unwrap();

@@ -83,7 +83,7 @@ fn a_pool_that_accepts_both_labels_is_entered_under_either() {
 }
 
 #[test]
-fn a_label_that_cannot_be_is_refused_and_changes_nothing() {
+fn an_invalid_label_is_refused_and_changes_nothing() {
     let gossip = node("a");
     let pool = gossip.register_pool(bare(1), None).unwrap();
     gossip.register_pool(labelled(2, "taken"), None).unwrap();

@@ -1,4 +1,4 @@
-//! What a delegate may rely on: the order of what it is told, and what it finds then.
+//! What a delegate may rely on: the order of its events, and the state that it finds in a callback.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -195,7 +195,7 @@ impl Delegate for Switch {
 }
 
 #[test]
-fn who_is_pinged_over_tcp_is_decided_by_a_callback_or_published() {
+fn a_callback_or_a_list_decides_which_members_are_pinged_over_tcp() {
     let none_disabled = |pool: &Pool| pool.disable_tcp_pings_for::<&str>(&[]).unwrap();
     let b = |pool: &Pool| pool.disable_tcp_pings_for(&["other", "b"]).unwrap();
 

@@ -174,7 +174,7 @@ fn a_pool_moves_to_encryption_and_to_a_label_in_one_call_each() {
 }
 
 #[test]
-fn who_is_silent_is_named_and_the_call_can_be_repeated() {
+fn a_silent_member_is_named_and_the_call_can_be_repeated() {
     let cluster = Cluster::of(3, &with_key(1));
     // A member that is no node: connections to it wait.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -206,7 +206,8 @@ fn who_is_silent_is_named_and_the_call_can_be_repeated() {
     eventually("it is known to be dead", || {
         lost() == 1 && cluster.nodes.iter().all(|node| node.1.num_members() == 3)
     });
-    let report = cluster.while_messages_flow_but_lost(|| {
+    cluster.nodes.iter().for_each(|(.., keeper)| keeper.lost.store(0, SeqCst));
+    let report = cluster.while_messages_flow(|| {
         cluster.pool(2).migrate(Migration::Key(key(2)), options, PATIENCE, |_| {}).unwrap()
     });
     assert!(cluster.all_hold(&[key(2)]));
@@ -251,12 +252,4 @@ fn a_call_that_does_not_block_tells_how_far_it_is() {
     let result = end.recv_timeout(PATIENCE).unwrap().unwrap();
     assert!(matches!(result, Response::Migrated(report) if report.is_complete()));
     assert!(news.into_iter().filter(|news| news.trouble.is_none()).count() >= 9);
-}
-
-impl Cluster {
-    /// The same for nodes that have lost a member before.
-    fn while_messages_flow_but_lost<T>(&self, change: impl FnOnce() -> T) -> T {
-        self.nodes.iter().for_each(|(.., keeper)| keeper.lost.store(0, SeqCst));
-        self.while_messages_flow(change)
-    }
 }

@@ -62,7 +62,7 @@ fn a_seed_that_is_not_there_yet_is_joined_when_it_comes() {
 }
 
 #[test]
-fn seeds_that_can_be_none_are_refused() {
+fn invalid_seeds_cannot_be_added() {
     let gossip = node("a");
     let pool = gossip.register_pool(quick(1), None).unwrap();
     assert!(matches!(pool.add_seeds(&["127.0.0.1:1"]), Err(Error::NotStarted)));
@@ -118,7 +118,7 @@ fn a_queue_without_messages_lets_senders_know_that_none_are_taken() {
 }
 
 #[test]
-fn a_queue_goes_when_the_program_lets_go_of_it_whatever_fills_it() {
+fn a_queue_is_freed_when_the_program_drops_it_whatever_fills_it() {
     let (a, at_a, _) = started("a");
     let events = Events::new(64);
     let messages = EventKinds::from_iter([EventKind::Message]);

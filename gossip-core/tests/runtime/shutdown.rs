@@ -110,7 +110,7 @@ impl<F: Fn() + Send + Sync> Delegate for Farewell<F> {
 }
 
 #[test]
-fn a_shutdown_waits_for_the_farewells_of_another_that_ends_a_node_never_started() {
+fn a_second_shutdown_waits_for_the_callbacks_of_a_node_that_never_started() {
     let gossip = node("a");
     let ((begin, begun), (end, ended)) = (channel(), channel::<()>());
     let (begin, ended) = (Mutex::new(begin), Mutex::new(ended));
@@ -133,7 +133,7 @@ fn a_shutdown_waits_for_the_farewells_of_another_that_ends_a_node_never_started(
 }
 
 #[test]
-fn the_farewell_of_a_node_never_started_may_let_go_of_its_last_handle() {
+fn notify_shutdown_may_drop_the_last_handle_of_a_node_that_never_started() {
     let gossip = node("a");
     let held = Arc::new(Mutex::new(None));
     let delegate = {
@@ -162,7 +162,7 @@ fn shutting_down_again_is_no_error_and_several_threads_may() {
 }
 
 #[test]
-fn no_time_is_enough_while_no_callback_runs() {
+fn a_timeout_of_zero_is_enough_if_no_callback_runs() {
     let (gossip, pool, _) = started("a");
 
     pool.shutdown(Duration::ZERO).unwrap();
@@ -226,7 +226,7 @@ fn a_running_callback_is_waited_for_and_none_comes_after() {
 }
 
 #[test]
-fn the_delegate_is_told_last_of_all_that_it_is_over() {
+fn notify_shutdown_is_the_last_callback() {
     let (gossip, _, told) = started("a");
 
     gossip.shutdown(PATIENCE).unwrap();
@@ -305,7 +305,7 @@ impl Delegate for Looking {
 }
 
 #[test]
-fn the_end_waits_until_those_who_read_the_metrics_have_let_go_of_the_delegate() {
+fn a_shutdown_waits_until_readers_of_the_metrics_have_released_the_delegate() {
     let (gossip, (begun, looks), (release, go_on)) = (node("a"), channel(), channel());
     let delegate = Arc::new(Looking { begun, go_on: Mutex::new(Some(go_on)) });
     let held = Arc::downgrade(&delegate);

@@ -1,5 +1,4 @@
-//! Nodes that are quick to notice things, delegates that write down what they are told,
-//! and waiting for conditions.
+//! Nodes with short intervals, delegates that record their events, and waiting for conditions.
 
 use std::net::{TcpListener, UdpSocket};
 use std::sync::{Arc, Mutex};
@@ -20,7 +19,7 @@ use gossip_core::swim::node::{Member, Node};
 /// Long enough for anything on a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Sends a reliable message and does not wait until it was taken: for callbacks that hold it up.
+/// Sends a reliable message and doesn't wait for the acknowledgement, which a blocked callback would delay.
 pub(crate) fn post(from: &Pool, to: &Member, message: &[u8]) {
     let request = Request::SendReliable(to.into(), Bytes::copy_from_slice(message));
     std::mem::forget(from.call(request, PATIENCE, |_| {}).unwrap());
@@ -67,7 +66,19 @@ pub(crate) fn quick(id: u8) -> PoolConfig {
     }
 }
 
-/// A started node with one quick pool, 1, and what that pool's delegate was told.
+/// A pool that sends nothing by itself.
+pub(crate) fn idle() -> PoolConfig {
+    let off = Duration::ZERO;
+    PoolConfig { probe_interval: off, gossip_interval: off, push_pull_interval: off, ..quick(1) }
+}
+
+/// The number of running commands and outbound connections.
+pub(crate) fn under_way(pool: &Pool) -> u64 {
+    let stats = pool.stats().unwrap();
+    stats.machine.commands_open + stats.machine.exchanges_outbound + stats.streams_outbound
+}
+
+/// A started node with one quick pool, 1, and the events that its delegate has received.
 pub(crate) fn started(name: &str) -> (Gossip, Pool, Arc<Recorder>) {
     started_with(name, quick(1))
 }
@@ -134,7 +145,7 @@ pub(crate) fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     panic!("waited in vain: {what}");
 }
 
-/// A delegate that writes down what it is told, one line each.
+/// A delegate that records its events, one line each.
 #[derive(Debug, Default)]
 pub(crate) struct Recorder {
     lines: Mutex<Vec<String>>,
@@ -150,12 +161,12 @@ impl Recorder {
         self.lines.lock().unwrap().clone()
     }
 
-    /// How often it was told this.
+    /// How often this line was recorded.
     pub(crate) fn count(&self, line: &str) -> usize {
         self.lines.lock().unwrap().iter().filter(|told| *told == line).count()
     }
 
-    /// Waits until it has been told this.
+    /// Waits until this line has been recorded.
     #[track_caller]
     pub(crate) fn expect(&self, line: &str) {
         const STEP: Duration = Duration::from_millis(5);
@@ -241,7 +252,7 @@ where
     }
 }
 
-/// A delegate that does `on_message` with each message and has no other wishes.
+/// A delegate that does `on_message` with each message and asks no questions.
 pub(crate) fn on_message<M>(on_message: M) -> Arc<dyn Delegate>
 where
     M: Fn(&UserMessage) + Send + Sync + 'static,

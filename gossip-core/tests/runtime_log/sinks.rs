@@ -10,7 +10,7 @@ use gossip_core::{Delegate, Error, Gossip, LogLevel, Member, Pool, PoolId, Recor
 use super::support::*;
 
 #[test]
-fn the_life_of_a_node_is_told_with_pool_and_particulars() {
+fn the_life_of_a_node_is_logged_with_pool_and_details() {
     let (gossip, pool, kept) = started("a", LogLevel::Info);
     let port = gossip.local_addr().port().to_string();
     let seed = Gossip::new(loopback("b")).unwrap();
@@ -94,7 +94,7 @@ fn the_level_changes_at_run_time_in_both_directions() {
 }
 
 #[test]
-fn a_sink_that_is_removed_is_let_go_and_hears_no_more() {
+fn a_removed_sink_is_dropped_and_receives_no_more_records() {
     let (gossip, pool, kept) = started("a", LogLevel::Info);
     kept.expect("pool started");
 
@@ -131,7 +131,7 @@ fn stuck() -> (Gossip, Sender<()>) {
 }
 
 #[test]
-fn the_next_sink_is_not_told_what_waited_for_the_last_and_its_level_does_not_admit() {
+fn a_new_sink_receives_only_the_queued_records_of_its_level() {
     let (gossip, release) = stuck();
     assert_eq!(gossip.log_stats().dropped, 0);
 
@@ -145,7 +145,7 @@ fn the_next_sink_is_not_told_what_waited_for_the_last_and_its_level_does_not_adm
 }
 
 #[test]
-fn what_waits_for_a_sink_that_is_removed_is_counted() {
+fn the_queued_records_of_a_removed_sink_count_as_dropped() {
     let (gossip, release) = stuck();
 
     gossip.set_log(LogLevel::Trace, None).unwrap();
@@ -156,7 +156,7 @@ fn what_waits_for_a_sink_that_is_removed_is_counted() {
 }
 
 #[test]
-fn a_panic_in_a_sink_is_counted_and_the_next_record_comes_all_the_same() {
+fn a_panic_in_a_sink_is_counted_and_the_next_record_still_arrives() {
     let (gossip, kept) = (Gossip::new(loopback("a")).unwrap(), Kept::default());
     let keep = kept.sink();
     let sink = move |record: &Record| {
@@ -344,7 +344,7 @@ fn a_shutdown_waits_for_a_sink_and_says_so_when_it_takes_too_long() {
 }
 
 #[test]
-fn a_node_dropped_in_its_own_sink_ends_all_the_same() {
+fn a_node_that_is_dropped_in_its_own_sink_shuts_down() {
     let last = Arc::new(Mutex::new(None::<Gossip>));
     let (gossip, kept) = (Gossip::new(loopback("a")).unwrap(), Kept::default());
     let (held, keep) = (Arc::clone(&last), kept.sink());

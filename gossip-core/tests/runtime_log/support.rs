@@ -1,4 +1,4 @@
-//! Sinks that keep what they hear, nodes that log to them, and waiting for conditions.
+//! Sinks that keep their records, nodes that log to them, and waiting for conditions.
 
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};

@@ -1,4 +1,4 @@
-//! What an operator is told, and that each warning says what to do.
+//! The warnings for operators. Each must say what to do.
 
 use std::net::{TcpStream, UdpSocket};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use gossip_core::{Asks, Config, Delegate, LogLevel, Member, PoolConfig, PoolId};
 use super::support::*;
 
 #[test]
-fn a_public_address_without_encryption_is_told_at_the_start() {
+fn a_public_address_without_encryption_is_logged_at_the_start() {
     let public = Some([198, 51, 100, 7].into());
     let cases = [
         (Some([8, 8, 8, 8].into()), quick(1), 1),
@@ -33,7 +33,7 @@ fn keyring() -> gossip_core::Keyring {
 }
 
 #[test]
-fn a_receive_buffer_smaller_than_asked_is_told_with_the_setting_to_change() {
+fn a_receive_buffer_smaller_than_asked_is_logged_with_the_setting_to_change() {
     let (gossip, kept) = logging(Config { udp_recv_buffer: 1 << 30, ..loopback("a") }, LogLevel::Warn);
 
     gossip.start().unwrap();
@@ -43,7 +43,7 @@ fn a_receive_buffer_smaller_than_asked_is_told_with_the_setting_to_change() {
 }
 
 #[test]
-fn messages_that_a_slow_delegate_misses_are_told_with_pool_and_setting() {
+fn messages_that_a_slow_delegate_misses_are_logged_with_pool_and_setting() {
     let (gossip, kept) = logging(loopback("a"), LogLevel::Warn);
     let (release, delegate) = Stuck::until_released();
     let config = PoolConfig { message_queue_depth: 1, ..quick(3) };
@@ -65,7 +65,7 @@ fn messages_that_a_slow_delegate_misses_are_told_with_pool_and_setting() {
 }
 
 #[test]
-fn a_panic_of_a_callback_is_told() {
+fn a_panic_of_a_callback_is_logged() {
     struct Panicking;
     impl Delegate for Panicking {
         fn notify_join(&self, _: &Member) {
@@ -81,7 +81,7 @@ fn a_panic_of_a_callback_is_told() {
 }
 
 #[test]
-fn the_reason_of_a_refusal_by_the_application_is_told() {
+fn the_reason_of_a_refusal_by_the_application_is_logged() {
     struct Strict;
     impl Delegate for Strict {
         fn asks(&self) -> Asks {
@@ -104,7 +104,7 @@ fn the_reason_of_a_refusal_by_the_application_is_told() {
 }
 
 #[test]
-fn datagrams_that_find_the_inbox_full_are_told_with_pool_and_setting() {
+fn datagrams_that_find_the_inbox_full_are_logged_with_pool_and_setting() {
     let (gossip, kept) = logging(loopback("a"), LogLevel::Warn);
     let pool = gossip.register_pool(PoolConfig { handoff_queue_depth: 1, ..quick(3) }, None).unwrap();
     gossip.start().unwrap();
@@ -123,7 +123,7 @@ fn datagrams_that_find_the_inbox_full_are_told_with_pool_and_setting() {
 }
 
 #[test]
-fn datagrams_that_cannot_be_sent_are_told_with_the_reason() {
+fn datagrams_that_cannot_be_sent_are_logged_with_the_reason() {
     let (_gossip, pool, kept) = started("a", LogLevel::Warn);
 
     pool.send_to_address("[2001:db8::1]:7946".parse().unwrap(), b"x").unwrap();
@@ -133,7 +133,7 @@ fn datagrams_that_cannot_be_sent_are_told_with_the_reason() {
 }
 
 #[test]
-fn a_full_listener_and_a_full_packet_receiver_are_told() {
+fn a_full_listener_and_a_full_packet_receiver_are_logged() {
     let config = Config { listener_backlog: 1, packet_queue: 1, ..loopback("a") };
     let (gossip, kept) = logging(config, LogLevel::Warn);
     let (listener, packets) = (gossip.listen(0x1234).unwrap(), gossip.packets().unwrap());
@@ -158,7 +158,7 @@ fn a_full_listener_and_a_full_packet_receiver_are_told() {
 }
 
 #[test]
-fn connections_that_say_nothing_are_told_when_they_are_too_many() {
+fn connections_that_say_nothing_are_logged_when_they_are_too_many() {
     let config =
         Config { max_sniffing: 1, max_sniffing_per_source: 1, sniff_timeout: PATIENCE, ..loopback("a") };
     let (gossip, kept) = logging(config, LogLevel::Warn);
@@ -171,7 +171,7 @@ fn connections_that_say_nothing_are_told_when_they_are_too_many() {
 }
 
 #[test]
-fn a_name_that_is_taken_is_told_by_both() {
+fn both_nodes_warn_about_a_name_conflict() {
     let (first, _pool, kept) = started("same", LogLevel::Warn);
     let (_second, pool, second_kept) = started("same", LogLevel::Warn);
 
