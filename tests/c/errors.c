@@ -1,4 +1,5 @@
 /* Every status that C can provoke, and errors that list all that is wrong. */
+#include "check.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

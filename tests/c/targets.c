@@ -1,4 +1,5 @@
 /* The targets of messages and pings: a member, an address, a text. And what a join reached. */
+#include "check.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>

@@ -206,7 +206,7 @@ pub enum StepRefusal {
     #[error("another migration is in progress there, or stopped less than a minute ago; wait and call again")]
     Busy,
     /// It has not taken the previous step.
-    #[error("it has not taken the previous step")]
+    #[error("it has not completed the previous step")]
     Order,
     /// Its announcement would no longer fit in a datagram, or another pool has the label.
     #[error(

@@ -7,7 +7,7 @@
 //!
 //! Packets go before timers. When the machine's deadline is due and packets wait, some of
 //! them are handled first; after a stall of the process the socket is emptied first, so
-//! that a node that was paused does not accuse its peers merely because its timers are
+//! that a node that was paused does not suspect its peers merely because its timers are
 //! faster than its socket.
 
 mod commands;
@@ -61,7 +61,7 @@ const BEFORE_TIMER: usize = 256;
 /// Packets that go before a due timer after a stall.
 const AFTER_STALL: usize = 4096;
 
-/// A timer this late means that a timer fired late.
+/// A timer that fires this late counts as a stall.
 const STALL: Duration = Duration::from_millis(50);
 
 /// The time allowed for reading the socket after a stall.
@@ -70,7 +70,7 @@ const CATCH_UP: Duration = Duration::from_millis(5);
 /// The limit on such waits in a row. A throttled process stalls in each, and must still make progress.
 const CATCH_UPS: usize = 2;
 
-/// The process stood still for so long that others may have taken this node for dead.
+/// After a stall this long, other members may have declared this node dead.
 const LONG_STALL: Duration = Duration::from_millis(500);
 
 /// How often running callbacks are looked at.
@@ -251,11 +251,11 @@ impl Driver {
 
     /// Lets the machine's timers fire if they are due, behind the packets that wait. `due` is when
     /// the turn was to begin at the latest: an answer that has come meanwhile, and takes the timer
-    /// away, does not hide that the process stood still.
+    /// away, does not hide a stall.
     async fn fire_timers(&mut self, mut due: Time) {
         let mut now = self.now();
         if now.since(due) > STALL {
-            // It may stand still again meanwhile.
+            // It may stall again meanwhile.
             for _ in 0..CATCH_UPS {
                 self.note_stall(now, now.since(due));
                 due = now + CATCH_UP;
@@ -281,7 +281,7 @@ impl Driver {
 
     fn note_stall(&mut self, now: Time, late: Duration) {
         self.shared.site.counters.stalls.raise();
-        debug!(?late, "the process stood still");
+        debug!(?late, "the process was stalled");
         if late > LONG_STALL {
             warn_limited!(
                 self.limiter, now, "the process was paused",

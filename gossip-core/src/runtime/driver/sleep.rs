@@ -36,7 +36,7 @@ pub(crate) struct Sleep {
 #[derive(Debug)]
 struct TimerFd {
     descriptor: AsyncFd<Own<OwnedFd>>,
-    /// When it goes off; never, if it has done so or is not set.
+    /// When it fires; never, if it has done so or is not set.
     set: Time,
 }
 
@@ -91,7 +91,7 @@ impl TimerFd {
             timerfd_settime(&self.descriptor, TimerfdTimerFlags::empty(), &once)?;
             self.set = due;
         }
-        // That it went off is never read: to be set again makes it forget.
+        // The timer is never read: setting it again clears it.
         self.descriptor.readable().await?.clear_ready();
         self.set = Time::FAR;
         Ok(())

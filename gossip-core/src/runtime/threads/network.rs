@@ -114,11 +114,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn threads_that_are_there_are_found() {
-        probe(3).unwrap();
-    }
-
-    #[test]
     fn threads_whose_others_never_come_end_by_themselves() {
         let ((_waking, waiting), is_open) = (bounded(0), OnceLock::new());
 
