@@ -101,6 +101,10 @@ fn eventually(condition: impl Fn() -> bool) -> bool {
 #[test]
 fn the_programs_subscriber_hears_nodes_without_a_sink_and_the_application_always() {
     let program = Arc::new(Program::default());
+    let bind_addr = vec![[127, 0, 0, 1].into()];
+    let early = Gossip::new(Config { bind_addr, bind_port: 0, ..Config::default() }).unwrap();
+    let early_pool = early.register_pool(PoolConfig::local(1), None).unwrap();
+    early.start().unwrap();
     tracing::subscriber::set_global_default(Shared(Arc::clone(&program))).unwrap();
     let heard = |parts: &[&str]| {
         let lines = program.lines.lock().unwrap();
@@ -110,6 +114,10 @@ fn the_programs_subscriber_hears_nodes_without_a_sink_and_the_application_always
         let enough = eventually(|| heard(parts) >= count);
         assert!(enough, "{parts:?} not {count} times in {:#?}", program.lines.lock().unwrap());
     };
+
+    // This node started before there was a subscriber.
+    early_pool.add_key(gossip_core::Key::new(&[7; 16]).unwrap()).unwrap();
+    expect(&["keyring changed"], 1);
 
     let loud = started("loud", |_| {});
     expect(&["node=loud", "node started"], 1);

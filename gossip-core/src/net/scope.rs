@@ -12,6 +12,7 @@ use std::task::{Context, Poll};
 
 use arc_swap::ArcSwapOption;
 use pin_project_lite::pin_project;
+use tracing::subscriber::NoSubscriber;
 use tracing::{Dispatch, Span, dispatcher, error_span};
 
 use crate::base::ids::PoolId;
@@ -31,9 +32,15 @@ pub fn current_pool() -> Option<PoolId> {
 #[derive(Debug, Clone)]
 pub struct Scope {
     /// The node's sink as a subscriber; shared by all scopes of the node.
-    sink: Arc<ArcSwapOption<Dispatch>>,
+    sink: Arc<ArcSwapOption<NodeSink>>,
     span: Span,
     pool: Option<PoolId>,
+}
+
+#[derive(Debug)]
+struct NodeSink {
+    dispatch: Dispatch,
+    is_fallback: bool,
 }
 
 impl Scope {
@@ -51,7 +58,12 @@ impl Scope {
     /// Sends the node's log to `sink`, or to the program's subscriber for `None`. Running code finishes with the old
     /// sink.
     pub fn set_sink(&self, sink: Option<Dispatch>) {
-        self.sink.store(sink.map(Arc::new));
+        self.sink.store(sink.map(|dispatch| Arc::new(NodeSink { dispatch, is_fallback: false })));
+    }
+
+    /// Like `set_sink`, but `sink` is used only while the program has no subscriber.
+    pub fn set_fallback(&self, sink: Option<Dispatch>) {
+        self.sink.store(sink.map(|dispatch| Arc::new(NodeSink { dispatch, is_fallback: true })));
     }
 
     /// `action` must not call the application, which has its own log.
@@ -59,7 +71,10 @@ impl Scope {
         let _span = self.span.enter();
         let Some(sink) = self.sink.load_full() else { return action() };
         let _outer = Outer(POOL.replace(self.pool));
-        dispatcher::with_default(&sink, action)
+        if sink.is_fallback && !dispatcher::get_default(Dispatch::is::<NoSubscriber>) {
+            return action();
+        }
+        dispatcher::with_default(&sink.dispatch, action)
     }
 
     /// Runs a task.

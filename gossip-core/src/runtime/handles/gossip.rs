@@ -176,8 +176,8 @@ impl Gossip {
 
     /// Sends the node's log records up to `level` to `sink`. You can change both at any time.
     ///
-    /// Without a sink, records go to the program's `tracing` subscriber. If the program has set up no logging when the
-    /// node starts, warnings and errors go to stderr; `set_log(LogLevel::Off, None)` turns that off.
+    /// Without a sink, records go to the program's `tracing` subscriber. Until there is one, warnings and errors go to
+    /// stderr, unless a `log` logger was set before the start; `set_log(LogLevel::Off, None)` turns that off.
     ///
     /// The sink runs on its own thread with no lock held, and may call any function except a
     /// [`shutdown`](Self::shutdown) that would wait for it. It doesn't receive records from its own thread. Up to 1024

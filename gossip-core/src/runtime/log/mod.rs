@@ -122,7 +122,7 @@ impl Log {
     pub(crate) fn choose_default(&self) {
         let _changing = lock(&self.collector);
         if self.is_default.load(Relaxed) {
-            self.scope.set_sink(fallback(LogLevel::Warn));
+            self.scope.set_fallback(fallback(LogLevel::Warn));
         }
     }
 
@@ -142,7 +142,7 @@ impl Log {
             }
         } else {
             self.forget(collector.take());
-            self.scope.set_sink(fallback(level));
+            self.scope.set_fallback(fallback(level));
         }
         Ok(())
     }
