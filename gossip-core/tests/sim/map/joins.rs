@@ -7,6 +7,7 @@ use gossip_core::pool::exchange::{ExchangeError, ExchangeNews};
 use gossip_core::pool::machine::{Identity, Machine};
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::seed::for_each_seed;
+use gossip_core::swim::node::State;
 use gossip_core::wire::nonce::Nonces;
 
 use super::*;
@@ -143,6 +144,19 @@ fn a_join_says_that_the_map_does_not_fit_and_the_part_is_not_taken_for_the_whole
     });
 }
 
+/// Ends each process at the moment at which its leave ends.
+fn exit_after(world: &mut World, mut leaves: Vec<(HostId, TaskId)>) {
+    loop {
+        let ended: Vec<_> =
+            leaves.extract_if(.., |(node, task)| world.outcome(*node, *task).is_some()).collect();
+        ended.into_iter().for_each(|(node, _)| world.crash(node));
+        if leaves.is_empty() {
+            return;
+        }
+        assert!(!world.run_some(world.now() + SECOND * 10, 1));
+    }
+}
+
 #[test]
 fn what_a_member_writes_just_before_it_leaves_survives() {
     for_each_seed(10, |world| {
@@ -151,10 +165,7 @@ fn what_a_member_writes_just_before_it_leaves_survives() {
         fill(world, nodes[0], "key", 3000);
 
         let leave = world.leave(nodes[0]);
-        while world.outcome(nodes[0], leave).is_none() {
-            assert!(!world.run_some(world.now() + SECOND * 10, 1));
-        }
-        world.crash(nodes[0]);
+        exit_after(world, vec![(nodes[0], leave)]);
 
         world.run_until(SECOND * 2, |world| nodes[2..].iter().all(|&node| map(world, node).len() == 3000));
     });
@@ -168,15 +179,46 @@ fn members_that_leave_together_hand_their_writes_to_the_one_that_stays() {
             fill(world, node, &format!("{node:?}"), 300);
         }
 
-        let mut leaves: Vec<_> = nodes[1..].iter().map(|&node| (node, world.leave(node))).collect();
-        while !leaves.is_empty() {
-            assert!(!world.run_some(world.now() + SECOND * 10, 1));
-            let ended: Vec<_> =
-                leaves.extract_if(.., |(node, task)| world.outcome(*node, *task).is_some()).collect();
-            ended.into_iter().for_each(|(node, _)| world.crash(node));
-        }
+        let leaves = nodes[1..].iter().map(|&node| (node, world.leave(node))).collect();
+        exit_after(world, leaves);
 
         assert_eq!(map(world, nodes[0]).len(), 11 * 300);
+    });
+}
+
+#[test]
+fn a_member_that_leaves_during_a_hand_over_is_not_taken_for_the_heir() {
+    for_each_seed(20, |world| {
+        let [stays, writer, other] = pool(world, 3, &config())[..] else { unreachable!() };
+        world.set_quality(Quality::wan().with_loss(0.0));
+        fill(world, writer, "key", 400);
+
+        let (first, later) = (world.leave(writer), world.rng().up_to(SECOND / 3));
+        world.run_for(later);
+        let second = world.leave(other);
+        exit_after(world, vec![(writer, first), (other, second)]);
+
+        assert_eq!(map(world, stays).len(), 400);
+    });
+}
+
+#[test]
+fn a_join_does_not_wait_for_a_seed_that_has_left_and_exited() {
+    for_each_seed(20, |world| {
+        let old = pool(world, 4, &config());
+        fill(world, old[0], "key", 10);
+        world.run_for(SECOND);
+        world.set_quality(Quality::wan().with_loss(0.0));
+        let (node, seeds) = (world.spawn(1, &config())[0], vec![world.target(old[0])]);
+        let join = world.task(node, |machine, now| machine.join(now, seeds, Some(SECOND * 5)));
+        world.run_until(SECOND, |world| world.state(node, old[0]).is_some());
+
+        let later = world.rng().up_to(SECOND / 5);
+        world.run_for(later);
+        let leave = world.leave(old[0]);
+        exit_after(world, vec![(old[0], leave)]);
+
+        finish_joins(world, vec![(node, join)], |world, node| assert_eq!(map(world, node).len(), 10));
     });
 }
 
@@ -240,6 +282,36 @@ fn a_join_through_a_seed_without_a_map_waits_for_the_member_that_has_it() {
         world.after(SECOND, move |world| world.resume(holder));
         let join = world.join(late, seed);
         finish_joins(world, vec![(late, join)], |world, node| assert_eq!(map(world, node).len(), 10));
+    });
+}
+
+#[test]
+fn a_join_waits_for_the_member_with_the_map_while_that_is_suspected() {
+    for_each_seed(5, |world| {
+        let (holder, seed) = holder_and_seed(world);
+        world.pause(holder);
+        world.run_until(SECOND * 5, |world| world.state(seed, holder) == Some(State::Suspect));
+        world.after(SECOND / 2, move |world| world.resume(holder));
+
+        let node = world.spawn(1, &config())[0];
+        let join = world.join(node, seed);
+
+        finish_joins(world, vec![(node, join)], |world, node| assert_eq!(map(world, node).len(), 10));
+    });
+}
+
+#[test]
+fn a_join_gets_the_map_of_a_seed_that_leaves_while_the_other_members_are_pinged() {
+    for_each_seed(5, |world| {
+        let (holder, _) = holder_and_seed(world);
+        world.set_quality(Quality::wan().with_loss(0.0));
+        let node = world.spawn(1, &config())[0];
+        let join = world.join(node, holder);
+        world.run_until(SECOND, |world| world.state(node, holder).is_some());
+
+        world.leave(holder);
+
+        finish_joins(world, vec![(node, join)], |world, node| assert_eq!(map(world, node).len(), 10));
     });
 }
 

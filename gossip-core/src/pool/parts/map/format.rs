@@ -50,7 +50,7 @@ pub(super) enum MapResponse {
     Batch { finished: u16, after: Vec<u8>, wanted: Vec<u64>, entries: Vec<MapEntry> },
     /// Try again later.
     Busy,
-    /// The responder has no map, has left and takes no entries, or has another name. It is the empty ack of older releases.
+    /// The responder has no map, has another name, or accepts no entries. It is the empty ack of older releases.
     Absent,
 }
 

@@ -10,14 +10,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::format::{Holding, checksum};
-use super::survey::Survey;
+use super::survey::{Survey, is_expected};
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::context::{Context, TaskKind};
 use crate::pool::exchange::ExchangeError;
-use crate::swim::node::{Node, State};
+use crate::swim::node::{Member, Node, State};
 use crate::swim::roster::Record;
 use crate::wire::message::feature;
 use crate::wire::push_pull::RemoteState;
@@ -61,7 +61,7 @@ struct LoadAttempt {
     has_gap: bool,
     has_overflowed: bool,
     /// Nodes with a map that the seeds have listed, and that weren't members here.
-    unheard: Vec<SocketAddr>,
+    unheard: Vec<Member>,
     /// How many members without feature bits were asked.
     blind: usize,
     /// A member that has sent its total, and so has the whole map.
@@ -173,21 +173,22 @@ impl Loading {
 
     /// Whether the join `task` has found a map that it hasn't begun to load.
     pub(super) fn needs_attempt(&self, task: TaskId) -> bool {
-        self.surveys.get(&task).is_some_and(|survey| survey.has_new_cluster)
+        self.surveys.get(&task).is_some_and(|survey| survey.new_cluster.is_some())
             || !self.is_complete && self.attempt.is_none()
     }
 
     pub(super) fn begin_attempt(&mut self, context: &Context, task: TaskId) {
         let LoadAttempt { joins, mut unheard, .. } = self.attempt.take().unwrap_or_default();
-        let mut brought = BTreeSet::new();
+        let (mut begun, mut brought) = (context.now(), BTreeSet::new());
         if let Some(survey) = self.surveys.get_mut(&task) {
-            survey.has_new_cluster = false;
+            // Members may have left while the listed nodes were pinged.
+            begun = survey.new_cluster.take().unwrap_or(begun);
             unheard.append(&mut survey.unheard);
             let unlisted = others(context).map(|record| &record.node.name).filter(|name| !survey.lists(name));
             brought.extend(unlisted.filter(|_| self.is_complete).cloned());
         }
         (self.has_met_a_member, self.joining_until) = (true, None);
-        let (begun, compared) = (context.now(), brought.clone());
+        let compared = brought.clone();
         self.attempt =
             Some(LoadAttempt { begun, joins, compared, brought, unheard, ..LoadAttempt::default() });
     }
@@ -225,7 +226,7 @@ impl Loading {
         }
         self.seeds.clear();
         let lacks_source =
-            !attempt.has_source && attempt.unheard.iter().any(|addr| context.swim.awaits_answer(*addr));
+            !attempt.has_source && attempt.unheard.iter().any(|listed| is_expected(context, listed));
         if (lacks_owners || lacks_source)
             && context.now() < *attempt.loaded.get_or_insert_with(|| context.now()) + OWNERS_WAIT
         {
@@ -259,7 +260,11 @@ impl Loading {
         let Some(attempt) = &mut self.attempt else { return };
         let now = context.now();
         let is_overdue = now.since(attempt.begun) > context.config.tcp_timeout * 2;
-        let takes_part = context.swim.roster().get(peer.as_bytes()).is_some_and(Record::has_map);
+        let record = context.swim.roster().get(peer.as_bytes());
+        let takes_part = record.is_some_and(Record::has_map);
+        // A node that has left hands over its map before it exits.
+        let has_left = record.is_some_and(|record| record.state == State::Left);
+        let result = if has_left && result == Compared::Failed { Compared::Absent } else { result };
         let is_done = match result {
             // Its own entries stay hidden until its record is complete.
             Compared::Whole => takes_part || is_overdue,

@@ -107,11 +107,14 @@ impl SharedMap {
                         running.result = Compared::Overflowed;
                     }
                 }
+                let wanted = if running.result == Compared::Leaving { Vec::new() } else { wanted };
                 if !rest.on_batch(&self.table, finished, after, wanted) {
                     return Err(Compared::Failed);
                 }
             }
             (Some(MapResponse::Merged), Some(rest)) if rest.is_sending() => {}
+            // The peer accepts no more entries, but still sends its own.
+            (Some(MapResponse::Absent), Some(rest)) if rest.is_sending() && !context.swim.has_left() => {}
             (Some(MapResponse::Busy), _) => return Err(Compared::Busy),
             (Some(MapResponse::Absent), None) => return Err(Compared::Absent),
             (Some(MapResponse::Absent), Some(_)) => return Err(Compared::Failed),
@@ -171,8 +174,8 @@ impl SharedMap {
         let now = context.now();
         let response = match MapMessage::decode(now, context.swim.name(), bytes) {
             Some(MapMessage::Fetch { after, buckets }) if self.admits(context, id) => {
-                let has_room = self.overflow.is_none() && !context.swim.has_left();
-                comparison::fetch(&self.table, after, buckets, has_room)
+                // After a leave it still lists what it lacks, or a peer would assume that it has everything.
+                comparison::fetch(&self.table, after, buckets, self.overflow.is_none())
             }
             Some(MapMessage::Fetch { .. }) => MapResponse::Busy,
             Some(MapMessage::Sums(sums)) if context.swim.has_left() => {

@@ -1,11 +1,11 @@
 //! What the member lists of a join's seeds say about where the map is.
 
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
 
 use crate::base::name::NodeName;
+use crate::base::time::Time;
 use crate::pool::context::Context;
-use crate::swim::node::State;
+use crate::swim::node::{Member, State};
 use crate::wire::message::feature;
 use crate::wire::push_pull::RemoteState;
 
@@ -13,10 +13,10 @@ use crate::wire::push_pull::RemoteState;
 pub(super) struct Survey {
     /// The live members that the seeds have listed, except this node.
     listed: BTreeSet<NodeName>,
-    /// A seed has listed another cluster than the seeds before it, so there may be another map to load.
-    pub(super) has_new_cluster: bool,
+    /// When a seed listed another cluster than the seeds before it, which may have another map to load.
+    pub(super) new_cluster: Option<Time>,
     /// Listed nodes with a map that aren't members here yet.
-    pub(super) unheard: Vec<SocketAddr>,
+    pub(super) unheard: Vec<Member>,
 }
 
 impl Survey {
@@ -31,15 +31,27 @@ impl Survey {
             }
             if !self.listed.insert(record.name.as_ref().into()) {
                 is_first = false;
-            } else if record.relay & feature::MAP != 0 && swim.roster().get(&record.name).is_none() {
-                self.unheard.extend(context.described_member(&record).map(|member| member.addr()));
+            } else if record.relay & feature::MAP != 0 && !is_member(context, &record.name) {
+                self.unheard.extend(context.described_member(&record));
             }
         }
-        self.has_new_cluster |= is_first;
+        if is_first {
+            self.new_cluster.get_or_insert_with(|| context.now());
+        }
         is_first
     }
 
     pub(super) fn lists(&self, name: &NodeName) -> bool {
         self.listed.contains(name)
     }
+}
+
+/// Whether a node that a seed has listed may still become a member. A suspect isn't pinged until it has refuted.
+pub(super) fn is_expected(context: &Context, listed: &Member) -> bool {
+    !is_member(context, listed.name().as_bytes())
+        && (listed.state == State::Suspect || context.swim.awaits_answer(listed.addr()))
+}
+
+fn is_member(context: &Context, name: &[u8]) -> bool {
+    context.swim.roster().get(name).is_some_and(|record| record.state.is_live())
 }
