@@ -34,9 +34,31 @@ endif()
 set(gossip_made_shared "${gossip_made}/${CMAKE_SHARED_LIBRARY_PREFIX}gossip${CMAKE_SHARED_LIBRARY_SUFFIX}")
 set(gossip_made_static "${gossip_made}/${CMAKE_STATIC_LIBRARY_PREFIX}gossip${CMAKE_STATIC_LIBRARY_SUFFIX}")
 
+# Without a toolchain file, CMake's compiler and binutils are for this machine, and are useless for another processor.
+set(gossip_tools "")
+if(gossip_triple AND NOT CMAKE_CROSSCOMPILING AND NOT gossip_triple MATCHES "^${CMAKE_SYSTEM_PROCESSOR}-")
+    string(REPLACE "-unknown" "" gossip_tools "${gossip_triple}")
+    string(REGEX REPLACE "^armv[0-9]+" "arm" gossip_tools "${gossip_tools}")
+endif()
+
+# glibc unwinds with libgcc in pthread_cancel and pthread_exit. That crashes in Rust frames that use zig's own unwinder.
+set(gossip_environment "")
+if(GOSSIP_CARGO_COMMAND STREQUAL zigbuild AND gossip_triple MATCHES "-linux-gnu")
+    set(gossip_gcc "${CMAKE_C_COMPILER}")
+    if(gossip_tools)
+        set(gossip_gcc "${gossip_tools}-gcc")
+    endif()
+    execute_process(COMMAND "${gossip_gcc}" -print-file-name=libgcc_s.so.1
+        OUTPUT_VARIABLE gossip_libgcc OUTPUT_STRIP_TRAILING_WHITESPACE)
+    if(NOT IS_ABSOLUTE "${gossip_libgcc}")
+        message(FATAL_ERROR "${gossip_gcc} did not find libgcc_s.so.1: install GCC for ${gossip_triple}")
+    endif()
+    set(gossip_environment "${CMAKE_COMMAND}" -E env "GOSSIP_UNWINDER=${gossip_libgcc}")
+endif()
+
 # Runs in every build: cargo knows what is stale.
 add_custom_target(gossip-cargo
-    COMMAND "${GOSSIP_CARGO}" ${GOSSIP_CARGO_COMMAND} ${gossip_flags}
+    COMMAND ${gossip_environment} "${GOSSIP_CARGO}" ${GOSSIP_CARGO_COMMAND} ${gossip_flags}
     BYPRODUCTS "${gossip_made_shared}" "${gossip_made_static}"
     WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}"
     COMMENT "Building libgossip ${PROJECT_VERSION} (cargo, ${GOSSIP_PROFILE})"
@@ -78,14 +100,11 @@ endif()
 if(GOSSIP_STATIC)
     get_filename_component(gossip_name "${gossip_made_static}" NAME)
     set(gossip_static "${gossip_lib}/${gossip_name}")
-    # Without a toolchain file, CMake's binutils are for this machine and can't read the objects of another processor.
     set(gossip_ld "${CMAKE_LINKER}")
     set(gossip_objcopy "${CMAKE_OBJCOPY}")
     set(gossip_ar "${CMAKE_AR}")
-    if(gossip_triple AND NOT CMAKE_CROSSCOMPILING AND NOT gossip_triple MATCHES "^${CMAKE_SYSTEM_PROCESSOR}-")
-        string(REPLACE "-unknown" "" gossip_tools "${gossip_triple}")
-        string(REGEX REPLACE "^armv[0-9]+" "arm" gossip_tools "${gossip_tools}")
-        # They don't depend on the C library.
+    if(gossip_tools)
+        # Binutils don't depend on the C library.
         string(REPLACE "musl" "gnu" gossip_gnu_tools "${gossip_tools}")
         foreach(gossip_tool ld objcopy ar)
             set(gossip_found "GOSSIP_${gossip_tools}-${gossip_tool}")

@@ -1,7 +1,12 @@
-//! Gives the shared library its name for the dynamic linker, and keeps it loaded.
+//! Gives the shared library its name for the dynamic linker and its unwinder, and keeps it loaded.
 
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");
+    println!("cargo:rerun-if-env-changed=GOSSIP_UNWINDER");
+    // cmake/cargo.cmake sets it if the linker would choose the wrong one.
+    if let Ok(unwinder) = std::env::var("GOSSIP_UNWINDER") {
+        println!("cargo:rustc-cdylib-link-arg={unwinder}");
+    }
     // Before 1.0 a new minor version may break programs, so it is a new library.
     let version = concat!(env!("CARGO_PKG_VERSION_MAJOR"), ".", env!("CARGO_PKG_VERSION_MINOR"));
     match std::env::var("CARGO_CFG_TARGET_OS").as_deref() {

@@ -38,8 +38,7 @@ def python_packages(out: Path, target: str, glibc: str | None) -> Path:
         tag = f"manylinux_{glibc.replace('.', '_')}" if glibc else "musllinux_1_2"
         words = ["--release", "--locked", "--zig", "--target", target, "--compatibility", tag, "--out", str(out)]
         if glibc:
-            # At exit, Python ends daemon threads with pthread_exit, for which glibc unwinds with libgcc. That crashes in
-            # Rust frames that use zig's own unwinder.
+            # As in cmake/cargo.cmake: at exit, Python ends daemon threads with pthread_exit.
             libgcc = toolchain.output(*toolchain.BY_TRIPLE[target].compiler(), "-print-file-name=libgcc_s.so.1")
             words += ["--", f"-Clink-arg={libgcc}"]
         run("maturin", "build", *words, folder=PACKAGE)

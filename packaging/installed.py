@@ -26,6 +26,8 @@ import toolchain
 ROOT = Path(__file__).resolve().parents[1]
 # Two programs that have nodes meet: one of the Python package, one of a compiled program.
 PACKAGE, CHAT = ROOT / "bindings/python/tests/installed.py", ROOT / "packaging/chat.py"
+# Cancels threads in calls of the library, so the C library unwinds through Rust frames.
+CANCEL = ROOT / "tests/c/cancel.c"
 # Debian's releases with the oldest Python that the package is for, and with the newest.
 CHECKS = ("source", "bookworm", "trixie")
 OLDEST_GLIBC = (2, 17)
@@ -128,6 +130,14 @@ class CrossSystem(System):
         return super().run(command, f"{devices}\n{prepare}", enter, net)
 
 
+def cancel(system: System, target: toolchain.Target, tree: Path) -> None:
+    """Cancels threads in the shared library of the unpacked archive."""
+    link = [f"-L{tree}/lib", "-lgossip", "-pthread", f"-Wl,-rpath,/{tree.relative_to(system.root)}/lib"]
+    run([*target.compiler(), f"-I{tree}/include", CANCEL, *link, "-o", system.root / "tmp/cancel"])
+    system.run("/tmp/cancel")
+    system.say("archive, pthread_cancel", "cancelled threads ended")
+
+
 def cross(system: CrossSystem, dist: Path, target: toolchain.Target) -> None:
     """All packages of another platform. The C program is compiled outside, against the installed files."""
 
@@ -145,6 +155,7 @@ def cross(system: CrossSystem, dist: Path, target: toolchain.Target) -> None:
     tree = system.root / "opt"
     run(["tar", "-xzf", next(dist.glob("gossip-*-linux-*.tar.gz")), "--strip-components=1", "-C", tree])
     chat("archive, shared", tree, f"-L{tree}/lib", "-lgossip", "-Wl,-rpath,/opt/lib")
+    cancel(system, target, tree)
     flags = run(["pkg-config", "--libs", "gossip-static"], PKG_CONFIG_LIBDIR=f"{tree}/lib/pkgconfig").split()
     # Unlike GCC, zig doesn't add the unwinder by itself.
     chat("archive, pkg-config, static", tree, *flags, *(["-lunwind"] if target.is_musl else []))
@@ -171,7 +182,7 @@ def wheel(system: System, dist: Path) -> None:
     system.say("wheel", system.run("/tmp/venv/bin/python -W error /tmp/installed.py"))
 
 
-def archive(system: System, dist: Path) -> None:
+def archive(system: System, dist: Path, target: toolchain.Target) -> None:
     """The archive of the C library, by CMake with the shared library and by pkg-config with the static one."""
     file = next(dist.glob("gossip-*-linux-*.tar.gz"))
     system.install("gcc libc6-dev cmake make pkg-config")
@@ -182,6 +193,7 @@ def archive(system: System, dist: Path) -> None:
     (folder / "CMakeLists.txt").write_text(CONSUMER.format(tree=tree))
     system.run(f"cmake -S /tmp/consumer -B /tmp/build -DCMAKE_PREFIX_PATH={tree} && cmake --build /tmp/build")
     system.say("archive, CMake, shared", system.run("timeout 120 python3 /tmp/chat.py /tmp/build/chat"))
+    cancel(system, target, system.root / tree[1:])
     flags = f"$(PKG_CONFIG_PATH={tree}/lib/pkgconfig pkg-config --cflags --libs gossip-static)"
     system.run(f"cc {tree}/share/doc/gossip/examples/c/event_loop.c {flags} -o /tmp/static")
     system.say("archive, pkg-config, static", system.run("timeout 120 python3 /tmp/chat.py /tmp/static"))
@@ -205,7 +217,7 @@ def debian(system: System, dist: Path) -> None:
 
 
 def check_symbols(dist: Path, target: toolchain.Target) -> None:
-    """The static library exports only the C interface, and the shared ones need no newer glibc."""
+    """The static library exports only the C interface, and the shared ones use libgcc and no newer glibc."""
     with tempfile.TemporaryDirectory() as folder:
         for file in dist.glob("*.whl"):
             run([sys.executable, "-m", "zipfile", "-e", file, folder])
@@ -220,7 +232,7 @@ def check_symbols(dist: Path, target: toolchain.Target) -> None:
         print(f"libgossip.a has {static.stat().st_size / 1e6:.1f} MB and exports only its {len(exported)} functions")
         for library in [] if target.is_musl else libraries:
             symbols = run(["objdump", "-T", library])
-            assert "abi3" not in library.name or "_Unwind_Resume" in symbols, "the wheel must use libgcc's unwinder"
+            assert re.search(r"\*UND\*.*_Unwind_Resume", symbols), f"{library.name} must use libgcc's unwinder"
             newest = max(tuple(map(int, found.split("."))) for found in re.findall(r"GLIBC_([\d.]+)", symbols))
             assert newest[:2] <= OLDEST_GLIBC, f"{library.name} needs glibc {newest}"
             print(f"{library.name} needs glibc {'.'.join(map(str, newest))}", flush=True)
@@ -248,7 +260,7 @@ def main() -> None:
             with tempfile.TemporaryDirectory() as folder:
                 system = System(check, dist.with_name("dist-roots"), Path(folder) / check)
                 wheel(system, dist)
-                archive(system, dist)
+                archive(system, dist, target)
                 debian(system, dist)
         print(f"{check:9} done in {time.monotonic() - begun:.0f} s", flush=True)
 
