@@ -127,8 +127,9 @@ def agent(out: Path, tree: Path, wheel: Path, version: str, architecture: str, g
     runs = modules
     if ARCHITECTURES.get(f"{platform.machine()}-unknown-linux-gnu") != architecture:
         # Its compiled part is for another processor.
+        plain = ["--locked", "--config=profile.dev.opt-level=0", "--config=profile.dev.debug=0"]
         subprocess.run(
-            [sys.executable, ROOT / "bindings/python/dev_build.py", "--locked"], check=True, stdout=subprocess.DEVNULL
+            [sys.executable, ROOT / "bindings/python/dev_build.py", *plain], check=True, stdout=subprocess.DEVNULL
         )
         runs = ROOT / "bindings/python/src"
     doc = tree / "usr/share/doc/gossip-agent"
