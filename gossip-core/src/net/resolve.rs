@@ -34,7 +34,8 @@ impl Endpoint {
         if let Some(addr) = self.literal() {
             return Ok(vec![addr]);
         }
-        let found = timeout(limit, self.ask(dns_config, limit)).await;
+        // Boxed, so that the futures of all callers stay small.
+        let found = timeout(limit, Box::pin(self.ask(dns_config, limit))).await;
         self.found(found.unwrap_or_else(|_| Err(timed_out(limit))))
     }
 

@@ -12,6 +12,9 @@ use super::onion::Wire;
 use super::seal::{self, Sealing};
 use super::{compound, decode, label};
 
+/// A ping or an ack up to this length hardly ever shrinks, and an idle node sends nothing else.
+const PROBE_MAX: usize = 128;
+
 /// Coders and buffers, reused for each datagram.
 #[derive(Default)]
 pub struct Scratch {
@@ -69,7 +72,11 @@ pub fn close(
     crc: bool,
     out: &mut Vec<u8>,
 ) {
-    let shrunk = wire.compression && scratch.coder.shrink(plain, &mut scratch.spare);
+    let is_probe = plain.len() <= PROBE_MAX
+        && plain
+            .first()
+            .is_some_and(|&first| first == MessageType::Ping as u8 || first == MessageType::Ack as u8);
+    let shrunk = wire.compression && !is_probe && scratch.coder.shrink(plain, &mut scratch.spare);
     let message = if shrunk { &scratch.spare } else { plain };
     out.extend_from_slice(wire.prefix.as_ref().map_or(&[], |prefix| prefix));
     label::write_header(&wire.label, out);

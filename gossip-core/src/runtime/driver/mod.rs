@@ -87,7 +87,7 @@ const TOLD_MAX: usize = 4096;
 const TOLD_BYTES_MAX: usize = 4 << 20;
 
 pub(crate) struct Driver {
-    machine: Machine,
+    machine: Box<Machine>,
     shared: Arc<Shared>,
     control: UnboundedReceiver<Input>,
     packets: InboxReceiver,
@@ -128,7 +128,7 @@ pub(crate) struct Driver {
 
 impl Driver {
     pub(crate) fn new(
-        machine: Machine,
+        machine: Box<Machine>,
         shared: Arc<Shared>,
         control: UnboundedReceiver<Input>,
         port: PoolPort,

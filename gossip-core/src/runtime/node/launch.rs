@@ -20,7 +20,7 @@ use crate::runtime::threads::wait_group::WaitGuard;
 const LOG: &str = "gossip_core::runtime::launch";
 
 /// Starts the driver of `pool` with `machine`, unless it was started before.
-pub(crate) fn launch(pool: &Arc<Shared>, mut machine: Machine, runtime: &Handle) {
+pub(crate) fn launch(pool: &Arc<Shared>, mut machine: Box<Machine>, runtime: &Handle) {
     let Some(parked) = pool.start(runtime) else { return };
     let Parked { port, control, changes, running } = *parked;
     // The program may have published something since the machine was created.

@@ -281,11 +281,13 @@ impl SharedNode {
         (site, control)
     }
 
-    fn machine(&self, config: &CheckedPool, asks: Asks) -> Result<Machine, Error> {
+    /// Boxed, because each stack frame that a machine passes through would keep several pages of memory.
+    fn machine(&self, config: &CheckedPool, asks: Asks) -> Result<Box<Machine>, Error> {
         let seed = entropy::seed().map_err(Error::System)?;
         let nonces = Nonces::from_os(entropy::fill);
         let identity = self.identity_in(config.config());
-        let mut machine = Machine::new(config.clone(), identity, asks, seed, nonces, self.clock.now())?;
+        let mut machine =
+            Box::new(Machine::new(config.clone(), identity, asks, seed, nonces, self.clock.now())?);
         machine.set_budget(self.budget.clone());
         machine.report_details();
         // Leave half of the file descriptors to the program.
@@ -309,7 +311,7 @@ impl SharedNode {
     }
 
     /// The machine of a registered pool, with what was published before the start.
-    fn machine_of(&self, pool: &Shared) -> Result<Machine, Error> {
+    fn machine_of(&self, pool: &Shared) -> Result<Box<Machine>, Error> {
         let mut machine = self.machine(&pool.config, pool.asks)?;
         pool.parked().into_iter().try_for_each(|change| change(&mut machine))?;
         Ok(machine)
