@@ -22,14 +22,14 @@ impl Swim {
             Some(PingFor::Probe) => self.probe_answered(now, received, from, ack),
             Some(PingFor::EndedProbe(name)) => self.late_response(now, received, from, &name.clone(), true),
             Some(PingFor::Contact) => {}
-            Some(PingFor::Hearsay(name)) => self.hearsay_answered(now, &name.clone()),
+            Some(PingFor::Report(name)) => self.report_answered(now, &name.clone()),
             Some(PingFor::Inquiry(_)) => {
                 if ack.start != 0 {
                     self.announce_to_newcomer(ack.seq);
                 }
                 self.inquiry_answered(now, ack.seq, Some(from));
             }
-            Some(PingFor::Leave { .. }) => self.goodbye_acked(now, ack.seq),
+            Some(PingFor::Leave { .. }) => self.leave_acked(now, ack.seq),
             Some(&PingFor::Member { requester, seq, .. }) => {
                 self.pings.remove(ack.seq);
                 self.post(requester, false, Body::Ack { seq, payload: None, start: 0 });
@@ -54,7 +54,7 @@ impl Swim {
     pub(super) fn ping_timed_out(&mut self, now: Time, seq: u32, purpose: PingFor) {
         match purpose {
             PingFor::Probe => self.probe_due(now),
-            PingFor::Hearsay(name) => self.hearsay_due(now, &name),
+            PingFor::Report(name) => self.report_due(now, &name),
             PingFor::Inquiry(inquiry) => self.inquiry_due(now, seq, inquiry),
             PingFor::Member { requester, seq, nack: true } => self.post(requester, false, Body::Nack { seq }),
             PingFor::Application { task, .. } => self.effects.push_back(Effect::PingDone { task, rtt: None }),

@@ -1,4 +1,4 @@
-//! Warnings for operators, from patterns in probes and accusations. The rules do not depend on them.
+//! Warnings for operators, from patterns in probes and suspicions. The rules do not depend on them.
 
 use crate::base::addr::NodeAddr;
 use crate::base::limit::{Limiter, warn_limited};
@@ -10,13 +10,13 @@ use crate::swim::node::Node;
 /// Failed probes in a row after which this node looks isolated, if no member answers anything meanwhile.
 const UNANSWERED: u32 = 3;
 
-/// Refuted accusations within a minute that are worth a warning.
+/// Refuted suspicions within a minute that are worth a warning.
 const OFTEN: u32 = 3;
 
 #[derive(Debug, Default)]
 pub(crate) struct Alarms {
     limiter: Limiter,
-    /// This host has lost the address of this node. The runtime warns of that, so that warnings about
+    /// This host no longer has the node's address. The runtime warns of that, and warnings about
     /// the network would only mislead.
     pub(super) address_lost: bool,
     /// Failed probes since a member last answered anything.
@@ -24,8 +24,8 @@ pub(crate) struct Alarms {
     /// The member of the first of them, and whether another followed.
     silent: Option<NodeName>,
     several: bool,
-    /// When the count of accusations began, and the count.
-    accused: (Time, u32),
+    /// When the count of refutations began, and the count.
+    refuted: (Time, u32),
 }
 
 impl Alarms {
@@ -39,13 +39,13 @@ impl Alarms {
         self.unanswered >= UNANSWERED && self.several
     }
 
-    /// A member answered over TCP alone.
+    /// A member answered only over TCP.
     pub(super) fn on_stream_answer(&mut self, now: Time, node: &Node) {
         self.on_answer();
         if !self.address_lost {
             warn_limited!(
                 self.limiter, now, "a member answers over tcp but not over udp",
-                hint: "udp to or from that address is blocked or lossy; check the firewalls of both hosts",
+                hint: "check the firewalls of both hosts: udp to or from that address is blocked or lossy",
                 member = %node.name, addr = %node.addr
             );
         }
@@ -66,22 +66,22 @@ impl Alarms {
         self.check_health(now, awareness);
     }
 
-    /// This node refuted an accusation.
-    pub(super) fn on_accusation(&mut self, now: Time, awareness: &Awareness) {
-        let refuted = self.count_accusation(now);
+    /// This node refuted a suspicion.
+    pub(super) fn on_refutation(&mut self, now: Time, awareness: &Awareness) {
+        let refuted = self.count_refutation(now);
         if refuted >= OFTEN && !self.address_lost {
             warn_limited!(
                 self.limiter, now, "other members keep suspecting this node",
-                hint: "it answers too late or not at all; check its cpu and the udp path to it, or raise probe_timeout",
+                hint: "check this node's cpu and the udp path to it, or raise probe_timeout: its acks are late or lost",
                 refuted
             );
         }
         self.check_health(now, awareness);
     }
 
-    /// How many accusations came within a minute.
-    fn count_accusation(&mut self, now: Time) -> u32 {
-        let (since, count) = &mut self.accused;
+    /// Counts a refutation, and returns how many there were within a minute.
+    fn count_refutation(&mut self, now: Time) -> u32 {
+        let (since, count) = &mut self.refuted;
         if now.since(*since) > Limiter::PERIOD {
             (*since, *count) = (now, 0);
         }
@@ -103,7 +103,7 @@ impl Alarms {
         if max > 1 && score * 2 > max {
             warn_limited!(
                 self.limiter, now, "health score is high",
-                hint: "this node's own probes keep failing, so it probes less often; check its cpu and its network",
+                hint: "check this node's cpu and network: its probes keep failing, so it probes less often",
                 score, max
             );
         }
@@ -134,9 +134,9 @@ mod tests {
     }
 
     #[test]
-    fn accusations_count_within_a_minute() {
+    fn refutations_count_within_a_minute() {
         let (mut alarms, start) = (Alarms::default(), Time::ZERO + Duration::from_secs(1000));
-        let mut at = |seconds| alarms.count_accusation(start + Duration::from_secs(seconds));
+        let mut at = |seconds| alarms.count_refutation(start + Duration::from_secs(seconds));
 
         assert_eq!([at(0), at(10), at(100), at(110), at(120)], [1, 2, 1, 2, 3]);
     }

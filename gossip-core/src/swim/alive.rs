@@ -25,11 +25,11 @@ const META_ACCEPTED: usize = 4096;
 pub(crate) const NAME_ACCEPTED: usize = 1024;
 
 /// No node gives itself so high an incarnation, not even if it announces something in each second of thirty years.
-/// A higher one is made up. If members believed it, they would ignore what the node says under its own.
-const INCARNATION_TOLD: u32 = 1 << 30;
+/// A higher one is made up. If members accepted it, they would ignore the node's real announcements.
+const INCARNATION_PLAUSIBLE: u32 = 1 << 30;
 
-/// The highest in an alive message: a node that was accused under the above gives itself a few more.
-const INCARNATION_MAX: u32 = INCARNATION_TOLD + (1 << 24);
+/// The limit for alive messages. It is higher, so that a node can refute a suspicion at [`INCARNATION_PLAUSIBLE`].
+const INCARNATION_MAX: u32 = INCARNATION_PLAUSIBLE + (1 << 24);
 
 /// Beyond that, incarnations rise only in small steps. A fixed limit would leave a member no way to refute a forged
 /// announcement at the limit.
@@ -52,15 +52,15 @@ impl Swim {
     }
 
     /// Whether a working node could say, as `from`, that `name` is silent or gone under this incarnation.
-    pub(super) fn is_possible_accusation(&mut self, name: &[u8], incarnation: u32, from: &[u8]) -> bool {
+    pub(super) fn is_possible_report(&mut self, name: &[u8], incarnation: u32, from: &[u8]) -> bool {
         let own = self.roster.get(name).map_or(0, |record| record.incarnation);
-        let is_told = !self.tuning.guards.doubt || incarnation <= INCARNATION_TOLD.max(own);
-        let is_possible = is_told && from.len() <= NAME_ACCEPTED;
+        let is_plausible = !self.tuning.guards.doubt || incarnation <= INCARNATION_PLAUSIBLE.max(own);
+        let is_possible = is_plausible && from.len() <= NAME_ACCEPTED;
         self.counters.facts_invalid += u64::from(!is_possible);
         is_possible
     }
 
-    /// Whether an alive message would add a member or change a member's facts, so that the application
+    /// Whether an alive message would add a member or change a member's data, so that the application
     /// may have to admit it. Repetitions and refutations do not.
     pub fn would_change_facts(&self, now: Time, alive: &Alive<'_>) -> bool {
         if *alive.node == *self.name.as_bytes() || !self.is_possible(alive) {
@@ -89,7 +89,7 @@ impl Swim {
         })
     }
 
-    /// The node that an alive message describes, if its facts are possible.
+    /// The node that an alive message describes, if its address is valid.
     pub fn described(&self, alive: &Alive<'_>) -> Option<Node> {
         let ip = WireIp::from_bytes(blob_bytes(&alive.addr))?;
         let addr = NodeAddr { ip, port: self.port_or_own(alive.port) };
@@ -132,7 +132,7 @@ impl Swim {
             Claim::NotAllowed => return self.refuse_address(addr),
         };
         if is_self {
-            self.hear_of_ourselves(now, &alive);
+            self.hear_own_alive(now, &alive);
         } else if takeover {
             self.mark_moved(now, &alive);
             self.accept(now, &alive, addr, None);
@@ -153,7 +153,7 @@ impl Swim {
         self.roster.len() < self.tuning.max_members
     }
 
-    /// Stores the facts, passes them on and tells the application.
+    /// Stores the announcement, gossips it and notifies the application.
     pub(super) fn accept(&mut self, now: Time, alive: &Alive<'_>, addr: NodeAddr, waiter: Option<TaskId>) {
         self.drop_suspicion(&alive.node);
         self.settle_silence(&alive.node);
@@ -175,9 +175,9 @@ impl Swim {
             return self.tell(Effect::Joined, &alive.node);
         };
         let versions = announced.unwrap_or(record.node.versions);
-        let facts = Node { name: record.node.name.clone(), addr, meta, versions };
-        let (new_meta, has_moved) = (facts.meta != record.node.meta, addr != record.node.addr);
-        let node = if facts == *record.node { Arc::clone(&record.node) } else { facts.into() };
+        let new = Node { name: record.node.name.clone(), addr, meta, versions };
+        let (new_meta, has_moved) = (new.meta != record.node.meta, addr != record.node.addr);
+        let node = if new == *record.node { Arc::clone(&record.node) } else { new.into() };
         record.incarnation = incarnation;
         record.relay = relay;
         let is_stripped = record.start != 0 && alive.start == 0;

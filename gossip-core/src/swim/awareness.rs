@@ -1,4 +1,4 @@
-//! The health score (Lifeguard, section IV.A). A node whose probes fail, or that is accused, is probably slow
+//! The health score (Lifeguard, section IV.A). A node whose probes fail, or that is suspected, is probably slow
 //! itself. It probes more slowly until its probes succeed again.
 
 use std::time::Duration;

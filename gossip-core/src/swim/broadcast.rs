@@ -72,7 +72,7 @@ pub struct BroadcastQueue {
 
 impl BroadcastQueue {
     /// Copies a message that is to be queued. The longer the queue, the more messages share a piece of memory:
-    /// thousands of small pieces would leave as many holes between the members of which they tell.
+    /// thousands of small pieces would leave as many holes between the members that they describe.
     pub fn store(&mut self, message: &[u8]) -> Bytes {
         if self.chunk.capacity() < message.len() {
             let shared = (self.len() * 16).min(CHUNK);

@@ -14,7 +14,7 @@ pub struct Counters {
     pub deaths: u64,
     /// Suspicions and deaths of this node that it refuted.
     pub refutations: u64,
-    /// Name conflicts: two nodes of one name, both there.
+    /// Name conflicts: two running nodes with the same name.
     pub conflicts: u64,
     pub takeovers: u64,
     /// Addresses asked whether they answer to a name: of lost members, and of names that
@@ -24,7 +24,7 @@ pub struct Counters {
     pub inquiries_refused: u64,
     /// Updates ignored because of an invalid address, version, incarnation or size.
     pub facts_invalid: u64,
-    /// Facts refused because the address is outside of `cidrs_allowed`.
+    /// Updates refused because the address is outside of `cidrs_allowed`.
     pub not_allowed: u64,
     pub probes: u64,
     /// Probes begun while the health score was above 0.
@@ -46,7 +46,7 @@ pub struct Counters {
     pub push_pulls_skipped: u64,
     /// Updates and broadcasts dropped because they don't fit into a datagram.
     pub broadcasts_too_long: u64,
-    /// Datagrams not made, because too many waited to be sent.
+    /// Datagrams dropped because too many were queued.
     pub datagrams_overflowed: u64,
     /// Requests to ping a node not served, because too many were being served.
     pub relays_refused: u64,
@@ -67,7 +67,7 @@ impl Counters {
         rows
     }
 
-    /// All that was not done because a table was full.
+    /// Everything that was dropped or refused because a table was full.
     pub fn overflows(&self) -> u64 {
         self.datagrams_overflowed + self.relays_refused + self.members_overflowed + self.inquiries_refused
     }

@@ -95,7 +95,7 @@ pub enum Effect {
     },
     /// Exchange states with this member.
     PushPull(Arc<Node>),
-    /// Every member that answers knows that this node leaves.
+    /// Every member that answers has acknowledged this node's leave.
     GoodbyeHeard,
     /// Members answer again after none did.
     ContactBack,

@@ -1,7 +1,7 @@
 //! Evidence for and against a member, for operators who ask why it is suspected or dead
 //! ([`explanation`](super::explanation)). The rules use only the running suspicion.
 //!
-//! The record of each member has a few bytes of it. A member that was ever silent or accused also has
+//! The record of each member has a few bytes of it. A member that was ever silent or suspected also has
 //! a [`Case`].
 
 use std::net::SocketAddr;
@@ -34,7 +34,7 @@ impl From<Rtt> for Duration {
     }
 }
 
-/// Evidence about a member that was ever silent or accused.
+/// Evidence about a member that was ever silent or suspected.
 #[derive(Debug, Default)]
 pub struct Case {
     /// While the member is suspected.
@@ -45,7 +45,7 @@ pub struct Case {
     pub(super) silent_since: Time,
     /// The members that shared the last suspicion, the one that began it first.
     pub(super) accusers: Vec<NodeName>,
-    /// The member that called it dead.
+    /// The member that declared it dead.
     pub(super) buried_by: Option<NodeName>,
     /// How often it refuted a suspicion, and when it last did.
     pub(super) refuted: (u32, Time),
@@ -108,7 +108,7 @@ pub enum ProbeEnd {
     Late(Duration),
     /// With an ack by way of this member.
     Relayed(NodeName),
-    /// With an answer to the stream ping alone.
+    /// With an answer only to the stream ping.
     Stream,
     /// Without any answer: the member is suspected.
     Silent,

@@ -28,11 +28,11 @@ pub struct Explanation {
     /// The last probe, perhaps still running, that it did not acknowledge itself within `probe_timeout`.
     pub silence: Option<UnansweredProbe>,
     /// The members that share the running or last suspicion, the one that began it first. For this node
-    /// itself: the members that accused it, the latest first.
+    /// itself: the members that suspected it, the latest first.
     pub accusers: Vec<NodeName>,
     /// While suspect: time until it is declared dead, if it does not refute.
     pub dead_in: Option<Duration>,
-    /// While suspect: how many more accusers would each shorten that time.
+    /// While suspect: how many more confirmations would each shorten that time.
     pub more_accusers: u32,
     /// Once dead: the member that said so.
     pub buried_by: Option<NodeName>,
@@ -135,7 +135,7 @@ impl PathState {
 }
 
 impl Silence {
-    pub(super) fn told(&self, now: Time) -> UnansweredProbe {
+    pub(super) fn report(&self, now: Time) -> UnansweredProbe {
         let nacked = self.helpers.nacks.iter().filter_map(|&from| self.helpers.at(from));
         UnansweredProbe {
             ago: now.since(self.sent),
@@ -160,7 +160,7 @@ impl fmt::Display for Explanation {
             }
         }
         writeln!(f)?;
-        self.write_accusations(f)?;
+        self.write_suspicions(f)?;
         if !self.is_self {
             self.write_contact(f)?;
         }
@@ -173,7 +173,7 @@ impl fmt::Display for Explanation {
 }
 
 impl Explanation {
-    fn write_accusations(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    fn write_suspicions(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(by) = &self.buried_by {
             match *by == self.observer {
                 true => writeln!(f, "declared dead by this node: it did not refute the suspicion in time")?,
@@ -252,16 +252,16 @@ impl Explanation {
                 && !silence.asked.is_empty()
                 && silence.ago > silence.patience.saturating_mul(3)
         });
-        let accused = self.dead_in.is_some() || self.member.state == State::Dead;
+        let is_suspected = self.dead_in.is_some() || self.member.state == State::Dead;
         match self.path {
             PathState::Unknown if self.acked.is_some() => {
                 "its last answer is too old to judge the network path: run the doctor"
             }
-            PathState::Unknown if accused => {
+            PathState::Unknown if is_suspected => {
                 "this node has not probed it; its state was reported by other members"
             }
             PathState::Unknown => "nothing is known about the network path yet",
-            PathState::Direct if accused => {
+            PathState::Direct if is_suspected => {
                 "it answered our last ping: the members that suspect it cannot reach it, or it went down since"
             }
             PathState::Direct => "datagrams go both ways",

@@ -10,19 +10,19 @@
 //! newest first ([`broadcast`]). Pings and acks carry messages, too. Random gossip can miss a node, so
 //! nodes also exchange their whole states now and then, and soon after a join (`push_pull`).
 //!
-//! Lifeguard keeps *slow* nodes from accusing healthy ones: a node whose own probes fail probes more
+//! Lifeguard keeps *slow* nodes from suspecting healthy ones: a node whose own probes fail probes more
 //! slowly ([`awareness`]), and a suspicion lasts long unless several nodes confirm it ([`suspicion`]).
 //!
 //! Beyond memberlist:
-//! - A node that leaves tells every member (`goodbye`).
-//! - A node that gets no answer from any member accuses none (`contact`).
-//! - A member that only others call dead is asked itself (`hearsay`).
-//! - A node that only others report is asked before it is a member (`newcomers`).
+//! - A node that leaves notifies every member (`leave`).
+//! - A node that gets no answer from any member gossips no suspicions (`contact`).
+//! - A member that only others report as dead is pinged first (`reports`).
+//! - A node that only others report is pinged before it becomes a member (`newcomers`).
 //! - A name may move to another address once the known one does not answer (`takeover`, `inquiry`).
 //! - A member that restarts before it is missed is reported (`restart`).
 //! - The evidence about each member is stored ([`evidence`]) and explained ([`explanation`]).
 //!
-//! [`swim`] has the shared state, and each folder has a part with private state and its rules. All pings are in one
+//! [`swim`] contains the shared state. Each folder is a part with private state and its rules. All pings are in one
 //! table (`pings`, `acks`).
 //!
 //! The rules return datagrams and requests as values ([`effect`]). Nothing here

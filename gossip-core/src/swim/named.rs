@@ -11,7 +11,7 @@ macro_rules! named {
         }
 
         impl $type {
-            /// Every one, in order.
+            /// All variants, in order.
             pub const ALL: [Self; [$($name),+].len()] = [$(Self::$variant),+];
 
             /// Its stable name.
@@ -21,7 +21,7 @@ macro_rules! named {
                 }
             }
 
-            /// The one of that name.
+            /// The variant with that name.
             pub fn from_name(name: &str) -> Option<Self> {
                 Self::ALL.into_iter().find(|one| one.name() == name)
             }

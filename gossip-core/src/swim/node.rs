@@ -1,4 +1,4 @@
-//! The public facts of a node, and a member.
+//! The announced data of a node, and a member.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -74,7 +74,7 @@ impl Versions {
         [[self.pmin, self.pmax, self.pcur], [self.dmin, self.dmax, self.dcur]]
     }
 
-    /// The six bytes as they travel.
+    /// The six bytes on the wire.
     pub const fn to_bytes(self) -> [u8; 6] {
         [self.pmin, self.pmax, self.pcur, self.dmin, self.dmax, self.dcur]
     }
@@ -116,7 +116,7 @@ impl fmt::Debug for Meta {
     }
 }
 
-/// The public facts of a node, as it announced them. Immutable: news makes a new one.
+/// The data that a node has announced. It is immutable: an update creates a new value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Node {
     pub name: NodeName,
@@ -143,7 +143,7 @@ impl Node {
 pub struct Member {
     pub node: Arc<Node>,
     pub state: State,
-    /// The incarnation those facts and that state belong to.
+    /// The incarnation to which `node` and `state` belong.
     pub incarnation: u32,
 }
 

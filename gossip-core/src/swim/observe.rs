@@ -7,8 +7,8 @@ use crate::swim::explanation::{Acked, Explanation, PathState, Refutations};
 use crate::swim::node::State;
 use crate::swim::swim::Swim;
 
-/// Accusers of this node that are remembered.
-const ACCUSERS_MAX: usize = 8;
+/// How many members that suspected this node are remembered.
+const REPORTERS_MAX: usize = 8;
 
 impl Swim {
     /// A datagram came from `from`, which may be the address of the member `name`. Returns whether the name is known.
@@ -27,20 +27,20 @@ impl Swim {
         }
     }
 
-    /// This node refuted an accusation by `accuser`.
-    pub(super) fn refuted_to(&mut self, now: Time, accuser: &[u8]) {
-        let accuser = self.roster.name(accuser);
-        let is_self = accuser == self.name;
+    /// This node refuted a suspicion or death that `reporter` reported.
+    pub(super) fn refuted_to(&mut self, now: Time, reporter: &[u8]) {
+        let reporter = self.roster.name(reporter);
+        let is_self = reporter == self.name;
         let Some(record) = self.roster.get_mut(self.name.as_bytes()) else { return };
         let case = record.case_mut();
         case.count_refutation(now);
-        // The state of another node accused this one, which does not say who began it.
+        // The suspicion came with a push/pull, which doesn't say who began it.
         if is_self {
             return;
         }
-        case.accusers.retain(|known| *known != accuser);
-        case.accusers.truncate(ACCUSERS_MAX - 1);
-        case.accusers.insert(0, accuser);
+        case.accusers.retain(|known| *known != reporter);
+        case.accusers.truncate(REPORTERS_MAX - 1);
+        case.accusers.insert(0, reporter);
     }
 
     /// Why a member is in its state; `None` if it is unknown, or was removed long ago.
@@ -60,7 +60,7 @@ impl Swim {
             since: now.since(record.since),
             heard: ago(record.heard),
             acked: ago(record.acked).map(|ago| Acked { ago, rtt: record.rtt.into() }),
-            silence: running.as_ref().or(kept).map(|silence| silence.told(now)),
+            silence: running.as_ref().or(kept).map(|silence| silence.report(now)),
             accusers: suspicion.map(|suspicion| &*suspicion.accusers).or(past).unwrap_or_default().to_vec(),
             dead_in: suspicion.map(|suspicion| suspicion.ends().since(now)),
             more_accusers: suspicion

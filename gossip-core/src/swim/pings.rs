@@ -21,7 +21,7 @@ pub(super) enum PingFor {
     /// Any ack shows that this node is not isolated.
     Contact,
     /// Only others say that this member is gone.
-    Hearsay(NodeName),
+    Report(NodeName),
     /// Another member asked for it, under its own number.
     Member {
         requester: SocketAddr,
@@ -33,7 +33,7 @@ pub(super) enum PingFor {
         sent: Time,
     },
     Inquiry(Inquiry),
-    /// It tells a node that this one is leaving.
+    /// It notifies a node that this one is leaving.
     Leave {
         node: Arc<Node>,
         tries: u32,
@@ -118,7 +118,7 @@ pub(super) enum About {
     Claim(Box<Alive<'static>>),
     /// The address claims the name, and this node's address no longer answers to it.
     Move(Arc<Node>, Box<Alive<'static>>),
-    /// Others report the node. The number is its place among those.
+    /// Others report the node. The number is its place in the order of reports.
     Newcomer(Box<Alive<'static>>, u64),
     /// The node that claimed the name has left meanwhile.
     Withdrawn,

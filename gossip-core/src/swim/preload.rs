@@ -9,14 +9,14 @@ use crate::swim::roster::Record;
 use crate::swim::swim::Swim;
 
 impl Swim {
-    /// Makes nodes known that are new, and tells no other of them.
+    /// Adds new nodes without gossiping about them.
     pub(crate) fn preload(&mut self, now: Time, records: Vec<Record>) {
         self.roster.extend(records, &mut self.rng);
         self.wake_tickers(now);
         self.version += 1;
     }
 
-    /// Holds a known node in the memory of `node`, if that says the same.
+    /// Shares the memory of `node` if the known node is equal to it.
     pub(crate) fn share(&mut self, node: &Arc<Node>) {
         if let Some(record) = self.roster.get_mut(node.name.as_bytes())
             && record.node == *node

@@ -36,7 +36,7 @@ pub struct Record {
     /// When it last acknowledged a probe itself; [`Time::ZERO`] is never.
     pub(super) acked: Time,
     pub(super) rtt: Rtt,
-    /// Set if it was ever silent or accused.
+    /// Set if it was ever silent or suspected.
     pub(super) case: Option<Box<Case>>,
 }
 
@@ -122,7 +122,7 @@ impl Roster {
         self.list.get(*position as usize).filter(|record| record.state.is_live())
     }
 
-    /// Replaces the facts of a known node that has answered at their address.
+    /// Replaces the data of a known node, which has answered at the address in `node`.
     pub(super) fn relocate(&mut self, node: Arc<Node>) {
         let Some(position) = self.position(node.name.as_bytes()) else { return };
         self.release_addr(position);

@@ -78,7 +78,7 @@ impl Replay {
             config.cidrs_allowed.push(network.as_str().unwrap().parse().unwrap());
         }
         let mut tuning = config.check().unwrap().tuning;
-        // Go believes what others say of a member.
+        // Go accepts reports about a member without a check.
         tuning.guards.doubt = false;
         let addr = NodeAddr::from(std::net::SocketAddr::from(([10, 0, 0, 1], 7946)));
         // Far from the epoch, so that a state change can be made to lie in the past.

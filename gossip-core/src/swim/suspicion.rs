@@ -1,5 +1,5 @@
-//! A suspicion of a member (Lifeguard, section IV.B). A single accuser may be at fault itself, so the timeout
-//! is long at first, and each further accuser shortens it.
+//! A suspicion of a member (Lifeguard, section IV.B). The member that begins it may be at fault itself, so the
+//! timeout is long at first, and each confirmation shortens it.
 
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ impl Suspicion {
         Self { timer, start: now, terms, accusers: vec![from] }
     }
 
-    /// Adds an accuser. Returns the new end; `None` if the accuser is known, or not needed.
+    /// Adds a confirmation. Returns the new end, or `None` if the confirmation is a repetition or isn't needed.
     pub fn confirm(&mut self, from: &[u8]) -> Option<Time> {
         let Terms { expected, min, max } = self.terms;
         if self.confirmations() >= expected || self.accusers.iter().any(|name| name.as_bytes() == from) {

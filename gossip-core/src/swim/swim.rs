@@ -1,5 +1,5 @@
 //! The membership of one node in one pool: its state, its timers and its rounds of gossip. The other
-//! files of this folder have the rules, one subject each.
+//! files of this folder contain the rules, one subject each.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -32,7 +32,7 @@ use crate::swim::timers::Timers;
 use crate::swim::tuning::Tuning;
 use crate::wire::message::Source;
 
-/// Datagrams that may wait, besides those of this node's own rounds.
+/// The limit for queued datagrams, in addition to those of this node's own rounds.
 const PACKETS_MAX: usize = 256;
 
 #[derive(Debug)]
@@ -42,7 +42,7 @@ pub(super) enum SwimTimer {
     SuspicionEnd(NodeName),
     PushPullTick,
     CatchUp,
-    Goodbye,
+    Leave,
     NewcomerEnds(SocketAddr),
 }
 
@@ -62,7 +62,7 @@ pub struct Swim {
     /// When the next round of gossip is due, if there are broadcasts. Not a timer, because usually there
     /// are none.
     gossip_due: Option<Time>,
-    /// Periodic timers that rest while there is no other node, and their next or last time.
+    /// Periodic timers that are suspended while there is no other node, and their next or last time.
     resting: Vec<(Time, SwimTimer)>,
     pub(super) rng: Rng,
     pub(super) pings: Pings,
@@ -146,7 +146,7 @@ impl Swim {
                     self.push_pull_tick();
                 }
                 SwimTimer::CatchUp => self.catch_up(now),
-                SwimTimer::Goodbye => self.goodbye_due(now),
+                SwimTimer::Leave => self.leave_due(now),
                 SwimTimer::NewcomerEnds(addr) => self.forget_newcomer(addr),
             }
         }
@@ -160,16 +160,16 @@ impl Swim {
             .min()
     }
 
-    /// Puts off a due round of gossip, because there is no news. The next news is then sent at once.
+    /// Postpones a due round of gossip, because nothing is queued. The next update is then sent at once.
     pub fn defer_gossip(&mut self, now: Time) {
-        // Not `now`: a caller may take that for a timer that was not handled.
+        // Not `now`: a caller may mistake that for a timer that was not handled.
         let next = now + Duration::from_nanos(1);
         if self.gossip_due.is_some_and(|due| due < next) {
             self.gossip_due = Some(next);
         }
     }
 
-    /// Another node has become known, so that resting timers run again, in their phase.
+    /// Another node has become known, so the suspended timers run again, in their phase.
     pub(crate) fn wake_tickers(&mut self, now: Time) {
         for (due, ticker) in self.resting.drain(..) {
             let period = match ticker {
@@ -273,7 +273,7 @@ impl Swim {
         self.roster.get(self.name.as_bytes())
     }
 
-    /// Whether any other node is there to hear a broadcast.
+    /// Whether any other node could receive a broadcast.
     pub fn has_peers(&self) -> bool {
         self.roster.iter().any(|record| record.state.is_live() && record.node.name != self.name)
     }
@@ -307,7 +307,7 @@ impl Swim {
         self.post(node.addr.socket_addr(), node.understands(5), body);
     }
 
-    /// Queues a datagram, unless too many wait. `crc`: the receiver checks checksums.
+    /// Queues a datagram, unless the queue is full. `crc`: the receiver checks checksums.
     pub(crate) fn post(&mut self, to: SocketAddr, crc: bool, body: Body) {
         let rounds = self.tuning.gossip_nodes + self.tuning.indirect_checks;
         if self.packets.len() < PACKETS_MAX + rounds {
@@ -338,7 +338,7 @@ impl Swim {
         self.packets.iter().any(is_meant)
     }
 
-    /// Ends the suspicion of a node, and remembers its accusers.
+    /// Ends the suspicion of a node, and remembers which members suspected it.
     pub(crate) fn drop_suspicion(&mut self, name: &[u8]) {
         let case = self.roster.get_mut(name).and_then(|record| record.case.as_mut());
         let suspicion = case.and_then(|case| case.suspicion.take());
@@ -350,7 +350,7 @@ impl Swim {
         }
     }
 
-    /// Gossips a message about a node, which `encode` writes. `waiter` is told when it was sent often enough.
+    /// Gossips a message about a node, which `encode` writes. `waiter` finishes when it has been sent often enough.
     pub(super) fn broadcast(
         &mut self,
         node: &[u8],

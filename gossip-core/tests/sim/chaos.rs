@@ -323,7 +323,7 @@ fn a_pool_of_any_size_survives_everything_at_once() {
         let mut nodes = world.spawn(size - slow_nodes, &config);
         nodes.extend(world.spawn_with(slow_nodes, &config, &script));
         let mut pools = vec![nodes];
-        // Others share the ports of some hosts: they are told apart by a label, or by having none.
+        // Others share the ports of some hosts: they are distinguished by a label, or by having none.
         for (id, framing, next) in [(2, Framing::Label("two".into()), "second"), (3, Framing::Bare, "third")]
         {
             let beside = PoolConfig { framing, next_label: Some(next.into()), ..PoolConfig::lan(id) };

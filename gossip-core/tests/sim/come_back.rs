@@ -14,13 +14,13 @@ const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);
 
 #[test]
-fn who_leaves_is_left_not_dead() {
+fn a_node_that_leaves_is_left_not_dead() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 40, &PoolConfig::lan(1));
         let leaver = nodes[11];
 
         let task = world.leave(leaver);
-        // Each node says it eight times to a member: about one time in 75 one of 40 hears it by a push/pull only.
+        // Each node gossips it eight times. In about one run of 75, one of 40 members only gets it by a push/pull.
         world.run_until(MINUTE, |world| world.all_see(leaver, State::Left));
         world.run_until(10 * SECOND, |world| matches!(world.outcome(leaver, task), Some(Outcome::Left)));
         world.crash(leaver);
@@ -35,7 +35,7 @@ fn who_leaves_is_left_not_dead() {
 }
 
 #[test]
-fn who_left_may_come_back() {
+fn a_node_that_left_may_come_back() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 20, &PoolConfig::lan(1));
         let leaver = nodes[11];
@@ -98,7 +98,7 @@ fn a_restarted_node_takes_its_place_again() {
 }
 
 #[test]
-fn a_node_restarted_with_other_metadata_is_believed() {
+fn the_new_metadata_of_a_restarted_node_is_accepted() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 30, &PoolConfig::lan(1));
         let restarted = nodes[11];

@@ -30,7 +30,7 @@ fn a_ping_whose_caller_gives_up_leaves_nothing_behind() {
     });
 }
 
-/// Without gossip news travels beside pings.
+/// Without gossip, updates travel with pings.
 #[test]
 fn the_longest_metadata_and_broadcasts_arrive_without_gossip() {
     let config = PoolConfig {

@@ -1,4 +1,4 @@
-//! A node that loses the network, and comes back: it accuses no member of its own silence.
+//! A node that loses the network, and comes back: it doesn't report the other members as suspect.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ fn cluster(world: &mut World, count: usize, config: &PoolConfig) -> Vec<HostId> 
     nodes
 }
 
-/// No observer was told anything of a subject but that it joined.
+/// No observer has had an event about a subject except its join.
 fn assert_undisturbed(world: &World, observers: &[HostId], subjects: &[HostId]) {
     for &observer in observers {
         for &subject in subjects {
@@ -71,27 +71,27 @@ fn a_cut_harms_no_member(config: &PoolConfig, quality: &Quality, one_way: Option
 }
 
 #[test]
-fn a_node_that_was_cut_off_accuses_no_member_when_it_is_back() {
+fn a_node_that_was_cut_off_harms_no_member_when_it_is_back() {
     for config in [PoolConfig::lan(1), PoolConfig::local(1)] {
         a_cut_harms_no_member(&config, &Quality::lan(), None);
     }
 }
 
 #[test]
-fn nor_does_one_that_lost_one_direction_only() {
+fn a_node_that_lost_one_direction_harms_no_member() {
     for is_heard in [true, false] {
         a_cut_harms_no_member(&PoolConfig::lan(1), &Quality::lan(), Some(is_heard));
     }
 }
 
 #[test]
-fn nor_on_a_lossy_network() {
+fn a_node_that_was_cut_off_harms_no_member_on_a_lossy_network() {
     a_cut_harms_no_member(&PoolConfig::lan(1), &Quality::lan().with_loss(0.05), None);
 }
 
 /// Two that were cut off together confirm each other, and come back with suspicions and deaths.
 #[test]
-fn nor_do_several_that_were_cut_off_together() {
+fn nodes_that_were_cut_off_together_harm_no_member() {
     for_each_seed(200, |world| {
         let nodes = cluster(world, 7, &PoolConfig::lan(1));
         let (few, most) = nodes.split_at(2);
@@ -127,7 +127,7 @@ fn a_longer_cut_does_no_harm_either() {
 
 /// Also by a node that was itself cut off a moment ago.
 #[test]
-fn who_crashed_during_the_cut_is_found() {
+fn a_crash_during_a_partition_is_detected() {
     for_each_seed(200, |world| {
         let nodes = cluster(world, 5, &PoolConfig::lan(1));
 
@@ -144,7 +144,7 @@ fn who_crashed_during_the_cut_is_found() {
     });
 }
 
-/// A refused connection tells a crashed process from a lost network.
+/// A refused connection distinguishes a crashed process from a lost network.
 #[test]
 fn the_last_of_several_finds_the_others_dead_in_the_usual_time() {
     for count in [2, 3, 4] {
@@ -165,7 +165,7 @@ fn the_last_of_several_finds_the_others_dead_in_the_usual_time() {
 
 /// Without that it takes longer, and still comes to the same.
 #[test]
-fn a_node_that_stays_alone_takes_the_others_for_dead() {
+fn a_node_that_stays_isolated_declares_the_others_dead() {
     for_each_seed(20, |world| {
         let nodes = cluster(world, 4, &PoolConfig::lan(1));
 
@@ -228,7 +228,7 @@ fn a_node_that_pings_itself_still_notices_that_it_is_cut_off() {
 
 /// However many there are, and however slowly it probes meanwhile.
 #[test]
-fn a_node_that_stays_alone_takes_all_others_for_dead_at_once() {
+fn a_node_that_stays_isolated_declares_all_others_dead_at_once() {
     for_each_seed(5, |world| {
         let nodes = cluster(world, 100, &PoolConfig::lan(1));
 
@@ -242,7 +242,7 @@ fn a_node_that_stays_alone_takes_all_others_for_dead_at_once() {
 }
 
 #[test]
-fn who_did_not_survive_a_cut_is_explained_after_it() {
+fn a_member_that_crashed_during_a_partition_is_explained_after_it() {
     for_each_seed(5, |world| {
         let nodes = cluster(world, 4, &PoolConfig::lan(1));
 

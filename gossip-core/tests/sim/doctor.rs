@@ -143,7 +143,7 @@ fn a_stranger_is_examined_by_address_and_stays_one() {
 }
 
 #[test]
-fn udp_that_is_blocked_between_two_is_told_from_udp_blocked_for_all() {
+fn udp_blocked_between_two_is_distinguished_from_udp_blocked_for_all() {
     for_each_seed(4, |world| {
         let nodes = acquainted(world, 5, &quiet());
         let (a, b) = (nodes[0], nodes[1]);
@@ -311,7 +311,7 @@ fn a_node_that_is_cut_off_knows_it_as_long_as_that_lasts() {
 }
 
 #[test]
-fn other_keys_labels_and_names_are_told_apart() {
+fn other_keys_labels_and_names_are_distinguished() {
     for_each_seed(2, |world| {
         let plain = world.spawn(1, &quiet())[0];
         let labelled = world.spawn(1, &PoolConfig { label: Bytes::from_static(b"blue"), ..quiet() })[0];
@@ -336,7 +336,7 @@ fn other_keys_labels_and_names_are_told_apart() {
 #[test]
 fn a_peer_that_does_not_list_this_node_is_not_called_healthy() {
     for_each_seed(4, |world| {
-        // With gossip there is no old news left that pings would carry to it.
+        // With gossip there are no old updates left that pings would carry to it.
         let gossips = PoolConfig { gossip_interval: Duration::from_millis(100), ..quiet() };
         let nodes = acquainted(world, 3, &gossips);
         world.run_for(Duration::from_secs(10));

@@ -36,7 +36,7 @@ fn block(
 }
 
 #[test]
-fn a_healthy_member_has_answered_and_is_not_accused() {
+fn a_healthy_member_has_answered_and_is_not_suspected() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 5, &PoolConfig::lan(1));
         world.run_for(MINUTE);
@@ -55,7 +55,7 @@ fn a_healthy_member_has_answered_and_is_not_accused() {
 }
 
 #[test]
-fn of_a_crashed_member_nothing_got_through_and_its_accusers_are_named() {
+fn a_crashed_member_is_unreachable_and_the_members_that_suspect_it_are_named() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 8, &PoolConfig::lan(1));
         world.crash(nodes[7]);
@@ -86,7 +86,7 @@ fn of_a_crashed_member_nothing_got_through_and_its_accusers_are_named() {
 }
 
 #[test]
-fn one_blocked_direction_of_udp_is_told_from_the_other() {
+fn the_blocked_direction_of_udp_is_identified() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 6, &PoolConfig::lan(1));
         let (a, b) = (nodes[0], nodes[1]);
@@ -127,7 +127,7 @@ fn a_member_that_only_tcp_reaches_is_shown_so() {
 }
 
 #[test]
-fn an_accused_node_knows_by_whom_and_others_count_its_refutations() {
+fn a_suspected_node_knows_by_whom_and_others_count_its_refutations() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 4, &PoolConfig::lan(1));
         let (a, b) = (nodes[0], nodes[1]);
@@ -204,7 +204,7 @@ fn a_dead_member_is_explained_long_after_the_rules_have_forgotten_it() {
 }
 
 #[test]
-fn a_node_does_not_name_itself_as_its_accuser() {
+fn a_node_does_not_list_itself_as_suspecting_itself() {
     for_each_seed(20, |world| {
         let nodes = cluster(world, 4, &PoolConfig::lan(1));
         world.crash(nodes[3]);

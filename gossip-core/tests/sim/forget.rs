@@ -1,4 +1,4 @@
-//! An operator ends the search for a member that will not return.
+//! An operator ends the attempts to reconnect to a member that will not return.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ fn lost(world: &World, nodes: &[HostId]) -> u64 {
 }
 
 #[test]
-fn nobody_looks_any_more_for_a_member_that_one_has_forgotten() {
+fn no_member_tries_to_reconnect_to_a_member_that_one_has_forgotten() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 20, &PoolConfig::lan(1));
         let (gone, others) = nodes.split_last().unwrap();
@@ -49,7 +49,24 @@ fn nobody_looks_any_more_for_a_member_that_one_has_forgotten() {
 }
 
 #[test]
-fn a_member_that_has_just_crashed_is_not_looked_for() {
+fn a_member_can_be_forgotten_at_any_time_after_its_crash() {
+    for_each_seed(200, |world| {
+        let nodes = cluster(world, 4, &PoolConfig::lan(1));
+        let (gone, others) = nodes.split_last().unwrap();
+        world.crash(*gone);
+        let later = world.rng().up_to(MINUTE);
+        world.run_for(later);
+
+        forget(world, others[0], *gone).unwrap();
+
+        world.run_for(MINUTE / 2);
+        assert_eq!(lost(world, others), 0);
+        assert!(others.iter().all(|&node| world.state(node, *gone).is_none_or(|state| state == State::Left)));
+    });
+}
+
+#[test]
+fn a_member_can_be_forgotten_just_after_its_crash() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 20, &PoolConfig::lan(1));
         let (gone, others) = nodes.split_last().unwrap();

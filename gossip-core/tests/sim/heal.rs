@@ -1,4 +1,4 @@
-//! Seeds that stand, members that are lost and found again: clusters become one without
+//! Configured seeds, members that are lost and found again: clusters become one without
 //! a join.
 
 use std::time::Duration;
@@ -68,7 +68,7 @@ fn heals_after_ten_minutes(left: usize, right: usize, config: &PoolConfig) {
         let bound = if left.len() == 1 { 12.0 } else { 9.0 };
         assert!(a_minute < bound, "{a_minute} attempts a minute and node");
         world.run_for(15 * SECOND);
-        // No member is remembered, so none can be told to have come back.
+        // No member is remembered, so none can be reported as returned.
         let remembers = !config.reconnect_timeout.is_zero();
         for (side, others) in [(left, right.len()), (right, left.len())].into_iter().filter(|_| remembers) {
             for &node in side {
@@ -358,7 +358,7 @@ fn a_seed_that_never_answers_costs_a_large_cluster_no_more_than_a_small_one() {
 }
 
 #[test]
-fn who_left_is_not_looked_for() {
+fn no_member_tries_to_reconnect_to_a_node_that_left() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 4, &PoolConfig::lan(1));
 

@@ -1,4 +1,4 @@
-//! Joining; what members tell each other.
+//! Joining; updates and messages between members.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -77,7 +77,7 @@ fn those_who_join_at_once_know_each_other_soon() {
     });
 }
 
-/// The first of them find no news for a while, long before the last have come.
+/// The first of them find no updates for a while, long before the last have come.
 #[test]
 fn those_who_join_within_a_second_know_each_other_soon() {
     let took = Mutex::new(Vec::new());
@@ -140,14 +140,14 @@ fn a_pool_of_one_waits_for_nothing_and_probes_as_soon_as_there_is_another() {
 }
 
 #[test]
-fn news_crosses_a_pool_at_rest_without_waiting_for_rounds() {
+fn an_update_crosses_an_idle_pool_without_waiting_for_rounds() {
     for_each_seed(5, |world| {
         let config = PoolConfig { broadcast_mode: BroadcastMode::Plain, ..PoolConfig::lan(1) };
         let nodes = cluster(world, 30, &config);
         world.run_for(30 * SECOND);
 
         world.broadcast(nodes[0], b"news").unwrap();
-        // Three are told at once, and pass nothing on: the message is the application's.
+        // Three receive it at once, and pass nothing on: the message is the application's.
         world.run_until(config.gossip_interval / 2, |world| {
             nodes.iter().filter(|node| world.app(**node).got(b"news")).count() == 3
         });
@@ -155,7 +155,7 @@ fn news_crosses_a_pool_at_rest_without_waiting_for_rounds() {
 }
 
 #[test]
-fn news_of_members_is_passed_on_at_once() {
+fn member_updates_are_passed_on_at_once() {
     for_each_seed(5, |world| {
         let nodes = cluster(world, 30, &PoolConfig::lan(1));
         world.run_for(30 * SECOND);
@@ -165,7 +165,7 @@ fn news_of_members_is_passed_on_at_once() {
         let knows = |world: &World, node| {
             world.machine(node).member(world.name(nodes[0]).as_bytes()).is_some_and(|it| it.meta() == b"news")
         };
-        // Without a wait at each hop; the rest hears of it in the rounds that follow.
+        // Without a wait at each hop; the rest receive it in the rounds that follow.
         world.run_until(PoolConfig::lan(1).gossip_interval / 2, |world| {
             nodes.iter().filter(|node| knows(world, **node)).count() > 20
         });
@@ -197,7 +197,7 @@ fn a_join_says_who_was_reached_and_who_was_not() {
 }
 
 #[test]
-fn a_state_larger_than_a_slice_is_heard_whole() {
+fn a_state_larger_than_a_slice_is_merged_completely() {
     for_each_seed(1, |world| {
         let nodes = cluster(world, 300, &PoolConfig::lan(1));
         let latecomer = world.spawn(1, &PoolConfig::lan(1))[0];

@@ -1,4 +1,4 @@
-//! Members that leave, alone or together: those that stay are told that they left, never that they failed.
+//! Members that leave, alone or together: the remaining members list them as left, never as dead.
 
 use std::time::Duration;
 
@@ -40,8 +40,8 @@ fn leave_together(world: &mut World, going: &[HostId], limit: Duration) -> Durat
     world.now().since(begun)
 }
 
-/// What an application was told of nodes that left, if it is not just that.
-fn assert_told_as_left(world: &World, staying: &[HostId], gone: &[HostId]) {
+/// An application's events about nodes that left, unless they are just a join and a leave.
+fn assert_reported_as_left(world: &World, staying: &[HostId], gone: &[HostId]) {
     for &stays in staying {
         for &node in gone {
             let told = world.app(stays).news_of(&world.name(node));
@@ -61,19 +61,19 @@ fn all_but_leave(seeds: u64, count: usize, stay: usize, config: &PoolConfig, los
         leave_together(world, going, limit);
         world.run_for(10 * SECOND);
 
-        assert_told_as_left(world, staying, going);
+        assert_reported_as_left(world, staying, going);
     });
 }
 
 #[test]
-fn three_of_four_that_leave_together_are_told_as_left() {
+fn three_of_four_that_leave_together_are_reported_as_left() {
     for config in [PoolConfig::local(1), PoolConfig::lan(1), PoolConfig::wan(1)] {
         all_but_leave(200, 4, 1, &config, 0.0, SECOND / 5);
     }
 }
 
 #[test]
-fn seven_of_eight_that_leave_together_are_told_as_left() {
+fn seven_of_eight_that_leave_together_are_reported_as_left() {
     for config in [PoolConfig::local(1), PoolConfig::lan(1)] {
         all_but_leave(200, 8, 1, &config, 0.0, SECOND / 5);
         all_but_leave(200, 8, 3, &config, 0.0, SECOND / 5);
@@ -89,13 +89,13 @@ fn a_lossy_network_does_not_make_failures_of_them() {
 }
 
 #[test]
-fn a_large_pool_that_shrinks_to_a_few_hears_every_goodbye() {
+fn a_large_pool_that_shrinks_to_a_few_reports_every_leave() {
     all_but_leave(2, 100, 5, &PoolConfig::lan(1), 0.01, 5 * SECOND);
 }
 
 /// Datagrams to the one that stays are lost; connections are not.
 #[test]
-fn a_member_that_only_tcp_reaches_hears_it_as_well() {
+fn a_member_that_only_tcp_reaches_is_notified_too() {
     for_each_seed(200, |world| {
         let nodes = cluster(world, 4, &PoolConfig::lan(1));
         let stays = nodes[0];
@@ -107,12 +107,12 @@ fn a_member_that_only_tcp_reaches_hears_it_as_well() {
         leave_together(world, &nodes[1..], 5 * SECOND);
         world.run_for(40 * SECOND);
 
-        assert_told_as_left(world, &nodes[..1], &nodes[1..]);
+        assert_reported_as_left(world, &nodes[..1], &nodes[1..]);
     });
 }
 
 #[test]
-fn who_leaves_does_not_wait_long_for_a_member_that_has_crashed() {
+fn a_leave_does_not_wait_long_for_a_member_that_has_crashed() {
     for_each_seed(20, |world| {
         let nodes = cluster(world, 4, &PoolConfig::lan(1));
 
@@ -120,7 +120,7 @@ fn who_leaves_does_not_wait_long_for_a_member_that_has_crashed() {
         let took = leave_together(world, &nodes[2..3], 2 * SECOND);
 
         assert!(took < 3 * SECOND / 2, "{took:?}");
-        assert_told_as_left(world, &nodes[..2], &nodes[2..3]);
+        assert_reported_as_left(world, &nodes[..2], &nodes[2..3]);
     });
 }
 
@@ -181,7 +181,7 @@ fn a_leave_waits_for_broadcasts_no_longer_than_it_may() {
 }
 
 #[test]
-fn a_node_that_has_left_and_runs_on_is_told_of_those_that_leave_after_it() {
+fn a_node_that_has_left_is_notified_of_later_leaves() {
     for_each_seed(50, |world| {
         let nodes = cluster(world, 3, &PoolConfig::lan(1));
 
@@ -190,6 +190,6 @@ fn a_node_that_has_left_and_runs_on_is_told_of_those_that_leave_after_it() {
         leave_together(world, &nodes[1..2], 2 * SECOND);
         world.run_for(20 * SECOND);
 
-        assert_told_as_left(world, &[nodes[0], nodes[2]], &nodes[1..2]);
+        assert_reported_as_left(world, &[nodes[0], nodes[2]], &nodes[1..2]);
     });
 }

@@ -1,5 +1,5 @@
 //! Lifeguard's three ideas, each where it matters: a node that may itself be at fault is
-//! slow to accuse, the accused get to know at once, a missing "no" is a sign too.
+//! slow to suspect others, a suspect is notified at once, and a missing nack counts too.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::cluster;
 const SECOND: Duration = Duration::from_secs(1);
 
 #[test]
-fn a_lonely_accuser_doubts_itself_and_waits() {
+fn an_unconfirmed_suspicion_raises_the_health_score_and_lasts_long() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 40, &PoolConfig::lan(1));
         let lonely = nodes[5];
@@ -40,7 +40,7 @@ fn a_lonely_accuser_doubts_itself_and_waits() {
 }
 
 #[test]
-fn helpers_that_say_no_keep_an_accuser_from_doubting_itself() {
+fn nacks_keep_the_health_score_low() {
     for_each_seed(3, |world| {
         // A nack takes two probe timeouts; with the preset it comes just after the round.
         let config = PoolConfig { probe_timeout: SECOND / 5, ..PoolConfig::lan(1) };
@@ -57,7 +57,7 @@ fn helpers_that_say_no_keep_an_accuser_from_doubting_itself() {
 }
 
 #[test]
-fn helpers_that_say_nothing_make_an_accuser_doubt_itself() {
+fn missing_nacks_raise_the_health_score() {
     for_each_seed(3, |world| {
         let config = PoolConfig { probe_timeout: SECOND / 5, ..PoolConfig::lan(1) };
         let nodes = cluster(world, 20, &config);

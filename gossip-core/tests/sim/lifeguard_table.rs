@@ -47,7 +47,7 @@ fn pool(world: &mut World, members: usize, by: Protection, slow: usize) -> (Vec<
     (nodes, healthy)
 }
 
-/// The deaths that a member was told of.
+/// The deaths that a member was notified of.
 fn deaths(world: &World, observer: HostId) -> impl Iterator<Item = &Event> {
     world.app(observer).events.iter().filter(|event| event.news == News::Left(State::Dead))
 }
@@ -57,7 +57,7 @@ fn deaths(world: &World, observer: HostId) -> impl Iterator<Item = &Event> {
 struct Alarms {
     /// Healthy members declared dead, each observer counted.
     all: usize,
-    /// Those among them that a healthy member believed.
+    /// Those among them that a healthy member accepted.
     at_healthy: usize,
     datagrams: u64,
     bytes: u64,
@@ -131,7 +131,7 @@ fn each_part_of_lifeguard_is_measured() {
 }
 
 #[test]
-fn slow_members_make_no_healthy_one_believe_in_the_death_of_another() {
+fn slow_members_make_no_healthy_one_declare_another_dead() {
     let [swim, ours] = [NONE, ALL].map(|by| alarms(0, 30, by, 4, (8192, 1024)));
 
     assert!(swim.all > 10, "the experiment shows nothing: {swim:?}");

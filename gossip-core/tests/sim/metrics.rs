@@ -111,7 +111,7 @@ fn bytes_and_sizes_of_states_are_the_same_at_both_ends() {
 }
 
 #[test]
-fn the_queue_of_news_is_sampled_in_its_interval_or_never() {
+fn the_update_queue_is_sampled_in_its_interval_or_never() {
     for_each_seed(2, |world| {
         let sampled = PoolConfig { queue_check_interval: SECOND, ..PoolConfig::lan(1) };
         let never = PoolConfig { queue_check_interval: Duration::ZERO, ..PoolConfig::lan(1) };
@@ -124,14 +124,14 @@ fn the_queue_of_news_is_sampled_in_its_interval_or_never() {
         }
 
         let samples = stats(world, one).broadcast_queue;
-        // It has announced itself, and no member is there to take the news.
+        // It has announced itself, and no member is there to receive the update.
         assert_eq!((samples.count(), samples.sum()), (10, 10.0));
         assert_eq!(stats(world, other).broadcast_queue.count(), 0);
     });
 }
 
 #[test]
-fn rounds_of_gossip_are_counted_and_there_are_none_without_something_to_tell() {
+fn rounds_of_gossip_are_counted_and_there_are_none_without_updates() {
     for_each_seed(2, |world| {
         let config = PoolConfig { broadcast_mode: BroadcastMode::Plain, ..PoolConfig::lan(1) };
         let [node, _] = two(world, &config);

@@ -1,4 +1,4 @@
-//! A second node of a name is refused. Whatever becomes of it, the first one is not taken for gone.
+//! A second node of a name is refused. Whatever becomes of it, the first one stays a member.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ fn cluster(world: &mut World, count: usize) -> Vec<HostId> {
     nodes
 }
 
-/// No member was ever told that another one is gone.
+/// No member was ever notified that another one is gone.
 fn assert_undisturbed(world: &World, nodes: &[HostId]) {
     for &observer in nodes {
         for &subject in nodes {
@@ -82,7 +82,7 @@ fn a_refused_node_that_leaves_does_not_take_the_member_along() {
 }
 
 #[test]
-fn nor_does_one_that_crashes_or_changes() {
+fn a_refused_node_that_crashes_or_changes_does_not_affect_the_member() {
     refused(200, 5, Fate::Crashes, 0.0);
     refused(200, 5, Fate::Updates, 0.0);
 }
@@ -97,9 +97,9 @@ fn hear_dead(world: &mut World, node: HostId, from: HostId, name: &[u8], by: &[u
     });
 }
 
-/// Members of memberlist believe such a goodbye, and pass it on.
+/// Go nodes accept such a leave message, and pass it on.
 #[test]
-fn a_false_goodbye_that_others_pass_on_is_refuted_first() {
+fn a_false_leave_message_that_others_pass_on_is_refuted_first() {
     for_each_seed(200, |world| {
         let nodes = cluster(world, 6);
         let name = world.name(nodes[1]);
@@ -113,7 +113,7 @@ fn a_false_goodbye_that_others_pass_on_is_refuted_first() {
     });
 }
 
-/// A host that was cut off and runs memberlist takes all others for dead when it comes back.
+/// A host that was cut off and runs memberlist reports all others as dead when it comes back.
 #[test]
 fn a_death_that_comes_out_of_the_blue_is_refuted_first() {
     for_each_seed(200, |world| {
@@ -134,13 +134,13 @@ fn a_death_that_comes_out_of_the_blue_is_refuted_first() {
 }
 
 #[test]
-fn a_goodbye_that_others_pass_on_holds_if_the_member_is_silent_or_has_left() {
+fn a_forwarded_leave_message_is_accepted_if_the_member_is_silent_or_has_left() {
     for is_up in [false, true] {
         for_each_seed(50, |world| {
             let nodes = cluster(world, 4);
             let name = world.name(nodes[3]);
             let incarnation = world.belief(nodes[0], nodes[3]).unwrap().incarnation;
-            // Its own goodbyes are lost.
+            // Its own leave messages are lost.
             let cut = world.isolate(nodes[3]);
             world.leave(nodes[3]);
             world.run_for(2 * SECOND);
@@ -156,7 +156,7 @@ fn a_goodbye_that_others_pass_on_holds_if_the_member_is_silent_or_has_left() {
     }
 }
 
-/// A message of memberlist's that accuses a member, in any of the ways.
+/// A memberlist message that reports a member as suspect, dead or gone.
 fn accuse(world: &mut World, node: HostId, subject: HostId, kind: usize, incarnation: u32) {
     let (name, ip) = (world.name(subject), world.addr(subject));
     let std::net::IpAddr::V4(ip) = ip.ip() else { unreachable!("simulated addresses are IPv4") };

@@ -53,7 +53,7 @@ fn in_a_network_that_loses_a_fifth_false_alarms_are_few_and_crashes_found() {
 }
 
 #[test]
-fn without_stream_pings_the_accused_refute_in_time() {
+fn without_stream_pings_suspects_refute_in_time() {
     for_each_seed(2, |world| {
         let bursts = Bursts { begin: 0.01, end: 0.2, loss: 0.9 };
         let config = PoolConfig { disable_tcp_pings: true, ..PoolConfig::lan(1) };
@@ -125,7 +125,7 @@ fn what_an_encrypted_pool_gets_damaged_is_lost_and_nothing_else() {
     });
 }
 
-/// Broadcasts that a push/pull brings after a cut, while the pool moves to encryption.
+/// Broadcasts that a push/pull brings after a partition, while the pool moves to encryption.
 #[test]
 fn a_message_says_whether_it_came_encrypted() {
     for_each_seed(1, |world| {

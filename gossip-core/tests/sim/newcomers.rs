@@ -24,7 +24,7 @@ fn acquainted(world: &mut World, count: usize) -> Vec<HostId> {
     nodes
 }
 
-/// No observer was told more of those that left than that, and none is looked for.
+/// Each observer has seen the departed members join and leave, nothing else, and doesn't try to reconnect to them.
 fn assert_stayed_gone(world: &World, observers: &[HostId], departed: &[HostId]) {
     for &observer in observers {
         for &subject in departed {
@@ -53,7 +53,7 @@ fn a_host_that_was_away_does_not_bring_back_members_that_left_meanwhile() {
     away(5, 600, 0);
 }
 
-/// A host is cut off or stands still for `least` seconds, and up to `more`, while others leave.
+/// A host is cut off or suspended for `least` seconds, and up to `more`, while others leave.
 fn away(seeds: u64, least: u32, more: usize) {
     for_each_seed(seeds, |world| {
         let nodes = acquainted(world, 6);
@@ -103,7 +103,7 @@ fn late_datagrams_of_a_departed_member_do_not_bring_it_back() {
 
 /// A node that joined and left is forgotten. Then datagrams arrive that it sent itself.
 #[test]
-fn nor_do_those_that_it_sent_itself() {
+fn its_own_late_datagrams_do_not_bring_back_a_departed_member() {
     for_each_seed(200, |world| {
         let nodes = acquainted(world, 3);
         let departed = world.spawn(1, &PoolConfig::lan(1))[0];
@@ -157,7 +157,7 @@ fn made_up_members_flood_nobody() {
 
 /// A list of thousands takes a few round trips, and a part of it may be out of date.
 #[test]
-fn who_joins_a_large_pool_knows_all_members_when_its_join_ends() {
+fn a_node_knows_all_members_of_a_large_pool_when_its_join_ends() {
     for_each_seed(1, |world| {
         let nodes = world.spawn_crowd(3000, &PoolConfig::lan(1));
         world.acquaint(&nodes);
@@ -196,7 +196,7 @@ fn a_node_that_leaves_before_it_is_admitted_is_no_member_afterwards() {
     });
 }
 
-/// Pools without a label cannot be told apart. So a node that has the address of a lost member must not hear news.
+/// Pools without a label cannot be distinguished. So a node at the address of a lost member must not receive updates.
 #[test]
 fn a_pool_does_not_merge_with_that_of_a_node_that_got_the_address_of_a_lost_member() {
     for_each_seed(20, |world| {

@@ -86,7 +86,7 @@ impl Outbox {
         }
     }
 
-    /// Fails if a receiver lacks a message and the sender was not told.
+    /// Fails if a receiver lacks a message and the sender was not notified.
     pub(crate) fn check(&self, world: &World) {
         let sent = self.0.lock().unwrap();
         sent.messages.iter().for_each(|message| message.check(world));
@@ -136,7 +136,7 @@ impl Broadcast {
         }
     }
 
-    /// Whether any application was told since that `host` is gone.
+    /// Whether any application has since been notified that `host` is gone.
     fn was_gone(&self, world: &World, host: HostId) -> bool {
         let name = world.name(host);
         let mut events = self.pool.iter().flat_map(|&other| &world.app(other).events);

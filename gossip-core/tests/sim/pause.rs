@@ -1,4 +1,4 @@
-//! Processes that stand still for a while: what Lifeguard is for.
+//! Processes that are suspended for a while: what Lifeguard is for.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::cluster;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// No observer was ever told anything of a subject but that it joined.
+/// No observer has had an event about a subject except its join.
 fn assert_undisturbed(world: &World, observers: &[HostId], subjects: &[HostId]) {
     for &observer in observers {
         for &subject in subjects {
@@ -25,7 +25,7 @@ fn assert_undisturbed(world: &World, observers: &[HostId], subjects: &[HostId]) 
 }
 
 #[test]
-fn a_paused_node_accuses_no_member_when_it_goes_on() {
+fn a_paused_node_harms_no_member_when_it_resumes() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 100, &PoolConfig::lan(1));
         let paused = nodes[9];
@@ -62,7 +62,7 @@ fn a_node_paused_beyond_its_death_refutes_and_comes_back() {
 }
 
 #[test]
-fn a_node_that_keeps_stalling_doubts_itself_and_harms_no_member() {
+fn a_node_that_keeps_stalling_raises_its_health_score_and_harms_no_member() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 40, &PoolConfig::lan(1));
         let stalling = nodes[9];
@@ -101,7 +101,7 @@ fn a_tenth_of_the_nodes_stalling_by_turns_kills_no_healthy_one() {
 }
 
 #[test]
-fn nodes_with_little_cpu_time_stay_members_and_accuse_none() {
+fn nodes_with_little_cpu_time_stay_members_and_harm_no_others() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 30, &PoolConfig::lan(1));
         let end = world.now() + 60 * SECOND;
@@ -110,6 +110,20 @@ fn nodes_with_little_cpu_time_stay_members_and_accuse_none() {
         world.run_for(60 * SECOND);
 
         assert_undisturbed(world, &nodes, &nodes);
+    });
+}
+
+#[test]
+fn a_node_with_little_cpu_time_receives_a_message_in_its_next_turn() {
+    for_each_seed(200, |world| {
+        let nodes = cluster(world, 3, &PoolConfig::lan(1));
+        starve(world, nodes[0], world.now() + 5 * SECOND);
+        let later = world.rng().up_to(3 * SECOND);
+        world.run_for(later);
+
+        world.send(nodes[1], nodes[0], b"hello").unwrap();
+
+        world.run_until(SECOND / 4, |world| world.app(nodes[0]).got(b"hello"));
     });
 }
 

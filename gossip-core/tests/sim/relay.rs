@@ -94,7 +94,7 @@ fn at_twenty_percent_loss_everything_arrives_a_little_later() {
 }
 
 #[test]
-fn a_message_tells_whose_it_is_and_who_passed_it_on() {
+fn a_message_names_its_origin_and_its_forwarder() {
     for_each_seed(1, |world| {
         let nodes = pool(world, 20, 0.0, &PoolConfig::lan(1));
         let before = world.now();
@@ -177,8 +177,8 @@ fn repairs_bring_all_that_other_members_store_while_new_broadcasts_arrive() {
 }
 
 #[test]
-fn after_a_long_pause_the_application_is_told_that_broadcasts_are_lost() {
-    for_each_seed(2, |world| {
+fn lost_broadcasts_are_reported_after_a_long_pause() {
+    for_each_seed(200, |world| {
         let nodes = pool(world, 3, 0.0, &PoolConfig::lan(1));
         world.broadcast(nodes[0], b"first").unwrap();
         world.run_for(SECOND);
@@ -197,12 +197,12 @@ fn after_a_long_pause_the_application_is_told_that_broadcasts_are_lost() {
 
         world.run_for(2 * MINUTE);
         let told: Vec<_> = nodes.iter().map(|&node| world.app(node).broadcasts_lost.len()).collect();
-        assert_eq!(told, [0, 0, 1], "the pause is told, and not told again as a gap");
+        assert_eq!(told, [0, 0, 1], "the pause is reported, but not again as a gap");
     });
 }
 
 #[test]
-fn after_a_long_cut_so_is_that_of_the_member_that_was_alone() {
+fn lost_broadcasts_are_reported_after_a_long_isolation() {
     for_each_seed(2, |world| {
         let nodes = pool(world, 4, 0.0, &PoolConfig::lan(1));
         let guard = world.isolate(nodes[3]);
@@ -406,7 +406,7 @@ fn a_node_that_has_left_gets_no_broadcast_until_it_joins_again() {
 }
 
 #[test]
-fn after_a_restart_an_origin_begins_anew() {
+fn after_a_restart_an_origin_begins_again() {
     for_each_seed(2, |world| {
         let nodes = pool(world, 4, 0.0, &PoolConfig::lan(1));
         world.broadcast(nodes[0], b"first life").unwrap();

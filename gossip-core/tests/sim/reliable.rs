@@ -51,7 +51,7 @@ fn deliveries(world: &World, node: HostId, message: &[u8]) -> usize {
     world.app(node).messages.iter().filter(|got| got.bytes == message).count()
 }
 
-/// The simulator takes an exchange that does not end for a fault. One that is kept is none.
+/// The simulator reports an exchange that doesn't end as a fault, but not a connection that is kept.
 #[test]
 fn a_connection_that_is_kept_for_the_next_message_is_not_late() {
     for_each_seed(2, |world| {
@@ -105,7 +105,7 @@ fn acknowledgements_need_no_announcement() {
 }
 
 #[test]
-fn a_receiver_that_takes_nothing_is_heard_of_and_delivers_nothing_later() {
+fn a_receiver_that_accepts_nothing_is_reported_and_delivers_nothing_later() {
     for_each_seed(1, |world| {
         let script = Script { takes_none: Some(Refusal::QueueFull), ..Script::default() };
         let (from, to) = two(world, &script);
@@ -167,7 +167,7 @@ fn a_connection_that_had_rested_may_break_at_any_moment() {
 /// A NAT or firewall forgets the connection that is kept: its packets vanish, and new connections work.
 #[test]
 fn a_kept_connection_that_falls_silent_is_replaced_in_time() {
-    for_each_seed(2, |world| {
+    for_each_seed(200, |world| {
         let (from, to) = two(world, &Script::default());
         let first = world.send_reliable(from, to, "first");
         assert_eq!(outcome(world, from, first), Ok(Delivery::Acknowledged));
@@ -306,7 +306,7 @@ fn what_began_under_other_keys_does_not_rest() {
     });
 }
 
-/// The same when the receiver alone has changed: it closes behind its acknowledgement.
+/// The same when only the receiver has changed: it closes after its acknowledgement.
 #[test]
 fn a_receiver_closes_what_began_under_other_keys() {
     for_each_seed(1, |world| {

@@ -376,7 +376,7 @@ fn a_member_that_is_dead_stops_it_unless_it_is_passed_over() {
 }
 
 #[test]
-fn a_member_that_says_goodbye_meanwhile_is_left_out() {
+fn a_member_that_leaves_meanwhile_is_left_out() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 6, &encrypted());
         let task = begin(world, nodes[0], Migration::Key(key(2)), MigrationOptions::default());
@@ -425,7 +425,7 @@ fn a_member_that_only_another_knows_is_not_overlooked() {
         let nodes = world.spawn(4, &encrypted());
         world.join(nodes[1], nodes[0]);
         world.run_for(SECOND * 5);
-        // At this moment one of the two has heard of the third, which knows only that one.
+        // At this moment one of the two has learnt of the third, which knows only that one.
         world.join(nodes[2], nodes[0]);
         world.run_until(SECOND, |world| world.state(nodes[0], nodes[2]) == Some(State::Alive));
         world.join(nodes[3], nodes[0]);

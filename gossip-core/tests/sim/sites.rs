@@ -10,8 +10,8 @@ use gossip_core::sim::world::World;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Lets `one` and `other` reach each other through `bridges` alone, for `span`. Returns how often a member that is
-/// reached was told to come or go, and how often one that is not.
+/// Lets `one` and `other` reach each other through `bridges` alone, for `span`. Returns the number of events about
+/// reachable members, and about unreachable ones.
 fn changes(world: &mut World, one: usize, other: usize, bridges: usize, span: Duration) -> (usize, usize) {
     let nodes = world.spawn(one + other + bridges, &PoolConfig::lan(1));
     world.acquaint(&nodes);

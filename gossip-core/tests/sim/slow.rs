@@ -122,7 +122,7 @@ fn states_of_applications_are_exchanged_even_by_slow_ones() {
 }
 
 #[test]
-fn who_may_not_be_pinged_over_streams_is_not() {
+fn an_excluded_member_is_not_pinged_over_streams() {
     for_each_seed(2, |world| {
         let no = Habit::Refuses { least: Duration::ZERO, most: SECOND / 10 };
         let script = Script { allow_stream_ping: Some(no), ..Script::default() };

@@ -24,7 +24,7 @@ use crate::cluster;
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// How long a move may take: each node asks for itself before it passes the news on.
+/// How long a move may take: each node checks for itself before it passes the update on.
 fn bound(world: &World, nodes: &[HostId]) -> Duration {
     bounds::spread(world.tuning(nodes[0]), nodes.len()) + 10 * SECOND
 }
@@ -170,7 +170,7 @@ fn others_vouch_for_a_node_whose_name_is_claimed_where_it_cannot_be_reached() {
     });
 }
 
-/// Lets a node hear that another is at an address where no node runs.
+/// Sends a node an announcement of another node at an address where no node runs.
 fn hear_elsewhere(world: &mut World, node: HostId, name: &NodeName, incarnation: u32) {
     hear_at(world, node, name, incarnation, [10, 9, 9, 9]);
 }
@@ -192,7 +192,7 @@ fn hear_at(world: &mut World, node: HostId, name: &NodeName, incarnation: u32, i
 }
 
 #[test]
-fn old_news_of_a_node_that_is_out_of_reach_does_not_move_its_name() {
+fn an_old_announcement_of_an_unreachable_node_does_not_move_its_name() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 10, &PoolConfig::lan(1));
         let (name, addr) = (world.name(nodes[7]), world.addr(nodes[7]));
@@ -209,7 +209,7 @@ fn old_news_of_a_node_that_is_out_of_reach_does_not_move_its_name() {
 }
 
 #[test]
-fn old_news_does_not_bring_back_a_node_that_moved_and_then_left() {
+fn an_old_announcement_does_not_bring_back_a_node_that_moved_and_then_left() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 5, &PoolConfig::lan(1));
         let (moved, name) = (nodes[3], world.name(nodes[3]));
@@ -270,7 +270,7 @@ fn the_reclaim_time_still_lets_a_dead_name_move_unasked() {
     });
 }
 
-/// The inquiries about its former address end after its goodbye.
+/// The inquiries about its former address end after its leave.
 #[test]
 fn a_node_that_moved_and_left_soon_after_stays_gone() {
     for_each_seed(200, |world| {

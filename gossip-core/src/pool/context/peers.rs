@@ -28,7 +28,7 @@ pub(crate) struct PeerIndex {
     /// Members that support relayed broadcasts, and those that take part in the shared map.
     relaying: Circle,
     with_map: Circle,
-    /// The first member, by name, that does not understand them.
+    /// The first member, by name, that doesn't support relayed broadcasts.
     plain: Option<NodeName>,
 }
 
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn every_member_but_the_origin_gets_one_copy_after_few_hops() {
+    fn every_member_except_the_origin_gets_one_copy_after_few_hops() {
         for (count, most) in [(1, 0), (2, 1), (3, 1), (9, 1), (10, 2), (73, 2), (74, 3), (585, 3), (3000, 4)]
         {
             let circle = circle(count);

@@ -1,4 +1,4 @@
-//! What this node tells a peer of all members, in a push/pull.
+//! The member list that this node sends in a push/pull.
 //!
 //! The machine only lists the members, which takes a moment in a pool of thousands; the task of the
 //! exchange makes the message of it, which takes ten times as long.
@@ -27,7 +27,7 @@ pub struct OwnState {
     /// All members, this node first.
     pub known: Vec<Known>,
     pub user_state: Bytes,
-    /// About relayed broadcasts: for nodes running this library alone, otherwise empty.
+    /// About relayed broadcasts: empty unless the peer runs this library.
     pub relay: Bytes,
 }
 

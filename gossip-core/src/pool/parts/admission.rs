@@ -15,27 +15,27 @@ use crate::wire::message::{Alive, NodeRecord, blob_bytes};
 
 const WAITING_MAX: usize = 4096;
 
-/// Questions open at a time. The application answers one after the other, so thousands would not be answered in time.
+/// The limit for open questions. The application answers one after the other, so it would be late for thousands.
 const ASKED_MAX: usize = 8;
 
 #[derive(Debug, Default)]
 pub(crate) struct Admission {
     waiting: BTreeMap<AskId, Box<Alive<'static>>>,
     asked: BTreeMap<NodeName, AskId>,
-    /// Nodes about which it is not asked yet.
+    /// Nodes whose question is still queued.
     later: BTreeMap<NodeName, Box<Alive<'static>>>,
     arrivals: Vec<Arrival>,
 }
 
-/// An address of a join whose state has been merged. The nodes that it told of have to answer before they are members,
-/// and whoever joined wants to see these. So the join goes on when each has had the time for that, and the application
-/// has said whether it admits them.
+/// A seed whose state has been merged. The nodes that it listed must answer before they are members, and the caller of
+/// the join expects to see them. So the join continues when each has had the time to answer, and the application has
+/// decided whether to admit them.
 #[derive(Debug)]
 struct Arrival {
     task: TaskId,
     addr: SocketAddr,
-    /// The state told of newcomers up to this one.
-    told: u64,
+    /// The number of the last newcomer that the state listed.
+    reported: u64,
     /// The join waits no longer for the application. If it was called in a callback, there is no answer before it returns.
     until: Time,
 }
@@ -48,15 +48,15 @@ impl Admission {
     /// A join of this node has brought a state, which is merged.
     pub(crate) fn on_merged(&mut self, context: &Context, task: TaskId, addr: SocketAddr) {
         let until = context.now() + context.config.query_timeout;
-        self.arrivals.push(Arrival { task, addr, told: context.swim.newcomers_told(), until });
+        self.arrivals.push(Arrival { task, addr, reported: context.swim.newcomers_told(), until });
     }
 
     pub(crate) fn has_arrivals(&self) -> bool {
         !self.arrivals.is_empty()
     }
 
-    /// The joins that go on now, and the addresses: those whose newcomers have had their time, and `ending`, which has
-    /// no more.
+    /// The joins that continue now, with their seeds: those whose newcomers have had the time to answer, and `ending`,
+    /// which has timed out.
     pub(crate) fn take_arrivals(
         &mut self,
         context: &mut Context,
@@ -64,7 +64,8 @@ impl Admission {
     ) -> Vec<(TaskId, SocketAddr)> {
         let (now, is_answered) = (context.now(), self.waiting() == 0);
         let is_over = |one: &mut Arrival| {
-            let is_complete = context.swim.are_newcomers_heard(one.told) && (is_answered || now >= one.until);
+            let is_complete =
+                context.swim.are_newcomers_pinged(one.reported) && (is_answered || now >= one.until);
             ending == Some(one.task) || is_complete
         };
         let over = self.arrivals.extract_if(.., is_over).map(|one| (one.task, one.addr)).collect();
@@ -78,16 +79,16 @@ impl Admission {
         if State::from_wire(record.state) == Some(State::Alive) {
             self.on_alive(context, alive_from(record));
         } else {
-            let is_goodbye = State::from_wire(record.state) == Some(State::Left);
-            self.on_gone(context, &record.name, record.incarnation, is_goodbye);
+            let is_leave = State::from_wire(record.state) == Some(State::Left);
+            self.on_gone(context, &record.name, record.incarnation, is_leave);
             context.swim.hear_record(context.now(), record);
         }
     }
 
     /// A node is gone: the question whether it may be a member is settled. The death of a known member does not
     /// concern a node that claims its name from another address.
-    pub(crate) fn on_gone(&mut self, context: &mut Context, name: &[u8], incarnation: u32, is_goodbye: bool) {
-        let is_meant = is_goodbye || context.swim.roster().get(name).is_none();
+    pub(crate) fn on_gone(&mut self, context: &mut Context, name: &[u8], incarnation: u32, is_leave: bool) {
+        let is_meant = is_leave || context.swim.roster().get(name).is_none();
         if is_meant && self.later.get(name).is_some_and(|alive| alive.incarnation <= incarnation) {
             self.later.remove(name);
         }
@@ -110,7 +111,7 @@ impl Admission {
         }
     }
 
-    /// An alive message that others may have sent. The node itself is asked first if it is not a member.
+    /// An alive message that others may have sent. A node that isn't a member is pinged first.
     pub(crate) fn on_alive(&mut self, context: &mut Context, alive: Alive<'_>) {
         if !context.swim.is_repetition(&alive) && !context.swim.has_to_answer(context.now(), &alive) {
             self.consider(context, alive);
@@ -138,7 +139,7 @@ impl Admission {
                     return;
                 }
             }
-            // Newer facts: the answer about the older ones no longer counts.
+            // The data has changed, so the answer to the open question no longer counts.
             context.settle_question(asked);
             self.waiting.remove(&asked);
         } else if let Some(known) = self.later.get_mut(&*alive.node) {
@@ -159,7 +160,7 @@ impl Admission {
         }
         let member = Member { node: node.into(), state: State::Alive, incarnation: alive.incarnation };
         let name = member.name().clone();
-        // Those before it may take their time, too.
+        // Each earlier question may take `query_timeout` too.
         let patience = context.config.query_timeout.saturating_mul(self.waiting.len() as u32 + 1);
         let id = context.ask_until(Question::AdmitAlive(member), now + patience);
         self.waiting.insert(id, Box::new(alive.into_owned()));
@@ -192,7 +193,7 @@ mod tests {
     use crate::pool::api::config::PoolConfig;
 
     /// The application is to be asked about `count` nodes, m1 and so on.
-    fn told_of(count: u8) -> (Context, Admission) {
+    fn with_candidates(count: u8) -> (Context, Admission) {
         let (mut context, mut admission) = (Context::of(PoolConfig::lan(1)), Admission::default());
         context.asks = Asks { admit_alive: true, ..Asks::default() };
         for number in 1..=count {
@@ -210,8 +211,8 @@ mod tests {
     }
 
     #[test]
-    fn nodes_that_leave_while_it_is_asked_about_them_hold_up_no_others() {
-        let (mut context, mut admission) = told_of(100);
+    fn nodes_that_leave_while_their_question_is_open_delay_no_others() {
+        let (mut context, mut admission) = with_candidates(100);
 
         for number in 1..=ASKED_MAX {
             admission.on_gone(&mut context, format!("m{number}").as_bytes(), 1, true);
@@ -222,7 +223,7 @@ mod tests {
 
     #[test]
     fn an_application_that_uses_its_time_for_each_node_admits_them_all() {
-        let (mut context, mut admission) = told_of(100);
+        let (mut context, mut admission) = with_candidates(100);
         let needed = context.config.query_timeout * 9 / 10;
 
         while let Some(action) = context.poll_action() {
@@ -261,7 +262,7 @@ mod tests {
         admission.consider(&mut context, alive(3, 7947));
         let newer = question(&mut context).unwrap();
 
-        assert_eq!(context.settle_question(older), None, "newer facts replaced the question");
+        assert_eq!(context.settle_question(older), None, "newer data replaced the question");
         admission.on_reply(&mut context, older, true);
         assert!(context.swim.roster().get(b"n1").is_none());
         admission.on_reply(&mut context, newer, true);

@@ -1,5 +1,5 @@
-//! Asks whether an address answers to a name: before the name moves, before a lost member is met again, and
-//! before a node is a member that only others report.
+//! Checks whether an address answers to a name: before the name moves, before this node reconnects to a lost member,
+//! and before a node that only others report becomes a member.
 //!
 //! ```text
 //!  0          probe_timeout      2 ·            3 ·            4 ·
@@ -19,18 +19,18 @@ use crate::swim::node::Node;
 use crate::swim::pings::{About, Inquiry, PingFor};
 use crate::swim::swim::Swim;
 
-/// Pings before an address counts as silent. Lost members and newcomers are asked again later, so they need fewer.
+/// Pings before an address counts as silent. Lost members and newcomers are pinged again later, so they need fewer.
 const LOST_PINGS: u32 = 2;
 pub(super) const NEWCOMER_PINGS: u32 = 3;
 const CLAIM_PINGS: u32 = 4;
 
 impl Swim {
-    /// Asks the address of a lost member; `Effect::Found` tells if it answers.
+    /// Pings the address of a lost member. `Effect::Found` follows if it answers.
     pub fn look_for(&mut self, now: Time, node: Arc<Node>) {
         self.inquire(now, node, About::Lost);
     }
 
-    /// Asks whether `node` is at its address. Returns the number of the inquiry.
+    /// Checks whether `node` is at its address. Returns the number of the inquiry.
     pub(super) fn inquire(&mut self, now: Time, node: Arc<Node>, about: About) -> u32 {
         self.counters.inquiries += u64::from(!matches!(about, About::Newcomer(..)));
         let inquiry = Inquiry { node: Arc::clone(&node), about, pings: 1, helpers: Vec::new() };
@@ -47,8 +47,8 @@ impl Swim {
             About::Lost => {}
             _ if inquiry.pings < CLAIM_PINGS => self.ping_again(now, seq, inquiry, CLAIM_PINGS),
             About::Claim(claim) => self.claim_unopposed(now, inquiry.node, claim),
-            About::Move(from, _) => self.is_old_news(&from.name),
-            About::Withdrawn => self.has_left_unheard(now, inquiry.node.name.as_bytes()),
+            About::Move(from, _) => self.claim_outdated(&from.name),
+            About::Withdrawn => self.claimant_left(now, inquiry.node.name.as_bytes()),
         }
     }
 
@@ -68,9 +68,9 @@ impl Swim {
         self.pings.insert(seq, PingFor::Inquiry(inquiry), Some(now + timeout));
     }
 
-    /// Whether a newcomer has answered a few of the helpers alone. A member that this node reaches through some of
+    /// Whether a newcomer has answered only some of the helpers. A member that this node reaches through some of
     /// the others only would come and go.
-    fn is_doubtful(&mut self, seq: u32, from: Option<SocketAddr>) -> bool {
+    fn is_partly_reachable(&mut self, seq: u32, from: Option<SocketAddr>) -> bool {
         let Some(inquiry) = self.pings.inquiry(seq) else { return false };
         let is_helper = |helper: &Arc<Node>| Some(helper.addr.socket_addr()) == from;
         let Some(place) = inquiry.helpers.iter().position(is_helper) else { return false };
@@ -80,7 +80,7 @@ impl Swim {
 
     /// The address answers to the name, with a datagram of `from`.
     pub(in crate::swim) fn inquiry_answered(&mut self, now: Time, seq: u32, from: Option<SocketAddr>) {
-        if self.is_doubtful(seq, from) {
+        if self.is_partly_reachable(seq, from) {
             return;
         }
         let Some(inquiry) = self.pings.remove_inquiry(seq) else { return };

@@ -21,25 +21,25 @@ pub(super) struct Arrivals {
 
 type Claimed = Box<Alive<'static>>;
 
-/// Nodes that others report, and that are not members. An address has one node, so one is asked for at a time.
+/// Nodes that others report, and that are not members. For each address, one name is checked at a time.
 #[derive(Debug, Default)]
 struct Newcomers {
     at: BTreeMap<SocketAddr, Newcomer>,
-    /// Those that have not been silent yet, in the order in which they were told of. The first `asked` were pinged.
+    /// Newcomers whose first ping hasn't timed out, in the order of their reports. The first `asked` were pinged.
     fresh: BTreeMap<u64, SocketAddr>,
     asked: usize,
     last_asked: u64,
-    told: u64,
-    /// The inquiries of those that missed their first ping, and wait for a turn over TCP and through other members.
+    reported: u64,
+    /// The inquiries whose first ping has timed out, queued for pings over TCP and through other members.
     late: BTreeMap<u64, u32>,
-    /// Those that have this turn.
+    /// The newcomers that are being pinged in these ways.
     escalated: BTreeSet<u64>,
 }
 
 #[derive(Debug)]
 struct Newcomer {
     stage: NewcomerStage,
-    /// The latest message about another node at this address, or since a silence. It is heard after this stage.
+    /// The latest message about another node at this address, or since a silence. It is handled after this stage.
     next: Option<Claimed>,
 }
 

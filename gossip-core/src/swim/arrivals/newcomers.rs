@@ -41,14 +41,14 @@ const AT_ONCE: usize = 192;
 /// and in an overloaded cluster all nodes are late.
 const ESCALATED_MAX: usize = 4;
 
-/// How long a silent address is left alone. After that, the latest message about it is heard again.
+/// How long a silent address isn't pinged. After that, the latest message about it is handled again.
 const SILENT_FOR: Duration = Duration::from_secs(10);
 
-/// How long an answer holds, besides the time in which the application admits the node.
+/// How long an answer is valid, in addition to the time in which the application admits the node.
 const ANSWER_HOLDS: Duration = Duration::from_secs(10);
 
 impl Swim {
-    /// Whether the node of this message has to answer before it is a member. It is asked then, and the message
+    /// Whether the node of this message has to answer before it is a member. If so, it is pinged, and the message
     /// comes back with `Effect::HearAgain`.
     pub fn has_to_answer(&mut self, now: Time, alive: &Alive<'_>) -> bool {
         // Most messages are of members.
@@ -80,8 +80,8 @@ impl Swim {
         } else if self.arrivals.newcomers.at.len() >= self.tuning.max_members {
             self.counters.members_overflowed += 1;
         } else {
-            self.arrivals.newcomers.told += 1;
-            self.arrivals.newcomers.fresh.insert(self.arrivals.newcomers.told, addr);
+            self.arrivals.newcomers.reported += 1;
+            self.arrivals.newcomers.fresh.insert(self.arrivals.newcomers.reported, addr);
             self.arrivals
                 .newcomers
                 .at
@@ -108,13 +108,13 @@ impl Swim {
         })
     }
 
-    /// Whether the message would make a node a member that is none.
+    /// Whether the message would add a member.
     fn would_be_member(&self, now: Time, alive: &Alive<'_>) -> bool {
-        let is_heard = self.tuning.guards.doubt
+        let is_valid = self.tuning.guards.doubt
             && *alive.node != *self.name.as_bytes()
             && alive.incarnation > 0
             && self.is_possible(alive);
-        let Some(node) = self.described(alive).filter(|node| is_heard && self.allows(node.addr.ip)) else {
+        let Some(node) = self.described(alive).filter(|node| is_valid && self.allows(node.addr.ip)) else {
             return false;
         };
         match self.roster.get(&alive.node) {
@@ -149,8 +149,8 @@ impl Swim {
         }
     }
 
-    /// A newcomer has answered, or was silent for the first time: the next one is asked.
-    fn newcomer_heard(&mut self, now: Time, number: u64) {
+    /// A newcomer has answered, or was silent for the first time: the next one is pinged.
+    fn first_ping_ended(&mut self, now: Time, number: u64) {
         if self.arrivals.newcomers.fresh.remove(&number).is_some() {
             self.arrivals.newcomers.asked -= 1;
             self.ask_newcomers(now);
@@ -183,12 +183,12 @@ impl Swim {
             }
             self.pings.insert(seq, PingFor::Inquiry(inquiry), timeout);
         }
-        self.newcomer_heard(now, number);
+        self.first_ping_ended(now, number);
     }
 
     /// The inquiry of a newcomer is over, so others get their turn.
     fn inquiry_ended(&mut self, now: Time, number: u64) {
-        self.newcomer_heard(now, number);
+        self.first_ping_ended(now, number);
         let newcomers = &mut self.arrivals.newcomers;
         newcomers.late.remove(&number);
         if newcomers.escalated.remove(&number)
@@ -241,7 +241,7 @@ impl Swim {
         self.arrivals.newcomers.at.insert(addr, Newcomer { stage, next: None });
     }
 
-    /// It did not answer at all.
+    /// The newcomer has answered none of the pings.
     fn newcomer_silent(&mut self, now: Time, addr: SocketAddr) {
         let newcomer = self.arrivals.newcomers.at.get_mut(&addr);
         if let Some(Newcomer { stage: stage @ NewcomerStage::Asked(_), .. }) = newcomer {
@@ -261,10 +261,10 @@ impl Swim {
         self.effects.extend(next.map(Effect::HearAgain));
     }
 
-    /// A node leaves: if it was about to become a member, it does not. What it answered before counts no more.
-    pub(in crate::swim) fn newcomer_left(&mut self, now: Time, goodbye: &Dead<'_>) {
-        let is_it = |name: &NodeName| name.as_bytes() == &*goodbye.node;
-        let known = self.roster.get(&goodbye.node).map(|record| record.node.addr.socket_addr());
+    /// A node leaves: if it was about to become a member, it does not. Its earlier answers no longer count.
+    pub(in crate::swim) fn newcomer_left(&mut self, now: Time, leave: &Dead<'_>) {
+        let is_it = |name: &NodeName| name.as_bytes() == &*leave.node;
+        let known = self.roster.get(&leave.node).map(|record| record.node.addr.socket_addr());
         let has_answered = |(&addr, newcomer): (&SocketAddr, &Newcomer)| match &newcomer.stage {
             NewcomerStage::Answered(_, name) => {
                 name.as_ref().map_or_else(|| known == Some(addr), is_it).then_some(addr)
@@ -275,7 +275,7 @@ impl Swim {
         answered.into_iter().for_each(|addr| self.forget_newcomer(addr));
         let is_meant = |ping: &PingFor| match ping {
             PingFor::Inquiry(Inquiry { about: About::Newcomer(claim, _), .. }) => {
-                claim.node == goodbye.node && claim.incarnation <= goodbye.incarnation
+                claim.node == leave.node && claim.incarnation <= leave.incarnation
             }
             _ => false,
         };
@@ -298,14 +298,14 @@ impl Swim {
         newcomer.is_some_and(|newcomer| !matches!(newcomer.stage, NewcomerStage::Answered(..)))
     }
 
-    /// How many newcomers others have told of.
+    /// How many newcomers other members have reported.
     pub(crate) fn newcomers_told(&self) -> u64 {
-        self.arrivals.newcomers.told
+        self.arrivals.newcomers.reported
     }
 
-    /// Whether the first `told` newcomers have had the time for an answer.
-    pub(crate) fn are_newcomers_heard(&self, told: u64) -> bool {
-        self.arrivals.newcomers.fresh.first_key_value().is_none_or(|(&number, _)| number > told)
+    /// Whether the first `reported` newcomers have had the time for an answer.
+    pub(crate) fn are_newcomers_pinged(&self, reported: u64) -> bool {
+        self.arrivals.newcomers.fresh.first_key_value().is_none_or(|(&number, _)| number > reported)
     }
 }
 

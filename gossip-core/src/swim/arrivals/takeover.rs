@@ -1,15 +1,15 @@
-//! A known name that another address claims: a node that moved, or a second node of that name.
+//! Handles a known name that another address claims: the node has moved, or two nodes have the same name.
 //!
 //! memberlist accepts the new address only after the known node has left, has been dead for
 //! `dead_node_reclaim_time`, or is forgotten. Before that it reports a conflict (Go: `aliveNode`). This
 //! node pings the known address first ([`inquiry`](super::inquiry)). If that answers to the name, it
 //! reports a conflict. If not, it pings the address that claims the name. If that answers, the node has
-//! moved, and the claim holds with any incarnation, because a new process begins with 1. If neither
-//! answers, the claim may be old news, and nothing changes.
+//! moved, and the claim is accepted with any incarnation, because a new process begins with 1. If neither
+//! answers, the claim may be outdated, and nothing changes.
 //!
-//! Each node asks for itself, so that it need not trust others. A node that hears of itself at another
-//! address pings that, too. If it was its own former address, it raises its incarnation above the one
-//! there, so that messages about its former process do not affect it.
+//! Each node checks for itself, so that it need not trust others. If a node's own name is announced at another
+//! address, it pings that address too. If it was the node's former address, the node raises its incarnation above the
+//! announced one, so that messages about its former process do not affect it.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -28,14 +28,14 @@ use crate::swim::roster::Record;
 use crate::swim::swim::{Swim, SwimTimer};
 use crate::wire::message::{Alive, Dead};
 
-/// Names that are asked about in each [`ANSWER_HOLDS`]: invented claims cause no more pings than that.
+/// Names that are checked in each [`ANSWER_HOLDS`]: invented claims cause no more pings than that.
 const CONTESTED_MAX: usize = 64;
 
-/// How long an answer holds. After that, the latest claim is checked again.
+/// How long an answer is valid. After that, the latest claim is checked again.
 const ANSWER_HOLDS: Duration = Duration::from_secs(5);
 
-/// How long a name may leave an address that did not answer, besides the time in which the application admits the
-/// node at its new address.
+/// How long a name may leave an address that did not answer, in addition to the time in which the application admits
+/// the node at its new address.
 const VACANT_FOR: Duration = Duration::from_secs(10);
 
 /// What an address means for a known name.
@@ -69,7 +69,7 @@ impl Swim {
         }
     }
 
-    /// Asks whether the known address still answers to the name that `alive` claims.
+    /// Checks whether the known address still answers to the name that `alive` claims.
     pub(crate) fn contest(&mut self, now: Time, alive: &Alive<'_>) {
         let Some(record) = self.roster.get(&alive.node) else { return };
         let known = Arc::clone(&record.node);
@@ -89,7 +89,7 @@ impl Swim {
             self.counters.inquiries_refused += 1;
             return self.conflict(now, alive);
         }
-        // If the name is this node's own, only the other address has to be asked.
+        // If the name is this node's own, only the other address has to be pinged.
         let asked = if name == self.name { self.described(alive).map(Arc::new) } else { Some(known) };
         let Some(asked) = asked else { return };
         debug!(%name, addr = %asked.addr, "name announced from another address; pinging the known one");
@@ -97,7 +97,7 @@ impl Swim {
         self.arrivals.claims.contested.insert(name, Contest::Asked(seq));
     }
 
-    /// The claim that inquiry `seq` is about was repeated, perhaps with newer facts.
+    /// The claim that inquiry `seq` is about was repeated, perhaps with a higher incarnation.
     fn claim_again(&mut self, seq: u32, alive: &Alive<'_>) {
         if let Some(Inquiry { about: About::Claim(claim) | About::Move(_, claim), .. }) =
             self.pings.inquiry(seq)
@@ -118,7 +118,7 @@ impl Swim {
         true
     }
 
-    /// Where the node is that an alive message describes.
+    /// The address in an alive message.
     pub(in crate::swim) fn addr_of(&self, alive: &Alive<'_>) -> Option<SocketAddr> {
         self.described(alive).map(|node| node.addr.socket_addr())
     }
@@ -133,12 +133,12 @@ impl Swim {
 
     /// The node that claims a name from another address leaves. Nothing is left to be claimed, and if the known
     /// address is silent, the name has left the pool.
-    pub(in crate::swim) fn withdraw_claim(&mut self, now: Time, goodbye: &Dead<'_>) {
-        let is_over = |claim: &Alive<'_>| claim.incarnation <= goodbye.incarnation;
-        if *goodbye.node == *self.name.as_bytes() {
+    pub(in crate::swim) fn withdraw_claim(&mut self, now: Time, leave: &Dead<'_>) {
+        let is_over = |claim: &Alive<'_>| claim.incarnation <= leave.incarnation;
+        if *leave.node == *self.name.as_bytes() {
             return;
         }
-        let seq = match self.arrivals.claims.contested.get_mut(&*goodbye.node) {
+        let seq = match self.arrivals.claims.contested.get_mut(&*leave.node) {
             Some(Contest::Answered(claim)) => {
                 claim.take_if(|claim| is_over(claim));
                 return;
@@ -151,14 +151,14 @@ impl Swim {
             About::Claim(claim) if is_over(claim) => inquiry.about = About::Withdrawn,
             About::Move(_, claim) if is_over(claim) => {
                 self.pings.remove_inquiry(seq);
-                self.has_left_unheard(now, &goodbye.node);
+                self.claimant_left(now, &leave.node);
             }
             _ => {}
         }
     }
 
-    /// A name has left that moved before, and its known address is silent.
-    pub(super) fn has_left_unheard(&mut self, now: Time, name: &[u8]) {
+    /// A node has left from a new address, and its known address is silent.
+    pub(super) fn claimant_left(&mut self, now: Time, name: &[u8]) {
         self.arrivals.claims.contested.remove(name);
         if let Some(incarnation) = self.roster.get(name).map(|record| record.incarnation) {
             self.hear_dead(now, &Dead { incarnation, node: name.into(), from: name.into() });
@@ -202,12 +202,12 @@ impl Swim {
     }
 
     /// Neither address answers to the name.
-    pub(crate) fn is_old_news(&mut self, name: &NodeName) {
-        debug!(%name, "neither address that claims a name answers; the known one is kept");
+    pub(crate) fn claim_outdated(&mut self, name: &NodeName) {
+        debug!(%name, "neither the known nor the new address of a member responds; keeping the known address");
         self.arrivals.claims.contested.remove(name);
     }
 
-    /// The name of `alive` moves: the application is told that the member at the old address is gone.
+    /// The name of `alive` moves: the application is notified that the member at the old address is gone.
     pub(crate) fn mark_moved(&mut self, now: Time, alive: &Alive<'_>) {
         let Some(record) = self.roster.get_mut(&alive.node) else { return };
         info!(member = %record.node.name, was = %record.node.addr, "member has moved");
@@ -223,7 +223,7 @@ impl Swim {
     }
 
     /// Reports a second node of a known name. If it is at the former address of a node that moved, the
-    /// message is only old.
+    /// message is just outdated.
     fn conflict(&mut self, now: Time, alive: &Alive<'_>) {
         let Some(mut other) = self.described(alive) else { return };
         if self.arrivals.claims.is_vacated(now, &alive.node, other.addr, OLD_NEWS_FOR) {

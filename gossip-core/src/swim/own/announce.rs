@@ -21,7 +21,7 @@ impl Swim {
     }
 
     /// Announces this node with a new incarnation: at the start, with new metadata, or after a leave.
-    /// `waiter` is told when the announcement has been sent often enough.
+    /// `waiter` finishes when the announcement has been sent often enough.
     pub fn announce(&mut self, now: Time, meta: Option<&[u8]>, waiter: Option<TaskId>) {
         self.own.has_left = false;
         self.own.unaware.clear();
@@ -38,8 +38,8 @@ impl Swim {
         );
     }
 
-    /// An alive message about this node: false facts are refuted.
-    pub(in crate::swim) fn hear_of_ourselves(&mut self, now: Time, alive: &Alive<'_>) {
+    /// Handles an alive message about this node, and refutes it if it is wrong.
+    pub(in crate::swim) fn hear_own_alive(&mut self, now: Time, alive: &Alive<'_>) {
         let Some(record) = self.local() else { return };
         let is_true = alive.incarnation == record.incarnation
             && blob_bytes(&alive.meta) == record.node.meta.as_bytes()
@@ -55,18 +55,18 @@ impl Swim {
         }
     }
 
-    /// Refutes a message about this node under incarnation `accused`, with a higher one.
-    pub(crate) fn refute(&mut self, now: Time, accused: u32) {
+    /// Refutes a message about this node by raising the incarnation above that of the message.
+    pub(crate) fn refute(&mut self, now: Time, incarnation: u32) {
         self.counters.refutations += 1;
         self.change_health(1);
-        debug!(accused, "refuting an update about this node");
-        self.alarms.on_accusation(now, &self.awareness);
-        self.raise_incarnation(accused);
+        debug!(incarnation, "refuting an update about this node");
+        self.alarms.on_refutation(now, &self.awareness);
+        self.raise_incarnation(incarnation);
     }
 
-    /// Announces this node again, under an incarnation above `heard`.
-    pub(crate) fn raise_incarnation(&mut self, heard: u32) {
-        self.own.incarnation = self.own.incarnation.saturating_add(1).max(heard.saturating_add(1));
+    /// Announces this node again, under an incarnation above `seen`.
+    pub(crate) fn raise_incarnation(&mut self, seen: u32) {
+        self.own.incarnation = self.own.incarnation.saturating_add(1).max(seen.saturating_add(1));
         let (incarnation, name) = (self.own.incarnation, self.name.clone());
         let Some(record) = self.roster.get_mut(name.as_bytes()) else { return };
         record.incarnation = incarnation;

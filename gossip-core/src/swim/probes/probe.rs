@@ -179,7 +179,7 @@ impl Swim {
         match probe.indirect.as_ref().map(|indirect| indirect.helpers.at(from)) {
             None => {
                 self.acked_by(now, probe.node.name.as_bytes(), rtt);
-                self.tell_pinged(&probe.node, rtt, blob_bytes(&ack.payload));
+                self.report_ack(&probe.node, rtt, blob_bytes(&ack.payload));
             }
             Some(Some(helper)) => self.file(now, &probe, ProbeEnd::Relayed(helper.name.clone())),
             Some(None) => {
@@ -190,7 +190,7 @@ impl Swim {
         self.serve_waiting_tick(now);
     }
 
-    fn tell_pinged(&mut self, node: &Node, rtt: Duration, payload: &[u8]) {
+    fn report_ack(&mut self, node: &Node, rtt: Duration, payload: &[u8]) {
         if let Some(record) = self.roster.get(node.name.as_bytes()) {
             let (member, payload) = (record.member(), Bytes::copy_from_slice(payload));
             self.effects.push_back(Effect::Pinged { member, rtt, payload });

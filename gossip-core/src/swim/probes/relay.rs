@@ -44,7 +44,7 @@ impl Swim {
     /// Whether a ping of the rules has reached this node itself. That answers none of their questions.
     fn has_come_back(&mut self, now: Time, seq: u32) -> bool {
         self.own_address_asked(now, seq)
-            || matches!(self.pings.get(seq), Some(PingFor::Contact | PingFor::Hearsay(_)))
+            || matches!(self.pings.get(seq), Some(PingFor::Contact | PingFor::Report(_)))
     }
 
     /// Whether the datagram has had no ping before this one: nodes put one into each. If hundreds were answered, anyone
@@ -101,7 +101,7 @@ impl Swim {
         }
     }
 
-    /// Pings `to` for the application; `Effect::PingDone` has the result.
+    /// Pings `to` for the application; `Effect::PingDone` reports the result.
     pub fn ping(&mut self, now: Time, task: TaskId, to: SocketAddr, node: NodeName, timeout: Duration) {
         let seq = self.expect_ack(PingFor::Application { task, sent: now }, Some(now + timeout));
         self.post(to, false, Body::Ping { seq, node });
@@ -112,7 +112,7 @@ impl Swim {
         self.pings.remove_all(|ping| matches!(ping, PingFor::Application { task: of, .. } if *of == task));
     }
 
-    /// Something new comes in: a datagram, or anything else.
+    /// A new input begins, such as a datagram.
     pub(crate) fn begin_input(&mut self) {
         self.probes.has_ping = false;
     }

@@ -6,13 +6,13 @@
 //!
 //! ```text
 //!  a probe fails, others answer ----> suspicion, as in memberlist
-//!  a probe fails, none answers -----> suspicion that other members are not told
-//!          one answers again -------> the suspects are pinged; missed news is fetched
-//!          none for LOST_AFTER -----> the suspects are declared dead; other members are not told
+//!  a probe fails, none answers -----> suspicion that isn't gossiped
+//!          one answers again -------> the suspects are pinged; missed updates are fetched
+//!          none for LOST_AFTER -----> the suspects are declared dead; that isn't gossiped either
 //! ```
 //!
 //! A refused connection counts as an answer: the host is there. A pool of two has no other member to
-//! ask, so that silence counts at once.
+//! ping, so silence counts at once.
 
 use std::net::SocketAddr;
 
@@ -29,11 +29,11 @@ use crate::swim::suspicions::{Contact, Suspicions};
 use crate::swim::swim::{Swim, SwimTimer};
 use crate::wire::message::Suspect;
 
-/// Members that are pinged, besides the one that answered last.
+/// Members that are pinged in addition to the one that answered last.
 const ASKED: usize = 3;
 
-/// Probe intervals without an answer after which suspects are declared dead. Other members take this
-/// node for dead earlier, and then ignore what it says.
+/// Probe intervals without an answer after which suspects are declared dead. Other members declare this
+/// node dead earlier, and then ignore its messages.
 const LOST_AFTER: u32 = 30;
 
 impl Swim {
@@ -89,8 +89,8 @@ impl Swim {
             contact if contact.lost_until.is_some() => self.silent_like_all(now, name),
             contact if contact.back > sent => return false,
             contact if others_asked && contact.answered < sent => self.silent_like_all(now, name),
-            contact if contact.silent.contains(name) => self.accuse_openly(now, name),
-            _ => self.accuse(now, name.as_bytes(), incarnation),
+            contact if contact.silent.contains(name) => self.suspect_openly(now, name),
+            _ => self.suspect(now, name.as_bytes(), incarnation),
         }
         true
     }
@@ -126,7 +126,7 @@ impl Swim {
         }
     }
 
-    /// Suspects a member without telling others, because no member answers.
+    /// Suspects a member without gossiping it, because no member answers.
     fn silent_like_all(&mut self, now: Time, name: &NodeName) {
         let terms = self.suspicion_terms();
         let patience = terms.initial().max(self.tuning.probe_interval * LOST_AFTER);
@@ -147,13 +147,13 @@ impl Swim {
         self.tell(Effect::Suspected, name.as_bytes());
     }
 
-    /// A suspicion has run out. The member is dead only if its refutation could have reached this node.
+    /// A suspicion has expired. The member is dead only if its refutation could have reached this node.
     pub(in crate::swim) fn suspicion_due(&mut self, now: Time, name: &NodeName) {
         if let Some(until) = self.suspicions.contact.lost_until {
-            return if now < until { self.put_off(name, until) } else { self.take_all_for_dead(now) };
+            return if now < until { self.postpone(name, until) } else { self.declare_all_dead(now) };
         }
         if self.suspicions.contact.silent.contains(name) {
-            return self.accuse_openly(now, name);
+            return self.suspect_openly(now, name);
         }
         let round = self.awareness.scale(self.tuning.probe_interval.max(self.tuning.probe_timeout));
         let Contact { answered, asked, .. } = self.suspicions.contact;
@@ -164,16 +164,16 @@ impl Swim {
             // The members that were pinged did not answer.
             let until = now + self.tuning.probe_interval * LOST_AFTER;
             self.suspicions.contact.lost_until = Some(until);
-            self.put_off(name, until);
+            self.postpone(name, until);
         } else if self.ask_for_contact(now, name.as_bytes()) {
-            self.put_off(name, now + patience);
+            self.postpone(name, now + patience);
         } else {
             self.suspicion_end(now, name);
         }
     }
 
     /// Lets the suspicion of a member end at `due`.
-    pub(super) fn put_off(&mut self, name: &NodeName, due: Time) {
+    pub(super) fn postpone(&mut self, name: &NodeName, due: Time) {
         let case = self.roster.get_mut(name.as_bytes()).and_then(|record| record.case.as_mut());
         if let Some(suspicion) = case.and_then(|case| case.suspicion.as_mut()) {
             self.timers.cancel(suspicion.timer);
@@ -182,31 +182,31 @@ impl Swim {
     }
 
     /// Others answer again, but this member does not: it is suspected as usual.
-    fn accuse_openly(&mut self, now: Time, name: &NodeName) {
-        let was_alone = self.suspicions.contact.silent.remove(name);
-        if was_alone {
+    fn suspect_openly(&mut self, now: Time, name: &NodeName) {
+        let was_private = self.suspicions.contact.silent.remove(name);
+        if was_private {
             self.drop_suspicion(name.as_bytes());
         }
         let Some(record) = self.roster.get_mut(name.as_bytes()) else { return };
         let (incarnation, own) = (record.incarnation, self.name.clone());
-        if was_alone && record.state == State::Suspect {
+        if was_private && record.state == State::Suspect {
             let (node, from) = (name.as_bytes().into(), own.as_bytes().into());
             self.begin_suspicion(now, &Suspect { incarnation, node, from });
         } else {
-            self.accuse(now, name.as_bytes(), incarnation);
+            self.suspect(now, name.as_bytes(), incarnation);
         }
     }
 
     /// None of the members has answered for long enough, those included that were not probed meanwhile.
-    fn take_all_for_dead(&mut self, now: Time) {
+    fn declare_all_dead(&mut self, now: Time) {
         let others =
             self.roster.iter().filter(|record| record.state.is_live() && record.node.name != self.name);
         let others: Vec<_> = others.map(|record| record.node.name.clone()).collect();
-        others.iter().for_each(|name| self.take_for_dead(now, name));
+        others.iter().for_each(|name| self.declare_dead(now, name));
     }
 
-    /// Takes a member for dead without telling others, which know better if they are in reach.
-    fn take_for_dead(&mut self, now: Time, name: &NodeName) {
+    /// Declares a member dead without gossiping it, because other members may still reach it.
+    fn declare_dead(&mut self, now: Time, name: &NodeName) {
         self.drop_suspicion(name.as_bytes());
         let own = self.name.clone();
         let Some(record) = self.roster.get_mut(name.as_bytes()) else { return };
@@ -221,7 +221,7 @@ impl Swim {
 
     /// The state of a member in a push/pull: as it was before all members were silent. `None` leaves the
     /// member out.
-    pub fn state_to_tell(&self, record: &Record) -> Option<State> {
+    pub fn state_to_send(&self, record: &Record) -> Option<State> {
         if self.suspicions.contact.silent.is_empty()
             || !self.suspicions.contact.silent.contains(&record.node.name)
         {
@@ -236,7 +236,7 @@ impl Swim {
 
     /// A member answers again, so the earlier silence proves nothing.
     fn contact_back(&mut self, now: Time) {
-        info!(silent = self.suspicions.contact.silent.len(), "members answer again");
+        info!(silent = self.suspicions.contact.silent.len(), "members respond again");
         self.suspicions.contact.back = now;
         let Self { roster, rng, suspicions: Suspicions { contact, .. }, .. } = self;
         // Once removed, they are members again as soon as others say that they are alive.
@@ -254,13 +254,13 @@ impl Swim {
         };
         contact.silent.retain(is_suspect);
         self.probes.prefer(contact.silent.iter().cloned());
-        // Refutations may have been lost, so suspects are told again and get more time.
+        // Refutations may have been lost, so suspects are notified again and get more time.
         let least = now + self.suspicion_terms().min;
-        let told =
+        let suspect =
             |record: &Record| Some((record.suspicion()?.ends(), record.incarnation, record.node.clone()));
-        for (ends, incarnation, node) in self.roster.iter().filter_map(told).collect::<Vec<_>>() {
-            let is_ours = self.suspicions.contact.silent.contains(&node.name);
-            self.put_off(&node.name, if is_ours { least } else { least.max(ends) });
+        for (ends, incarnation, node) in self.roster.iter().filter_map(suspect).collect::<Vec<_>>() {
+            let is_private = self.suspicions.contact.silent.contains(&node.name);
+            self.postpone(&node.name, if is_private { least } else { least.max(ends) });
             self.post_to(
                 &node,
                 Body::PingSuspect { seq: self.suspicions.contact.seq, node: node.name.clone(), incarnation },
@@ -271,7 +271,7 @@ impl Swim {
         self.effects.push_back(Effect::ContactBack);
     }
 
-    /// Other members have spoken about this one, so its state no longer rests on its silence.
+    /// An update about the member has arrived, so its state no longer depends on its silence.
     pub(in crate::swim) fn settle_silence(&mut self, name: &[u8]) {
         if !self.suspicions.contact.silent.is_empty() {
             self.suspicions.contact.silent.retain(|silent| silent.as_bytes() != name);

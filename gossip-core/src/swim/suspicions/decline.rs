@@ -24,15 +24,15 @@ const SAMPLE: usize = 256;
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Swim {
-    /// Suspects a node on this node's own account.
-    pub(super) fn accuse(&mut self, now: Time, name: &[u8], incarnation: u32) {
+    /// Suspects a node in this node's name.
+    pub(super) fn suspect(&mut self, now: Time, name: &[u8], incarnation: u32) {
         let own = self.name.clone();
         let (node, from) = (Cow::Borrowed(name), Cow::Borrowed(own.as_bytes()));
         self.hear_suspect(now, &Suspect { incarnation, node, from });
     }
 
     pub fn hear_suspect(&mut self, now: Time, suspect: &Suspect<'_>) {
-        if !self.is_possible_accusation(&suspect.node, suspect.incarnation, &suspect.from) {
+        if !self.is_possible_report(&suspect.node, suspect.incarnation, &suspect.from) {
             return;
         }
         let Some(record) = self.roster.get_mut(&suspect.node) else { return };
@@ -99,7 +99,7 @@ impl Swim {
         live * all / all.clamp(1, SAMPLE)
     }
 
-    /// A suspicion has run out: the node is dead, unless it answers this node.
+    /// A suspicion has expired: the node is dead, unless it answers this node.
     pub(crate) fn suspicion_end(&mut self, now: Time, name: &NodeName) {
         let Some(record) = self.roster.get(name.as_bytes()) else { return };
         let Some(suspicion) = record.suspicion().filter(|_| record.state == State::Suspect) else {
@@ -119,7 +119,7 @@ impl Swim {
     }
 
     pub fn hear_dead(&mut self, now: Time, dead: &Dead<'_>) {
-        if !self.is_possible_accusation(&dead.node, dead.incarnation, &dead.from) {
+        if !self.is_possible_report(&dead.node, dead.incarnation, &dead.from) {
             return;
         }
         let Some(record) = self.roster.get(&dead.node) else { return };
@@ -138,10 +138,10 @@ impl Swim {
         self.decline(now, dead, None);
     }
 
-    /// A dead node will not return: tells others that it has left. They may still know it when this node does not.
+    /// A dead node will not return: gossips that it has left. Others may still list it when this node doesn't.
     pub fn give_up(&mut self, name: &[u8], incarnation: u32) {
-        let goodbye = Dead { incarnation, node: Cow::Borrowed(name), from: Cow::Borrowed(name) };
-        self.broadcast(name, None, |out| encode_dead(&goodbye, out));
+        let leave = Dead { incarnation, node: Cow::Borrowed(name), from: Cow::Borrowed(name) };
+        self.broadcast(name, None, |out| encode_dead(&leave, out));
 
         if let Some(record) = self.roster.last_known_mut(name).filter(|record| record.state == State::Dead) {
             record.incarnation = record.incarnation.max(incarnation);

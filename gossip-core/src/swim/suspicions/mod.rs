@@ -2,7 +2,7 @@
 
 mod contact;
 mod decline;
-mod hearsay;
+mod reports;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -14,12 +14,12 @@ use crate::wire::message::Dead;
 #[derive(Debug, Default)]
 pub(super) struct Suspicions {
     contact: Contact,
-    hearsay: BTreeMap<NodeName, Hearsay>,
+    reports: BTreeMap<NodeName, Report>,
 }
 
-/// Pings to a member that only others call dead or gone.
+/// Pings to a member that only others report as dead or gone.
 #[derive(Debug)]
-struct Hearsay {
+struct Report {
     dead: Dead<'static>,
     seq: u32,
     tries: u32,
@@ -37,6 +37,6 @@ struct Contact {
     lost_until: Option<Time>,
     /// When a member answered again after none had. Earlier silence proves nothing.
     back: Time,
-    /// Members that were silent while all were. Only this node suspects them, or takes them for dead.
+    /// Members that were silent while all were. Only this node lists them as suspect or dead.
     silent: BTreeSet<NodeName>,
 }

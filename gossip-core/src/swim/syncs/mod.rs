@@ -19,7 +19,7 @@ pub(super) struct Syncs {
 struct CatchUp {
     /// Between the last exchange and the next.
     pause: Duration,
-    /// Exchanges in a row without news.
+    /// Exchanges in a row without updates.
     idle: u32,
     /// The number of known nodes when the pause began.
     known: usize,

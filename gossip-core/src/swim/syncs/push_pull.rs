@@ -23,10 +23,10 @@ use crate::swim::syncs::CatchUp;
 /// The shortest pause before the first exchange.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 
-/// Exchanges without news before the end: a single partner may lack the same members.
+/// Exchanges without updates before the end: a single partner may lack the same members.
 const IDLE_MAX: u32 = 2;
 
-/// News of one member in so many is left to gossip, from a pool of `SMALL` members on.
+/// Gossip is enough for one update per `FEW` members, not counting the first `SMALL` members.
 const FEW: u64 = 64;
 const SMALL: u64 = 256;
 
@@ -52,14 +52,14 @@ impl Swim {
         self.syncs.is_running = false;
     }
 
-    /// The state of another node was merged, because of a join or not, and changed the table `news` times.
-    pub fn state_merged(&mut self, now: Time, by_join: bool, news: u64) {
-        let was_news = self.is_news(news);
+    /// The state of another node was merged, because of a join or not, and changed the table `changes` times.
+    pub fn state_merged(&mut self, now: Time, by_join: bool, changes: u64) {
+        let is_significant = self.is_significant(changes);
         self.alarms.on_answer();
         self.answered(now);
         match &mut self.syncs.catch_up {
-            Some(catch_up) if was_news => catch_up.idle = 0,
-            None if was_news && (by_join || now < self.syncs.joins_until) => self.begin_catch_up(now),
+            Some(catch_up) if is_significant => catch_up.idle = 0,
+            None if is_significant && (by_join || now < self.syncs.joins_until) => self.begin_catch_up(now),
             _ => {}
         }
         if by_join {
@@ -83,7 +83,7 @@ impl Swim {
         let last = self.syncs.catch_up.take().filter(|last| last.pause < period);
         let Some(CatchUp { pause, idle, known: before }) = last else { return };
         let known = self.roster.len();
-        let is_growing = self.is_news(known.saturating_sub(before) as u64);
+        let is_growing = self.is_significant(known.saturating_sub(before) as u64);
         if is_growing || idle < IDLE_MAX {
             let idle = if is_growing { 0 } else { idle + 1 };
             self.syncs.catch_up = Some(CatchUp { pause: pause + pause / 2, idle, known });
@@ -96,7 +96,7 @@ impl Swim {
     }
 
     /// Whether so many changes are worth another exchange.
-    fn is_news(&self, changes: u64) -> bool {
+    fn is_significant(&self, changes: u64) -> bool {
         changes * FEW > (self.roster.len() as u64).saturating_sub(SMALL)
     }
 }

@@ -1,4 +1,4 @@
-//! From which members a joining node gets the map, and when it has all of it.
+//! Decides from which members a joining node loads the map, and when the map is complete.
 //!
 //! The node first compares with a random member, so that many newcomers don't all load from one seed. Then it compares
 //! with its seed, which costs little by then. It is done if these members had the whole map. When a cluster starts,
@@ -61,7 +61,7 @@ struct LoadAttempt {
     has_gap: bool,
     has_overflowed: bool,
     /// Nodes with a map that the seeds have listed, and that weren't members here.
-    unheard: Vec<Member>,
+    expected: Vec<Member>,
     /// How many members without feature bits were asked.
     blind: usize,
     /// A member that has sent its total, and so has the whole map.
@@ -178,19 +178,19 @@ impl Loading {
     }
 
     pub(super) fn begin_attempt(&mut self, context: &Context, task: TaskId) {
-        let LoadAttempt { joins, mut unheard, .. } = self.attempt.take().unwrap_or_default();
+        let LoadAttempt { joins, mut expected, .. } = self.attempt.take().unwrap_or_default();
         let (mut begun, mut brought) = (context.now(), BTreeSet::new());
         if let Some(survey) = self.surveys.get_mut(&task) {
             // Members may have left while the listed nodes were pinged.
             begun = survey.new_cluster.take().unwrap_or(begun);
-            unheard.append(&mut survey.unheard);
+            expected.append(&mut survey.expected);
             let unlisted = others(context).map(|record| &record.node.name).filter(|name| !survey.lists(name));
             brought.extend(unlisted.filter(|_| self.is_complete).cloned());
         }
         (self.has_met_a_member, self.joining_until) = (true, None);
         let compared = brought.clone();
         self.attempt =
-            Some(LoadAttempt { begun, joins, compared, brought, unheard, ..LoadAttempt::default() });
+            Some(LoadAttempt { begun, joins, compared, brought, expected, ..LoadAttempt::default() });
     }
 
     /// Lets a join wait for the running attempt. False if there is none.
@@ -226,7 +226,7 @@ impl Loading {
         }
         self.seeds.clear();
         let lacks_source =
-            !attempt.has_source && attempt.unheard.iter().any(|listed| is_expected(context, listed));
+            !attempt.has_source && attempt.expected.iter().any(|listed| is_expected(context, listed));
         if (lacks_owners || lacks_source)
             && context.now() < *attempt.loaded.get_or_insert_with(|| context.now()) + OWNERS_WAIT
         {

@@ -49,8 +49,8 @@ const CLOCK_TOLERANCE: Duration = Duration::from_secs(60);
 const FULL_PAUSE: Duration = Duration::from_secs(2);
 const FULL_PAUSE_MAX: Duration = Duration::from_secs(120);
 
-/// Between two batches of work.
-const BREATH: Duration = Duration::from_millis(1);
+/// The pause between two batches of work.
+const BATCH_PAUSE: Duration = Duration::from_millis(1);
 
 /// A leaving node stops handing over its map when so many members haven't responded.
 const HEIRS_SILENT_MAX: usize = 4;
@@ -77,7 +77,7 @@ pub(crate) struct SharedMap {
     /// The version of the member table that the own entries follow.
     members_version: u64,
     /// Something has happened since [`advance`](Self::advance) ran.
-    has_news: bool,
+    must_advance: bool,
     needs: VecDeque<MapNeed>,
     rng: Rng,
 }
@@ -138,7 +138,7 @@ impl SharedMap {
             overflow: None,
             newest: None,
             members_version: 0,
-            has_news: false,
+            must_advance: false,
             needs: VecDeque::new(),
             rng: Rng::from_seed(!context.swim.start()),
         }
@@ -194,7 +194,7 @@ impl SharedMap {
         let (now, fields) = (context.now(), entry.fields());
         let is_live = fields.is_own && start_of(context, fields.writer) == Some(fields.version.start);
         let fate = self.table.merge(now, entry, is_live);
-        self.has_news = true;
+        self.must_advance = true;
         match fate {
             EntryFate::New => {
                 context.stats.map_merged += 1;
@@ -225,7 +225,7 @@ impl SharedMap {
 
     fn on_change(&mut self, now: Time) {
         self.totals.begin_rounds(now);
-        self.has_news = true;
+        self.must_advance = true;
     }
 
     /// Warns if an entry that has arrived since the last call is stamped long after `clock`.
@@ -245,7 +245,7 @@ impl SharedMap {
     pub(crate) fn on_member(&mut self, context: &Context, member: &Member) {
         let (now, name) = (context.now(), member.name());
         self.table.follow(now, name, start_of(context, name.as_bytes()));
-        self.has_news = true;
+        self.must_advance = true;
         if member.state == State::Dead {
             if context.swim.roster().get(name.as_bytes()).is_none_or(Record::has_map) {
                 self.loading.on_failure();
@@ -264,7 +264,7 @@ impl SharedMap {
                 *is_shown != (start_of(context, name.as_bytes()) == Some(*start))
             };
             let wrong: Vec<_> = self.table.owners().filter(is_wrong).map(|(name, ..)| name.clone()).collect();
-            self.has_news |= !wrong.is_empty();
+            self.must_advance |= !wrong.is_empty();
             for name in wrong {
                 self.table.follow(context.now(), &name, start_of(context, name.as_bytes()));
             }
@@ -275,13 +275,13 @@ impl SharedMap {
     pub(crate) fn on_join(&mut self, context: &Context) {
         self.heirs = self.heirs.take().filter(|_| context.swim.has_left());
         self.loading.on_join(context);
-        self.has_news = true;
+        self.must_advance = true;
     }
 
     /// All seeds of the configuration have been looked up.
     pub(crate) fn on_lookup(&mut self, context: &Context) {
         self.loading.on_lookup(context);
-        self.has_news = true;
+        self.must_advance = true;
     }
 
     /// The join `task` has merged the state of a seed.
@@ -295,7 +295,7 @@ impl SharedMap {
         } else if let Some(seed) = seed.filter(|seed| seed.has_map()) {
             self.totals.insist(context.now(), Arc::clone(&seed.node));
         }
-        self.has_news = true;
+        self.must_advance = true;
     }
 
     /// The application's joins load the map. Automatic ones only do so until it is complete.
@@ -335,12 +335,12 @@ impl SharedMap {
         if self.totals.take_round(context.now()) {
             self.gossip_total(context);
         }
-        self.has_news = true;
+        self.must_advance = true;
     }
 
     /// Does what follows from the latest inputs, and returns what other parts must do.
     pub(crate) fn poll_need(&mut self, context: &mut Context) -> Option<MapNeed> {
-        if self.loading.has_join_ended(context) | std::mem::take(&mut self.has_news) {
+        if self.loading.has_join_ended(context) | std::mem::take(&mut self.must_advance) {
             self.advance(context);
         }
         self.needs.pop_front()
@@ -369,7 +369,7 @@ impl SharedMap {
             .into_iter()
             .flatten()
             .fold(comparison, Time::min);
-        let due = due.max(now + BREATH);
+        let due = due.max(now + BATCH_PAUSE);
         if due < context.timers.get(Timer::Map).unwrap_or(Time::FAR) {
             context.timers.set(due, Timer::Map);
         }
@@ -420,7 +420,7 @@ impl SharedMap {
     /// For members that know each other from the start.
     #[cfg(feature = "sim")]
     pub(crate) fn skip_loading(&mut self) {
-        (self.loading, self.has_news) = (Loading::finished(), true);
+        (self.loading, self.must_advance) = (Loading::finished(), true);
     }
 
     #[cfg(feature = "sim")]

@@ -77,7 +77,7 @@ impl SharedMap {
         let Some(peer) = sender.or_else(|| self.random_members(context, 1).pop()) else { return };
         if self.loading.is_complete() {
             self.totals.propose(context.now(), peer, total);
-            self.has_news = true;
+            self.must_advance = true;
         } else {
             self.loading.on_total(&peer);
         }
@@ -89,7 +89,7 @@ impl SharedMap {
             && let Some(peer) = self.random_members(context, 1).pop()
         {
             self.totals.insist(context.now(), peer);
-            self.has_news = true;
+            self.must_advance = true;
         }
     }
 
@@ -99,7 +99,7 @@ impl SharedMap {
         let peer = context.peer_at(addr).map(|(node, _)| Arc::clone(node));
         if let Some(peer) = peer.filter(|peer| takes_part(context, &peer.name)) {
             self.totals.insist(context.now(), peer);
-            self.has_news = true;
+            self.must_advance = true;
         }
     }
 

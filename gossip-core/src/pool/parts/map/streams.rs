@@ -56,7 +56,7 @@ impl SharedMap {
 
     pub(super) fn close_comparisons(&mut self, context: &mut Context) {
         std::mem::take(&mut self.comparisons).into_keys().for_each(|id| context.close(id));
-        self.has_news = true;
+        self.must_advance = true;
     }
 
     pub(super) fn push(&mut self, context: &mut Context, to: &Node, message: &MapMessage) {
@@ -136,7 +136,7 @@ impl SharedMap {
 
     fn end_comparison(&mut self, context: &mut Context, peer: Arc<Node>, result: Compared) {
         debug!(member = %peer.name, ?result, "maps compared");
-        self.has_news = true;
+        self.must_advance = true;
         self.loading.on_compared(context, &peer.name, result, &mut self.rng);
         let has_succeeded =
             matches!(result, Compared::Whole | Compared::Part { is_full: false, .. } | Compared::Overflowed);

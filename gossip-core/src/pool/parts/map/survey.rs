@@ -16,7 +16,7 @@ pub(super) struct Survey {
     /// When a seed listed another cluster than the seeds before it, which may have another map to load.
     pub(super) new_cluster: Option<Time>,
     /// Listed nodes with a map that aren't members here yet.
-    pub(super) unheard: Vec<Member>,
+    pub(super) expected: Vec<Member>,
 }
 
 impl Survey {
@@ -32,7 +32,7 @@ impl Survey {
             if !self.listed.insert(record.name.as_ref().into()) {
                 is_first = false;
             } else if record.relay & feature::MAP != 0 && !is_member(context, &record.name) {
-                self.unheard.extend(context.described_member(&record));
+                self.expected.extend(context.described_member(&record));
             }
         }
         if is_first {

@@ -49,7 +49,7 @@ pub(super) struct MapTable {
     owners: BTreeMap<OwnerId, OwnEntries>,
     /// The owners that aren't live members, and since when.
     hidden: BTreeSet<(Time, OwnerId)>,
-    /// When entries age next. The start tells apart own entries of the same id.
+    /// When entries age next. The start number distinguishes own entries of the same id.
     deadlines: BTreeSet<(Time, u64, MapEntry)>,
     view: MapView,
     changes: Vec<MapChange>,

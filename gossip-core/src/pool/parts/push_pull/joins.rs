@@ -13,14 +13,14 @@ use crate::pool::api::action::Outcome;
 use crate::pool::context::{Context, TaskKind, Timer};
 use crate::pool::exchange::ExchangeError;
 
-/// Addresses of one join that are talked to at a time.
+/// Addresses of one join that are tried at a time.
 const PARALLEL: usize = 8;
 
-/// A join in which no address answered, but some closed the connection, asks those so often again. A seed that
-/// many nodes join at once refuses some of them, and Go does, too (`maxPushPullRequests`).
+/// How often a join retries the seeds that closed the connection, if no seed has responded. A seed that many nodes
+/// join at once refuses some of them, as Go does (`maxPushPullRequests`).
 const PAUSES: u32 = 3;
 
-/// The longest wait before the first of these; it doubles.
+/// The longest wait before the first retry; it doubles.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 
 impl PushPull {
@@ -38,7 +38,7 @@ impl PushPull {
         id
     }
 
-    /// Talks to the next addresses of a join, or ends it.
+    /// Tries the next addresses of a join, or ends it.
     fn join_on(&mut self, context: &mut Context, id: TaskId) {
         while let Some(join) = self.joins.get_mut(&id).filter(|join| join.running.len() < PARALLEL) {
             let Some(target) = join.waiting.pop_front() else {
@@ -62,7 +62,7 @@ impl PushPull {
         }
     }
 
-    /// One address of a join is done with.
+    /// Records the result for one address of a join.
     pub(crate) fn on_joined(
         &mut self,
         context: &mut Context,
@@ -84,8 +84,7 @@ impl PushPull {
         self.join_on(context, id);
     }
 
-    /// The exchange with one address of a join failed: it is done with, unless it is worth
-    /// another try under the next label.
+    /// The exchange with one address of a join failed. That is its result, unless another label can be tried.
     pub(super) fn on_failed(
         &mut self,
         context: &mut Context,
@@ -138,13 +137,13 @@ impl PushPull {
 }
 
 impl Join {
-    /// Takes the address out of those that are talked to.
+    /// Removes the address from those that are being tried.
     fn take(&mut self, addr: SocketAddr) -> Option<Target> {
         let place = self.running.iter().position(|running| running.addr == addr)?;
         Some(self.running.swap_remove(place))
     }
 
-    /// Waits before it asks the silent seeds again, if that is worth it.
+    /// Waits before it retries the seeds that closed the connection. False if there is no retry.
     fn pause(&mut self, context: &mut Context, id: TaskId) -> bool {
         let is_own = context.tasks.kind(id) == Some(TaskKind::Join);
         if !is_own || self.silent.is_empty() || !self.report.reached.is_empty() || self.pauses == PAUSES {

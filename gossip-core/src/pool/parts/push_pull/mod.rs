@@ -68,7 +68,7 @@ struct Join {
 /// The join that brought a state, and the address.
 type JoinSeed = Option<(TaskId, SocketAddr)>;
 
-/// What waits for an answer of the application.
+/// A push/pull that waits for an answer of the application.
 #[derive(Debug)]
 enum ParkedPushPull {
     /// A push/pull that this node begins, for the application's state.
@@ -76,7 +76,7 @@ enum ParkedPushPull {
     /// One that a peer began, for the application's state.
     Answer { id: ExchangeId, state: RemoteState },
     /// The state of a node that joins, for consent to merge it and to answer.
-    Guest { id: ExchangeId, user_state: Bytes, state: RemoteState },
+    Joiner { id: ExchangeId, user_state: Bytes, state: RemoteState },
     /// The state that a join of this node brought, for consent to merge it.
     Merge { state: RemoteState, join: JoinSeed },
 }
@@ -87,10 +87,10 @@ pub(crate) struct Merge {
     next: usize,
     pub(crate) join: JoinSeed,
     /// How often it has changed the table.
-    news: u64,
+    changes: u64,
 }
 
-/// What this part needs others for.
+/// What this part needs from other parts.
 #[derive(Debug)]
 pub(crate) enum PushPullNeed {
     /// Open the exchange, with what the relay has for `to`.
@@ -151,7 +151,7 @@ impl PushPull {
         // A received state is held until it is merged, also when its exchange is long over.
         let outlives = |waiting: &&ParkedPushPull| match waiting {
             ParkedPushPull::Merge { .. } => true,
-            ParkedPushPull::Answer { id, .. } | ParkedPushPull::Guest { id, .. } => {
+            ParkedPushPull::Answer { id, .. } | ParkedPushPull::Joiner { id, .. } => {
                 !context.streams.contains_key(id)
             }
             ParkedPushPull::Opening { .. } => false,
@@ -185,21 +185,21 @@ impl PushPull {
             let ask = context.ask(Question::LocalState { join: state.join }, Time::FAR);
             self.waiting.insert(ask, ParkedPushPull::Answer { id, state });
         } else {
-            self.check_guest(context, id, self.local_state.clone(), state);
+            self.check_joiner(context, id, self.local_state.clone(), state);
         }
     }
 
-    /// Answers a peer, if the application allows the merge. A node that is refused is told so instead.
-    fn check_guest(&mut self, context: &mut Context, id: ExchangeId, user_state: Bytes, state: RemoteState) {
+    /// Answers a peer, if the application allows the merge. A node that is refused gets the reason instead.
+    fn check_joiner(&mut self, context: &mut Context, id: ExchangeId, user_state: Bytes, state: RemoteState) {
         if let Some(question) = merge_question(context, &state) {
             let ask = context.ask(question, Time::FAR);
-            self.waiting.insert(ask, ParkedPushPull::Guest { id, user_state, state });
+            self.waiting.insert(ask, ParkedPushPull::Joiner { id, user_state, state });
         } else {
             self.requests.push_back(PushPullNeed::Answer { id, user_state, state });
         }
     }
 
-    /// The application has answered, or the default holds. `reason` is that of a refusal.
+    /// The application has answered, or the default applies. `reason` is that of a refusal.
     pub(crate) fn on_reply(&mut self, context: &mut Context, id: AskId, reply: Reply, reason: &str) {
         let Some(waiting) = self.waiting.remove(&id) else { return };
         let is_admitted = reply == Reply::Admit;
@@ -213,17 +213,17 @@ impl PushPull {
                 self.requests.push_back(PushPullNeed::Open { id, to, join, user_state });
             }
             // Go, too, merges only what it could answer.
-            ParkedPushPull::Answer { id, .. } | ParkedPushPull::Guest { id, .. }
+            ParkedPushPull::Answer { id, .. } | ParkedPushPull::Joiner { id, .. }
                 if !context.streams.contains_key(&id) =>
             {
                 context.stats.merges_abandoned += 1;
             }
-            ParkedPushPull::Answer { id, state } => self.check_guest(context, id, user_state, state),
-            ParkedPushPull::Guest { id, user_state, state } if is_admitted => {
+            ParkedPushPull::Answer { id, state } => self.check_joiner(context, id, user_state, state),
+            ParkedPushPull::Joiner { id, user_state, state } if is_admitted => {
                 self.requests.push_back(PushPullNeed::Answer { id, user_state, state });
             }
             ParkedPushPull::Merge { state, join } if is_admitted => self.begin_merge(context, state, join),
-            ParkedPushPull::Guest { id, .. } => {
+            ParkedPushPull::Joiner { id, .. } => {
                 let refusal = ExchangeError::MergeRefused(reason.to_owned());
                 context.act(Action::Reply { id, answer: refusal.to_string().into() });
                 context.stats.merges_refused += 1;
@@ -237,7 +237,7 @@ impl PushPull {
     }
 
     fn merge_if_it_fits(&mut self, context: &mut Context, state: RemoteState, join: JoinSeed) {
-        let Some(why) = versions::misfit(&context.swim, &state) else {
+        let Some(why) = versions::incompatibility(&context.swim, &state) else {
             return self.begin_merge(context, state, join);
         };
         context.stats.merges_incompatible += 1;
@@ -248,7 +248,9 @@ impl PushPull {
     fn on_refused(&mut self, context: &mut Context, join: JoinSeed, why: ExchangeError) {
         let (reason, hint) = match why {
             ExchangeError::Incompatible(_) => ("merge incompatible", "update the older program"),
-            _ => ("merge refused", "the delegate refused it, or did not answer within query_timeout"),
+            _ => {
+                ("merge refused", "check whether notify_merge refuses it, or takes longer than query_timeout")
+            }
         };
         warn_limited!(
             context.limiter, context.now(), reason: reason, "a remote state was not merged", hint: hint, %why
@@ -260,9 +262,9 @@ impl PushPull {
 
     fn begin_merge(&mut self, context: &mut Context, state: RemoteState, join: JoinSeed) {
         let is_large = state.len() > SLICE;
-        self.merges.push_back(Merge { state, next: 0, join, news: 0 });
+        self.merges.push_back(Merge { state, next: 0, join, changes: 0 });
         match self.merges.len() {
-            // The peer has its answer first.
+            // The response to the peer is sent first.
             1 if is_large => context.timers.set(context.now() + SLICE_PAUSE, Timer::MergeSlice),
             1 => self.requests.push_back(PushPullNeed::Merge),
             _ => {}
@@ -274,10 +276,15 @@ impl PushPull {
         self.merges.pop_front()
     }
 
-    /// A slice has been merged, and brought so much news. Returns the state if that was the last of it.
-    pub(crate) fn on_slice(&mut self, context: &mut Context, mut merge: Merge, news: u64) -> Option<Merge> {
+    /// A slice has been merged, and changed the table `changes` times. Returns the state if it was the last slice.
+    pub(crate) fn on_slice(
+        &mut self,
+        context: &mut Context,
+        mut merge: Merge,
+        changes: u64,
+    ) -> Option<Merge> {
         merge.next += SLICE;
-        merge.news += news;
+        merge.changes += changes;
         let merged = if merge.next < merge.state.len() {
             // Small states do not wait for a large one.
             self.merges.push_back(merge);
@@ -285,7 +292,7 @@ impl PushPull {
         } else {
             context.stats.push_pulls += 1;
             let by_join = merge.join.is_some() || merge.state.join;
-            context.swim.state_merged(context.now(), by_join, merge.news);
+            context.swim.state_merged(context.now(), by_join, merge.changes);
             Some(merge)
         };
         if !self.merges.is_empty() {
@@ -319,11 +326,11 @@ impl Merge {
     }
 }
 
-/// What this node reports all members, with the application's state and the relay's.
+/// This node's member list, with the state of the application and of the relay.
 pub(crate) fn own_state(context: &Context, join: bool, user_state: Bytes, relay: Bytes) -> OwnState {
     let has_all_starts = join || context.stats.push_pulls.is_multiple_of(ALL_STARTS_EVERY);
     let known = context.swim.roster().iter().filter_map(|record| {
-        let state = context.swim.state_to_tell(record)?;
+        let state = context.swim.state_to_send(record)?;
         let has_start = has_all_starts
             || context.now().since(record.since) < NEW_FOR
             || record.node.name == *context.swim.name();
@@ -338,7 +345,8 @@ pub(crate) fn own_state(context: &Context, join: bool, user_state: Bytes, relay:
 
 /// What the application is to be asked before the merge, if anything.
 fn merge_question(context: &Context, state: &RemoteState) -> Option<Question> {
-    let asks = state.join && context.asks.admit_merge && versions::misfit(&context.swim, state).is_none();
+    let asks =
+        state.join && context.asks.admit_merge && versions::incompatibility(&context.swim, state).is_none();
     let members = || state.nodes().filter_map(|record| context.described_member(&record)).collect();
     asks.then(|| Question::AdmitMerge(members()))
 }

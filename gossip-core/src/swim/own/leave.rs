@@ -1,8 +1,8 @@
-//! Tells every member that this node leaves, until each has acknowledged it.
+//! Notifies every member that this node leaves, until each has acknowledged it.
 //!
-//! memberlist tells a few random members, which pass it on. When many nodes leave together, these may
-//! leave too, and the remaining members take the node for dead. This node sends its goodbye with a ping
-//! to every known node. It also gossips it, for members that it does not know yet.
+//! memberlist notifies a few random members, which pass it on. When many nodes leave together, those members may leave
+//! too, and the remaining ones declare the node dead. This node sends its leave message with a ping to every known
+//! node. It also gossips the message, for members that it doesn't know yet.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -16,16 +16,16 @@ use crate::swim::pings::PingFor;
 use crate::swim::swim::{Swim, SwimTimer};
 use crate::wire::message::Dead;
 
-/// Nodes told at a time. Each ack lets one more be told.
+/// Nodes that are notified at a time. Each ack makes room for one more.
 const AT_ONCE: usize = 128;
 
-/// Goodbyes to a member that does not acknowledge them. With 30 % loss, 1 of 15,000 members gets none.
+/// Leave messages to a member that doesn't acknowledge them. With 30 % loss, 1 of 15,000 members gets none.
 const TRIES: u32 = 8;
 
 /// The same for a node that is suspected, dead or gone.
 const TRIES_IF_SILENT: u32 = 3;
 
-/// Datagrams after which a silent member is also told by a push/pull.
+/// Datagrams after which a silent member is also notified by a push/pull.
 const TRIES_BEFORE_STREAM: u32 = 4;
 
 /// Such push/pulls begun in a round.
@@ -35,37 +35,37 @@ const STREAMS_MAX: u32 = 8;
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 
 impl Swim {
-    /// Leaves the pool. `waiter` is told when the goodbye has been gossiped often enough.
+    /// Leaves the pool. `waiter` finishes when the leave message has been gossiped often enough.
     pub fn leave(&mut self, now: Time, waiter: Option<TaskId>) {
         self.own.has_left = true;
         let Some(incarnation) = self.local().map(|record| record.incarnation) else { return };
         let name = self.name.clone();
-        let goodbye =
+        let message =
             Dead { incarnation, node: Cow::Borrowed(name.as_bytes()), from: Cow::Borrowed(name.as_bytes()) };
-        self.decline(now, &goodbye, waiter);
-        self.say_goodbye(now);
+        self.decline(now, &message, waiter);
+        self.begin_notifying(now);
     }
 
-    /// `Effect::GoodbyeHeard` tells when all members know.
-    fn say_goodbye(&mut self, now: Time) {
+    /// `Effect::GoodbyeHeard` follows when all members have been notified.
+    fn begin_notifying(&mut self, now: Time) {
         let others = self.roster.iter().filter(|record| record.node.name != self.name);
         let mut others: Vec<_> = others.collect();
         // Nodes that are declared dead may still run.
         others.sort_by_key(|record| record.state.is_live());
         self.own.unaware = others.into_iter().map(|record| Arc::clone(&record.node)).collect();
 
-        self.tell_goodbye(now, AT_ONCE);
-        self.timers.set(now + self.goodbye_pause(), SwimTimer::Goodbye);
+        self.notify_more(now, AT_ONCE);
+        self.timers.set(now + self.leave_pause(), SwimTimer::Leave);
     }
 
-    /// Whether every member that answers has acknowledged the goodbye.
+    /// Whether every member that answers has acknowledged the leave.
     pub fn is_goodbye_heard(&self) -> bool {
         self.own.is_leave_known
     }
 
-    /// Tells up to `count` nodes that have not been told.
-    fn tell_goodbye(&mut self, now: Time, count: usize) {
-        let again = now + self.goodbye_pause();
+    /// Notifies up to `count` more nodes.
+    fn notify_more(&mut self, now: Time, count: usize) {
+        let again = now + self.leave_pause();
         let rest = self.own.unaware.len().saturating_sub(count);
         for node in self.own.unaware.split_off(rest) {
             let seq = self.expect_ack(PingFor::Leave { node: Arc::clone(&node), tries: 1, again }, None);
@@ -73,12 +73,12 @@ impl Swim {
         }
     }
 
-    /// Tells silent nodes again, and further nodes.
-    pub(crate) fn goodbye_due(&mut self, now: Time) {
+    /// Repeats the message to silent nodes, and notifies more nodes.
+    pub(crate) fn leave_due(&mut self, now: Time) {
         if !self.own.has_left {
             return;
         }
-        let (pause, mut room, mut streams) = (self.goodbye_pause(), AT_ONCE, 0);
+        let (pause, mut room, mut streams) = (self.leave_pause(), AT_ONCE, 0);
         for (seq, mut ping) in
             self.pings.remove_all(|ping| matches!(ping, PingFor::Leave { again, .. } if *again <= now))
         {
@@ -101,21 +101,21 @@ impl Swim {
             }
             self.pings.insert(seq, ping, None);
         }
-        self.tell_goodbye(now, room);
-        self.consider_goodbye();
+        self.notify_more(now, room);
+        self.check_leave_known();
         if self.pings.iter().any(|(_, ping)| matches!(ping, PingFor::Leave { .. })) {
-            self.timers.set(now + pause, SwimTimer::Goodbye);
+            self.timers.set(now + pause, SwimTimer::Leave);
         }
     }
 
-    pub(in crate::swim) fn goodbye_acked(&mut self, now: Time, seq: u32) {
+    pub(in crate::swim) fn leave_acked(&mut self, now: Time, seq: u32) {
         self.pings.remove(seq);
-        self.tell_goodbye(now, 1);
-        self.consider_goodbye();
+        self.notify_more(now, 1);
+        self.check_leave_known();
     }
 
-    /// Ends the goodbye when no member is left that has to acknowledge it.
-    fn consider_goodbye(&mut self) {
+    /// Ends the leave when no member is left that has to acknowledge it.
+    fn check_leave_known(&mut self) {
         if self.own.is_leave_known || !self.own.unaware.is_empty() {
             return;
         }
@@ -129,7 +129,7 @@ impl Swim {
     }
 
     /// Time for an ack. The gossip interval fits the network, and so does a quarter of it.
-    fn goodbye_pause(&self) -> Duration {
+    fn leave_pause(&self) -> Duration {
         let interval = self.tuning.gossip_interval;
         let interval = if interval.is_zero() { self.tuning.probe_timeout / 2 } else { interval };
         (interval / 4).max(PAUSE_MIN)

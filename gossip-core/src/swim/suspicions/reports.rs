@@ -1,0 +1,156 @@
+//! Pings a member that only others report as dead or gone.
+//!
+//! Such a message contains the member's name but no address. It may come from a second node of that name that
+//! leaves, or from hosts that can't reach the member although this node can. memberlist accepts it, and the member is
+//! missing until it refutes. This node accepts it at once if it comes from the member's own address, or if others
+//! report a death and this node's last probe of the member failed too.
+//!
+//! Otherwise it sends the member a ping with the suspicion, which a running member refutes. An ack without a refutation
+//! shows that the member isn't dead, though it may have left. If there is no response within `probe_timeout`, the
+//! message is accepted. A suspicion that others began and that expires here is checked in the same way.
+
+use std::borrow::Cow;
+use std::net::SocketAddr;
+
+use tracing::debug;
+
+use crate::base::name::NodeName;
+use crate::base::time::Time;
+use crate::swim::alive::alive_from;
+use crate::swim::effect::{Body, OutgoingPacket};
+use crate::swim::node::State;
+use crate::swim::pings::PingFor;
+use crate::swim::suspicions::Report;
+use crate::swim::swim::Swim;
+use crate::wire::message::{Dead, NodeRecord, Suspect};
+
+/// Members that are checked at a time. Beyond that, leave messages are accepted, and deaths become suspicions.
+const ASKED_MAX: usize = 256;
+
+/// Pings without an answer before the message is accepted.
+const TRIES: u32 = 4;
+
+impl Swim {
+    /// A node is reported as dead or gone, in a datagram of `from` or in the state of another node.
+    pub fn hear_gone(&mut self, now: Time, from: Option<SocketAddr>, dead: &Dead<'_>) {
+        if !self.is_possible_report(&dead.node, dead.incarnation, &dead.from) {
+            return;
+        }
+        let is_leave = dead.node == dead.from;
+        if is_leave {
+            self.withdraw_claim(now, dead);
+            self.newcomer_left(now, dead);
+        }
+        if !self.needs_check(from, dead) {
+            return self.hear_dead(now, dead);
+        }
+        let name = self.roster.name(&dead.node);
+        if let Some(known) = self.suspicions.reports.get_mut(&name) {
+            known.dead.incarnation = known.dead.incarnation.max(dead.incarnation);
+            return;
+        }
+        if self.suspicions.reports.len() >= ASKED_MAX {
+            if is_leave {
+                return self.hear_dead(now, dead);
+            }
+            // Its turn comes when this suspicion runs out.
+            let Dead { incarnation, node, from } = dead.clone();
+            self.hear_suspect(now, &Suspect { incarnation, node, from });
+            return self.postpone(&name, now + self.tuning.probe_timeout);
+        }
+        debug!(member = %name, by = %String::from_utf8_lossy(&dead.from), "member reported as gone; pinging it");
+        let dead = Dead {
+            incarnation: dead.incarnation,
+            node: Cow::Owned(dead.node.to_vec()),
+            from: Cow::Owned(dead.from.to_vec()),
+        };
+        let seq = self.fresh_seq();
+        self.suspicions.reports.insert(name.clone(), Report { dead, seq, tries: 0 });
+        self.report_due(now, &name);
+    }
+
+    /// Whether the member itself has to be pinged first.
+    fn needs_check(&self, from: Option<SocketAddr>, dead: &Dead<'_>) -> bool {
+        let known = self.roster.get(&dead.node);
+        let Some(record) = known.filter(|record| record.state.is_live() && record.node.name != self.name)
+        else {
+            return false;
+        };
+        if !self.tuning.guards.doubt || dead.incarnation < record.incarnation {
+            return false;
+        }
+        let is_leave = dead.node == dead.from;
+        from != Some(record.node.addr.socket_addr()) && (is_leave || !record.is_silent())
+    }
+
+    /// A member that others report as dead has responded, so it stays even if its refutation was lost. A node that has
+    /// left responds too.
+    pub(in crate::swim) fn report_answered(&mut self, now: Time, name: &NodeName) {
+        if let Some(report) =
+            self.suspicions.reports.get(name).filter(|report| report.dead.node != report.dead.from)
+        {
+            self.pings.remove(report.seq);
+            self.suspicions.reports.remove(name);
+            self.postpone(name, now + self.suspicion_terms().min);
+        }
+    }
+
+    /// Pings the member again, or accepts the report.
+    pub(crate) fn report_due(&mut self, now: Time, name: &NodeName) {
+        let Some(mut report) = self.suspicions.reports.remove(name) else { return };
+        let record = self.roster.get(name.as_bytes());
+        let Some(record) =
+            record.filter(|record| record.state.is_live() && record.incarnation <= report.dead.incarnation)
+        else {
+            return;
+        };
+        if report.tries == TRIES {
+            return self.hear_dead(now, &report.dead);
+        }
+        report.tries += 1;
+        let (node, seq, incarnation) = (record.node.clone(), report.seq, report.dead.incarnation);
+        self.post_to(&node, Body::PingSuspect { seq, node: name.clone(), incarnation });
+        self.pings.insert(seq, PingFor::Report(name.clone()), Some(now + self.tuning.probe_timeout / TRIES));
+        self.suspicions.reports.insert(name.clone(), report);
+    }
+
+    /// A datagram of `from` says that a node is suspected.
+    pub fn hear_accused(&mut self, now: Time, from: SocketAddr, suspect: &Suspect<'_>) {
+        let is_refuted = self.tuning.guards.doubt
+            && self.name.as_bytes() == &*suspect.node
+            && !self.has_left()
+            && suspect.incarnation < self.local().map_or(0, |record| record.incarnation);
+        let is_announcement =
+            |packet: &OutgoingPacket| packet.to == from && matches!(packet.body, Body::Alive);
+        if is_refuted && !self.is_posted(is_announcement) {
+            // That node has not received the refutation.
+            self.post(from, false, Body::Alive);
+        }
+        self.hear_suspect(now, suspect);
+    }
+
+    /// One record of another node's state (Go: `mergeState`), perhaps of a second node of a known name. A dead
+    /// node is only suspected, so that it can still refute.
+    pub fn hear_record(&mut self, now: Time, record: &NodeRecord<'_>) {
+        let (incarnation, node) = (record.incarnation, Cow::Borrowed(&*record.name));
+        match State::from_wire(record.state) {
+            Some(State::Alive) => self.hear_alive(now, alive_from(record)),
+            Some(State::Left) => self.hear_gone(now, None, &Dead { incarnation, from: node.clone(), node }),
+            Some(State::Suspect | State::Dead) if self.is_of_namesake(record) => {
+                debug!(member = %String::from_utf8_lossy(&node), "suspicion of a second node of that name ignored");
+            }
+            Some(State::Suspect | State::Dead) => self.suspect(now, &node, incarnation),
+            None => self.counters.facts_invalid += 1,
+        }
+    }
+
+    /// Whether the record is of a node at another address than the member of its name.
+    fn is_of_namesake(&self, record: &NodeRecord<'_>) -> bool {
+        let known = self.roster.get(&record.name).filter(|known| known.node.name != self.name);
+        let listed = self.described(&alive_from(record));
+        self.tuning.guards.doubt
+            && known
+                .zip(listed)
+                .is_some_and(|(known, listed)| known.node.addr.socket_addr() != listed.addr.socket_addr())
+    }
+}
