@@ -84,7 +84,7 @@ struct PendingMessage {
     sent: Time,
     /// It went out on a connection that had been idle.
     reuses: bool,
-    /// How often the receiver closed a new connection without a response, and the last error.
+    /// How often the receiver closed a new connection without a response, and the last error of any connection.
     closed: (u32, Option<ExchangeError>),
 }
 
@@ -265,8 +265,8 @@ impl Sending {
 
     /// The exchange of a message has ended without a verdict.
     pub(crate) fn on_end(&mut self, context: &mut Context, id: ExchangeId, error: Option<ExchangeError>) {
-        use ExchangeError::{Closed, Connect, Dropped, Reset, Timeout};
-        let Some(pending) = self.end(id) else { return };
+        use ExchangeError::{Closed, Connect, ConnectTimeout, Dropped, Reset, Timeout};
+        let Some(mut pending) = self.end(id) else { return };
         let is_silent = error == Some(Timeout) && context.now() < pending.deadline;
         if pending.reuses && (is_silent || matches!(error, None | Some(Closed | Reset(_) | Dropped))) {
             debug!(to = %pending.to, is_silent, "an idle connection was dead; trying a new one");
@@ -275,6 +275,8 @@ impl Sending {
                 // A firewall that has forgotten one connection has forgotten the others too.
                 self.close_idle(context, Some(pending.to.addr));
             }
+            // After a normal close the receiver has not accepted the message. After an error it may have.
+            pending.closed.1 = error.or(pending.closed.1);
             return self.connect(context, pending);
         }
         // If a node running this library closes without a response, it has not accepted the message.
@@ -286,8 +288,11 @@ impl Sending {
             Some(error) => {
                 context.stats.sends_failed += 1;
                 // The receiver may have got the message in an earlier attempt, so this isn't a failure to connect.
-                let earlier = pending.closed.1.clone().filter(|_| matches!(error, Connect(_)));
-                Outcome::Failed(earlier.unwrap_or(error))
+                Outcome::Failed(match (error, &pending.closed.1) {
+                    (Connect(_), Some(earlier)) => earlier.clone(),
+                    (ConnectTimeout, Some(_)) => Timeout,
+                    (error, _) => error,
+                })
             }
             // memberlist delivers no empty messages from streams.
             None if pending.message.is_empty() => {
@@ -364,6 +369,34 @@ impl Sending {
 mod tests {
     use super::*;
     use crate::pool::api::config::PoolConfig;
+
+    #[test]
+    fn a_failure_to_connect_does_not_hide_an_attempt_on_a_kept_connection() {
+        use ExchangeError::{Connect, ConnectTimeout, Reset, Timeout};
+        let (reset, refused) = (Reset("reset".into()), Connect("refused".into()));
+        let cases = [
+            (Some(reset.clone()), refused.clone(), reset),
+            (Some(Timeout), refused.clone(), Timeout),
+            (Some(Timeout), ConnectTimeout, Timeout),
+            (None, refused.clone(), refused),
+            (None, ConnectTimeout, ConnectTimeout),
+        ];
+        for (on_kept, on_new, expected) in cases {
+            let (mut context, mut sending) = (Context::of(PoolConfig::lan(1)), Sending::default());
+            let to = Target::from(SocketAddr::from(([10, 0, 0, 2], 7946)));
+            let running = |sending: &Sending| *sending.running.keys().next().unwrap();
+            sending.send(&mut context, to.clone(), "one".into(), None).unwrap();
+            sending.on_verdict(&mut context, running(&sending), Ok(()));
+
+            sending.send(&mut context, to, "two".into(), None).unwrap();
+            sending.on_end(&mut context, running(&sending), on_kept);
+            sending.on_end(&mut context, running(&sending), Some(on_new));
+
+            let last = std::iter::from_fn(|| context.poll_action()).last();
+            let Some(Action::Done { outcome: Outcome::Failed(error), .. }) = last else { panic!("{last:?}") };
+            assert_eq!(error, expected);
+        }
+    }
 
     #[test]
     fn a_message_whose_time_is_over_before_its_turn_has_failed() {
