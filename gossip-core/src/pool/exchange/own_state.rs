@@ -5,6 +5,7 @@
 
 use std::borrow::Cow;
 use std::fmt;
+use std::hint::black_box;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -20,6 +21,9 @@ const RECORD_LIKELY: usize = 128;
 
 /// Bytes of the message that are put at a time: they stay in the processor's nearest cache.
 const PIECE: usize = 16 * 1024;
+
+/// Members lie scattered in memory. Reading one byte of each of a group first lets their cache misses overlap.
+const GROUP: usize = 32;
 
 /// All members as this node knows them at one moment, and what goes with it.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -60,8 +64,9 @@ impl OwnState {
         let nodes = u32::try_from(self.known.len()).unwrap_or(u32::MAX);
         let mut piece = Vec::with_capacity(PIECE.min(self.weight()) + RECORD_LIKELY);
         begin_state(join, nodes, self.user_state.len(), &self.relay, &mut piece);
-        for known in &self.known {
-            known.encode(&mut piece);
+        for group in self.known.chunks(GROUP) {
+            black_box(group.iter().filter_map(|known| known.node.meta.as_bytes().first()).max());
+            group.iter().for_each(|known| known.encode(&mut piece));
             if piece.len() >= PIECE {
                 put(&piece);
                 piece.clear();

@@ -45,7 +45,8 @@ struct Newcomer {
 
 #[derive(Debug)]
 enum NewcomerStage {
-    Waits(Claimed),
+    /// Its encoded announcement. Thousands wait after a join, and a decoded one takes three times the memory.
+    Waits(Box<[u8]>),
     /// The inquiry of this number runs.
     Asked(u32),
     /// It did not answer.

@@ -32,7 +32,9 @@ use crate::swim::effect::{Body, Effect};
 use crate::swim::node::Node;
 use crate::swim::pings::{About, Inquiry, PingFor};
 use crate::swim::swim::{Swim, SwimTimer};
-use crate::wire::message::{Alive, Dead, blob_bytes};
+use crate::wire::decode::decode;
+use crate::wire::encode::encode_alive;
+use crate::wire::message::{Alive, Dead, Message, blob_bytes};
 
 /// Nodes that are pinged at a time and have not been silent yet.
 const AT_ONCE: usize = 192;
@@ -65,7 +67,15 @@ impl Swim {
                 {
                     return false;
                 }
-                NewcomerStage::Waits(claim) => Some(claim),
+                NewcomerStage::Waits(bytes) => {
+                    let known = decoded(bytes).filter(|known| known.node == alive.node);
+                    match known.map(|known| known.incarnation < alive.incarnation) {
+                        Some(true) => *bytes = encoded(alive),
+                        Some(false) => {}
+                        None => *next = Some(owned(alive)),
+                    }
+                    return true;
+                }
                 NewcomerStage::Asked(seq) => match self.pings.inquiry(*seq) {
                     Some(Inquiry { about: About::Newcomer(claim, _), .. }) => Some(claim),
                     _ => None,
@@ -85,7 +95,7 @@ impl Swim {
             self.arrivals
                 .newcomers
                 .at
-                .insert(addr, Newcomer { stage: NewcomerStage::Waits(owned(alive)), next: None });
+                .insert(addr, Newcomer { stage: NewcomerStage::Waits(encoded(alive)), next: None });
             self.ask_newcomers(now);
         }
         true
@@ -132,12 +142,15 @@ impl Swim {
             let next = self.arrivals.newcomers.fresh.range(self.arrivals.newcomers.last_asked + 1..).next();
             let Some((&number, &addr)) = next else { return };
             let claim = match self.arrivals.newcomers.at.get(&addr) {
-                Some(Newcomer { stage: NewcomerStage::Waits(claim), .. }) => claim.clone(),
-                _ => {
-                    // It has answered otherwise.
-                    self.arrivals.newcomers.fresh.remove(&number);
-                    continue;
+                Some(Newcomer { stage: NewcomerStage::Waits(bytes), .. }) => {
+                    decoded(bytes).as_ref().map(owned)
                 }
+                _ => None,
+            };
+            let Some(claim) = claim else {
+                // It has answered otherwise.
+                self.arrivals.newcomers.fresh.remove(&number);
+                continue;
             };
             let Some(node) = self.described(&claim) else { return };
             self.arrivals.newcomers.asked += 1;
@@ -254,7 +267,9 @@ impl Swim {
     pub(in crate::swim) fn forget_newcomer(&mut self, addr: SocketAddr) {
         let Some(Newcomer { stage, next }) = self.arrivals.newcomers.at.remove(&addr) else { return };
         match stage {
-            NewcomerStage::Waits(claim) => self.effects.push_back(Effect::HearAgain(claim)),
+            NewcomerStage::Waits(bytes) => {
+                self.effects.extend(decoded(&bytes).as_ref().map(owned).map(Effect::HearAgain))
+            }
             NewcomerStage::Asked(_) => {}
             NewcomerStage::Silent(timer) | NewcomerStage::Answered(timer, _) => _ = self.timers.cancel(timer),
         }
@@ -311,4 +326,15 @@ impl Swim {
 
 fn owned(alive: &Alive<'_>) -> Claimed {
     Box::new(alive.clone().into_owned())
+}
+
+fn encoded(alive: &Alive<'_>) -> Box<[u8]> {
+    let mut bytes = Vec::new();
+    encode_alive(alive, &mut bytes);
+    // A copy of the exact size: shrinking in place would leave a hole behind each.
+    bytes.as_slice().into()
+}
+
+fn decoded(bytes: &[u8]) -> Option<Alive<'_>> {
+    if let Ok(Message::Alive(alive)) = decode(bytes) { Some(alive) } else { None }
 }

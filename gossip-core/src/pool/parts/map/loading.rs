@@ -245,7 +245,7 @@ impl Loading {
         };
         if result.is_err() {
             // The other seeds of these joins must not succeed without the map.
-            self.surveys.clear();
+            self.surveys.values_mut().for_each(|survey| survey.new_cluster = Some(context.now()));
         }
         LoadStep::Done(attempt.joins, result)
     }
