@@ -399,3 +399,22 @@ def test_keys_that_were_changed_by_hand_are_not_mistaken_for_a_rotation(node: go
     pool.keyring.remove(NEW)
     pool.keyring.add(OTHER)
     assert files.unfinished(pool) is None
+
+
+def test_a_reload_holds_back_a_first_key_whose_settings_need_a_restart(agent: StartAgent, tmp_path: Path) -> None:
+    file = tmp_path / "agent.toml"
+    file.write_text("[[pool]]\nid = 1\n")
+    a = agent("a", "--config", str(file))
+    keyed = f"[[pool]]\nid = 1\nkey_file = '{key_file(tmp_path, OLD)}'\n"
+    # The first step towards encryption. With the key alone, the node would refuse all other members.
+    file.write_text(f"{keyed}gossip_verify_incoming = false\ngossip_verify_outgoing = false\n")
+
+    a.process.send_signal(signal.SIGHUP)
+
+    told = a.event("log", level="warning")["text"]
+    assert ring(a) == []
+    assert "restart the agent" in told and "keys of pool 1" in told
+    a.event("reloaded")
+    file.write_text(keyed)
+    reload(a)
+    assert ring(a) == [fingerprint(OLD)]

@@ -304,7 +304,9 @@ class Agent:
                 self.view.publish("log", level="error", text=f"reload failed, nothing was changed: {error}")
             else:
                 pools = [pool.id for pool in settings.pools if await self._apply(pool, settings)]
-                if ignored := [*self._settings.needs_restart_for(settings), *self._removed_seeds(settings)]:
+                ignored = [*self._settings.needs_restart_for(settings), *self._removed_seeds(settings)]
+                ignored += [f"keys of pool {pool.id}" for pool in settings.pools if self._keys_need_restart(pool)]
+                if ignored:
                     text = f"restart the agent to apply these changes: {', '.join(ignored)}"
                     self.view.publish("log", level="warning", text=text)
                 self.view.publish("reloaded", pools=pools)
@@ -316,6 +318,14 @@ class Agent:
         pools = (pool for pool in settings.pools if self._seeds.get(pool.id, set()) - set(_seeds(pool)))
         return [f"removed seeds of pool {pool.id}" for pool in pools]
 
+    def _keys_need_restart(self, config: PoolConfig) -> bool:
+        """Whether a pool's first keys come with new `gossip_verify_*` settings. The old ones could isolate the node."""
+        pool = self.view.node.pools.get(config.id)
+        if pool is None or not config.keys:
+            return False
+        old, new = ((each.gossip_verify_incoming, each.gossip_verify_outgoing) for each in (pool.config, config))
+        return old != new and not pool.keyring
+
     async def _apply(self, config: PoolConfig, settings: Settings) -> bool:
         if (pool := self.view.node.pools.get(config.id)) is None:
             return False
@@ -324,7 +334,9 @@ class Agent:
             if file and is_credential(file):
                 text = f"pool {config.id}: {file} is a systemd credential; restart the service to read it again"
                 self.view.publish("log", level="info", text=text)
-            if wrong := await asyncio.to_thread(self._key_files.apply, pool, config.keys, file):
+            if not self._keys_need_restart(config) and (
+                wrong := await asyncio.to_thread(self._key_files.apply, pool, config.keys, file)
+            ):
                 self.view.publish("log", level="warning", text=f"pool {config.id}: {wrong}")
             await asyncio.to_thread(_apply, pool, before, config)
         except (Failure, GossipError, OSError) as error:
