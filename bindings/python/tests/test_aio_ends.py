@@ -7,6 +7,8 @@ import sys
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
 from typing import Any
 from unittest import mock
 
@@ -71,6 +73,35 @@ def test_a_server_ends_when_its_synchronous_listener_is_closed(
             await server.wait_closed()
             # Otherwise the loop would ignore the next socket with this number.
             assert not asyncio.get_running_loop().remove_reader(descriptor)
+
+    run(main)
+
+
+def is_polled(watched: socket.socket) -> bool:
+    """Whether an epoll instance of this process watches the socket, under any file descriptor."""
+    inode = f" ino:{os.fstat(watched.fileno()).st_ino:x} "
+    for info in Path("/proc/self/fdinfo").iterdir():
+        with suppress(OSError):
+            if inode in info.read_text():
+                return True
+    return False
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only epoll keeps closed file descriptors")
+def test_a_loop_does_not_spin_on_a_shared_listener_that_a_thread_closed(
+    run: Callable[[Main], None], node: gossip.Gossip
+) -> None:
+    async def main() -> None:
+        with node.listen_tcp() as own, own.share() as shared:
+            descriptor = shared.fileno()
+            with socket.socket(fileno=os.dup(descriptor)) as of_another_worker:
+                server = await aio.start_server(lambda reader, writer: None, shared)
+                await until(lambda: is_polled(of_another_worker))
+                await asyncio.to_thread(shared.close)
+                await server.wait_closed()
+
+                assert not is_polled(of_another_worker)
+                await until(lambda: not os.path.exists(f"/proc/self/fd/{descriptor}"))
 
     run(main)
 

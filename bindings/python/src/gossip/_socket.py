@@ -56,7 +56,17 @@ class ClosedSource:
 class Watcher(Protocol):
     """The tasks of `gossip.aio` that wait for a socket."""
 
-    def closing(self) -> contextlib.AbstractContextManager[None]: ...
+    def release(self, descriptor: object) -> None: ...
+
+
+class _Descriptor:
+    """A file descriptor that is closed when the last reference to this object is dropped."""
+
+    def __init__(self, number: int) -> None:
+        self._number = number
+
+    def __del__(self) -> None:
+        os.close(self._number)
 
 
 class WatchedSocket(socket.socket):
@@ -68,10 +78,11 @@ class WatchedSocket(socket.socket):
 
     def close(self) -> None:
         """Closes the socket, and wakes all waiting tasks."""
-        with contextlib.ExitStack() as stack:
-            for watcher in self._watchers:
-                stack.enter_context(watcher.closing())
-            super().close()
+        if (watchers := list(self._watchers)) and (number := self.detach()) >= 0:
+            descriptor = _Descriptor(number)
+            for watcher in watchers:
+                watcher.release(descriptor)
+        super().close()
 
 
 class QueueSocket(WatchedSocket, Generic[T]):

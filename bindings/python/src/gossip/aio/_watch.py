@@ -1,10 +1,10 @@
-"""Lets tasks wait for a file descriptor. Only the loop's thread calls this module, except for `closing`."""
+"""Lets tasks wait for a file descriptor. Only the loop's thread calls this module, except for `release`."""
 
 import asyncio
 import os
 from collections import deque
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable
+from contextlib import suppress
 
 __all__ = ["Watch"]
 
@@ -68,15 +68,19 @@ class Watch:
             if not waiter.done():
                 waiter.set_result(None)
 
-    @contextmanager
-    def closing(self) -> Iterator[None]:
-        """Wakes every task after a block that closes the file descriptor. Any thread or signal handler may call it."""
-        if self._loop is asyncio._get_running_loop():
+    def release(self, descriptor: object) -> None:
+        """Stops watching, and wakes every task. Any thread or signal handler may call it.
+
+        `descriptor` keeps the file descriptor open until the loop has removed it. A closed one can't be removed, and
+        makes the loop spin if another process has a copy.
+        """
+        if (loop := self._loop) is None or self._process != os.getpid():
+            return
+        if loop is asyncio._get_running_loop() or not loop.is_running():
             self._unwatch()
-        yield
-        if self._loop is not None and self._process == os.getpid():
-            with suppress(RuntimeError):  # the loop is closed
-                self._loop.call_soon_threadsafe(self.wake)
+            descriptor = None
+        with suppress(RuntimeError):  # the loop is closed
+            loop.call_soon_threadsafe(lambda _: self.wake(), descriptor)
 
     def _ring(self) -> None:
         # Wakes one task. If that task doesn't read the item, the loop calls this again.
