@@ -37,8 +37,9 @@ def accept(node: gossip.Gossip) -> None:
         listener.accept()
 
 
-def accept_shared(node: gossip.Gossip) -> None:
+def accept_shared(node: gossip.Gossip, timeout: float | None = None) -> None:
     with node.listen_tcp() as listener, listener.share() as shared:
+        shared.settimeout(timeout)
         shared.accept()
 
 
@@ -50,6 +51,7 @@ WAITS: list[Callable[[gossip.Gossip, gossip.Pool, Any], object]] = [
     lambda node, pool, silent: pool.messages().get(),
     lambda node, pool, silent: accept(node),
     lambda node, pool, silent: accept_shared(node),
+    lambda node, pool, silent: accept_shared(node, 2 * DEADLINE),
 ]
 
 
@@ -72,6 +74,18 @@ def test_another_thread_ends_a_wait(wait: Callable[..., object], node: gossip.Go
     thread.join(DEADLINE)
 
     assert ended and not thread.is_alive() and request.is_set()
+
+
+def test_a_shared_listener_with_a_timeout_accepts_under_an_interrupt(node: gossip.Gossip) -> None:
+    with node.listen_tcp() as listener, listener.share() as shared, gossip.Interrupt():
+        shared.settimeout(0.01)
+        with pytest.raises(TimeoutError):
+            shared.accept()
+        shared.settimeout(DEADLINE)
+        with socket.create_connection(node.address) as client:
+            client.sendall(b"hello")
+            with shared.accept()[0] as connection:
+                assert connection.recv(5) == b"hello"
 
 
 def test_steady_events_do_not_hide_an_interrupt(node: gossip.Gossip) -> None:

@@ -10,10 +10,11 @@ import socket
 import sys
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from time import sleep
 from typing import Any, NoReturn, Protocol, final
 
+from . import _core
 from ._living import Living
 from ._socket import WatchedSocket, refuse_uvloop
 from ._types import HostPort
@@ -123,8 +124,9 @@ class SharedListener(WatchedSocket):
         deadline = deadline_of(timeout)
         while True:
             try:
-                # Not `socket.recv_fds`, which forgets the flags.
-                name, rights, _, _ = self.recvmsg(_RECORD, socket.CMSG_LEN(_INT), _FLAGS)
+                with self._interruptible() as receiver:
+                    # Not `socket.recv_fds`, which forgets the flags.
+                    name, rights, _, _ = receiver.recvmsg(_RECORD, socket.CMSG_LEN(_INT), _FLAGS)
             except BlockingIOError:
                 if timeout == 0:
                     raise
@@ -140,6 +142,14 @@ class SharedListener(WatchedSocket):
                     # This process has no room for another descriptor; the connection is lost.
                     raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
                 return name, int.from_bytes(rights[0][2][:_INT], sys.byteorder) if rights else None
+
+    def _interruptible(self) -> AbstractContextManager[socket.socket]:
+        """Returns the socket to receive from. With a timeout, Python waits in `recvmsg` and ignores an `Interrupt`."""
+        if not (self.gettimeout() and _core.check_interrupt()):
+            return nullcontext(self)
+        copy = socket.fromfd(self.fileno(), socket.AF_UNIX, socket.SOCK_STREAM)
+        copy.setblocking(False)
+        return copy
 
     def _is_empty(self) -> bool:
         """Whether no connection is queued."""
