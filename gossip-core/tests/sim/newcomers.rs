@@ -222,6 +222,28 @@ fn a_pool_does_not_merge_with_that_of_a_node_that_got_the_address_of_a_lost_memb
 }
 
 #[test]
+fn a_seed_does_not_answer_for_the_crashed_member_whose_address_it_got() {
+    for_each_seed(50, |world| {
+        let [stays, crashed] = acquainted(world, 2)[..] else { unreachable!() };
+        let [heir, newcomer] = world.spawn(2, &PoolConfig::lan(1))[..] else { unreachable!() };
+        let addr = world.addr(crashed);
+        world.restart_elsewhere(crashed);
+        world.crash(crashed);
+        world.restart_at(heir, addr);
+        world.join(heir, stays);
+        world.run_for(SECOND / 10);
+
+        let mut seeds = vec![world.target(heir), world.target(stays)];
+        world.rng().shuffle(&mut seeds);
+        world.task(newcomer, |machine, now| machine.join(now, seeds, None));
+        world.run_for(SECOND);
+
+        assert_eq!(world.app(newcomer).news_of(&world.name(crashed)), []);
+        assert_eq!(world.app(newcomer).news_of(&world.name(heir)), [News::Joined]);
+    });
+}
+
+#[test]
 fn a_joining_node_is_a_member_everywhere_before_gossip_could_have_spread() {
     for_each_seed(5, |world| {
         let nodes = acquainted(world, 100);

@@ -235,7 +235,7 @@ impl Swim {
     /// A node has become a member, so its answer has served its purpose.
     pub(in crate::swim) fn newcomer_accepted(&mut self, addr: SocketAddr) {
         let newcomer = self.arrivals.newcomers.at.get(&addr);
-        if newcomer.is_some_and(|newcomer| matches!(newcomer.stage, NewcomerStage::Answered(_, Some(_)))) {
+        if newcomer.is_some_and(|newcomer| matches!(newcomer.stage, NewcomerStage::Answered(..))) {
             self.forget_newcomer(addr);
         }
     }
@@ -243,7 +243,10 @@ impl Swim {
     /// A node was reached at this address over a connection. If it is the member there, nothing is new.
     pub fn introduce(&mut self, now: Time, addr: SocketAddr) {
         if self.roster.live_at(addr).is_none() {
+            // Another name at this address waits until the node is a member, or it would pass as that node.
+            let next = self.arrivals.newcomers.at.get_mut(&addr).and_then(|newcomer| newcomer.next.take());
             self.note_answer(now, addr, None);
+            self.arrivals.newcomers.at.entry(addr).and_modify(|newcomer| newcomer.next = next);
         }
     }
 
