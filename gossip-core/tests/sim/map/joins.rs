@@ -286,6 +286,27 @@ fn a_join_through_a_seed_without_a_map_waits_for_the_member_that_has_it() {
 }
 
 #[test]
+fn a_seed_that_responds_after_a_failed_load_does_not_end_the_join_without_the_map() {
+    for_each_seed(5, |world| {
+        let (holder, seed) = holder_and_seed(world);
+        let (slow, node) = (world.spawn(1, &PoolConfig::lan(1))[0], world.spawn(1, &config())[0]);
+        world.join(slow, seed);
+        world.run_for(SECOND * 3);
+        world.pause(holder);
+        world.pause(slow);
+        world.after(SECOND * 3, move |world| world.resume(slow));
+        world.after(SECOND * 4, move |world| world.resume(holder));
+
+        let seeds = vec![world.target(seed), world.target(slow)];
+        let join = world.task(node, |machine, now| machine.join(now, seeds, None));
+        world.run_until(SECOND * 10, |world| world.outcome(node, join).is_some());
+
+        let Some(Outcome::Join(report)) = world.outcome(node, join) else { panic!("it has timed out") };
+        assert!(report.reached.is_empty() || map(world, node).len() == 10, "{report:?}");
+    });
+}
+
+#[test]
 fn a_join_waits_for_the_member_with_the_map_while_that_is_suspected() {
     for_each_seed(5, |world| {
         let (holder, seed) = holder_and_seed(world);

@@ -61,7 +61,7 @@ struct LoadAttempt {
     has_gap: bool,
     has_overflowed: bool,
     /// Nodes with a map that the seeds have listed, and that weren't members here.
-    expected: Vec<Member>,
+    expected: BTreeMap<NodeName, Member>,
     /// How many members without feature bits were asked.
     blind: usize,
     /// A member that has sent its total, and so has the whole map.
@@ -226,7 +226,7 @@ impl Loading {
         }
         self.seeds.clear();
         let lacks_source =
-            !attempt.has_source && attempt.expected.iter().any(|listed| is_expected(context, listed));
+            !attempt.has_source && attempt.expected.values().any(|listed| is_expected(context, listed));
         if (lacks_owners || lacks_source)
             && context.now() < *attempt.loaded.get_or_insert_with(|| context.now()) + OWNERS_WAIT
         {
@@ -245,7 +245,10 @@ impl Loading {
         };
         if result.is_err() {
             // The other seeds of these joins must not succeed without the map.
-            self.surveys.values_mut().for_each(|survey| survey.new_cluster = Some(context.now()));
+            for survey in self.surveys.values_mut() {
+                survey.new_cluster.get_or_insert_with(|| context.now());
+                survey.expected.extend(attempt.expected.clone());
+            }
         }
         LoadStep::Done(attempt.joins, result)
     }

@@ -1,6 +1,6 @@
 //! What the member lists of a join's seeds say about where the map is.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
@@ -16,7 +16,7 @@ pub(super) struct Survey {
     /// When a seed listed another cluster than the seeds before it, which may have another map to load.
     pub(super) new_cluster: Option<Time>,
     /// Listed nodes with a map that aren't members here yet.
-    pub(super) expected: Vec<Member>,
+    pub(super) expected: BTreeMap<NodeName, Member>,
 }
 
 impl Survey {
@@ -32,7 +32,8 @@ impl Survey {
             if !self.listed.insert(record.name.as_ref().into()) {
                 is_first = false;
             } else if record.relay & feature::MAP != 0 && !is_member(context, &record.name) {
-                self.expected.extend(context.described_member(&record));
+                let member = context.described_member(&record);
+                self.expected.extend(member.map(|member| (member.name().clone(), member)));
             }
         }
         if is_first {
