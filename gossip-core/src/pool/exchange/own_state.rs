@@ -62,7 +62,8 @@ impl OwnState {
     /// thousand members, of memory that nothing needs for long.
     pub fn write(&self, join: bool, put: &mut dyn FnMut(&[u8])) {
         let nodes = u32::try_from(self.known.len()).unwrap_or(u32::MAX);
-        let mut piece = Vec::with_capacity(PIECE.min(self.weight()) + RECORD_LIKELY);
+        let mut piece =
+            Vec::with_capacity((PIECE + GROUP * RECORD_LIKELY).min(self.weight() + RECORD_LIKELY));
         begin_state(join, nodes, self.user_state.len(), &self.relay, &mut piece);
         for group in self.known.chunks(GROUP) {
             black_box(group.iter().filter_map(|known| known.node.meta.as_bytes().first()).max());
