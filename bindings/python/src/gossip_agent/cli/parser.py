@@ -265,7 +265,7 @@ def _add_keys(commands: Any) -> None:
     _add_target(rotate)
     _add_json(rotate)
     listed = _command(actions, "list", handlers.keys, "list the keys by fingerprint")
-    install = _command(actions, "install", handlers.keys, "add a key for decryption")
+    install = _command(actions, "install", handlers.keys, "add a key for decryption; a first key also encrypts")
     install.add_argument("file", metavar="FILE", help="file with the key in base64, or - for standard input")
     use = _command(actions, "use", handlers.keys, "encrypt with an installed key")
     remove = _command(actions, "remove", handlers.keys, "remove a key other than the primary key")

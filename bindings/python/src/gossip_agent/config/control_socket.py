@@ -64,7 +64,8 @@ def open_control(path: Path) -> socket.socket:
     """A listening UNIX socket that only its owner can open."""
     try:
         if not path.parent.exists():
-            path.parent.mkdir(mode=0o700, parents=True)
+            # Another agent may create it at the same moment.
+            path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         if path.exists() or path.is_symlink():
             _remove_stale(path)
         listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
