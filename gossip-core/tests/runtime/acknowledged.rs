@@ -16,6 +16,7 @@ use gossip_core::runtime::pool::Pool;
 use gossip_core::wire::decode::decode_user_header;
 use gossip_core::wire::message::Ticket;
 use gossip_core::wire::stream::encode_user;
+use gossip_core::{Config, Request};
 
 use super::support::*;
 
@@ -27,7 +28,7 @@ const SHORT: Duration = Duration::from_secs(1);
 fn stuck(name: &str) -> (Gossip, Pool, Receiver<String>, Sender<()>) {
     let ((begun, began), (release, released)) = (channel(), channel::<()>());
     let (begun, released) = (Mutex::new(begun), Mutex::new(released));
-    let gossip = node(name);
+    let gossip = Gossip::new(Config { threads: 1, ..loopback(name) }).unwrap();
     let delegate = on_message(move |message| {
         if message.bytes == b"pass"[..] {
             return;
@@ -146,6 +147,37 @@ fn a_receiver_that_shuts_down_before_it_acknowledges_resets_the_connection() {
 
     drop(release);
     a.shutdown(PATIENCE).unwrap();
+}
+
+/// A normal close without an acknowledgement tells the sender that the message was not accepted.
+#[test]
+fn a_message_that_was_accepted_just_before_a_shutdown_is_acknowledged() {
+    let (_b, pool_b, _) = started("b");
+    for _ in 0..8 {
+        let (a, pool_a, began, release) = stuck("a");
+        let addr = a.local_addr();
+        thread::scope(|scope| {
+            let sending = scope.spawn(|| pool_b.send_reliable(addr, b"quit", PATIENCE));
+            began.recv_timeout(PATIENCE).unwrap();
+            pool_b.send_to_address(addr, b"next").unwrap();
+            eventually("the next message is queued", || pool_a.stats().unwrap().delegate.now == 1);
+
+            // Holds the only network thread, so that the pool gets the verdict and the stop in one turn.
+            let ((holds, held), (resume, resumed)) = (channel(), channel::<()>());
+            let hold = move |_| _ = holds.send(()).map(|()| resumed.recv());
+            let _call = pool_a.call(Request::LookUp(addr.to_string()), PATIENCE, hold).unwrap();
+            held.recv_timeout(PATIENCE).unwrap();
+            release.send(()).unwrap();
+            assert_eq!(began.recv_timeout(PATIENCE).unwrap(), "next");
+            scope.spawn(|| a.shutdown(PATIENCE).unwrap());
+            eventually("it is stopping", || matches!(pool_a.broadcast(b"", PATIENCE), Err(Error::Closed)));
+            drop(resume);
+
+            let sent = sending.join().unwrap();
+            drop(release);
+            assert_eq!(sent.unwrap(), Delivery::Acknowledged);
+        });
+    }
 }
 
 /// Of a server that speaks first, to which a port gives a connection on which nothing has come for a while.

@@ -305,7 +305,11 @@ impl Conversation {
         }
         match event {
             SocketEvent::Instruction(input) => {
+                let is_verdict = matches!(*input, ExchangeInput::Verdict { .. });
                 aside(&self.site.heavy, input.weight(), || self.exchange.handle_input(now, *input)).await;
+                if is_verdict {
+                    self.write_verdict(socket, now);
+                }
             }
             SocketEvent::Released => {
                 self.is_reported = true;
@@ -320,6 +324,16 @@ impl Conversation {
             SocketEvent::Timeout => self.exchange.handle_timeout(now),
         }
         Continue(())
+    }
+
+    /// Writes a verdict at once. The driver may end the exchange next, and a normal close without the verdict would
+    /// tell the sender that its message was not accepted.
+    fn write_verdict(&mut self, socket: &mut OpenSocket, now: Time) {
+        let Some(verdict) = self.exchange.poll_write() else { return };
+        socket.unwritten = verdict;
+        if let Ok(count) = socket.stream.try_write(&socket.unwritten) {
+            self.on_written(socket, now, count);
+        }
     }
 
     fn on_written(&mut self, socket: &mut OpenSocket, now: Time, count: usize) {
