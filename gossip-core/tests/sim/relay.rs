@@ -213,6 +213,10 @@ fn lost_broadcasts_are_reported_after_a_long_isolation() {
 
         let told: Vec<_> = nodes.iter().map(|&node| world.app(node).broadcasts_lost.len()).collect();
         assert_eq!(told, [0, 0, 0, 1]);
+
+        world.broadcast(nodes[0], b"much later").unwrap();
+        world.run_for(5 * SECOND);
+        assert_eq!(world.app(nodes[3]).broadcasts_lost.len(), 1, "nothing more was lost");
     });
 }
 

@@ -165,7 +165,10 @@ impl Broadcast {
     fn miss(&mut self, context: &mut Context, silence: Duration) {
         if silence > stored_for(context) {
             self.seen.forget_gaps();
-            self.lose(context);
+            // Members return one by one, and the report for the first covers the same silence.
+            if context.now() >= self.next_lost_report {
+                self.lose(context);
+            }
         }
     }
 
