@@ -187,7 +187,7 @@ impl Swim {
             record.state = State::Alive;
             record.since = now;
         }
-        if has_moved || !was_live {
+        if has_moved || has_restarted || !was_live {
             self.roster.relocate(Arc::clone(&node));
         } else {
             record.node = Arc::clone(&node);

@@ -148,7 +148,10 @@ impl Machine {
         } else {
             Some(peer)
         };
-        addr.into_iter().for_each(|addr| self.context.swim.introduce(self.context.now(), addr));
+        if let Some(addr) = addr.filter(|addr| self.context.swim.roster().live_at(*addr).is_none()) {
+            let name = self.sender_of(stream, state);
+            self.context.swim.introduce(self.context.now(), addr, name);
+        }
     }
 
     /// Does what push/pulls need other parts for.

@@ -51,6 +51,6 @@ enum NewcomerStage {
     Asked(u32),
     /// It did not answer.
     Silent(TimerKey),
-    /// The node of this name has answered. Without a name, it was reached over a connection.
+    /// The node of this name has answered. Without a name, it is the unidentified peer of a connection.
     Answered(TimerKey, Option<NodeName>),
 }

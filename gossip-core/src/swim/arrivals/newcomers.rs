@@ -240,14 +240,12 @@ impl Swim {
         }
     }
 
-    /// A node was reached at this address over a connection. If it is the member there, nothing is new.
-    pub fn introduce(&mut self, now: Time, addr: SocketAddr) {
-        if self.roster.live_at(addr).is_none() {
-            // Another name at this address waits until the node is a member, or it would pass as that node.
-            let next = self.arrivals.newcomers.at.get_mut(&addr).and_then(|newcomer| newcomer.next.take());
-            self.note_answer(now, addr, None);
-            self.arrivals.newcomers.at.entry(addr).and_modify(|newcomer| newcomer.next = next);
-        }
+    /// A node that isn't a member was reached at this address over a connection. Its state may not tell its `name`.
+    pub fn introduce(&mut self, now: Time, addr: SocketAddr, name: Option<NodeName>) {
+        // Another name at this address waits until the node is a member, or it would pass as that node.
+        let next = self.arrivals.newcomers.at.get_mut(&addr).and_then(|newcomer| newcomer.next.take());
+        self.note_answer(now, addr, name);
+        self.arrivals.newcomers.at.entry(addr).and_modify(|newcomer| newcomer.next = next);
     }
 
     pub(super) fn note_answer(&mut self, now: Time, addr: SocketAddr, name: Option<NodeName>) {
