@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterable
 from pathlib import Path
 
-from toolchain import CACHE, Target, creating, need, output
+from toolchain import BY_TRIPLE, CACHE, Target, creating, need, output
 
 FORMATS = Path("/proc/sys/fs/binfmt_misc")
 SUITE = "bookworm"
@@ -54,7 +54,7 @@ def root(target: Target) -> Path:
     """A minimal file system with the target's C library."""
     folder = CACHE / f"root-{target.triple}"
     if not folder.exists():
-        packages = "musl,busybox-static" if target.is_musl else "python3,libstdc++6"
+        packages = "musl-dev,busybox-static" if target.is_musl else "python3,libstdc++6"
         flags = ["--variant=extract", f"--arch={target.debian}", f"--include={packages}"]
         with creating(folder) as new:
             output(need("mmdebstrap", "mmdebstrap"), *flags, SUITE, new)
@@ -75,7 +75,7 @@ def python(target: Target) -> Path:
 
 
 def build_python(target: Target, folder: Path, work: Path) -> None:
-    """Builds CPython for musl from Debian's source package, because Debian has binaries only for glibc."""
+    """Builds CPython for musl from Debian's source package, because Debian has binaries only for glibc. It lacks `ssl`."""
     sources = output(
         "apt-get",
         "indextargets",
@@ -101,21 +101,26 @@ def build_python(target: Target, folder: Path, work: Path) -> None:
     zlib.mkdir()
     for name, place in (("python", work), ("zlib", zlib)):
         output("tar", "-xf", next(work.glob(f"{name}*.orig.tar.*[z2]")), "--strip-components=1", folder=place)
+    # GCC, because zig's musl is newer than the one that Python will run with.
+    specs = (folder / "usr/lib" / target.gnu / "musl-gcc.specs").read_text().replace("/usr/", f"{folder}/usr/")
+    (work / "specs").write_text(specs)
+    gcc = BY_TRIPLE[target.triple.replace("musl", "gnu")].compiler()
+    compiler = shlex.join([*gcc, f"-specs={work}/specs", f"-L{folder}/lib/{target.gnu}"])
+    # That call would add this machine's glibc headers.
+    (work / "setup.py").write_text((work / "setup.py").read_text().replace("self.add_multiarch_paths()", "pass"))
     # pip needs it.
-    output(
-        "./configure", "--static", folder=zlib, environment={"CC": shlex.join(target.compiler()), "CFLAGS": "-O1 -fPIC"}
-    )
+    output("./configure", "--static", folder=zlib, environment={"CC": compiler, "CFLAGS": "-O1 -fPIC"})
     output("make", "libz.a", folder=zlib)
     flags = [
         f"--host={target.gnu}",
         f"--build={os.uname().machine}-linux-gnu",
         f"--with-build-python={need('python3.11', 'python3.11')}",
         *("--prefix=/usr", "--without-ensurepip", "--disable-test-modules", "--with-pkg-config=no"),
-        f"CC={shlex.join(target.compiler())}",
+        f"CC={compiler}",
         *(f"CPPFLAGS=-I{zlib}", f"LDFLAGS=-L{zlib}"),
         f"READELF={need('readelf', 'binutils')}",
         # Quick to build: it only has to load the wheel.
-        "OPT=-O0 -g0 -DNDEBUG -fwrapv -fno-sanitize=all -Wno-date-time",
+        "OPT=-O0 -g0 -DNDEBUG -fwrapv",
         *("ac_cv_buggy_getaddrinfo=no", "ac_cv_file__dev_ptmx=yes", "ac_cv_file__dev_ptc=no"),
     ]
     output("./configure", *flags, folder=work)

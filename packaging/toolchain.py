@@ -47,7 +47,9 @@ class Target:
     def compiler(self, cpp: bool = False) -> list[str]:
         """The command that compiles C or C++."""
         if self.is_musl:
-            return [str(zig() / "python"), "-m", "ziglang", "c++" if cpp else "cc", "-target", self.gnu]
+            program = next(zig().parent.glob("lib/*/site-packages/ziglang/zig"))
+            # By default zig links musl statically, and such a program can't load libraries.
+            return [str(program), "c++" if cpp else "cc", "-target", self.gnu, "-dynamic"]
         name = "g++" if cpp else "gcc"
         return [need(f"{self.gnu}-{name}", f"{name}-{self.gnu}")]
 
