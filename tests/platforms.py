@@ -63,7 +63,7 @@ def environment(triple: str) -> dict[str, str]:
     tools = [str(toolchain.oldest_rust(triple))]
     key = triple.upper().replace("-", "_")
     variables = {"CARGO_TARGET_DIR": str(BUILD), "CARGO_PROFILE_DEV_OPT_LEVEL": "0", "CARGO_PROFILE_DEV_DEBUG": "0"}
-    variables["PYO3_BUILD_EXTENSION_MODULE"] = "1"
+    variables |= {"CARGO_INCREMENTAL": "0", "PYO3_BUILD_EXTENSION_MODULE": "1"}
     if triple in MACS:
         # ring compiles C even for `cargo check`. It needs no headers from Apple except one, which may be empty.
         (BUILD / "TargetConditionals.h").touch()
@@ -86,8 +86,8 @@ def build(target: Target) -> Iterator[Job]:
     tests = [f"--test={name}" for name in CORE_TESTS if not name.startswith("gossip_")]
     flags = [*PACKAGES, "--lib", *tests, "--target", target.triple]
     with patch.dict(os.environ, environment(target.triple)):
-        programs = {program.name: program for program in cargo("test", "--no-run", *flags)}
         cargo("build", *flags)
+        programs = {program.name: program for program in cargo("test", "--no-run", *flags)}
     for name, filters in CORE_TESTS.items():
         yield Job("core", name, [programs[name].path, *filters], programs[name].folder)
 
@@ -129,6 +129,9 @@ def python_jobs(target: Target, library: Path) -> Iterator[Job]:
     python = emulator.python(target)
     flags = [*compiler(target, False), "--", *compiler(target, True), "--", *link(library)]
     yield Job("manual", "first", [python, "tests/demo/readme.py", *flags], environment={"PYTHONPATH": str(package)})
+    if target.is_musl:
+        print("SKIPPED the binding's tests: they need the module ssl, which the Python built for musl lacks")
+        return
     # pytest is pure Python, so the copy for the local machine works.
     path = os.pathsep.join(map(str, [package, *TARGET.glob("venv/lib/*/site-packages")]))
     variables = {"PYTHONPATH": path, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
@@ -189,6 +192,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("platforms", nargs="*", default=PLATFORMS, help=", ".join(PLATFORMS))
     parser.add_argument("--suite", action="append", choices=SUITES, help="run only this suite")
+    parser.add_argument("--build-only", action="store_true", help="install and build, but run no test")
     options = parser.parse_args()
     if unknown := set(options.platforms) - set(PLATFORMS):
         parser.error(f"unknown platform {min(unknown)}; choose from {', '.join(PLATFORMS)}")
@@ -196,7 +200,7 @@ def main() -> int:
     os.chdir(ROOT)
     for folder in (BUILD, TARGET / "tests"):
         folder.mkdir(parents=True, exist_ok=True)
-    suites = options.suite or list(SUITES)
+    suites = [] if options.build_only else options.suite or list(SUITES)
     if "python" in suites and not (TARGET / "venv/bin/pytest").exists():
         toolchain.output("sh", "tests/python.sh", "tools")
 
