@@ -48,8 +48,9 @@ class Target:
         """The command that compiles C or C++."""
         if self.is_musl:
             program = next(zig().parent.glob("lib/*/site-packages/ziglang/zig"))
-            # By default zig links musl statically, and such a program can't load libraries.
-            return [str(program), "c++" if cpp else "cc", "-target", self.gnu, "-dynamic"]
+            # By default zig links musl statically, and such a program can't load libraries. It also adds a sanitizer,
+            # which needs a newer musl than Debian's.
+            return [str(program), "c++" if cpp else "cc", "-target", self.gnu, "-dynamic", "-fno-sanitize=all"]
         name = "g++" if cpp else "gcc"
         return [need(f"{self.gnu}-{name}", f"{name}-{self.gnu}")]
 

@@ -56,6 +56,11 @@ NOT_EMULATED = {
     "process.c": "reads signal masks from /proc, which shows those of qemu",
     "soak.c": "measures the memory and threads of the process, which include qemu's",
 }
+# The same for musl.
+NOT_WITH_MUSL = {
+    "allocations.c": "counts allocations with glibc's __libc_malloc",
+    "soak.c": "measures the heap with glibc's mallinfo2",
+}
 
 
 def environment(triple: str) -> dict[str, str]:
@@ -94,12 +99,13 @@ def build(target: Target) -> Iterator[Job]:
 
 def c_jobs(target: Target, library: Path) -> Iterator[Job]:
     """The test programs in C and C++."""
+    skipped = (NOT_EMULATED if target.is_emulated else {}) | (NOT_WITH_MUSL if target.is_musl else {})
     for source in sorted([*ROOT.glob("tests/c/*.c"), *ROOT.glob("tests/cpp/*.cpp")]):
         # The others are only compiled, or belong to another test.
         if "int main(" not in source.read_text(encoding="utf-8"):
             continue
-        if target.is_emulated and source.name in NOT_EMULATED:
-            print(f"SKIPPED {source.name}: {NOT_EMULATED[source.name]}")
+        if source.name in skipped:
+            print(f"SKIPPED {source.name}: {skipped[source.name]}")
             continue
         program = library / source.name.replace(".", "-")
         loads_it = source.name == "loading.c"
