@@ -98,8 +98,12 @@ void views_keep_what_they_were_taken_from()
     const gossip::keyring keys = node.get_pool(1).keyring();
     node.set_log(gossip::log_level::info, queue);
     keys.add("sixteen bytes of");
-    const gossip::record record = queue.poll(patience).record();
-    CHECK(std::string_view(record.message()) == "keyring changed");
+    // A slow machine may log other things first.
+    for (bool is_logged = false; !is_logged;) {
+        const gossip::record record = queue.poll(patience).record();
+        CHECK(record.message() != nullptr && *record.message() != 0);
+        is_logged = std::string_view(record.message()) == "keyring changed";
+    }
 }
 
 void a_descriptor_is_closed_once()

@@ -136,7 +136,7 @@ def test_a_pool_in_clear_becomes_an_encrypted_one(make_node: MakeNode) -> None:
 def test_a_member_that_refuses_is_named_and_nothing_changes(make_node: MakeNode) -> None:
     a, b = pools(make_node, {}, {"remote_migration": "never"}, keys=[OLD])
 
-    with pytest.raises(gossip.MigrationError, match="migration of the key: accept .* b refuses") as failed:
+    with pytest.raises(gossip.MigrationError, match="migration of the key: .* step accept: b refuses") as failed:
         a.rotate_key(NEW, timeout=DEADLINE)
 
     assert isinstance(failed.value, gossip.GossipError) and isinstance(failed.value, RuntimeError)

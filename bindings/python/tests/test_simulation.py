@@ -166,8 +166,9 @@ def test_news_reach_all_on_bad_links(quality: Quality) -> None:
     with Simulation(3) as sim:
         sim.set_quality(quality)
         nodes = sim.spawn(10)
-        for task in sim.join_all():
-            sim.wait(task)
+        # A single join may time out on such links, so the nodes keep trying.
+        for node in nodes[1:]:
+            node.add_seeds([f"{nodes[0].local_node.host}:{nodes[0].local_node.port}"])
         sim.run_until(sim.converged, sim.bounds().agreement)
         nodes[4].update_node(b"news")
 

@@ -61,6 +61,11 @@ impl Record {
         self.start.max(self.case.as_ref().map_or(0, |case| case.former_start))
     }
 
+    /// Whether it runs this library, but its latest announcement came through a Go node.
+    pub(crate) fn is_stripped(&self) -> bool {
+        self.start == 0 && self.last_start() != 0
+    }
+
     /// Whether it is known to run this library.
     pub fn runs_this_library(&self) -> bool {
         self.relay != 0 || self.start != 0

@@ -72,7 +72,7 @@ fn a_pool_takes_no_label_that_another_has_on_the_port() {
 
         let error = world.set_labels(pools[3][0], taken).unwrap_err();
 
-        assert!(error.contains("taken"), "{error}");
+        assert!(error.contains("is in use"), "{error}");
         world.run_for(MINUTE);
         assert!(world.agreed(), "nothing has changed");
     });

@@ -125,3 +125,32 @@ fn a_state_names_its_sender() {
         }
     });
 }
+
+#[test]
+fn a_broadcast_is_unwrapped_even_if_a_go_node_has_just_stripped_the_record_of_its_sender() {
+    for_each_seed(3, |world| {
+        let [sender, receiver] = cluster(world, 2, &PoolConfig::lan(1))[..] else { unreachable!() };
+        let member = world.belief(receiver, sender).unwrap();
+        let stripped = Alive {
+            incarnation: member.incarnation + 1,
+            node: member.name().as_bytes().into(),
+            addr: Some(member.node.addr.ip.as_bytes().into()),
+            port: member.addr().port(),
+            ..Alive::default()
+        };
+        let mut bytes = Vec::new();
+        encode_alive(&stripped, &mut bytes);
+        world.command(receiver, |machine, now| {
+            machine.handle_packet(
+                now,
+                Received { from: ([10, 9, 9, 9], 7946).into(), at: now, bytes: &mut bytes },
+            );
+        });
+
+        world.broadcast(sender, b"plain words").unwrap();
+        world.run_for(SECOND * 2);
+
+        let received: Vec<_> = world.app(receiver).messages.iter().map(|message| &*message.bytes).collect();
+        assert_eq!(received, [b"plain words"]);
+    });
+}

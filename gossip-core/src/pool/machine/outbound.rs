@@ -41,6 +41,10 @@ impl Machine {
                 self.add_broadcasts(packer, matches!(body, Body::Gossip));
             }
             if packer.parts() > 0 {
+                // Responses usually have no checksum, but a damaged update would spread to all members.
+                let has_update = packer.parts() > 1 || matches!(body, Body::Alive);
+                let crc = crc
+                    || has_update && self.context.peer_at(to).is_some_and(|(node, _)| node.understands(5));
                 self.close((to, crc), matches!(body, Body::Check { full: true, .. }), packer, out);
                 return Some(to);
             }

@@ -20,6 +20,7 @@ use crate::pool::api::action::{Origin, UserMessage};
 use crate::pool::api::config::BroadcastMode;
 use crate::pool::context::{Context, HashRange, Packer};
 use crate::swim::effect::Body;
+use crate::swim::roster::Record;
 use crate::wire::limits::COMPOUND_PART_OVERHEAD;
 use crate::wire::message::{MessageType, feature};
 use crate::wire::push_pull::RemoteState;
@@ -60,7 +61,8 @@ impl Broadcast {
         let (pool, mode) = (context.config.id, context.config.broadcast_mode);
         let known = context.peer_at(from);
         // A member that is known not to support relayed broadcasts did not mean one.
-        let is_plain = known.is_some_and(|(_, understands)| !understands);
+        let is_plain = known.is_some_and(|(_, understands)| !understands)
+            && !context.record_at(from).is_some_and(Record::is_stripped);
         if is_plain || mode == BroadcastMode::Plain || !Envelope::is_marked(payload) {
             let (sender, bytes) = (known.map(|(node, _)| node.name.clone()), Bytes::copy_from_slice(payload));
             let (reliable, encrypted, origin) = (false, false, None);
