@@ -91,7 +91,7 @@ impl Endpoint {
     ) -> io::Result<()> {
         // RFC 6761, section 6.4: such names never exist, and no server should be asked for them.
         if self.host.trim_end_matches('.').to_ascii_lowercase().ends_with(".invalid") {
-            then(Ok(Vec::new()));
+            then(Err(io::Error::new(io::ErrorKind::NotFound, "no such host")));
             return Ok(());
         }
         let host = (self.host.clone(), self.port);
