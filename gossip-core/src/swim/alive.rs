@@ -140,6 +140,8 @@ impl Swim {
             self.accept(now, &alive, addr, None);
         } else if alive.incarnation == stored && completes {
             self.complete_record(&alive);
+        } else if alive.incarnation == stored {
+            self.check_reported_start(&alive.node, alive.start);
         }
     }
 

@@ -34,6 +34,8 @@ pub enum Body {
     PingSuspect { seq: u32, node: NodeName, incarnation: u32 },
     /// This node's announcement, for a node that doesn't know this one or has missed its refutation.
     Alive,
+    /// The announcement that this node has of the receiver, which replaces it if it is that of a former process.
+    Listed(NodeName),
     /// A suspicion for its subject alone, which responds with an announcement.
     Suspect { node: NodeName, incarnation: u32 },
     /// A ping and the message that this node leaves, without broadcasts, so that both fit.

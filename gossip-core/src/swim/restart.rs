@@ -86,6 +86,23 @@ impl Swim {
         }
     }
 
+    /// Another node knows the member `name` by this start number. Two processes may have reached the same incarnation,
+    /// and then only the member can say which is the current one.
+    pub(crate) fn check_reported_start(&mut self, name: &[u8], start: u64) {
+        let differs = |record: &&Record| {
+            record.state.is_live()
+                && record.node.name != self.name
+                && start != 0
+                && ![0, start].contains(&record.start)
+        };
+        let Some(node) = self.roster.get(name).filter(differs).map(|record| Arc::clone(&record.node)) else {
+            return;
+        };
+        if !self.is_posted(|packet| matches!(&packet.body, Body::Listed(listed) if *listed == node.name)) {
+            self.post_to(&node, Body::Listed(node.name.clone()));
+        }
+    }
+
     /// A program without start numbers has replaced the member.
     fn forget_start(&mut self, name: &[u8]) {
         if let Some(record) = self.roster.get_mut(name).filter(|record| record.state.is_live()) {

@@ -6,6 +6,7 @@ use gossip_core::pool::config::{BroadcastMode, PoolConfig};
 use gossip_core::pool::machine::Received;
 use gossip_core::sim::app::News;
 use gossip_core::sim::host::HostId;
+use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
@@ -131,6 +132,11 @@ fn a_broadcast_is_unwrapped_even_if_a_go_node_has_just_stripped_the_record_of_it
     for_each_seed(3, |world| {
         let [sender, receiver] = cluster(world, 2, &PoolConfig::lan(1))[..] else { unreachable!() };
         let member = world.belief(receiver, sender).unwrap();
+        // The broadcast arrives before the complete announcement.
+        world.set_quality(Quality::lan().with_latency(Latency::Fixed(SECOND / 100)));
+        world.broadcast(sender, b"plain words").unwrap();
+        world.run_for(SECOND / 200);
+        world.update(sender, "");
         let stripped = Alive {
             incarnation: member.incarnation + 1,
             node: member.name().as_bytes().into(),
@@ -147,10 +153,40 @@ fn a_broadcast_is_unwrapped_even_if_a_go_node_has_just_stripped_the_record_of_it
             );
         });
 
-        world.broadcast(sender, b"plain words").unwrap();
         world.run_for(SECOND * 2);
 
         let received: Vec<_> = world.app(receiver).messages.iter().map(|message| &*message.bytes).collect();
         assert_eq!(received, [b"plain words"]);
+    });
+}
+
+#[test]
+fn a_member_with_two_start_numbers_for_one_incarnation_is_asked_to_announce_itself_again() {
+    for_each_seed(3, |world| {
+        let silent = PoolConfig { gossip_nodes: 0, probe_interval: Duration::ZERO, ..PoolConfig::lan(1) };
+        let nodes = world.spawn(2, &silent);
+        world.acquaint(&nodes);
+        let member = world.belief(nodes[0], nodes[1]).unwrap();
+        world.update(nodes[1], "");
+
+        for start in [7, 8] {
+            let alive = Alive {
+                incarnation: member.incarnation + 1,
+                node: member.name().as_bytes().into(),
+                addr: Some(member.node.addr.ip.as_bytes().into()),
+                port: member.addr().port(),
+                start,
+                ..Alive::default()
+            };
+            let mut bytes = Vec::new();
+            encode_alive(&alive, &mut bytes);
+            world.command(nodes[0], |machine, now| {
+                let from = ([10, 9, 9, 9], 7946).into();
+                machine.handle_packet(now, Received { from, at: now, bytes: &mut bytes });
+            });
+        }
+
+        let own = |world: &World| world.belief(nodes[1], nodes[1]).unwrap().incarnation;
+        world.run_until(SECOND / 100, |world| own(world) == member.incarnation + 2);
     });
 }

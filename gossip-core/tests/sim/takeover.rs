@@ -331,3 +331,21 @@ fn an_application_that_thinks_long_is_asked_once_about_a_node_that_moved() {
         assert_eq!(world.app(nodes[0]).questions, 2);
     });
 }
+
+#[test]
+fn a_node_that_moves_leaves_and_joins_again_at_once_stays_a_member() {
+    for_each_seed(20, |world| {
+        let [seed, moved] = cluster(world, 2, &PoolConfig::lan(1))[..] else { unreachable!() };
+        world.crash(moved);
+        world.restart_elsewhere(moved);
+        world.join(moved, seed);
+        world.run_for(SECOND / 10);
+        world.leave(moved);
+        world.run_until(SECOND, |world| world.state(seed, moved) == Some(State::Left));
+
+        world.join(moved, seed);
+        world.run_for(SECOND * 3);
+
+        assert_eq!(world.state(seed, moved), Some(State::Alive));
+    });
+}

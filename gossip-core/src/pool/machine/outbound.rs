@@ -120,6 +120,10 @@ impl Machine {
             }
             Body::Suspect { node, incarnation } => say(suspect(*incarnation, node.as_bytes().into())),
             Body::Alive => local.into_iter().for_each(|local| say(Message::Alive(announcement(local)))),
+            Body::Listed(name) => {
+                let listed = self.context.swim.roster().get(name.as_bytes());
+                listed.into_iter().for_each(|listed| say(Message::Alive(announcement(listed))));
+            }
             Body::Goodbye { seq, node } => {
                 say(ping(*seq, node.as_bytes().into()));
                 say(left());

@@ -48,7 +48,7 @@ impl Swim {
             _ if inquiry.pings < CLAIM_PINGS => self.ping_again(now, seq, inquiry, CLAIM_PINGS),
             About::Claim(claim) => self.claim_unopposed(now, inquiry.node, claim),
             About::Move(from, _) => self.claim_outdated(&from.name),
-            About::Withdrawn => self.claimant_left(now, inquiry.node.name.as_bytes()),
+            About::Withdrawn => self.claimant_left(now, &inquiry.node),
         }
     }
 

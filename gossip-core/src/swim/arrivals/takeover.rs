@@ -149,18 +149,21 @@ impl Swim {
         let Some(inquiry) = self.pings.inquiry(seq) else { return };
         match &inquiry.about {
             About::Claim(claim) if is_over(claim) => inquiry.about = About::Withdrawn,
-            About::Move(_, claim) if is_over(claim) => {
+            About::Move(known, claim) if is_over(claim) => {
+                let known = Arc::clone(known);
                 self.pings.remove_inquiry(seq);
-                self.claimant_left(now, &leave.node);
+                self.claimant_left(now, &known);
             }
             _ => {}
         }
     }
 
-    /// A node has left from a new address, and its known address is silent.
-    pub(super) fn claimant_left(&mut self, now: Time, name: &[u8]) {
-        self.arrivals.claims.contested.remove(name);
-        if let Some(incarnation) = self.roster.get(name).map(|record| record.incarnation) {
+    /// A node has left from a new address, and its `known` address is silent. It may have joined again since.
+    pub(super) fn claimant_left(&mut self, now: Time, known: &Node) {
+        self.arrivals.claims.contested.remove(&known.name);
+        let name = known.name.as_bytes();
+        let record = self.roster.get(name).filter(|record| record.node.addr == known.addr);
+        if let Some(incarnation) = record.map(|record| record.incarnation) {
             self.hear_dead(now, &Dead { incarnation, node: name.into(), from: name.into() });
         }
     }

@@ -193,6 +193,9 @@ impl SharedMap {
     fn merge(&mut self, context: &mut Context, entry: &MapEntry) -> EntryFate {
         let (now, fields) = (context.now(), entry.fields());
         let is_live = fields.is_own && start_of(context, fields.writer) == Some(fields.version.start);
+        if fields.is_own && !is_live {
+            context.swim.check_reported_start(fields.writer, fields.version.start);
+        }
         let fate = self.table.merge(now, entry, is_live);
         self.must_advance = true;
         match fate {
