@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use crate::swim::alive::announcement;
-use crate::swim::effect::{Body, Effect};
+use crate::swim::effect::{Body, Effect, OutgoingPacket};
 use crate::swim::node::{Node, State};
 use crate::swim::roster::Record;
 use crate::swim::swim::Swim;
@@ -86,19 +86,24 @@ impl Swim {
         }
     }
 
-    /// Another node knows the member `name` by this start number. Two processes may have reached the same incarnation,
-    /// and then only the member can say which is the current one.
+    /// Another node knows the member `name` by this start number. This node may lack the number, or two processes may
+    /// have reached the same incarnation. Only the member can say which number is current.
     pub(crate) fn check_reported_start(&mut self, name: &[u8], start: u64) {
         let differs = |record: &&Record| {
-            record.state.is_live()
-                && record.node.name != self.name
-                && start != 0
-                && ![0, start].contains(&record.start)
+            record.state.is_live() && record.node.name != self.name && ![0, record.start].contains(&start)
         };
-        let Some(node) = self.roster.get(name).filter(differs).map(|record| Arc::clone(&record.node)) else {
+        let Some(record) = self.roster.get(name).filter(differs) else { return };
+        let (node, is_missing) = (Arc::clone(&record.node), record.start == 0);
+        let asks_it = |packet: &OutgoingPacket| match &packet.body {
+            Body::Listed(asked) | Body::Suspect { node: asked, .. } => *asked == node.name,
+            _ => false,
+        };
+        if self.is_posted(asks_it) {
             return;
-        };
-        if !self.is_posted(|packet| matches!(&packet.body, Body::Listed(listed) if *listed == node.name)) {
+        }
+        if is_missing {
+            self.request_announcement(&node);
+        } else {
             self.post_to(&node, Body::Listed(node.name.clone()));
         }
     }
