@@ -111,6 +111,7 @@ fn a_node_on_both_wildcards_gossips_with_nodes_of_either_family() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn several_addresses_share_one_free_port_which_everyone_is_told() {
     let addrs = ["127.0.0.1", "127.0.3.1", "::1"];
     let (a, pool_a, _) = on("a", &addrs, |_| {});
@@ -133,6 +134,7 @@ fn several_addresses_share_one_free_port_which_everyone_is_told() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn an_address_given_explicitly_is_what_others_see_and_reach() {
     let (a, _, told) = on("a", &["127.0.0.1", "127.0.3.2"], |config| {
         config.advertise_addr = Some(ip("127.0.3.2"));

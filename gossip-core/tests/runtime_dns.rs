@@ -1,5 +1,7 @@
 //! Joining by names that have many addresses, asked of the servers of a `resolv.conf` file.
 
+// The name servers need more loopback addresses than macOS has.
+#![cfg(target_os = "linux")]
 #![allow(clippy::disallowed_methods, reason = "tests read the clock")]
 
 use std::env;

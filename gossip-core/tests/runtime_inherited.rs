@@ -65,6 +65,7 @@ fn a_node_over_inherited_sockets_gossips_and_serves() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn inherited_sockets_are_closed_at_the_end_and_on_an_error() {
     let (tcp, udp) = pair("127.0.4.1");
     let addr = tcp.local_addr().unwrap();
@@ -85,6 +86,7 @@ fn inherited_sockets_are_closed_at_the_end_and_on_an_error() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn inherited_sockets_get_the_usual_options() {
     let addr: SocketAddr = "127.0.4.2:0".parse().unwrap();
     let raw = |addr: SocketAddr, kind| {
@@ -120,6 +122,7 @@ fn inherited_sockets_get_the_usual_options() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn a_node_goes_on_while_the_program_makes_its_copies_blocking() {
     let kept = pair("127.0.4.7");
     let (gossip, listener) = next_node(&kept, Duration::from_secs(3));
@@ -144,6 +147,7 @@ fn a_node_goes_on_while_the_program_makes_its_copies_blocking() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn sockets_of_a_node_that_cannot_be_made_stay_as_they_were() {
     let tcp = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
     tcp.bind(&"127.0.4.8:0".parse::<SocketAddr>().unwrap().into()).unwrap();
@@ -161,6 +165,7 @@ fn sockets_of_a_node_that_cannot_be_made_stay_as_they_were() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn a_receive_buffer_that_is_a_little_too_small_is_enlarged() {
     let (tcp, udp) = pair("127.0.4.9");
     SockRef::from(&udp).set_recv_buffer_size(40_000).unwrap();
@@ -221,6 +226,7 @@ fn an_ipv6_wildcard_that_takes_ipv4_too_is_both_wildcards() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn unsuitable_sockets_are_refused_with_the_reason() {
     let [(tcp, udp), (other_tcp, other_udp)] = [pair("127.0.4.3"), pair("127.0.4.3")];
     let addr = tcp.local_addr().unwrap();
@@ -311,6 +317,7 @@ fn serve(listener: &Listener) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn restarts_over_sockets_that_the_program_keeps_lose_no_connection() {
     let kept = pair("127.0.4.2");
     let addr = kept.0.local_addr().unwrap();
@@ -347,6 +354,7 @@ fn restarts_over_sockets_that_the_program_keeps_lose_no_connection() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn a_node_that_stops_accepting_hands_over_what_it_has_and_leaves_the_rest_to_the_next() {
     let kept = pair("127.0.4.3");
     let addr = kept.0.local_addr().unwrap();
@@ -373,6 +381,7 @@ fn a_node_that_stops_accepting_hands_over_what_it_has_and_leaves_the_rest_to_the
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn what_a_node_still_has_after_it_stopped_accepting_goes_to_the_next_too() {
     let kept = pair("127.0.4.4");
     let (old, listener) = next_node(&kept, Duration::from_secs(3));

@@ -137,6 +137,9 @@ def main(arguments: list[str]) -> None:
     programs = dict(BLOCK.findall(PAGE.read_text(encoding="utf-8")))
     if set(programs) != set(PLACES):
         sys.exit(f"{PAGE.name} should have a program in each of {list(PLACES)}, not {list(programs)}")
+    if sys.platform != "linux":
+        print("SKIPPED: the tutorial; it needs more loopback addresses")
+        return
     with tempfile.TemporaryDirectory() as folder:
         for first, second in (("python", "c"), ("c", "python")):
             port = free_port()

@@ -150,6 +150,7 @@ def test_an_agent_runs_without_the_control_socket_that_it_cannot_have(agent: Sta
     assert asked.returncode == 1 and "cannot be opened" in asked.stderr
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="needs more loopback addresses")
 def test_agents_with_one_port_number_on_two_addresses_have_a_socket_each(agent: StartAgent, tmp_path: Path) -> None:
     a = agent("a")
     port = a.endpoint[1]

@@ -5,6 +5,7 @@ import importlib.util
 import os
 import shutil
 import signal
+import sys
 from collections.abc import Iterator
 from datetime import datetime
 from functools import partial
@@ -386,6 +387,7 @@ def test_details_and_curves_do_not_show_what_was_selected_before(served: Served,
     watched.has(0, "#lately li")
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="needs more loopback addresses")
 def test_a_quick_restart_is_printed_and_shown(start: Any, watch: Any) -> None:
     # The old process must not be declared dead, and no other test can take the port on this address.
     patient = f"{FAST_POOL},suspicion_mult=1000"

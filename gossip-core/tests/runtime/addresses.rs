@@ -48,6 +48,7 @@ fn neighbours(advertise_port: u16) -> [Gossip; 2] {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn a_seed_without_a_port_gets_the_bound_port() {
     let [a, b] = neighbours(9);
     let [_, pool] = [&a, &b].map(|gossip| {
@@ -63,6 +64,7 @@ fn a_seed_without_a_port_gets_the_bound_port() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn the_first_address_is_released_if_the_second_cannot_be_bound() {
     let holder = TcpListener::bind("127.0.2.9:0").unwrap();
     let taken = holder.local_addr().unwrap();

@@ -78,6 +78,7 @@ fn addresses_given_as_text_must_parse() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn an_address_or_port_that_cannot_be_bound_is_an_error_that_names_it() {
     // No host has an address of TEST-NET-1.
     let foreign = Config { bind_addr: vec![[192, 0, 2, 1].into()], ..loopback("a") };
