@@ -47,6 +47,18 @@ fn added_seeds_are_joined_while_the_caller_goes_on() {
 }
 
 #[test]
+fn added_seeds_undo_a_leave_even_if_none_has_an_address_yet() {
+    let events = Events::new(64);
+    let (_b, at_b) = told_to(&events, "b", EventKinds::from_iter([EventKind::SeedsTried]));
+    at_b.leave(PATIENCE).unwrap();
+
+    at_b.add_seeds(&["nowhere.invalid:1"]).unwrap();
+
+    assert!(tried(&events).reached.is_empty());
+    assert_eq!(names(&at_b), ["b"]);
+}
+
+#[test]
 fn a_seed_that_is_not_there_yet_is_joined_when_it_comes() {
     let events = Events::new(64);
     let (_b, at_b) = told_to(&events, "b", EventKinds::from_iter([EventKind::SeedsTried]));

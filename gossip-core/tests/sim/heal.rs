@@ -250,11 +250,12 @@ fn a_node_that_starts_before_its_seeds_is_isolated_until_they_are_there() {
 }
 
 /// A seed that is not up yet, given to one member of a pool of so many: how long after its start it is a member.
-fn joined_after(members: usize, is_looking_up: bool) {
+fn joined_after(members: usize, is_looking_up: bool, has_seeds: bool) {
     for_each_seed(2, |world| {
         let seed = world.spawn(1, &PoolConfig::lan(1))[0];
         world.crash(seed);
-        let config = PoolConfig { seeds: seeds(2).split_off(1), ..PoolConfig::lan(1) };
+        let config =
+            PoolConfig { seeds: seeds(2).split_off(if has_seeds { 1 } else { 2 }), ..PoolConfig::lan(1) };
         let nodes = cluster(world, members, &config);
         world.run_for(2 * MINUTE);
 
@@ -277,9 +278,10 @@ fn joined_after(members: usize, is_looking_up: bool) {
 
 #[test]
 fn a_seed_that_one_member_was_given_is_tried_in_every_interval() {
-    joined_after(2, false);
-    joined_after(2, true);
-    joined_after(30, false);
+    joined_after(2, false, true);
+    joined_after(2, true, true);
+    joined_after(30, false, true);
+    joined_after(30, false, false);
 }
 
 #[test]

@@ -68,7 +68,7 @@ impl Machine {
     pub fn change_seeds(&mut self, now: Time, seeds: Vec<String>) {
         self.at(now);
         self.context.config.seeds = seeds;
-        self.rejoin.begin(&mut self.context);
+        self.rejoin.on_change(&mut self.context);
     }
 
     /// The response to `Action::Resolve`: the addresses of the seeds, and the number of seeds that could not be

@@ -158,11 +158,14 @@ impl Rejoin {
         self.lost.keys().cloned().collect()
     }
 
-    /// Schedules the first turn, or the first after a change of seeds, if there are any seeds.
-    pub(crate) fn begin(&mut self, context: &mut Context) {
-        if self.turns > 0 {
-            (self.changed, self.unresolved_before) = (true, self.unresolved);
-        }
+    /// Seeds have been added at run time.
+    pub(crate) fn on_change(&mut self, context: &mut Context) {
+        (self.changed, self.unresolved_before) = (true, self.unresolved.min(self.unresolved_before));
+        self.begin(context);
+    }
+
+    /// Schedules a turn at once, if there are any seeds.
+    pub(crate) fn begin(&self, context: &mut Context) {
         if !context.config.seeds.is_empty() {
             set_turn(context, Duration::ZERO);
         }
@@ -183,7 +186,8 @@ impl Rejoin {
         let before = std::mem::replace(&mut self.seeds, targets);
         let before: BTreeSet<_> = before.into_iter().map(|seed| (seed.addr, seed.name)).collect();
         let is_new = |seed: &Target| !before.contains(&(seed.addr, seed.name.clone()));
-        if std::mem::take(&mut self.resolves_added) {
+        // The name of an added seed may resolve only later.
+        if std::mem::take(&mut self.resolves_added) || self.unresolved > self.unresolved_before {
             self.added.extend(self.seeds.iter().filter(|seed| is_new(seed)).map(|seed| seed.addr));
         }
         self.unresolved = unresolved;

@@ -38,8 +38,8 @@ pub(crate) enum Input {
     Refusal(AskId, String),
     /// The pool's seeds have been resolved.
     Seeds(Resolved),
-    /// Seeds that were added have been tried.
-    SeedsTried { seeds: Vec<String>, tried: Joined },
+    /// Seeds that were added have been tried. `leaves` is the number of leaves before the call.
+    SeedsTried { seeds: Vec<String>, leaves: usize, tried: Joined },
     /// Whether the application accepted the message of an exchange.
     Verdict(ExchangeId, Verdict),
     /// A broadcast for which room was reserved in the [`BroadcastPermits`](super::permits::BroadcastPermits).

@@ -313,7 +313,11 @@ impl Driver {
             Input::Reply(id, reply) => self.machine.handle_reply(now, id, reply),
             Input::Refusal(id, reason) => self.machine.handle_refusal(now, id, &reason),
             Input::Seeds(resolved) => self.take_seeds(now, resolved),
-            Input::SeedsTried { seeds, tried } => {
+            Input::SeedsTried { seeds, leaves, tried } => {
+                // If no seed had an address, no join has undone an earlier leave.
+                if self.machine.has_left() && leaves == self.shared.leaves() && !seeds.is_empty() {
+                    let _ = self.machine.join(now, Vec::new(), None);
+                }
                 let standing = self.added.add(seeds, &self.shared.config.config().seeds);
                 self.machine.change_seeds(now, standing);
                 self.tell(Notice::SeedsTried(tried));

@@ -62,7 +62,7 @@ immediate!(
                 Err(Error::Closed | Error::Fatal(_)) => return,
                 Err(error) => untried(&seeds, &error),
             };
-            let _ = pool.0.send(Input::SeedsTried { seeds, tried });
+            let _ = pool.0.send(Input::SeedsTried { seeds, leaves, tried });
         }));
         Ok(())
     }
