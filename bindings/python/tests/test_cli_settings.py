@@ -205,6 +205,8 @@ def test_a_relative_path_lies_in_the_working_directory_or_beside_the_file(
     [
         # As an engine mounts secrets.
         ("mount -t tmpfs none $0; cp $1 $0/keys", True),
+        # The source of a mount can look like the separator in /proc/self/mountinfo.
+        ("mount -t tmpfs - $0; cp $1 $0/keys", True),
         # As systemd shows /etc to a service: on the host all users can read the file.
         ("mount --bind ${1%/*} $0", False),
     ],

@@ -116,7 +116,7 @@ def _is_secret_of_container(descriptor: int, path: str) -> bool:
         return True
     device = os.fstat(descriptor).st_dev
     mounts = (
-        line.split(" - ") for line in Path("/proc/self/mountinfo").read_text(errors="replace").split("\n") if line
+        line.split(" - ", 1) for line in Path("/proc/self/mountinfo").read_text(errors="replace").split("\n") if line
     )
     kinds = {mount.split()[2]: rest.split()[0] for mount, rest in mounts}
     return kinds.get(f"{os.major(device)}:{os.minor(device)}") in ("tmpfs", "ramfs")
