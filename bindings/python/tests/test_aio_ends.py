@@ -155,6 +155,24 @@ def test_datagrams_do_not_wait_for_the_executor_of_the_program(run: Callable[[Ma
     run(main)
 
 
+def test_a_dial_by_name_does_not_block_the_loop(run: Callable[[Main], None]) -> None:
+    async def main() -> None:
+        loop, turned = asyncio.get_running_loop(), threading.Event()
+        async with aio.Gossip(config("a")) as node, node.listen(0x0101):
+            pool = node.register_pool(pool_config())
+            found = pool.explain("a")
+
+            def busy(name: str) -> gossip.Explanation:
+                loop.call_soon_threadsafe(turned.set)
+                assert turned.wait(DEADLINE)
+                return found
+
+            with mock.patch.object(pool, "explain", busy), await pool.dial("dead", 0x0101) as connection:
+                assert connection.getpeername() == node.address
+
+    run(main)
+
+
 class Closing(aio.Delegate):
     def __init__(self, close: Callable[[], Any]) -> None:
         self.close = close

@@ -102,6 +102,20 @@ def test_steady_events_do_not_hide_an_interrupt(node: gossip.Gossip) -> None:
         pool.wait_for(causes_an_event)
 
 
+def test_an_interrupted_request_starts_no_migration_or_doctor(node: gossip.Gossip) -> None:
+    pool = node.register_pool(pool_config(keys=[b"o" * 32]))
+    request, steps = gossip.Interrupt(), list[gossip.MigrationProgress]()
+    request.set()
+
+    with request:
+        with pytest.raises(gossip.InterruptError):
+            pool.migrate(key=b"n" * 32, progress=steps.append)
+        with pytest.raises(gossip.InterruptError):
+            pool.doctor(node.address)
+
+    assert not steps and pool.keyring.keys() == [b"o" * 32]
+
+
 def test_an_interrupt_leaves_calls_alone_that_need_not_wait(node: gossip.Gossip) -> None:
     pool = node.register_pool(pool_config())
     request, events, messages = gossip.Interrupt(), pool.events(), pool.messages()

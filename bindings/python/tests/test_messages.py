@@ -172,3 +172,14 @@ def test_the_time_for_looking_up_a_target_counts(
                 getattr(pool, call)("peer.example", *arguments, timeout=2)
 
     assert limits == [1.5]
+
+
+def test_a_link_local_target_keeps_its_interface(run: Callable[[Main], None]) -> None:
+    async def main() -> None:
+        async with aio.Gossip(config("a")) as node:
+            pool = node.register_pool(pool_config())
+            text, peer = "b/[fe80::1%1]:9", (b"b", ("fe80::1%1", 9))
+            assert pool.sync._peer(text, DEADLINE) == peer
+            assert await pool._peer(text, DEADLINE) == peer
+
+    run(main)

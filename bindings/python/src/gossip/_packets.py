@@ -7,13 +7,13 @@ from collections.abc import Iterator
 from typing import Any, cast, final
 
 from . import _core
-from ._address import Seconds, Target, split
+from ._address import Seconds, Target, host_port, split
 from ._address import limit as time_limit
 from ._socket import ClosedSource, QueueSocket
 from ._types import HostPort, Member, Packet
 from .errors import ClosedError
 
-__all__ = ["Packets", "host_port"]
+__all__ = ["Packets"]
 
 
 @final
@@ -100,12 +100,6 @@ def _target(target: Any) -> Target:
         return host_port(target)
     known: Any = target
     return known  # type: ignore[no-any-return]
-
-
-def host_port(address: tuple[Any, ...]) -> HostPort:
-    """Returns the host and port of a socket address. A link-local host includes its interface."""
-    host, port, *rest = address
-    return (f"{host}%{rest[1]}" if len(rest) > 1 and rest[1] else host), port
 
 
 def _resolve(target: Target) -> HostPort:

@@ -5,7 +5,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
 from . import _core
-from ._address import Endpoint, Peer, Seconds, Target, as_bytes, count, limit, seconds
+from ._address import Endpoint, Peer, Seconds, Target, as_bytes, count, host_port, limit, seconds
 from ._base_pool import BasePool
 from ._caller import HookCaller
 from ._config import PoolConfig
@@ -158,6 +158,7 @@ class Pool(BasePool, EventSource):
             >>> diagnosis.is_healthy, diagnosis.check(gossip.CheckKind.UDP).result
             (True, <CheckResult.OK: 'ok'>)
         """
+        _core.check_interrupt()
         return _diagnosis.Diagnosis._from_core(self._core.doctor(seed_of(target), seconds(timeout)))
 
     def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> None:
@@ -220,6 +221,7 @@ class Pool(BasePool, EventSource):
         """
         to = wanted(key, encryption, label, until, by_hand, without_lost, send_key)
         told = None if progress is None else lambda fields: progress(progress_of(fields))
+        _core.check_interrupt()
         return complete(self._core.migrate(to, limit(timeout), told))
 
     def messages(self, *, maxsize: int = 4096) -> Subscription[Message]:
@@ -259,7 +261,7 @@ class Pool(BasePool, EventSource):
         found = self._direct(target)
         if isinstance(found, str):
             name, address = self._core.look_up(found, limit(timeout))
-            return name, address[:2]
+            return name, host_port(address)
         return found
 
     def _events(self, hooks: list[str], maxsize: int, snapshot: bool) -> Subscription[Event]:

@@ -4,8 +4,7 @@ import asyncio
 import ipaddress
 import socket
 
-from .._address import Target, split
-from .._packets import host_port
+from .._address import Target, host_port, split
 from .._types import HostPort, Member
 
 __all__ = ["addresses", "literal"]

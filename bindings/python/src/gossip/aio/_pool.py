@@ -7,7 +7,7 @@ from contextlib import suppress
 from time import monotonic
 from typing import Literal, overload
 
-from .._address import Endpoint, Peer, Seconds, Target, as_bytes, is_address, limit, seconds
+from .._address import Endpoint, Peer, Seconds, Target, as_bytes, host_port, is_address, limit, seconds
 from .._base_pool import BasePool
 from .._diagnosis import Diagnosis
 from .._events import CHANGES
@@ -149,7 +149,8 @@ class Pool(BasePool, EventSource):
     async def dial(self, target: Target, id: int | None = None, *, timeout: Seconds | None = None) -> socket.socket:
         """Connects to the listener `id` of a member, like `gossip.aio.dial`, but also accepts the member's name."""
         async with asyncio.timeout(limit(timeout)):
-            return await dial(self._named(target), id)
+            found = await threaded(self._named, target) if self._may_be_dead(target) else self._named(target)
+            return await dial(found, id)
 
     async def ping(self, target: Target, *, timeout: Seconds | None = None) -> float:
         """Returns the round-trip time to a node in seconds, or raises `TimeoutError`.
@@ -268,16 +269,19 @@ class Pool(BasePool, EventSource):
     def _source(self) -> SyncPool:
         return self._sync
 
+    def _may_be_dead(self, target: Target) -> bool:
+        """Whether the target may name a dead member. Only the pool's task knows those, and it may be busy."""
+        return isinstance(target, str) and self.find(target) is None and not is_address(target)
+
     async def _peer(self, target: Target, timeout: float | None) -> Peer:
-        if isinstance(target, str) and self.find(target) is None and not is_address(target):
-            # Only the pool's task knows the names of dead members, and it may be busy.
+        if self._may_be_dead(target):
             self._calls.bind()
             found = await threaded(self._direct, target)
         else:
             found = self._direct(target)
         if isinstance(found, str):
             name, address = await self._calls.run(self._calls.core.look_up, self._core, found, timeout)
-            return name, address[:2]
+            return name, host_port(address)
         return found
 
     def __repr__(self) -> str:

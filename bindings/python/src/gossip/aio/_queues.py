@@ -7,10 +7,9 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from types import TracebackType
 from typing import Any, Generic, Self, TypeAlias, TypeVar, final
 
-from .._address import Target
+from .._address import Target, host_port
 from .._listener import Listener as SyncListener
 from .._packets import Packets as SyncPackets
-from .._packets import host_port
 from .._share import SharedListener
 from .._types import Buffer, HostPort, Packet
 from ._address import literal
