@@ -120,7 +120,7 @@ pub(super) enum About {
     Move(Arc<Node>, Box<Alive<'static>>),
     /// Others report the node. The number is its place in the order of reports.
     Newcomer(Box<Alive<'static>>, u64),
-    /// The node that claimed the name has left meanwhile.
-    Withdrawn,
+    /// The node that claimed the name has left meanwhile, with this incarnation.
+    Withdrawn(u32),
     Lost,
 }

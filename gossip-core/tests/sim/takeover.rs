@@ -341,7 +341,9 @@ fn a_node_that_moves_leaves_and_joins_again_at_once_stays_a_member() {
         world.join(moved, seed);
         world.run_for(SECOND / 10);
         world.leave(moved);
-        world.run_until(SECOND, |world| world.state(seed, moved) == Some(State::Left));
+        // Before or after the seed has marked it as left.
+        let pause = SECOND / 100 + world.rng().up_to(SECOND);
+        world.run_for(pause);
 
         world.join(moved, seed);
         world.run_for(SECOND * 3);

@@ -48,7 +48,7 @@ impl Swim {
             _ if inquiry.pings < CLAIM_PINGS => self.ping_again(now, seq, inquiry, CLAIM_PINGS),
             About::Claim(claim) => self.claim_unopposed(now, inquiry.node, claim),
             About::Move(from, _) => self.claim_outdated(&from.name),
-            About::Withdrawn => self.claimant_left(now, &inquiry.node),
+            About::Withdrawn(_) => self.claimant_left(now, &inquiry.node),
         }
     }
 
@@ -96,7 +96,7 @@ impl Swim {
             }
             About::Claim(claim) => self.claim_refuted(now, &claim),
             About::Move(from, claim) => self.has_moved(now, &from, claim),
-            About::Withdrawn => _ = self.arrivals.claims.contested.remove(&inquiry.node.name),
+            About::Withdrawn(_) => _ = self.arrivals.claims.contested.remove(&inquiry.node.name),
             About::Lost => self.effects.push_back(Effect::Found(inquiry.node)),
         }
     }

@@ -215,7 +215,8 @@ impl Swim {
 
     pub(super) fn newcomer_answered(&mut self, now: Time, node: &Node, claim: Claimed, number: u64) {
         self.note_answer(now, node.addr.socket_addr(), Some(node.name.clone()));
-        if claim.start == 0 && (claim.relay != 0 || self.tuning.map) {
+        // Its record may have come through a Go node, and it may send relay envelopes as soon as it knows this node.
+        if claim.start == 0 {
             self.request_announcement(node);
         }
         self.effects.push_back(Effect::HearAgain(claim));

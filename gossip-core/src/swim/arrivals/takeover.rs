@@ -99,6 +99,13 @@ impl Swim {
 
     /// The claim that inquiry `seq` is about was repeated, perhaps with a higher incarnation.
     fn claim_again(&mut self, seq: u32, alive: &Alive<'_>) {
+        if let Some(inquiry) = self.pings.inquiry(seq)
+            && matches!(inquiry.about, About::Withdrawn(left) if left < alive.incarnation)
+        {
+            // The node has joined again.
+            inquiry.about = About::Claim(Box::new(alive.clone().into_owned()));
+            return;
+        }
         if let Some(Inquiry { about: About::Claim(claim) | About::Move(_, claim), .. }) =
             self.pings.inquiry(seq)
             && (claim.addr.as_deref(), claim.port) == (alive.addr.as_deref(), alive.port)
@@ -148,7 +155,7 @@ impl Swim {
         };
         let Some(inquiry) = self.pings.inquiry(seq) else { return };
         match &inquiry.about {
-            About::Claim(claim) if is_over(claim) => inquiry.about = About::Withdrawn,
+            About::Claim(claim) if is_over(claim) => inquiry.about = About::Withdrawn(leave.incarnation),
             About::Move(known, claim) if is_over(claim) => {
                 let known = Arc::clone(known);
                 self.pings.remove_inquiry(seq);
