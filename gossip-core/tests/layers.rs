@@ -24,7 +24,7 @@ const FLOORS: [(&str, &[&str]); 8] = [
 ];
 
 /// What `swim` may use of `wire`: types and their encoding, no layers.
-const SWIM_USES_OF_WIRE: [&str; 2] = ["wire/message", "wire/encode"];
+const SWIM_USES_OF_WIRE: [&str; 3] = ["wire/message", "wire/encode", "wire/decode"];
 
 /// Folders of `pool`, and the others of it that each may name. Hosts are above all of them.
 const LAYERS: [(&str, &[&str]); 7] = [

@@ -210,8 +210,19 @@ fn a_node_does_not_list_itself_as_suspecting_itself() {
         world.crash(nodes[3]);
         world.run_until(MINUTE, |world| world.all_see(nodes[3], State::Suspect));
 
-        world.restart(nodes[3]);
-        world.join(nodes[3], nodes[0]);
+        // The node must learn of the suspicion from the seed's state, and not from a datagram.
+        let restarted = nodes[3];
+        let firewall = world.rule(move |packet: &Packet<'_>| {
+            if packet.carrier == Carrier::Datagram && packet.to == restarted {
+                Verdict::Drop
+            } else {
+                Verdict::Pass
+            }
+        });
+        world.restart(restarted);
+        world.join(restarted, nodes[0]);
+        world.run_until(MINUTE, |world| world.state(restarted, nodes[0]).is_some());
+        drop(firewall);
         world.run_until_agreed();
 
         let own = explain(world, nodes[3], nodes[3]);

@@ -14,12 +14,12 @@ use crate::wire::message::Dead;
 #[derive(Debug, Default)]
 pub(super) struct Suspicions {
     contact: Contact,
-    reports: BTreeMap<NodeName, Report>,
+    reports: BTreeMap<NodeName, DeathReport>,
 }
 
 /// Pings to a member that only others report as dead or gone.
 #[derive(Debug)]
-struct Report {
+struct DeathReport {
     dead: Dead<'static>,
     seq: u32,
     tries: u32,

@@ -20,7 +20,7 @@ use crate::swim::alive::alive_from;
 use crate::swim::effect::{Body, OutgoingPacket};
 use crate::swim::node::State;
 use crate::swim::pings::PingFor;
-use crate::swim::suspicions::Report;
+use crate::swim::suspicions::DeathReport;
 use crate::swim::swim::Swim;
 use crate::wire::message::{Dead, NodeRecord, Suspect};
 
@@ -65,7 +65,7 @@ impl Swim {
             from: Cow::Owned(dead.from.to_vec()),
         };
         let seq = self.fresh_seq();
-        self.suspicions.reports.insert(name.clone(), Report { dead, seq, tries: 0 });
+        self.suspicions.reports.insert(name.clone(), DeathReport { dead, seq, tries: 0 });
         self.report_due(now, &name);
     }
 
