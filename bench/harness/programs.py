@@ -56,6 +56,9 @@ def ours() -> Path:
     """Builds bench/rust and the C library."""
     # Cargo chooses features by the packages of one command. With a second command, it would compile the core twice.
     packages = ["-p", "gossip-ffi", "-p", "gossip-bench", *(["-p", "gossip-python"] if PROFILE.with_python else [])]
+    if not PROFILE.release:
+        # The same features as in the tests (TOGETHER in the Makefile).
+        packages += ["-p", "gossip-python", "-p", "gossip-examples"]
     built = run([CARGO, "build", "--locked", *PROFILE.flags(), *packages], ROOT)
     if built.returncode != 0:
         raise Broken(built.stderr)
