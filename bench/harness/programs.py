@@ -45,8 +45,8 @@ class Broken(Exception):
 def run(command: list[str | Path], where: Path, **environment: str) -> subprocess.CompletedProcess[str]:
     """Runs a compiler or the like."""
     environment = {**os.environ, **environment}
-    # make always sets CC. Cargo would take that for a change, and repeat a release build that was made without make.
-    if PROFILE.release and environment.get("CC") == "cc":
+    # make always sets CC. Cargo would take that for a change, and repeat a build that was made without it.
+    if environment.get("CC") == "cc":
         del environment["CC"]
     return subprocess.run(command, cwd=where, env=environment, capture_output=True, text=True, check=False)
 
