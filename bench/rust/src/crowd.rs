@@ -2,7 +2,7 @@
 //! member list without a large cluster on the machine. The joining pool should not probe.
 
 use std::io::{Read, Write};
-use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::net::{Ipv4Addr, TcpListener};
 use std::sync::Arc;
 use std::thread;
 
@@ -10,6 +10,7 @@ use gossip_core::wire::nonce::Nonces;
 use gossip_core::wire::onion::Wire;
 use gossip_core::wire::stream::{FrameReader, frame};
 
+use crate::push_pull::{PORT, answer_pings, ip_of};
 use crate::records::state;
 
 /// How many members it tells of.
@@ -19,10 +20,9 @@ const MEMBERS: u32 = 1000;
 pub(crate) fn run() {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has a free port");
     let addr = listener.local_addr().expect("it is bound");
-    // Gossip for the members ends here, unread.
-    let _udp = UdpSocket::bind(addr).expect("the port is free for datagrams, too");
+    answer_pings();
     println!("{addr}");
-    let answer = answer(addr.port());
+    let answer = answer();
     thread::spawn(move || {
         for stream in listener.incoming() {
             let mut stream = stream.expect("loopback accepts");
@@ -41,8 +41,8 @@ pub(crate) fn run() {
     let _ = std::io::stdin().read_to_end(&mut Vec::new());
 }
 
-fn answer(port: u16) -> Vec<u8> {
+fn answer() -> Vec<u8> {
     let mut nonces = Nonces::from_os(|_| unreachable!("nothing is encrypted"));
-    let state = state(false, MEMBERS, port, |_| Ipv4Addr::LOCALHOST);
+    let state = state(false, MEMBERS, PORT, ip_of);
     frame(&Wire::plain(), &mut nonces, false, &state)
 }

@@ -25,16 +25,14 @@ const PATIENCE: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(1);
 /// The port of all invented members. It is fixed, so that later runs report the same members, and lies below the
 /// ports that the system chooses.
-const PORT: u16 = 21_946;
+pub(crate) const PORT: u16 = 21_946;
 
 /// Tells the server at `to` of `count` members, then again `times`, when it knows them all.
 pub(crate) fn run(to: &str, count: u32, times: usize) {
     let udp = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has a free port");
-    // Addresses of this machine only, each member its own.
     answer_pings();
-    let ip = |number: u32| Ipv4Addr::from(0x7f01_0000 + number + 1);
     let mut nonces = Nonces::from_os(|_| unreachable!("nothing is encrypted"));
-    let request = frame(&Wire::plain(), &mut nonces, true, &state(true, count, PORT, ip)).into();
+    let request = frame(&Wire::plain(), &mut nonces, true, &state(true, count, PORT, ip_of)).into();
 
     // With and without: what a ping takes when nothing else is asked of the server.
     let (_, acks) = pinging(&udp, to, || thread::sleep(Duration::from_millis(300)));
@@ -49,8 +47,13 @@ pub(crate) fn run(to: &str, count: u32, times: usize) {
     }
 }
 
+/// Each invented member has a loopback address of its own.
+pub(crate) fn ip_of(number: u32) -> Ipv4Addr {
+    Ipv4Addr::from(0x7f01_0000 + number + 1)
+}
+
 /// Answers for all members: this library makes a node a member only once it has answered a ping.
-fn answer_pings() {
+pub(crate) fn answer_pings() {
     let udp = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, PORT)).expect("the port is free");
     thread::spawn(move || {
         let (mut buffer, mut scratch) = ([0; 2048], Scratch::default());
