@@ -4,7 +4,7 @@
 //!   any task or call --tracing--> Collector --> queue, bounded --> thread "gossip-log" --> sink
 //! ```
 //!
-//! A thread that logs never waits. If the queue is full, the record is dropped, and the sink is told the number before
+//! A thread that logs never waits. If the queue is full, the record is dropped, and the sink receives the number before
 //! its next record. The log thread runs from the first sink to the shutdown, and holds no lock while the sink runs.
 
 pub(crate) mod record;
