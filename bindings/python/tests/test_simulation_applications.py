@@ -177,6 +177,42 @@ def test_seeds_that_do_not_resolve_are_reported(caplog: pytest.LogCaptureFixture
     assert list(tried.get().result.failed) == ["typo"] and len(a) == 2
 
 
+@pytest.mark.parametrize("seeds", [["late"], []])
+def test_added_seeds_undo_a_leave_even_if_none_resolves(seeds: list[str]) -> None:
+    with Simulation(9) as sim:
+        a = sim.spawn_one("a", LOCAL.replace(reconnect_interval=1))
+        a.sync.leave()
+        tried = a.sync.events(gossip.SeedsTried)
+        a.add_seeds(seeds)
+        assert list(tried.get().result.failed) == seeds and (a in a) == bool(seeds)
+        late = sim.spawn_one("late", LOCAL)
+        sim.advance(10)
+        assert (a in late) == bool(seeds)
+
+
+@pytest.mark.parametrize(("seed", "delay"), [("n001", None), ("n001", 0.1), ("typo", None)])
+def test_a_leave_cancels_the_attempt_to_join_added_seeds(seed: str, delay: float | None) -> None:
+    with Simulation(9) as sim:
+        a, b = sim.spawn(2, LOCAL.replace(reconnect_interval=1))
+        tried = a.sync.events(gossip.SeedsTried)
+        with sim.isolate(b):
+            a.add_seeds([seed])
+            if delay:
+                sim.advance(delay)
+            a.sync.leave()
+            assert list(tried.get(10).result.failed) == [seed]
+        sim.advance(10)
+        assert a not in a and a not in b
+
+
+def test_seeds_cannot_be_added_after_a_shutdown() -> None:
+    with Simulation(9) as sim:
+        a, b = sim.spawn(2, LOCAL)
+        a.shutdown()
+        with pytest.raises(gossip.ClosedError):
+            a.add_seeds([b])
+
+
 def test_a_join_waits_for_a_slow_merge() -> None:
     merged: list[bytes] = []
 

@@ -12,7 +12,7 @@ from .._config import PoolConfig
 from .._delegate import Delegate
 from .._late import Late
 from .._types import Member, Message
-from ..errors import ClosedError, UnknownMemberError
+from ..errors import UnknownMemberError
 from ._dispatcher import Answer, Dispatcher
 from ._loop import new_loop
 from ._pool import SimulatedPool
@@ -182,10 +182,6 @@ class Node(SimulatedPool):
         self._clock.core.crash(self._index)
         self._is_open = False
         self._loop.close()
-
-    def _check_up(self) -> None:
-        if not self.is_up:
-            raise ClosedError(f"{self.name} is down")
 
     def _handle(self, hook: str, life: int, args: tuple[Any, ...], ask: int | None) -> None:
         if hook == "readable":

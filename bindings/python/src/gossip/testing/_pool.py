@@ -18,7 +18,7 @@ from .._events import Call
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._requests import complete, seed_of, wanted
 from .._subscription import Subscription
-from .._types import Buffer, Delivery, HostPort, JoinResult, Member
+from .._types import Buffer, Delivery, HostPort, JoinResult, Member, MemberState
 from ..errors import ClosedError, JoinError, QueueFullError
 from ._blocking import BlockingPool
 from ._clock import POLL, Clock
@@ -54,6 +54,7 @@ class SimulatedPool(aio.Pool):
         self._hooks = Dispatcher(self._loop, config.id, None)
         self._readers = Readers()
         self._added_seeds: list[str] = []
+        self._leaves = 0
         self._is_open = True
         # The two compiled classes have the same methods, as far as `BasePool` uses them.
         BasePool.__init__(self, config, cast(_core.Pool, self._pool), self._hooks)
@@ -85,6 +86,9 @@ class SimulatedPool(aio.Pool):
         peers, unresolved = self._resolve_all(self._seeds(seeds))
         if unresolved and not peers:
             raise _join_error(UnresolvedError, unresolved)
+        if not peers:
+            self._check_up()
+            return Task(f"join of {self.name}", lambda: True, lambda: JoinResult((), {}))
 
         def read(found: tuple[Any, ...]) -> JoinResult:
             result = JoinResult._from_core(found)
@@ -110,12 +114,24 @@ class SimulatedPool(aio.Pool):
         """Adds seeds that the pool keeps trying to join. `SeedsTried` reports the first attempt."""
         added = self._seeds(seeds)
         self.config.replace(seeds=added)  # checks them
+        self._check_up()
+        leaves = self._leaves
+
+        async def attempt() -> JoinResult:
+            try:
+                if leaves == self._leaves:
+                    return await self.join(added)
+            except JoinError as error:
+                return JoinResult((), error.failed)
+            except ClosedError:
+                self._check_up()
+            return JoinResult((), dict.fromkeys(added, "cancelled by a later leave"))
 
         async def add_seeds() -> None:
-            try:
-                reached, failed, _ = await self.join(added)
-            except JoinError as error:
-                reached, failed = (), error.failed
+            reached, failed, _ = await attempt()
+            # If no seed had an address, no join has undone an earlier leave.
+            if added and leaves == self._leaves and self.local_node.state is MemberState.LEFT:
+                self._pool.join([], None)
             self._added_seeds = [*(seed for seed in self._added_seeds if seed not in added), *added][-ADDED_SEEDS_MAX:]
             standing = [*map(str, self.config.seeds), *self._added_seeds]
             self._pool.seeds_tried(standing, list(reached), list(failed.items()))
@@ -124,7 +140,9 @@ class SimulatedPool(aio.Pool):
 
     def leave(self, timeout: Seconds | None = 5.0) -> Task[None]:
         """Leaves the pool. The process keeps running, and can `join` again."""
-        return self._task("leave", self._pool.leave(limit(timeout)), lambda _: None)
+        number = self._pool.leave(limit(timeout))
+        self._leaves += 1
+        return self._task("leave", number, lambda _: None)
 
     def shutdown(self, timeout: Seconds | None = 5.0) -> Task[None]:
         """Stops the pool without notifying the other members. The application's tasks and timers keep running."""
@@ -225,6 +243,10 @@ class SimulatedPool(aio.Pool):
     def wait_for(self, condition: int | Callable[[aio.Pool], object], *, timeout: Seconds | None = None) -> Task[None]:
         """Returns a task that is done when the pool has at least this many members, or `condition(pool)` is true."""
         return CoroutineTask(self._loop, super().wait_for(condition, timeout=timeout), quiet=True)
+
+    def _check_up(self) -> None:
+        if not self._is_open:
+            raise ClosedError(f"{self.name} is down")
 
     def _task(self, what: str, number: int, convert: Callable[[Any], T]) -> Task[T]:
         loop = self._loop
