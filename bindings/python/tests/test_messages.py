@@ -15,6 +15,7 @@ import gossip
 import pytest
 from conftest import MakeNode
 from gossip import Delivery, Message, NotTakenError, Refusal, aio
+from gossip._events import event
 from loops import Main
 from support import DEADLINE, config, eventually, pool_config
 
@@ -183,3 +184,17 @@ def test_a_link_local_target_keeps_its_interface(run: Callable[[Main], None]) ->
             assert await pool._peer(text, DEADLINE) == peer
 
     run(main)
+
+
+@pytest.mark.parametrize(("interface", "host"), [(1, "fe80::1%1"), (0, "fe80::1")])
+def test_the_address_of_a_link_local_peer_keeps_its_interface(node: gossip.Gossip, interface: int, host: str) -> None:
+    pool, peer = node.register_pool(pool_config()), ("fe80::1", 9, 0, interface)
+    message = event(("notify_msg", 1, (b"", peer, False, None, False, 0.0, None), None))
+    state = event(("merge_remote_state", 1, (b"", True, None, peer), None))
+    found = pool._core.doctor(f"127.0.0.1:{node.address[1]}", DEADLINE)
+
+    assert isinstance(message, Message) and isinstance(state, gossip.RemoteState)
+    assert message.source == state.source == (host, 9)
+    assert gossip.JoinResult._from_core(([peer], [], 0)).joined == ((host, 9),)
+    assert gossip.Diagnosis._from_core({**found, "address": peer}).address == (host, 9)
+    assert pool._peer(message.source, DEADLINE) == (b"", (host, 9))

@@ -1,6 +1,6 @@
 """Addresses, ids and durations as users write them."""
 
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
 from ._types import Buffer, HostPort, Member
 from .errors import RegistrationError
@@ -21,7 +21,6 @@ __all__ = [
     "check_id",
     "count",
     "direct",
-    "host_port",
     "is_address",
     "joined",
     "limit",
@@ -101,12 +100,6 @@ def joined(endpoint: Endpoint) -> str:
     """Formats an endpoint for the core."""
     host, port = split(endpoint)
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
-
-
-def host_port(address: tuple[Any, ...]) -> HostPort:
-    """Returns the host and port of a socket address. A link-local host includes its interface."""
-    host, port, *rest = address
-    return (f"{host}%{rest[1]}" if len(rest) > 1 and rest[1] else host), port
 
 
 def direct(target: Target) -> Peer | str:

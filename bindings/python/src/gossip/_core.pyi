@@ -5,7 +5,7 @@ from typing import Any, final, type_check_only
 
 _Values = list[tuple[str, str]]
 _Peer = tuple[bytes, tuple[str, int]]
-# Two values, or four for IPv6, of which callers use the first two.
+# Two values, or four for IPv6.
 _Address = tuple[str, int]
 _Buffer = bytes | bytearray | memoryview
 _Row = tuple[str, str, str, str, str]

@@ -7,7 +7,7 @@ from typing import Any, Literal, final
 
 from . import _core
 from ._record import record
-from ._types import HostPort, Member
+from ._types import HostPort, Member, host_port
 
 __all__ = [
     "Check",
@@ -290,7 +290,7 @@ class Diagnosis:
         return cls(
             **{
                 **fields,
-                "address": fields["address"][:2],
+                "address": host_port(fields["address"]),
                 "member": None if member is None else Member._from_core(member),
                 "checks": tuple(_check(*row) for row in fields["checks"]),
                 "findings": tuple(map(Finding, fields["findings"])),

@@ -5,7 +5,7 @@ from typing import Any, TypeAlias, final
 
 from ._migration import MigrationKind, Step
 from ._record import record
-from ._types import HostPort, JoinResult, Member, MemberState, Message
+from ._types import HostPort, JoinResult, Member, MemberState, Message, host_port
 
 
 @final
@@ -286,7 +286,7 @@ KINDS: dict[str, tuple[Any, dict[str, Callable[[Any], object]]]] = {
     "notify_entry": (EntryChanged, {}),
     "notify_seeds": (SeedsTried, {"result": JoinResult._from_core}),
     "notify_msg": (Message, {}),
-    "merge_remote_state": (RemoteState, {"source": lambda address: address[:2]}),
+    "merge_remote_state": (RemoteState, {"source": host_port}),
     "notify_ping_complete": (PingCompleted, {"member": _member}),
     "notify_overflow": (Overflow, {}),
     "notify_shutdown": (PoolEnded, {}),

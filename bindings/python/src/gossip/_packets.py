@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from typing import Any, cast, final
 
 from . import _core
-from ._address import Seconds, Target, host_port, split
+from ._address import Seconds, Target, split
 from ._address import limit as time_limit
 from ._socket import ClosedSource, QueueSocket
-from ._types import HostPort, Member, Packet
+from ._types import HostPort, Member, Packet, host_port
 from .errors import ClosedError
 
 __all__ = ["Packets"]

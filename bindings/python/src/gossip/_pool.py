@@ -5,7 +5,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
 from . import _core
-from ._address import Endpoint, Peer, Seconds, Target, as_bytes, count, host_port, limit, seconds
+from ._address import Endpoint, Peer, Seconds, Target, as_bytes, count, limit, seconds
 from ._base_pool import BasePool
 from ._caller import HookCaller
 from ._config import PoolConfig
@@ -16,7 +16,7 @@ from ._migration import MigrationProgress, MigrationReport, Step, progress_of
 from ._requests import complete, recheck_in, seed_of, seeds_of, unmet, wanted, wanted_of
 from ._source import EventSource
 from ._subscription import Subscription
-from ._types import Buffer, Delivery, JoinResult, Member, Message
+from ._types import Buffer, Delivery, JoinResult, Member, Message, host_port
 from ._wait import deadline_of, left
 from .errors import ClosedError
 

@@ -28,6 +28,11 @@ HostPort: TypeAlias = tuple[str, int]
 """A host, as a name or an IP address, and a port."""
 
 
+def host_port(address: tuple[Any, ...]) -> HostPort:
+    """Returns the host and port of a socket address. A link-local host includes its interface."""
+    return (f"{address[0]}%{address[3]}", address[1]) if len(address) > 3 and address[3] else address[:2]
+
+
 def blank(cls: Any) -> Any:
     """Returns a mutable twin of a frozen record. Fill an instance, then assign the record to its `__class__`.
 
@@ -163,7 +168,10 @@ class Message:
     data: bytes
     """The bytes as sent."""
     source: HostPort
-    """Where it came from: the sender's gossip port, or an ephemeral one if `reliable`."""
+    """Where it came from: the sender's gossip port, or an ephemeral one if `reliable`.
+
+    A link-local address includes the interface: `fe80::1%2`.
+    """
     reliable: bool
     """Whether it was sent with `send_reliable`. Always false for broadcasts."""
     pool_id: int = 0
@@ -188,7 +196,8 @@ class Message:
     def _from_core(cls, pool_id: int, fields: tuple[Any, ...], /) -> "Message":
         made = _blank_message()
         made.data, source, made.reliable, made.sender, made.encrypted, made.received, origin = fields
-        made.source, made.pool_id, made.origin = source[:2], pool_id, origin and _origin(*origin)
+        made.source = source if len(source) == 2 else host_port(source)
+        made.pool_id, made.origin = pool_id, origin and _origin(*origin)
         made.__class__ = cls
         message: Message = made
         return message
@@ -226,7 +235,7 @@ class JoinResult(NamedTuple):
     @classmethod
     def _from_core(cls, found: tuple[Any, ...], /) -> "JoinResult":
         reached, failed, untried = found
-        return cls(tuple(address[:2] for address in reached), dict(failed), untried)
+        return cls(tuple(map(host_port, reached)), dict(failed), untried)
 
 
 @final

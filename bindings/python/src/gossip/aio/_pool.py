@@ -7,14 +7,14 @@ from contextlib import suppress
 from time import monotonic
 from typing import Literal, overload
 
-from .._address import Endpoint, Peer, Seconds, Target, as_bytes, host_port, is_address, limit, seconds
+from .._address import Endpoint, Peer, Seconds, Target, as_bytes, is_address, limit, seconds
 from .._base_pool import BasePool
 from .._diagnosis import Diagnosis
 from .._events import CHANGES
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._pool import Pool as SyncPool
 from .._requests import complete, recheck_in, seed_of, seeds_of, unmet, wanted, wanted_of
-from .._types import Buffer, Delivery, JoinResult, Member, Message
+from .._types import Buffer, Delivery, JoinResult, Member, Message, host_port
 from .._wait import deadline_of, left
 from ._calls import Calls
 from ._dial import dial

@@ -7,11 +7,11 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from types import TracebackType
 from typing import Any, Generic, Self, TypeAlias, TypeVar, final
 
-from .._address import Target, host_port
+from .._address import Target
 from .._listener import Listener as SyncListener
 from .._packets import Packets as SyncPackets
 from .._share import SharedListener
-from .._types import Buffer, HostPort, Packet
+from .._types import Buffer, HostPort, Packet, host_port
 from ._address import literal
 from ._watch import Watch
 
