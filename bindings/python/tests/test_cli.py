@@ -14,6 +14,7 @@ import gossip
 import pytest
 from cli import COMMAND, HERE, KEYS, environment, key_file
 from gossip_agent.cli.main import main
+from gossip_agent.cli.parser import parse
 from gossip_agent.output.lines import BACKLOG, Lines
 from gossip_agent.output.terminal import clean
 from support import DEADLINE
@@ -83,6 +84,9 @@ def test_the_entry_point_is_the_same() -> None:
         (["agent"], {"GOSSIP_BIND": "127.0.0.1:x"}, "GOSSIP_BIND is '127.0.0.1:x', must be"),
         (["demo", "--port", "70000"], {}, 'bind_port is "70000", must be'),
         (["agent", "--bind", "127.0.0.1:99999"], {}, "--bind is '127.0.0.1:99999', must be"),
+        (["agent", "--bind", "127.0.0.1:1,[::1]:2"], {}, "must have the same port for all addresses"),
+        (["agent", "--bind", "[::1]7000"], {}, "--bind is '[::1]7000', must be"),
+        (["agent", "--advertise", "[::1]7000"], {}, "--advertise is '[::1]7000', must be"),
         (["agent", "--bind", "localhost:0"], {}, 'bind_addr is "localhost", must be an IP address'),
         (["agent", "--pool", "x"], {}, "--pool is 'x', must begin with an id from 0 to 255"),
         (["agent", "--pool", "256"], {}, "pool 256: id is 256, must be from 0 to 255"),
@@ -159,13 +163,21 @@ def test_what_is_wrong_in_a_file_is_named(
     assert text.replace("FILE", str(path)) in err and err.count("\n") == 1
 
 
+def test_options_may_come_between_the_addresses_to_join(capsys: pytest.CaptureFixture[str]) -> None:
+    arguments = parse(["join", "a", "--pool", "1", "b", "c", "--json", "--", "d"])
+    assert (arguments.seeds, arguments.pool, arguments.json) == (["a", "b", "c", "d"], 1, True)
+    assert parse(["join", "a", "--json"]).seeds == ["a"]
+    with pytest.raises(SystemExit):
+        parse(["join", "a", "--jsn", "b"])
+    assert "unrecognized arguments: --jsn" in capsys.readouterr().err
+
+
 def test_the_example_of_a_configuration_is_right(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["agent", "--check", "--config", str(EXAMPLE)]) == 0
     assert capsys.readouterr().out == "the configuration is valid: node (host name), pools 1, 2\n"
 
 
 def test_flags_go_before_the_environment_and_that_before_the_file(tmp_path: Path) -> None:
-    from gossip_agent.cli.parser import parse
     from gossip_agent.config.settings import load
 
     file = tmp_path / "agent.toml"

@@ -112,6 +112,18 @@ def test_seeds_of_both_options_are_used() -> None:
     assert (first.seeds, second.seeds) == (("a", "b", "c"), ("b", "c"))
 
 
+@pytest.mark.parametrize(
+    ("text", "port"),
+    [
+        ("0.0.0.0,[::]:7000", 7000), ("[::],0.0.0.0:7000", 7000), ("0.0.0.0:7000, [::]:7000", 7000), ("::,0.0.0.0:0", 0),
+        ("[0.0.0.0,::]:7000", 7000), ("0.0.0.0,[::]", 7946), ("0.0.0.0,::", 7946),
+    ],
+)  # fmt: skip
+def test_bind_accepts_addresses_of_both_families(text: str, port: int) -> None:
+    config = settings("--bind", text).config
+    assert (sorted(config.bind_addr), config.bind_port) == (["0.0.0.0", "::"], port)
+
+
 def test_values_from_files_with_windows_line_ends() -> None:
     made = settings(GOSSIP_NAME="web\r", GOSSIP_BIND=" 127.0.0.1:5\r", GOSSIP_KEY=f'"{KEY}"\r', GOSSIP_META="x\r")
     assert (made.config.name, made.config.bind_port) == ("web", 5)

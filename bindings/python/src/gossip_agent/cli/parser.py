@@ -36,6 +36,9 @@ def parse(argv: Sequence[str] | None) -> argparse.Namespace:
     # In `send NAME --reliable TEXT`, Python 3.11 stops looking for TEXT at the option.
     if arguments.run is handlers.send and arguments.message is None:
         _add_message(late)
+    # In `join A --pool 1 B`, the list of addresses ends at the option.
+    if arguments.run is handlers.join:
+        late.add_argument("seeds", nargs="*", action="extend", default=[])
     return late.parse_args(rest, arguments)
 
 

@@ -265,7 +265,7 @@ def _flags_of_node(node: dict[str, Any], arguments: argparse.Namespace, environ:
     if name := given(arguments.name, "GOSSIP_NAME", environ):
         node["name"] = name
     if bind := given(arguments.bind, "GOSSIP_BIND", environ):
-        host, port = _host_port(bind, "--bind" if arguments.bind else "GOSSIP_BIND")
+        host, port = _hosts_port(bind, "--bind" if arguments.bind else "GOSSIP_BIND")
         node.pop("bind_addr", None)
         if host:
             node["bind_addr"] = host.split(",")
@@ -284,13 +284,22 @@ def _flags_of_node(node: dict[str, Any], arguments: argparse.Namespace, environ:
         node[key] = _text(NODE_KEYS[key], value, "--set")
 
 
+def _hosts_port(text: str, what: str) -> tuple[str, int | None]:
+    """Addresses separated by commas, and their common port. Brackets may enclose one address or several."""
+    found = [_host_port(item.strip(), what) for item in re.split(r",(?![^\[]*\])", text)]
+    if len(ports := {port for _, port in found if port is not None}) > 1:
+        raise Failure(f"{what} is {text!r}, must have the same port for all addresses", USAGE)
+    return ",".join(host for host, _ in found), next(iter(ports), None)
+
+
 def _host_port(text: str, what: str) -> tuple[str, int | None]:
     host, colon, port = text.rpartition(":")
     if not colon or port.endswith("]") or (":" in host and not host.endswith("]")):
-        return text.removeprefix("[").removesuffix("]"), None
-    if not (port.isascii() and port.isdigit()) or int(port) > 65535:
+        host, colon = text, ""
+    host = host.removeprefix("[").removesuffix("]")
+    if "[" in host or "]" in host or (colon and not (port.isascii() and port.isdigit() and int(port) <= 65535)):
         raise Failure(f"{what} is {text!r}, must be ADDRESS, :PORT or ADDRESS:PORT with a port from 0 to 65535", USAGE)
-    return host.removeprefix("[").removesuffix("]"), int(port)
+    return host, int(port) if colon else None
 
 
 def _pool_flag(text: str) -> dict[str, Any]:
