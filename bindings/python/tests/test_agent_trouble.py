@@ -203,6 +203,9 @@ def responding(field: str, body: str) -> Iterator[Agent]:
         with server.accept()[0] as connection:
             connection.recv(65536)
             connection.sendall(f"HTTP/1.1 200 OK\r\n{field}\r\nConnection: close\r\n\r\n{body}".encode())
+            # Closing with an unread request body would reset the connection.
+            connection.shutdown(socket.SHUT_WR)
+            cli.drain(connection)
 
     with socket.create_server(("127.0.0.1", 0)) as server:
         threading.Thread(target=respond, daemon=True).start()
@@ -217,3 +220,16 @@ def test_responses_that_end_early_or_come_from_another_server() -> None:
         list(client.events())
     with responding("Content-Length: 100", "x 1\n") as client, pytest.raises(Failure, match="incomplete"):
         client.get("/metrics")
+
+
+@pytest.mark.parametrize("words", [["members"], ["map"], ["ping", "b"], ["leave"]], ids=" ".join)
+def test_json_from_another_server_is_not_mistaken_for_a_result(tmp_path: Path, words: list[str]) -> None:
+    with responding("Content-Type: application/json", '{"status":"ok"}') as client:
+        done = cli.run_here(tmp_path, *words, "--agent", client.where)
+    assert (done.returncode, done.stdout) == (3, "") and "not a gossip agent" in done.stderr
+
+
+def test_a_space_in_the_address_of_the_agent_is_a_usage_error(agent: StartAgent) -> None:
+    a = agent("a")
+    done = cli.run_here(a.folder, "members", "--agent", a.address.replace(":", " :"))
+    assert done.returncode == 2 and "is not a valid host name" in done.stderr

@@ -45,7 +45,9 @@ class Agent:
                 self._address = split(where)
                 # A look-up would raise `UnicodeError` here, which is not an `OSError`.
                 self._address[0].encode("idna")
-            except UnicodeError:
+                # Refuses spaces and control characters, and does not connect.
+                self._connection(TIMEOUT)
+            except (UnicodeError, http.client.InvalidURL):
                 raise Failure(f"agent: {where} is not a valid host name", USAGE) from None
             except ValueError as error:
                 raise Failure(f"agent: {error}", USAGE) from None
@@ -73,17 +75,18 @@ class Agent:
 
     def members(self) -> dict[str, Any]:
         """A snapshot of the agent's state."""
-        return self._object(self.get("/members.json"))
+        return self._object(self.get("/members.json"), "pools")
 
     def entries(self, **query: str | int | None) -> dict[str, Any]:
         """A page of the shared map."""
         given = {name: value for name, value in query.items() if value is not None}
-        return self._object(self.get(f"/map.json?{urlencode(given, errors='surrogateescape')}"))
+        return self._object(self.get(f"/map.json?{urlencode(given, errors='surrogateescape')}"), "entries")
 
     def command(self, command: str, *, patience: float = 0.0, **fields: Any) -> dict[str, Any]:
         """Sends a command and returns its result. `patience` extends the timeout, in seconds."""
         body = json.dumps({name: value for name, value in fields.items() if value is not None}).encode()
-        return self._object(self._read(self._request("POST", f"/control/{command}", body, TIMEOUT + patience)))
+        answer = self._read(self._request("POST", f"/control/{command}", body, TIMEOUT + patience))
+        return self._object(answer, "leaving" if command == "leave" else "pool")
 
     def events(self) -> Iterator[dict[str, Any]]:
         """A snapshot, then events, until the agent exits or disconnects this client for being slow."""
@@ -141,12 +144,13 @@ class Agent:
         except (OSError, http.client.HTTPException) as error:
             raise Failure(f"the connection to the agent at {self.where} was lost: {error}", UNREACHABLE) from None
 
-    def _object(self, text: bytes) -> dict[str, Any]:
+    def _object(self, text: bytes, *fields: str) -> dict[str, Any]:
+        """A JSON object with these fields. A program that shares its gossip port may answer with any other JSON."""
         try:
             value = json.loads(text)
         except ValueError:
             value = None
-        if not isinstance(value, dict):
+        if not isinstance(value, dict) or not value.keys() >= set(fields):
             raise self._not_an_agent()
         return value
 
