@@ -80,6 +80,7 @@ def test_a_port_that_is_taken(agent: StartAgent, tmp_path: Path) -> None:
         done.stderr
         == f"gossip: cannot listen on {a.address}: address already in use; choose another address with --bind\n"
     )
+    assert run(tmp_path, "demo", "--port", str(a.endpoint[1])).stderr == done.stderr.replace("--bind", "--port")
 
 
 def test_a_hangup_takes_over_new_keys_seeds_and_metadata(

@@ -39,7 +39,7 @@ async def _play(arguments: argparse.Namespace, lines: Lines) -> int:
     except GossipError as error:
         raise Failure(str(error), USAGE) from None
     settings = Settings(config, (_pool(0),), control="off", json=arguments.json)
-    agent = Agent(settings, lines, lambda: settings)
+    agent = Agent(settings, lines, lambda: settings, bind_option="--port")
     running = asyncio.create_task(agent.run())
     started = asyncio.create_task(agent.started.wait())
     await asyncio.wait([running, started], return_when=asyncio.FIRST_COMPLETED)

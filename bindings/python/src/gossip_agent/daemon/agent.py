@@ -82,8 +82,11 @@ async def _run(settings: Settings, lines: Lines, reload: Callable[[], Settings])
 class Agent:
     """A node with its control socket and dashboard. Create it on the loop that runs it."""
 
-    def __init__(self, settings: Settings, lines: Lines, reload: Callable[[], Settings]) -> None:
+    def __init__(
+        self, settings: Settings, lines: Lines, reload: Callable[[], Settings], bind_option: str = "--bind"
+    ) -> None:
         self._settings = settings
+        self._bind_option = bind_option
         self._lines = lines
         self._reload = reload
         self._stop = asyncio.Event()
@@ -153,7 +156,8 @@ class Agent:
                 raise Failure(f"cannot use the sockets from systemd: {error}", FAILED) from None
             where = ", ".join(endpoint((host, config.bind_port)) for host in config.bind_addr)
             why = os.strerror(error.errno).lower() if error.errno else str(error)
-            raise Failure(f"cannot listen on {where}: {why}; choose another address with --bind", FAILED) from None
+            text = f"cannot listen on {where}: {why}; choose another address with {self._bind_option}"
+            raise Failure(text, FAILED) from None
         except GossipError as error:
             raise Failure(str(error), FAILED) from None
 
