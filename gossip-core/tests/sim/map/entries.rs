@@ -235,3 +235,17 @@ fn a_node_of_another_cluster_at_a_members_address_gets_no_entries() {
         assert!(map(world, other).is_empty() && world.machine(other).stats().map_invalid >= 2);
     });
 }
+
+#[test]
+fn own_entries_return_however_long_their_member_had_left() {
+    for_each_seed(1, |world| {
+        let nodes = pool(world, 2, &PoolConfig { reconnect_timeout: SECOND * 60, ..config() });
+        world.put(nodes[1], "web", b"up", OWN).unwrap();
+        world.leave(nodes[1]);
+        world.run_for(SECOND * 70);
+
+        world.join(nodes[1], nodes[0]);
+
+        world.run_until(SECOND * 3, |world| nodes.iter().all(|&node| owners(world, node, "web") == 1));
+    });
+}

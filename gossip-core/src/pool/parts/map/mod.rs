@@ -124,7 +124,7 @@ impl SharedMap {
     pub(crate) fn new(context: &Context) -> Self {
         let pace = Pace::new(&context.config, context.now());
         Self {
-            table: MapTable::new(&context.config),
+            table: MapTable::new(&context.config, (context.swim.name().clone(), context.swim.start())),
             totals: Totals::new(pace.period()),
             loading: Loading::default(),
             outbox: VecDeque::new(),

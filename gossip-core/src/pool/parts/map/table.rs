@@ -47,8 +47,10 @@ pub(super) struct MapTable {
     /// The sum of the sums of all buckets.
     total: u64,
     owners: BTreeMap<OwnerId, OwnEntries>,
-    /// The owners that aren't live members, and since when.
+    /// The owners that aren't live members, and since when. After a leave, this node has the time [`Time::FAR`]: it
+    /// never drops its own entries, because it must send them again if it returns.
     hidden: BTreeSet<(Time, OwnerId)>,
+    this_node: OwnerId,
     /// When entries age next. The start number distinguishes own entries of the same id.
     deadlines: BTreeSet<(Time, u64, MapEntry)>,
     view: MapView,
@@ -83,12 +85,13 @@ pub(super) enum EntryFate {
 }
 
 impl MapTable {
-    pub(super) fn new(config: &PoolConfig) -> Self {
+    pub(super) fn new(config: &PoolConfig, this_node: OwnerId) -> Self {
         Self {
             buckets: vec![MapBucket::default(); BUCKETS],
             total: 0,
             owners: BTreeMap::new(),
             hidden: BTreeSet::new(),
+            this_node,
             deadlines: BTreeSet::new(),
             view: MapView::default(),
             changes: Vec::new(),
@@ -206,7 +209,10 @@ impl MapTable {
     fn make_room(&mut self, growth: usize, new: &EntryFields<'_>) -> bool {
         while self.held + growth > self.limit.saturating_mul(2) {
             let spared = owner_of(new);
-            let oldest = self.hidden.iter().find(|(_, owner)| Some(owner) != spared.as_ref());
+            let oldest = self
+                .hidden
+                .iter()
+                .find(|(since, owner)| *since != Time::FAR && Some(owner) != spared.as_ref());
             let Some(entry) = oldest.and_then(|(_, owner)| self.first_of(owner)) else { return false };
             self.replace(Some(entry), None);
         }
@@ -247,13 +253,14 @@ impl MapTable {
         wrong.sort();
         for (hidden_since, owner) in wrong {
             let Some(own) = self.owners.get_mut(&owner) else { continue };
-            own.hidden_since = hidden_since.xor(Some(now));
+            let from = if owner == self.this_node { Time::FAR } else { now };
+            own.hidden_since = hidden_since.xor(Some(from));
             let entries: Vec<_> = own.entries.iter().cloned().collect();
             if let Some(since) = hidden_since {
                 self.hidden.remove(&(since, owner));
                 entries.into_iter().for_each(|entry| self.replace_in_bucket(None, Some(entry)));
             } else {
-                self.hidden.insert((now, owner));
+                self.hidden.insert((from, owner));
                 entries.into_iter().for_each(|entry| self.replace_in_bucket(Some(entry), None));
             }
         }
