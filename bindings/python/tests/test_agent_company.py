@@ -141,8 +141,8 @@ def test_doctor_without_an_agent(tmp_path: Path, make_node: MakeNode) -> None:
         closed = run_here(tmp_path, "doctor", f"127.0.0.1:{free.getsockname()[1]}", "--as", "1")
     assert closed.returncode == 1 and "not_listening: " in closed.stdout
     for arguments, text in (
-        (["--as", "x"], "must begin with an id"),
-        (["--as", "1,labl=x"], "did you mean 'label'?"),
+        (["--as", "x"], "--as is 'x', must begin with an id"),
+        (["--as", "1,labl=x"], "--as '1,labl=x' has no setting 'labl'; did you mean 'label'?"),
         (["--as", "1", "--agent", "127.0.0.1:1"], "cannot be combined with --as"),
     ):
         done = run_here(tmp_path, "doctor", address, *arguments)

@@ -112,7 +112,7 @@ def load(arguments: argparse.Namespace, environ: Mapping[str, str]) -> Settings:
     agent = _agent(table.get("agent", {}), path)
 
     _flags_of_node(node, arguments, environ)
-    _put_pools(pools, [_pool_flag(text) for text in arguments.pool], arguments, environ)
+    _put_pools(pools, [_pool_flag(text, "--pool") for text in arguments.pool], arguments, environ)
     for name in ("http", "control", "log_level"):
         if value := given(getattr(arguments, name), f"GOSSIP_{name.upper()}", environ):
             agent[name] = value
@@ -122,10 +122,10 @@ def load(arguments: argparse.Namespace, environ: Mapping[str, str]) -> Settings:
 
 
 def one_pool(text: str, key_file: str | None, environ: Mapping[str, str]) -> PoolConfig:
-    """A pool without seeds, from a `--pool` argument and the agent's usual sources of keys."""
+    """A pool without seeds, from an `--as` argument and the agent's usual sources of keys."""
     pools: dict[int, dict[str, Any]] = {}
     arguments = argparse.Namespace(key_file=key_file, seed=[], meta=None)
-    _put_pools(pools, [_pool_flag(text)], arguments, {key: environ[key] for key in KEYS_IN if key in environ})
+    _put_pools(pools, [_pool_flag(text, "--as")], arguments, {key: environ[key] for key in KEYS_IN if key in environ})
     [values] = pools.values()
     return _pool(values).replace(seeds=())
 
@@ -302,28 +302,28 @@ def _host_port(text: str, what: str) -> tuple[str, int | None]:
     return host, int(port) if colon else None
 
 
-def _pool_flag(text: str) -> dict[str, Any]:
+def _pool_flag(text: str, flag: str) -> dict[str, Any]:
     """Parses `ID,KEY=VALUE,...`. `seed` and other list settings can be repeated."""
     id, *parts = text.split(",")
     if not (id.isascii() and id.isdigit()):
-        raise Failure(f"--pool is {text!r}, must begin with an id from 0 to 255", USAGE)
+        raise Failure(f"{flag} is {text!r}, must begin with an id from 0 to 255", USAGE)
     values: dict[str, Any] = {"id": int(id)}
     for part in parts:
         name, equals, value = part.partition("=")
         if not equals:
-            raise Failure(f"--pool {text!r} has {part!r}, must be KEY=VALUE", USAGE)
+            raise Failure(f"{flag} {text!r} has {part!r}, must be KEY=VALUE", USAGE)
         if name == "seed":
             values.setdefault("seeds", []).append(value)
         elif name in ("preset", "key_file"):
             if not value.strip():
-                raise _blank(name, f"--pool {text!r}")
+                raise _blank(name, f"{flag} {text!r}")
             values[name] = value.strip()
         elif name not in KEYS_OF_POOLS:
-            raise _unknown(name, [*KEYS_OF_POOLS, "seed", "preset", "key_file"], f"--pool {text!r}")
+            raise _unknown(name, [*KEYS_OF_POOLS, "seed", "preset", "key_file"], f"{flag} {text!r}")
         elif KEYS_OF_POOLS[name].kind == "list":
-            values.setdefault(name, []).extend(_text(KEYS_OF_POOLS[name], value, f"--pool {text!r}"))
+            values.setdefault(name, []).extend(_text(KEYS_OF_POOLS[name], value, f"{flag} {text!r}"))
         else:
-            values[name] = _text(KEYS_OF_POOLS[name], value, f"--pool {text!r}")
+            values[name] = _text(KEYS_OF_POOLS[name], value, f"{flag} {text!r}")
     return values
 
 
