@@ -438,6 +438,11 @@ def test_who_may_read(read: str, request_: Request, code: int | None) -> None:
         assert caught.value.status == code
 
 
+def test_the_refusal_is_true_for_a_client_at_another_address_of_this_machine() -> None:
+    with pytest.raises(HttpError, match="through loopback"):
+        Access("local").check_read(request("203.0.113.5", "203.0.113.5:7946"))
+
+
 @pytest.mark.parametrize(
     ("access", "authorization", "code"),
     [

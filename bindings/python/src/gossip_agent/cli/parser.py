@@ -143,7 +143,7 @@ def _add_agent(commands: Any) -> None:
         "--http",
         type=str.lower,
         choices=ACCESS,
-        help="who may read the dashboard on the gossip port (default: local, only this machine)",
+        help="who may read the dashboard on the gossip port (default: local, only through loopback)",
     )
     shown.add_argument("--token-file", metavar="FILE", help="token that allows reading and commands over HTTP")
     shown.add_argument("--read-token-file", metavar="FILE", help="token that allows only reading over HTTP")

@@ -68,8 +68,11 @@ class Access:
         if self.trusted or self.read == "open" or _carries(request, self.token, self.read_token, basic=True):
             return
         if self.read == "local":
+            # The machine's other addresses don't count: a container's port forwarder may connect from them.
             if not _is_loopback(request.peer):
-                raise HttpError(403, "only clients on the agent's machine may read; see gossip agent --http")
+                raise HttpError(
+                    403, "reading without a token is allowed only through loopback; see gossip agent --http"
+                )
             # Prevents DNS rebinding.
             if not _is_own_name(request.headers.get("host", "")):
                 raise HttpError(421, "use an IP address or localhost in the URL")
