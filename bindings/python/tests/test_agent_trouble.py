@@ -202,7 +202,7 @@ def responding(field: str, body: str) -> Iterator[Agent]:
     def respond() -> None:
         with server.accept()[0] as connection:
             connection.recv(65536)
-            connection.sendall(f"HTTP/1.1 200 OK\r\n{field}\r\nConnection: close\r\n\r\n{body}".encode())
+            connection.sendall(f"HTTP/1.1 200 OK\r\n{field}\r\nConnection: close\r\n\r\n{body}".encode("latin-1"))
             # Closing with an unread request body would reset the connection.
             connection.shutdown(socket.SHUT_WR)
             cli.drain(connection)
@@ -214,19 +214,34 @@ def responding(field: str, body: str) -> Iterator[Agent]:
 
 def test_responses_that_end_early_or_come_from_another_server() -> None:
     # The agent disconnects a slow reader at any byte; `gossip watch` then reconnects.
-    with responding("Content-Type: text/event-stream", 'data: {"event":"join"}\n\ndata: {"eve') as client:
-        assert list(client.events()) == [{"event": "join"}]
+    body = 'data: {"pools":[]}\n\ndata: {"event":"join"}\n\ndata: {"eve'
+    with responding("Content-Type: text/event-stream", body) as client:
+        assert list(client.events()) == [{"event": "snapshot", "pools": []}, {"event": "join"}]
     with responding("Content-Type: text/html", "<p>") as client, pytest.raises(Failure, match="not a gossip agent"):
         list(client.events())
     with responding("Content-Length: 100", "x 1\n") as client, pytest.raises(Failure, match="incomplete"):
         client.get("/metrics")
 
 
-@pytest.mark.parametrize("words", [["members"], ["map"], ["ping", "b"], ["leave"]], ids=" ".join)
-def test_json_from_another_server_is_not_mistaken_for_a_result(tmp_path: Path, words: list[str]) -> None:
-    with responding("Content-Type: application/json", '{"status":"ok"}') as client:
-        done = cli.run_here(tmp_path, *words, "--agent", client.where)
+@pytest.mark.parametrize(
+    ("command", "kind", "body"),
+    [
+        *((command, "application/json", '{"status":"ok"}') for command in ("members", "map", "ping b", "leave")),
+        ("watch", "text/event-stream", 'data: {"status":"ok"}\n\n'),
+        ("metrics", "text/html", "<p>caf\xe9"),
+    ],
+)
+def test_another_server_is_not_mistaken_for_an_agent(tmp_path: Path, command: str, kind: str, body: str) -> None:
+    with responding(f"Content-Type: {kind}", body) as client:
+        done = cli.run_here(tmp_path, *command.split(), "--agent", client.where)
     assert (done.returncode, done.stdout) == (3, "") and "not a gossip agent" in done.stderr
+
+
+def test_a_pattern_that_cannot_be_compiled_is_a_usage_error(agent: StartAgent) -> None:
+    a = agent("a")
+    for pattern in ("(", "a{99999999999}"):
+        done = a.tell("members", "--name", pattern)
+        assert done.returncode == 2 and "not a regular expression" in done.stderr
 
 
 def test_a_space_in_the_address_of_the_agent_is_a_usage_error(agent: StartAgent) -> None:

@@ -73,6 +73,13 @@ class Agent:
         """The body of a GET request."""
         return self._read(self._request("GET", path))
 
+    def metrics(self) -> str:
+        """The metrics in the Prometheus text format."""
+        try:
+            return self.get("/metrics").decode()
+        except UnicodeDecodeError:
+            raise self._not_an_agent() from None
+
     def members(self) -> dict[str, Any]:
         """A snapshot of the agent's state."""
         return self._object(self.get("/members.json"), "pools")
@@ -94,13 +101,15 @@ class Agent:
         with response:
             if response.headers.get_content_type() != "text/event-stream":
                 raise self._not_an_agent()
+            field = "pools"
             try:
                 while line := response.readline(LIMIT):
                     if len(line) < LIMIT and not line.endswith(b"\n"):
                         # The connection was closed in the middle of an event.
                         return
                     if line.startswith(b"data: "):
-                        yield {"event": "snapshot", **self._object(line[6:])}
+                        yield {"event": "snapshot", **self._object(line[6:], field)}
+                        field = "event"
             except (OSError, http.client.HTTPException):
                 return
 

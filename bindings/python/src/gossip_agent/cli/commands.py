@@ -61,7 +61,7 @@ def select(snapshot: dict[str, Any], arguments: argparse.Namespace, states: Sequ
     """The members of a snapshot that match, each with the id of its pool."""
     try:
         pattern = re.compile(arguments.name or "")
-    except re.error as error:
+    except (re.error, OverflowError) as error:
         raise Failure(f"--name is {arguments.name!r}, which is not a regular expression: {error}", USAGE) from None
     return [
         {"pool": pool["id"], **member}
@@ -166,7 +166,7 @@ def leave(arguments: argparse.Namespace) -> int:
 
 def metrics(arguments: argparse.Namespace) -> int:
     """`gossip metrics`"""
-    sys.stdout.write(_agent(arguments).get("/metrics").decode())
+    sys.stdout.write(_agent(arguments).metrics())
     return DONE
 
 
