@@ -16,6 +16,7 @@
 //! [`datagrams`], [`defer_accept`], [`was_deferred`] and the [stack](stack_size) of threads are here because they need
 //! unsafe code, too, which the core forbids.
 
+mod children;
 pub mod datagrams;
 mod gate;
 mod identity;
@@ -36,6 +37,7 @@ use std::sync;
 use std::sync::Once;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
+pub use children::await_children;
 pub use identity::SocketId;
 pub use option::{defer_accept, prefer_stable_source, was_deferred};
 pub use own::Own;
@@ -110,6 +112,7 @@ fn watch_forks() {
 
 extern "C" fn before() {
     pause::fork_begins();
+    children::expect();
 }
 
 extern "C" fn after() {
@@ -122,4 +125,5 @@ extern "C" fn in_child() {
     if table::close_all() {
         parent::may_end();
     }
+    children::report_closed();
 }

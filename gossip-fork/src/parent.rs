@@ -29,7 +29,7 @@ pub fn await_parent() -> bool {
 }
 
 /// The system's monotonic clock. A forked child may read it.
-fn now_ms() -> u64 {
+pub(crate) fn now_ms() -> u64 {
     let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: the pointer is valid, and the clock exists on every system that has this call.
     unsafe { libc::clock_gettime(libc::CLOCK_MONOTONIC, &raw mut now) };

@@ -3,6 +3,7 @@
  *
  * how the child comes about      what is shown by
  * fork, of a busy node           a_child_holds_nothing_of_the_library
+ * fork, and the child runs late  a_shutdown_waits_until_a_slow_child_has_closed_the_port
  * fork, in a callback            a_child_of_a_callback_has_a_node_of_its_own
  * fork, while others connect     children_of_a_busy_node_hold_nothing_either
  * vfork, posix_spawn, system     programs_are_started_as_ever
@@ -12,6 +13,7 @@
 
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdatomic.h>
@@ -146,6 +148,33 @@ static void a_child_holds_nothing_of_the_library(void)
     close(own[0]);
     close(own[1]);
     CHECK(look(after) == host - 4);
+}
+
+static int children_are_slow;
+
+/* Runs before the library's handler, and stands for a busy scheduler. */
+static void delay_child(void)
+{
+    if (children_are_slow)
+        usleep(100 * 1000);
+}
+
+static void a_shutdown_waits_until_a_slow_child_has_closed_the_port(void)
+{
+    gossip_t *node = open_node("node"), *again;
+    const uint16_t port = port_of(node);
+
+    OK(gossip_start(node, &err));
+    children_are_slow = 1;
+    const pid_t child = fork();
+    if (child == 0)
+        _exit(0);
+    children_are_slow = 0;
+    OK(gossip_shutdown(node, PATIENCE_MS, &err));
+    EXPECT(GOSSIP_OK, open_at(port, &again));
+    ends_well(child);
+    gossip_free(again);
+    gossip_free(node);
 }
 
 static atomic_int forked_in_callback;
@@ -291,8 +320,10 @@ static void a_child_takes_the_port_over(void)
 
 int main(void)
 {
+    CHECK(pthread_atfork(NULL, NULL, delay_child) == 0);
     start_watchdog();
     a_child_holds_nothing_of_the_library();
+    a_shutdown_waits_until_a_slow_child_has_closed_the_port();
     programs_are_started_as_ever();
     a_child_takes_the_port_over();
     children_of_a_busy_node_hold_nothing_either();

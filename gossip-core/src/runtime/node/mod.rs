@@ -22,7 +22,7 @@ use std::thread;
 use std::time::Duration;
 
 use crossbeam_channel::bounded;
-use gossip_fork::with_stack;
+use gossip_fork::{await_children, with_stack};
 use rustix::process::{Resource, getrlimit};
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::Semaphore;
@@ -425,6 +425,7 @@ impl SharedNode {
             end(runtime, self.clock.until(deadline).max(GRACE));
         }
         self.port.wait_closed(GRACE);
+        await_children(self.clock.until(deadline).max(GRACE));
         if self.log.is_open() {
             self.log.scope.enter(|| info!("node shut down"));
         }
