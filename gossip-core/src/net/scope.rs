@@ -8,12 +8,13 @@ use std::cell::Cell;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, Poll};
 
 use arc_swap::ArcSwapOption;
 use pin_project_lite::pin_project;
 use tracing::subscriber::NoSubscriber;
-use tracing::{Dispatch, Span, dispatcher, error_span};
+use tracing::{Dispatch, Span, callsite, dispatcher, error_span};
 
 use crate::base::ids::PoolId;
 use crate::base::name::NodeName;
@@ -26,6 +27,33 @@ thread_local! {
 /// The pool of the scope that the calling thread is in; known only while the node has a sink.
 pub fn current_pool() -> Option<PoolId> {
     POOL.get()
+}
+
+/// Whether the program has set a `log` logger.
+pub fn has_logger() -> bool {
+    log::max_level() != log::LevelFilter::Off
+}
+
+/// Whether `tracing` itself passes records to a `log` logger. With its feature `log` it does, until any subscriber has
+/// been used in the process. `tracing::enabled!` ignores that.
+pub fn tracing_feeds_logger() -> bool {
+    has_logger() && tracing::if_log_enabled! { tracing::Level::ERROR, { true } else { false } }
+}
+
+/// Whether records would be lost without a fallback.
+fn needs_fallback() -> bool {
+    static LOGGER_LEVEL: AtomicUsize = AtomicUsize::new(log::LevelFilter::Off as usize);
+
+    if tracing_feeds_logger() || !dispatcher::get_default(Dispatch::is::<NoSubscriber>) {
+        return false;
+    }
+    // The fallback follows the logger's level, and `tracing` caches what it wants.
+    let level = log::max_level() as usize;
+    if LOGGER_LEVEL.load(Relaxed) != level {
+        callsite::rebuild_interest_cache();
+        LOGGER_LEVEL.store(level, Relaxed);
+    }
+    true
 }
 
 /// The log of a node or pool. Clones share the sink.
@@ -71,7 +99,7 @@ impl Scope {
         let _span = self.span.enter();
         let Some(sink) = self.sink.load_full() else { return action() };
         let _outer = Outer(POOL.replace(self.pool));
-        if sink.is_fallback && !dispatcher::get_default(Dispatch::is::<NoSubscriber>) {
+        if sink.is_fallback && !needs_fallback() {
             return action();
         }
         dispatcher::with_default(&sink.dispatch, action)

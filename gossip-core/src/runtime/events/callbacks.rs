@@ -25,6 +25,7 @@ use crate::base::ids::AskId;
 use crate::base::limit::Limiter;
 use crate::base::time::Time;
 use crate::net::queue::QueueStats;
+use crate::net::scope::tracing_feeds_logger;
 use crate::pool::api::action::kinds::EventKinds;
 use crate::pool::api::action::{Notice, Question};
 use crate::pool::exchange::Refusal;
@@ -335,7 +336,8 @@ impl Callbacks {
 
     /// If a warning for `reason` is due, returns how many were suppressed since the last one.
     fn may_warn(&self, now: Time, reason: &'static str) -> Option<u64> {
-        enabled!(target: LOG, Level::WARN).then(|| self.limiter.lock().pass(now, reason)).flatten()
+        let is_wanted = enabled!(target: LOG, Level::WARN) || tracing_feeds_logger();
+        is_wanted.then(|| self.limiter.lock().pass(now, reason)).flatten()
     }
 
     /// Logs that a callback has panicked, or has failed in another language.
@@ -348,7 +350,7 @@ impl Callbacks {
             }
             return;
         };
-        if enabled!(target: LOG, Level::ERROR) {
+        if enabled!(target: LOG, Level::ERROR) || tracing_feeds_logger() {
             // Not in the `if`, which would hold the lock while it is logged.
             let passed = self.limiter.lock().pass(now, "callback failed");
             passed.into_iter().for_each(|suppressed| error!(target: LOG, why, suppressed, "callback failed"));

@@ -176,8 +176,9 @@ impl Gossip {
 
     /// Sends the node's log records up to `level` to `sink`. You can change both at any time.
     ///
-    /// Without a sink, records go to the program's `tracing` subscriber. Until there is one, warnings and errors go to
-    /// stderr, unless a `log` logger was set before the start; `set_log(LogLevel::Off, None)` turns that off.
+    /// Without a sink, records go to the program's `tracing` subscriber, or else to its `log` logger. Until there is
+    /// one, warnings and errors go to stderr; `set_log(LogLevel::Off, None)` turns that off. Set a logger before the
+    /// start if you rely on the feature `log` of `tracing`: a node that uses stderr disables it in the whole process.
     ///
     /// The sink runs on its own thread with no lock held, and may call any function except a
     /// [`shutdown`](Self::shutdown) that would wait for it. It doesn't receive records from its own thread. Up to 1024

@@ -1,4 +1,4 @@
-//! A node's log sink, and the fallback to stderr.
+//! A node's log sink, and the fallback to a `log` logger or stderr.
 //!
 //! ```text
 //!   any task or call --tracing--> Collector --> queue, bounded --> thread "gossip-log" --> sink
@@ -26,7 +26,7 @@ use tracing::{Dispatch, Event, Metadata, Subscriber, callsite, dispatcher, span}
 use crate::base::lock::lock;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::net::scope::{Scope, current_pool};
+use crate::net::scope::{Scope, current_pool, has_logger};
 use crate::net::stats::Counter;
 use crate::runtime::clock::Clock;
 use crate::runtime::error::Error;
@@ -75,8 +75,8 @@ pub type LogSink = Arc<dyn Fn(&Record) + Send + Sync>;
 /// Carries records from the threads that log to the sink.
 struct Outlet {
     place: CallbackSite,
-    /// Writes records to stderr at once, instead of queueing them for a sink.
-    is_stderr: bool,
+    /// Writes records to the `log` logger or stderr at once, instead of queueing them for a sink.
+    is_fallback: bool,
     /// A `LogLevel`.
     level: AtomicU8,
     state: Mutex<LogState>,
@@ -215,7 +215,7 @@ impl Outlet {
     fn new(node: u64) -> Self {
         Self {
             place: CallbackSite { node, pool: None },
-            is_stderr: false,
+            is_fallback: false,
             level: AtomicU8::new(LogLevel::Off as u8),
             state: Mutex::default(),
             changed: Condvar::new(),
@@ -273,8 +273,8 @@ impl Outlet {
     }
 
     fn push(&self, record: Record) {
-        if self.is_stderr {
-            return write_to_stderr(&record.to_string());
+        if self.is_fallback {
+            return if has_logger() { record.pass_to_logger() } else { write_to_stderr(&record.to_string()) };
         }
         let mut state = lock(&self.state);
         // The level may have changed since it was checked.
@@ -304,11 +304,16 @@ impl Outlet {
     }
 
     fn admits(&self, level: LogLevel) -> bool {
-        level as u8 <= self.level.load(Relaxed)
+        level as u8 <= self.level()
+    }
+
+    /// A `LogLevel`. `log` numbers its levels in the same way.
+    fn level(&self) -> u8 {
+        if self.is_fallback && has_logger() { log::max_level() as u8 } else { self.level.load(Relaxed) }
     }
 }
 
-/// Where a node without a sink logs: to stderr, unless the program has set up logging of its own.
+/// Where a node without a sink logs if the program has no subscriber: to its `log` logger, or else to stderr.
 fn fallback(level: LogLevel) -> Option<Dispatch> {
     static ERRORS: LazyLock<Dispatch> = LazyLock::new(|| to_stderr(LogLevel::Error));
     static WARNINGS: LazyLock<Dispatch> = LazyLock::new(|| to_stderr(LogLevel::Warn));
@@ -318,15 +323,13 @@ fn fallback(level: LogLevel) -> Option<Dispatch> {
         LogLevel::Error => &ERRORS,
         _ => &WARNINGS,
     };
-    // `tracing` stops forwarding to a `log` logger, in the whole process, once any subscriber has been used.
-    let has_logger = log::max_level() != log::LevelFilter::Off;
-    (!has_logger && has_stderr() && dispatcher::get_default(Dispatch::is::<NoSubscriber>))
+    ((has_logger() || has_stderr()) && dispatcher::get_default(Dispatch::is::<NoSubscriber>))
         .then(|| Dispatch::clone(stderr))
 }
 
 fn to_stderr(level: LogLevel) -> Dispatch {
     let level = AtomicU8::new(level as u8);
-    collect_into(&Arc::new(Outlet { is_stderr: true, level, ..Outlet::new(u64::MAX) }))
+    collect_into(&Arc::new(Outlet { is_fallback: true, level, ..Outlet::new(u64::MAX) }))
 }
 
 /// False if a daemon has closed stderr, or has visibly reused its number for a file or connection of its own.
@@ -375,7 +378,7 @@ impl Subscriber for Collector {
 
     fn max_level_hint(&self) -> Option<LevelFilter> {
         // `tracing` numbers its levels in the same way.
-        self.0.level.load(Relaxed).to_string().parse().ok()
+        self.0.level().to_string().parse().ok()
     }
 
     fn event(&self, event: &Event<'_>) {

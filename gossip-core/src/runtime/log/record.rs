@@ -112,6 +112,30 @@ impl Record {
         record
     }
 
+    /// Passes the record to the program's `log` logger.
+    pub(super) fn pass_to_logger(&self) {
+        let level = match self.level {
+            LogLevel::Off | LogLevel::Error => log::Level::Error,
+            LogLevel::Warn => log::Level::Warn,
+            LogLevel::Info => log::Level::Info,
+            LogLevel::Debug => log::Level::Debug,
+            LogLevel::Trace => log::Level::Trace,
+        };
+        log::log!(target: self.target, level, "{}", fmt::from_fn(|f| self.write_text(f)));
+    }
+
+    /// Writes the message, pool and fields.
+    fn write_text(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)?;
+        if let Some(pool) = self.pool {
+            write!(f, " pool={pool}")?;
+        }
+        if !self.fields.is_empty() {
+            write!(f, " {}", self.fields)?;
+        }
+        Ok(())
+    }
+
     fn add(&mut self, name: &str, value: &str) {
         match name {
             "message" => value.clone_into(&mut self.message),
@@ -132,14 +156,8 @@ impl Record {
 
 impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:5} {}: {}", self.level, self.target, self.message)?;
-        if let Some(pool) = self.pool {
-            write!(f, " pool={pool}")?;
-        }
-        if !self.fields.is_empty() {
-            write!(f, " {}", self.fields)?;
-        }
-        Ok(())
+        write!(f, "{:5} {}: ", self.level, self.target)?;
+        self.write_text(f)
     }
 }
 
