@@ -221,6 +221,28 @@ fn lost_broadcasts_are_reported_after_a_long_isolation() {
 }
 
 #[test]
+fn a_loss_soon_after_a_repair_is_reported_although_no_broadcast_follows() {
+    for_each_seed(2, |world| {
+        let nodes = pool(world, 3, 0.0, &PoolConfig::lan(1));
+        world.broadcast(nodes[0], b"first").unwrap();
+        for missed in ["repaired", "lost"] {
+            world.run_for(10 * SECOND);
+            let guard = world.isolate(nodes[0]);
+            world.broadcast(nodes[0], missed.as_bytes()).unwrap();
+            drop(guard);
+            world.broadcast(nodes[0], b"next").unwrap();
+        }
+        world.crash(nodes[0]);
+
+        world.run_for(3 * MINUTE);
+
+        let app = world.app(nodes[1]);
+        assert!(app.got(b"repaired") && !app.got(b"lost") && app.messages.len() == 4);
+        assert_eq!(app.broadcasts_lost.len(), 1);
+    });
+}
+
+#[test]
 fn of_one_name_only_the_latest_reaches_a_member_that_was_away() {
     for_each_seed(2, |world| {
         let nodes = pool(world, 6, 0.0, &PoolConfig::lan(1));
@@ -263,6 +285,22 @@ fn a_newcomer_gets_nothing_from_before_its_time_and_all_from_then_on() {
         world.run_until(5 * SECOND, |world| {
             all_got(world, &all, nodes[0], b"after") && all_got(world, &all, late, b"hello")
         });
+    });
+}
+
+#[test]
+fn after_a_join_of_its_own_address_a_newcomer_gets_nothing_from_before_its_time_either() {
+    for_each_seed(2, |world| {
+        let nodes = pool(world, 2, 0.0, &PoolConfig::lan(1));
+        let late = world.spawn(1, &PoolConfig::lan(1))[0];
+        world.join(late, late);
+        world.run_for(SECOND);
+        world.broadcast(nodes[0], b"before").unwrap();
+        world.run_for(SECOND);
+
+        world.join(late, nodes[0]);
+
+        expect_only_what_comes_after(world, &nodes, late, late);
     });
 }
 
@@ -396,6 +434,7 @@ fn a_member_that_has_left_and_joins_again_gets_nothing_of_the_time_between() {
 fn a_node_that_has_left_gets_no_broadcast_until_it_joins_again() {
     for_each_seed(5, |world| {
         let nodes = pool(world, 5, 0.0, &PoolConfig::lan(1));
+        world.broadcast(nodes[1], b"first").unwrap();
         world.leave(nodes[4]);
         world.run_for(5 * SECOND);
         world.broadcast(nodes[1], b"before").unwrap();
@@ -405,6 +444,7 @@ fn a_node_that_has_left_gets_no_broadcast_until_it_joins_again() {
         world.join(nodes[4], nodes[0]);
 
         expect_only_what_comes_after(world, &nodes[..4], nodes[4], nodes[4]);
+        world.run_for(5 * SECOND);
         assert_eq!(world.app(nodes[4]).broadcasts_lost, []);
     });
 }

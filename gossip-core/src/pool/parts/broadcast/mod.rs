@@ -115,6 +115,10 @@ impl Broadcast {
         !self.plain.is_empty() || self.store.has_news()
     }
 
+    pub(crate) fn has_plain(&self) -> bool {
+        !self.plain.is_empty()
+    }
+
     pub(crate) fn waiting(&self) -> usize {
         self.plain.len() + self.pending.len()
     }
@@ -138,6 +142,7 @@ impl Broadcast {
     /// This node has left, and joins again as a newcomer.
     pub(crate) fn on_rejoin(&mut self, now: Time) {
         (self.is_newcomer, self.member_since, self.isolated_since) = (true, now, None);
+        self.seen.forget_gaps();
     }
 
     /// This node had no input for so long. Probes leave no long gaps, so the process was suspended.

@@ -238,12 +238,13 @@ impl Broadcast {
         to: SocketAddr,
         body: &Body,
     ) {
-        let has_entries = match body {
+        let is_due = match body {
             Body::Gossip => self.store.has_news(),
-            Body::Ping { .. } => self.store.len() > 0,
+            // Even if nothing is stored, a loss may be waiting to be reported.
+            Body::Ping { .. } => true,
             _ => false,
         };
-        if !has_entries {
+        if !is_due {
             return;
         }
         // Even if no member understands digests: otherwise a message that is never listed would stay new for ever.
@@ -320,6 +321,10 @@ impl Broadcast {
         state: &RemoteState,
         joined: bool,
     ) -> Vec<UserMessage> {
+        // A node that has only reached its own address is still a newcomer.
+        if state.sender().is_some_and(|sender| *sender.name == *context.swim.name().as_bytes()) {
+            return Vec::new();
+        }
         let relay = &state.relay;
         let is_newcomer = std::mem::take(&mut self.is_newcomer) && joined;
         if context.config.broadcast_mode == BroadcastMode::Plain || relay.is_empty() {

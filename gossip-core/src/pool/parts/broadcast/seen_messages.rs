@@ -82,7 +82,7 @@ impl SeenMessages {
         entry.ids().filter(move |id| window.is_none_or(|window| !window.contains(id.sequence)))
     }
 
-    /// Forgets all gaps, because a loss has already been reported.
+    /// Forgets all gaps, because a loss has already been reported, or this node was not a member.
     pub(crate) fn forget_gaps(&mut self) {
         for window in self.windows.values_mut() {
             // The next message shows how many there were.
