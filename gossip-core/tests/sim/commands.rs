@@ -49,10 +49,13 @@ fn the_longest_metadata_and_broadcasts_arrive_without_gossip() {
             assert!(longest > 256, "{longest}");
             world.update(nodes[0], Bytes::from(vec![b'm'; longest]));
             world.broadcast(nodes[1], b"to all").unwrap();
+            let long = vec![b'b'; world.machine(nodes[2]).broadcast_limit()];
+            world.broadcast(nodes[2], &long).unwrap();
 
             world.run_until(20 * SECOND, |world| {
                 nodes.iter().all(|&node| world.belief(node, nodes[0]).unwrap().meta().len() == longest)
                     && [nodes[0], nodes[2]].iter().all(|&node| world.app(node).got(b"to all"))
+                    && nodes[..2].iter().all(|&node| world.app(node).got(&long))
             });
         });
     }

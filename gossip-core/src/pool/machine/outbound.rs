@@ -38,7 +38,12 @@ impl Machine {
                 if let (Some(map), Body::Ping { node, .. }) = (&self.map, &body) {
                     map.add_total(&self.context, packer, node);
                 }
-                self.add_broadcasts(packer, matches!(body, Body::Gossip));
+                let has_added_plain = self.add_broadcasts(packer, matches!(body, Body::Gossip));
+                let replaces_gossip = matches!(body, Body::Ping { .. }) && !self.context.config.gossips();
+                if replaces_gossip && !has_added_plain && self.broadcast.has_plain() {
+                    // The longest broadcasts fit only in a datagram of their own.
+                    self.context.swim.post(to, crc, Body::Gossip);
+                }
             }
             if packer.parts() > 0 {
                 // Responses usually have no checksum, but a damaged update would spread to all members.
@@ -136,8 +141,8 @@ impl Machine {
     /// broadcasts, so that neither can starve the other.
     ///
     /// If there is gossip, the application's broadcasts travel only with it: each round goes to different members,
-    /// whereas acks would go to the same one again.
-    fn add_broadcasts(&mut self, packer: &mut Packer, by_gossip: bool) {
+    /// whereas acks would go to the same one again. Returns whether any of them were added.
+    fn add_broadcasts(&mut self, packer: &mut Packer, by_gossip: bool) -> bool {
         let most = self.context.packet_room().saturating_sub(COMPOUND_OVERHEAD + COMPOUND_PART_OVERHEAD);
         self.context.swim.drop_long_broadcasts(most);
         self.broadcast.drop_long(&mut self.context, most);
@@ -147,7 +152,7 @@ impl Machine {
             limit: self.context.packet_room().saturating_sub(COMPOUND_OVERHEAD + own),
             parts: COMPOUND_PARTS_SAFE - packer.parts(),
         };
-        let user_first = self.packed % 4 == 3;
+        let (user_first, mut has_added_plain) = (self.packed % 4 == 3, false);
         for user in [user_first, !user_first] {
             let before = packer.parts();
             let used = if !user {
@@ -161,6 +166,8 @@ impl Machine {
             };
             room.limit = room.limit.saturating_sub(used);
             room.parts -= packer.parts() - before;
+            has_added_plain |= user && used > 0;
         }
+        has_added_plain
     }
 }
