@@ -445,3 +445,24 @@ fn lossy_networks_heal_too() {
         world.run_until(2 * MINUTE, |world| world.converged());
     });
 }
+
+#[test]
+fn lost_members_expire_even_if_they_are_never_tried() {
+    for_each_seed(1, |world| {
+        let config = PoolConfig {
+            reconnect_interval: Duration::ZERO,
+            reconnect_timeout: MINUTE,
+            ..PoolConfig::lan(1)
+        };
+        let nodes = cluster(world, 4, &config);
+        let lost = |world: &World| world.machine(nodes[0]).stats().members_lost;
+        for count in [1, 2] {
+            world.crash(nodes[count]);
+            world.run_until(MINUTE, |world| lost(world) == count as u64);
+        }
+
+        world.run_for(MINUTE + SECOND);
+
+        assert_eq!(lost(world), 0, "they would block every migration");
+    });
+}

@@ -15,6 +15,7 @@ pub(crate) enum Timer {
     Relay,
     Rejoin,
     RejoinAgain,
+    LostEnd,
     Healed,
     Doctor,
     Migration,

@@ -173,6 +173,7 @@ impl Machine {
                 let targets = self.rejoin.retry(context);
                 self.begin_rejoin(targets);
             }
+            Timer::LostEnd => self.rejoin.expire_lost(context),
             Timer::Healed => self.rejoin.on_healed(context),
             Timer::Map => self.with_map(SharedMap::tick),
             Timer::Doctor => self.doctor.tick(context),

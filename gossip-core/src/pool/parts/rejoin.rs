@@ -369,7 +369,9 @@ impl Rejoin {
             };
             self.lost.insert(member.name().clone(), lost);
             let interval = context.config.reconnect_interval;
-            if context.timers.get(Timer::Rejoin).is_none() && !interval.is_zero() {
+            if interval.is_zero() {
+                self.schedule_expiry(context);
+            } else if context.timers.get(Timer::Rejoin).is_none() {
                 set_turn(context, self.wait(interval));
             }
         }
@@ -476,6 +478,18 @@ impl Rejoin {
         let mut drawn: Vec<_> = lost.values().map(draw).collect();
         drawn.sort_by(|one, other| one.0.total_cmp(&other.0));
         drawn.into_iter().take(count).map(|(_, node)| node).collect()
+    }
+
+    /// Without a `reconnect_interval` there are no turns, so lost members expire by their own timer.
+    pub(crate) fn expire_lost(&mut self, context: &mut Context) {
+        self.forget_lost(context);
+        self.schedule_expiry(context);
+    }
+
+    fn schedule_expiry(&self, context: &mut Context) {
+        if let Some(oldest) = self.lost.values().map(|lost| lost.at).min() {
+            context.timers.set(oldest + context.config.reconnect_timeout, Timer::LostEnd);
+        }
     }
 
     /// Forgets members that were lost too long ago, and those whose address another member has now.
