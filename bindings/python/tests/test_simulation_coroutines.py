@@ -97,7 +97,8 @@ def test_who_is_asked_may_take_a_while() -> None:
     assert b"in time" in states and b"late" not in states
 
 
-def test_what_a_coroutine_raises_comes_out_and_the_rest_goes_on() -> None:
+@pytest.mark.parametrize("kind", [ValueError, pytest.fail.Exception])
+def test_what_a_coroutine_raises_comes_out_and_the_rest_goes_on(kind: type[BaseException]) -> None:
     class Picky(aio.Delegate):
         def __init__(self, node: Node) -> None:
             self.got: list[bytes] = []
@@ -105,7 +106,7 @@ def test_what_a_coroutine_raises_comes_out_and_the_rest_goes_on() -> None:
         async def notify_msg(self, message: gossip.Message) -> None:
             await asyncio.sleep(0.5)
             if message.data == b"bad":
-                raise ValueError("no such thing")
+                raise kind("no such thing")
             self.got.append(message.data)
 
     sim = Simulation(4)
@@ -114,7 +115,7 @@ def test_what_a_coroutine_raises_comes_out_and_the_rest_goes_on() -> None:
         a.send(b, data)
         sim.advance(0.01)
 
-    with pytest.raises(ValueError, match="no such thing") as raised:
+    with pytest.raises(kind, match="no such thing") as raised:
         sim.advance(10)
 
     assert "n001" in str(raised.value.__notes__)
@@ -163,3 +164,22 @@ def test_tasks_are_awaited_in_the_simulation_alone() -> None:
 
     with pytest.raises(RuntimeError, match="use Simulation.wait"):
         asyncio.run(outside())
+
+
+@pytest.mark.parametrize("kept", [False, True])
+def test_the_exception_of_a_task_that_is_never_awaited_comes_out(kept: bool) -> None:
+    tasks: list[asyncio.Task[None]] = []
+
+    async def fail() -> None:
+        await asyncio.sleep(1)
+        raise ZeroDivisionError
+
+    async def main(node: Node) -> None:
+        tasks.append(asyncio.create_task(fail()))
+        node.call_later(2 if kept else 0, tasks.clear)
+
+    with Simulation(4) as sim:
+        sim.spawn(1, LOCAL, main=main)
+        with pytest.raises(ZeroDivisionError):
+            sim.advance(10)
+        assert sim.now == (2 if kept else 1)

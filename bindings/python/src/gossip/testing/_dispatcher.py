@@ -53,7 +53,9 @@ class Dispatcher(HookCaller):
         while lane:
             try:
                 await await_hook(self, lane[0])
-            except Exception as error:
+            except (asyncio.CancelledError, GeneratorExit):
+                raise
+            except BaseException as error:
                 self._loop.call_exception_handler({"exception": error})
                 # The loop stops here, and raises the exception.
                 await asyncio.sleep(0)

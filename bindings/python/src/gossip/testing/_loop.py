@@ -103,6 +103,8 @@ class Loop(asyncio.AbstractEventLoop):
                     handle = self._ready.popleft()
                     if not handle.cancelled():
                         handle._run()
+                    # This may be the last reference to a failed task, which reports its exception when it is freed.
+                    del handle
         finally:
             self._is_running = False
             if self._ready:
@@ -169,6 +171,8 @@ class Loop(asyncio.AbstractEventLoop):
         """Makes the simulation raise the exception, unless the process has crashed."""
         if not self._is_closed:
             self._failure = self._failure or context.get("exception")
+            if not self._is_running:
+                self._clock.due.append(partial(self.execute, "a task", self.run))
 
     def is_running(self) -> bool:
         return asyncio._get_running_loop() is self
