@@ -293,3 +293,33 @@ def test_a_datagram_that_has_to_wait_does_not_stop_the_loop(monkeypatch: pytest.
 
     asyncio.run(main())
     assert answered == [True]
+
+
+def test_hooks_continue_after_one_has_failed_a_test() -> None:
+    received: list[bytes] = []
+
+    class Failing(aio.Delegate):
+        async def notify_join(self, member: gossip.Member) -> None:
+            pytest.fail("this is not an Exception")
+
+        async def notify_msg(self, message: gossip.Message) -> None:
+            received.append(message.data)
+
+    async def main() -> None:
+        async with aio.Gossip(config("a")) as node:
+            pool = node.register_pool(pool_config(), Failing())
+            await pool.send_reliable(node.address, b"later", timeout=DEADLINE)
+            await until(lambda: received)
+            assert pool.stats().callback_errors == 1
+
+    asyncio.run(main())
+
+
+def test_a_pool_that_has_ended_is_not_listed_when_its_id_is_used_again() -> None:
+    async def main() -> None:
+        async with aio.Gossip(config("a")) as node:
+            await node.register_pool(pool_config()).shutdown()
+            node.sync.register_pool(pool_config())
+            assert not node.pools
+
+    asyncio.run(main())

@@ -35,7 +35,10 @@ async def await_hook(caller: HookCaller, call: Call) -> None:
         failure = RuntimeError(f"{hook} was cancelled")
         failure.__cause__ = error
         caller.fail(call, failure)
-    except Exception as error:
+    except (GeneratorExit, KeyboardInterrupt, SystemExit):
+        raise
+    # Not only `Exception`: `pytest.fail`, for example, would silently end the task, and with it all hooks.
+    except BaseException as error:
         caller.fail(call, error)
 
 

@@ -76,7 +76,7 @@ class Gossip(BaseNode, EventSource):
     def pools(self) -> Mapping[int, Pool]:
         """The registered pools by id."""
         here = self._sync.pools
-        return MappingProxyType({id: pool for id, pool in sorted(self._pools.items()) if id in here})
+        return MappingProxyType({id: pool for id, pool in sorted(self._pools.items()) if here.get(id) is pool.sync})
 
     async def start(self) -> Self:
         """Serves the port and starts every registered pool. A second call does nothing."""
