@@ -257,3 +257,27 @@ def test_a_node_has_the_whole_api_of_a_pool() -> None:
         events = a.sync.events(snapshot=False)
         a.sync.shutdown()
         assert list(events) == [gossip.PoolEnded(pool_id=1)] and not a.is_up
+
+
+def test_a_join_by_name_finds_a_node_that_has_moved() -> None:
+    with Simulation(9) as sim:
+        a, b = joined(sim, 2, LOCAL)
+        b.restart(elsewhere=True)
+        assert a.sync.join([b.name]).joined == (b.address,)
+
+
+def test_a_join_with_a_timeout_of_zero_does_nothing() -> None:
+    with Simulation(9) as sim:
+        a, b = sim.spawn(2, LOCAL)
+        a.sync.leave()
+        with pytest.raises(TimeoutError):
+            a.sync.join([b.name], timeout=0)
+        assert a not in a
+
+
+def test_an_infinite_timeout_is_like_none() -> None:
+    with Simulation(9) as sim:
+        a, b = sim.spawn(2, LOCAL)
+        events = a.sync.events(gossip.MemberJoined, snapshot=False)
+        b.sync.join([a.name], timeout=math.inf)
+        assert events.get(math.inf).member.name == b.name

@@ -10,7 +10,7 @@ from .._pool import Pool
 from .._requests import wanted_of
 from .._subscription import Subscription
 from .._types import Buffer
-from ._subscription import PATIENCE
+from ._subscription import PATIENCE, finite
 from ._task import Task
 
 __all__ = ["BlockingPool"]
@@ -63,7 +63,7 @@ class BlockingPool(Pool):
         return subscription
 
     def _wait(self, task: Task[T], timeout: Seconds | None) -> T:
-        clock, patience = self._node._clock, PATIENCE + (limit(timeout) or 0.0)
+        clock, patience = self._node._clock, PATIENCE + (finite(limit(timeout)) or 0.0)
         if not clock.run_until(lambda: task.done, patience):
             raise clock.unreached(f"{task!r} is not done after {patience:g} s")
         return task.result()

@@ -84,6 +84,9 @@ class SimulatedPool(aio.Pool):
     def join(self, seeds: "Iterable[Target]", *, timeout: Seconds | None = None) -> Task[JoinResult]:
         """Joins the pool through nodes, their names or addresses. Fails with `JoinError` if no seed responds."""
         peers, unresolved = self._resolve_all(self._seeds(seeds))
+        if limit(timeout) == 0:
+            self._check_up()
+            return Task(f"join of {self.name}", lambda: True, _time_out)
         if unresolved and not peers:
             raise _join_error(UnresolvedError, unresolved)
         if not peers:
@@ -308,9 +311,12 @@ class SimulatedPool(aio.Pool):
         peers, unresolved = [], {}
         for seed in seeds:
             try:
-                peers.append(self._resolve(seed))
+                name, address = self._resolve(seed)
             except ValueError as error:
                 unresolved[seed] = str(error)
+            else:
+                # As in a real pool, a seed is a host name first. The member of that name may have an old address.
+                peers.append((name, self._peers[seed].address if seed in self._peers else address))
         return peers, unresolved
 
     def _resolve(self, target: Target) -> Peer:
@@ -329,6 +335,10 @@ class SimulatedPool(aio.Pool):
         except ValueError:
             raise ValueError(f"{host!r} must be an IP address, a member or a node of the simulation") from None
         return name_of(name), (host, port)
+
+
+def _time_out() -> NoReturn:
+    raise TimeoutError("timed out")
 
 
 def _join_error(kind: type[JoinError], failed: dict[str, str]) -> JoinError:

@@ -11,13 +11,19 @@ from .._types import Message
 from ..aio._watch import Watch
 from ._clock import Clock
 from ._loop import Loop
+from ._values import LONGEST
 
-__all__ = ["PATIENCE", "BlockingSubscription", "Messages", "Readers"]
+__all__ = ["PATIENCE", "BlockingSubscription", "Messages", "Readers", "finite"]
 
 T = TypeVar("T")
 
 PATIENCE = 600.0
 """Virtual seconds after which a blocking call without a timeout fails the test instead of hanging."""
+
+
+def finite(timeout: float | None) -> float | None:
+    """Returns `None` for a timeout that a simulation can't reach, such as `math.inf`."""
+    return None if timeout is None or timeout > LONGEST - PATIENCE else timeout
 
 
 class BlockingSubscription(Subscription[T]):
@@ -36,6 +42,7 @@ class BlockingSubscription(Subscription[T]):
                     events.append(event)
             return bool(events) or self.ended
 
+        timeout = finite(timeout)
         if self._clock.run_until(is_ready, PATIENCE if timeout is None else timeout):
             return events[0] if events else None
         raise self._clock.unreached(f"no event for {PATIENCE:g} s") if timeout is None else TimeoutError("timed out")
