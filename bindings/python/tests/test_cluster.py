@@ -32,7 +32,7 @@ def test_a_cluster_is_nodes_that_know_each_other() -> None:
 
 
 def test_a_cluster_of_a_configuration() -> None:
-    with cluster(2, gossip.PoolConfig.local(7, keys=[b"k" * 32])) as (a, b):
+    with cluster(2, gossip.PoolConfig.local(7, keys=[b"k" * 32], require_node_names=True)) as (a, b):
         assert len(a.pool(7)) == len(b.pool(7)) == 2
 
 

@@ -7,6 +7,7 @@ from contextlib import AsyncExitStack, ContextDecorator, ExitStack, asynccontext
 from typing import Any, TypeAlias
 
 from .. import aio
+from .._address import joined
 from .._config import Config, PoolConfig
 from .._delegate import Delegate
 from .._node import Gossip
@@ -147,8 +148,9 @@ class Cluster(ContextDecorator):
 def _introduce(nodes: list[Gossip], id: int, timeout: float) -> None:
     """Joins the nodes, and waits until each lists all others."""
     pools = [node.pool(id) for node in nodes]
+    seed = f"{nodes[0].node_name}/{joined(nodes[0].address)}"
     for pool in pools[1:]:
-        pool.join([nodes[0].address], timeout=timeout)
+        pool.join([seed], timeout=timeout)
     wait_until(lambda: all(len(pool) == len(nodes) for pool in pools), timeout)
     counts = [len(pool) for pool in pools]
     if set(counts) != {len(nodes)}:
