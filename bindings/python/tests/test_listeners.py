@@ -150,6 +150,14 @@ def test_a_context_that_can_not_serve_is_an_error(node: gossip.Gossip) -> None:
             listener.accept()
 
 
+@pytest.mark.parametrize("timeout", [None, 0.0, 0.5])
+def test_a_tls_listener_keeps_the_timeout(node: gossip.Gossip, timeout: float | None) -> None:
+    plain = node.listen(0x0101)
+    plain.settimeout(timeout)
+    with plain.wrap_tls(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)) as listener:
+        assert listener.gettimeout() == timeout
+
+
 def test_a_tls_listener_is_not_shared_without_tls(node: gossip.Gossip, certificate: Path) -> None:
     with node.listen(0x0101).wrap_tls(secure(certificate)) as listener, pytest.raises(TypeError, match="each worker"):
         listener.share()

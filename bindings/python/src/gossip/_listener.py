@@ -129,6 +129,7 @@ class TLSListener(Listener):
 
     def __init__(self, listener: Listener, context: "ssl.SSLContext") -> None:
         socket.socket.__init__(self, fileno=listener.detach())
+        self.settimeout(listener.gettimeout())
         # This object takes over the queue and the address. `detach` has closed the old one.
         self.__dict__.update(vars(listener))
         self._context = context
