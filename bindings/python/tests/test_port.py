@@ -413,6 +413,22 @@ class Core:
         self.answered.append(to)
 
 
+@pytest.mark.parametrize(("bound", "host"), [(["::1"], "::1"), (["::1", "127.0.0.1"], "127.0.0.1")])
+def test_a_name_resolves_to_a_family_that_the_node_has(
+    node: gossip.Gossip, monkeypatch: pytest.MonkeyPatch, bound: list[str], host: str
+) -> None:
+    core = Core()
+    found = [(socket.AF_INET6, 0, 0, "", ("::1", 9, 0, 0)), (socket.AF_INET, 0, 0, "", ("127.0.0.1", 9))]
+    with monkeypatch.context() as patched:
+        patched.setattr(socket, "getaddrinfo", lambda *_, **__: found)
+        patched.setattr(gossip.Gossip, "addresses", tuple((ip, 7) for ip in bound))
+        with node.packets() as packets, monkeypatch.context() as inner:
+            inner.setattr(packets, "_source", core)
+            packets.sendto(b"question", "localhost:9")
+
+    assert core.answered == [(host, 9)]
+
+
 @pytest.mark.parametrize("receive", ["get", "recv_many", "recvfrom", "aio recv", "aio recvfrom", "aio sync"])
 def test_who_receives_a_question_can_answer_it(
     node: gossip.Gossip, monkeypatch: pytest.MonkeyPatch, receive: str

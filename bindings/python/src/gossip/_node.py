@@ -176,7 +176,7 @@ class Gossip(BaseNode, EventSource):
         """Returns a socket for the datagrams that aren't gossip."""
         from ._packets import Packets
 
-        return self._track(Packets(self._core.packets(), self.address))
+        return self._track(Packets(self._core.packets(), self.addresses))
 
     def _events(self, hooks: list[str], maxsize: int, snapshot: bool) -> Subscription[Event]:
         return Subscription(self._core.events(maxsize, hooks, snapshot), event)

@@ -23,8 +23,9 @@ class Packets(QueueSocket[tuple[bytes, Any]]):
     It is a `socket.socket`, so it works with `selectors`, `socketserver` and `create_datagram_endpoint(sock=...)`.
     """
 
-    def __init__(self, source: _core.Packets, address: HostPort) -> None:
-        super().__init__(source, address, socket.SOCK_DGRAM)
+    def __init__(self, source: _core.Packets, addresses: tuple[HostPort, ...]) -> None:
+        super().__init__(source, addresses[0], socket.SOCK_DGRAM)
+        self._preferred = socket.AF_INET6 if all(":" in host for host, _ in addresses) else socket.AF_INET
 
     @property
     def dropped(self) -> int:
@@ -76,7 +77,7 @@ class Packets(QueueSocket[tuple[bytes, Any]]):
         *_, target = args
         if isinstance(source := self._source, ClosedSource):
             raise ClosedError("the port is closed")
-        cast(_core.Packets, source).send_to(data, _resolve(_target(target)))
+        cast(_core.Packets, source).send_to(data, _resolve(_target(target), self._preferred))
         return memoryview(data).nbytes
 
     def __iter__(self) -> Iterator[Packet]:
@@ -102,10 +103,10 @@ def _target(target: Any) -> Target:
     return known  # type: ignore[no-any-return]
 
 
-def _resolve(target: Target) -> HostPort:
-    """Returns the IP address and port of a target, preferring IPv4."""
+def _resolve(target: Target, preferred: socket.AddressFamily = socket.AF_INET) -> HostPort:
+    """Returns the IP address and port of a target, if possible of the preferred family."""
     if isinstance(target, Member):
         return target.address
     host, port = split(target)
     found = socket.getaddrinfo(host, port, type=socket.SOCK_DGRAM)
-    return host_port(min(found, key=lambda info: info[0] != socket.AF_INET)[4])
+    return host_port(min(found, key=lambda info: info[0] != preferred)[4])
