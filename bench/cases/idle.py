@@ -11,7 +11,7 @@ POOLS = 256
 
 def idle(table: Table, options: Options) -> None:
     """256 idle pools on one node, LAN preset"""
-    pools, span = options.count(POOLS, 4), options.of(3, 0.5)
+    pools, span = options.count(POOLS, 4), options.of(5, 0.5)
 
     def measure(command: Command) -> Figures:
         return lines([*command, str(pools), str(span)])[0]

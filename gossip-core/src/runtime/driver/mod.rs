@@ -138,7 +138,13 @@ impl Driver {
         let sleep = Sleep::new(shared.site.clock);
         let told = machine.local().map_or(shared.site.identity.addr, |member| member.node.addr);
         let (now, bound) = (shared.site.clock.now(), shared.site.port.local_addrs());
-        let address = OwnAddress::new(now, told, shared.site.chooses_addr, bound);
+        let address = OwnAddress::new(
+            now,
+            told,
+            shared.site.chooses_addr,
+            bound,
+            Arc::clone(&shared.site.latest_check),
+        );
         let labels = shared.config.config().labels();
         let wants = shared.wants();
         Self {
@@ -296,6 +302,7 @@ impl Driver {
         match input {
             Input::Packet(mut packet) => {
                 let (from, at) = (packet.from, packet.received);
+                self.address.on_datagram(packet.asked());
                 self.asked = packet.asked().map(|asked| (from, asked));
                 self.machine.handle_packet(now, Received { from, at, bytes: packet.bytes_mut() });
             }

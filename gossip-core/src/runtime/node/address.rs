@@ -2,8 +2,10 @@
 
 use std::mem;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tracing::{info, warn};
 
 use crate::base::addr::NodeAddr;
@@ -24,6 +26,9 @@ const LOG: &str = "gossip_core::runtime::address";
 /// How often a pool checks that the host still has its address: while it is busy, and while it is idle.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Pools that check an address within this time of each other share the result.
+const SHARED_FOR: Duration = Duration::from_millis(100);
 
 /// How long the source addresses of datagrams are cached. Routes and addresses can change.
 const SOURCE_INTERVAL: Duration = Duration::from_secs(60);
@@ -71,9 +76,25 @@ pub(crate) fn warn_about(addr: NodeAddr, config: &PoolConfig, bound: &[SocketAdd
     }
 }
 
+/// The latest check of an address by any pool of a node. A check takes seven system calls.
+#[derive(Debug, Default)]
+pub(crate) struct LatestCheck(Mutex<Option<(IpAddr, Time, bool)>>);
+
+impl LatestCheck {
+    fn is_here(&self, now: Time, ip: IpAddr) -> bool {
+        let known = self.0.lock().filter(|&(checked, at, _)| checked == ip && now.since(at) < SHARED_FOR);
+        let (.., is_here) = known.unwrap_or_else(|| {
+            let check = (ip, now, is_here(ip));
+            *self.0.lock().insert(check)
+        });
+        is_here
+    }
+}
+
 /// The address of a pool.
 #[derive(Debug)]
 pub(crate) struct OwnAddress {
+    latest: Arc<LatestCheck>,
     advertised: NodeAddr,
     bound: Vec<SocketAddr>,
     is_chosen: bool,
@@ -81,6 +102,8 @@ pub(crate) struct OwnAddress {
     is_provisional: bool,
     /// Whether the host had the address at the last check; `None` if it never had it, as behind NAT.
     is_here: Option<bool>,
+    /// A datagram has arrived at the address since the last check, which saves the next one.
+    is_reached: bool,
     is_loss_logged: bool,
     checked: Time,
     source: Option<AdvertisedSource>,
@@ -88,9 +111,17 @@ pub(crate) struct OwnAddress {
 }
 
 impl OwnAddress {
-    pub(crate) fn new(now: Time, advertised: NodeAddr, is_chosen: bool, bound: &[SocketAddr]) -> Self {
+    pub(crate) fn new(
+        now: Time,
+        advertised: NodeAddr,
+        is_chosen: bool,
+        bound: &[SocketAddr],
+        latest: Arc<LatestCheck>,
+    ) -> Self {
         let ip = advertised.ip.ip();
         Self {
+            latest,
+            is_reached: false,
             advertised,
             bound: bound.to_vec(),
             is_chosen,
@@ -106,6 +137,12 @@ impl OwnAddress {
     /// The source address for a datagram to `to`, if the system would choose a different one.
     pub(crate) fn source(&mut self, to: SocketAddr) -> Option<IpAddr> {
         self.source.as_mut()?.towards(to)
+    }
+
+    /// A datagram has arrived. The port names its destination unless it has only one address.
+    pub(crate) fn on_datagram(&mut self, asked: Option<IpAddr>) {
+        let to = asked.or_else(|| self.bound.first().map(SocketAddr::ip));
+        self.is_reached |= to == Some(self.advertised.ip.ip());
     }
 
     /// Switches to the address that leads to `seeds`, unless the pool already has other members.
@@ -124,10 +161,15 @@ impl OwnAddress {
         }
     }
 
-    /// When the next check is due.
+    /// When the next check is due. Idle pools check at the same times, so that the node wakes once for all of them.
     pub(crate) fn due(&self) -> Time {
-        let waits_for_network = self.is_chosen && self.advertised.ip.ip().is_loopback();
-        self.checked + if waits_for_network { CHECK_INTERVAL } else { IDLE_INTERVAL }
+        let earliest = self.checked + CHECK_INTERVAL;
+        if self.is_chosen && self.advertised.ip.ip().is_loopback() {
+            // The pool waits for a network.
+            return earliest;
+        }
+        let seconds = (earliest.since(Time::ZERO).as_secs() + 1).next_multiple_of(IDLE_INTERVAL.as_secs());
+        Time::ZERO + Duration::from_secs(seconds)
     }
 
     /// Checks that the host still has the address, and otherwise chooses another or warns. Returns false if no check is
@@ -138,7 +180,8 @@ impl OwnAddress {
         }
         self.checked = now;
         let ip = self.advertised.ip.ip();
-        let (was_here, is_here) = (self.is_here, is_here(ip));
+        let (was_here, is_here) =
+            (self.is_here, mem::take(&mut self.is_reached) || self.latest.is_here(now, ip));
         self.is_here = if is_here { Some(true) } else { was_here.map(|_| false) };
         let is_back = is_here && was_here != Some(true);
         if (is_back || now >= self.source_until)
@@ -199,7 +242,7 @@ impl OwnAddress {
         }
         info!(target: LOG, %addr, %was, "advertised address changed");
         warn_about(addr, machine.config(), &self.bound);
-        *self = Self::new(now, addr, self.is_chosen, &self.bound);
+        *self = Self::new(now, addr, self.is_chosen, &self.bound, Arc::clone(&self.latest));
         true
     }
 }
@@ -213,6 +256,41 @@ mod tests {
     fn the_first_check_of_a_pool_that_starts_late_is_not_overdue() {
         let (now, addr) = (Time::ZERO + Duration::from_secs(3600), SocketAddr::from(([127, 0, 0, 1], 7946)));
 
-        assert!(OwnAddress::new(now, addr.into(), false, &[addr]).due() > now);
+        assert!(OwnAddress::new(now, addr.into(), false, &[addr], Arc::default()).due() > now);
+    }
+
+    #[test]
+    fn idle_pools_check_their_address_at_the_same_times() {
+        let addr = SocketAddr::from(([127, 0, 0, 1], 7946));
+        let due = |millis| {
+            let now = Time::ZERO + Duration::from_millis(millis);
+            OwnAddress::new(now, addr.into(), false, &[addr], Arc::default())
+                .due()
+                .since(Time::ZERO)
+                .as_millis()
+        };
+
+        assert_eq!([0, 1234, 3999, 4000, 5001].map(due), [5000, 5000, 5000, 10_000, 10_000]);
+    }
+
+    #[test]
+    fn only_a_datagram_for_the_advertised_address_saves_a_check() {
+        let [own, other, any] = [[127, 0, 0, 1], [127, 0, 0, 2], [0; 4]].map(IpAddr::from);
+        let cases = [
+            (own, None, true),
+            (other, None, false),
+            (any, None, false),
+            (any, Some(own), true),
+            (own, Some(other), false),
+        ];
+        for (bound, asked, saves) in cases {
+            let advertised = SocketAddr::new(own, 7946).into();
+            let mut address =
+                OwnAddress::new(Time::ZERO, advertised, false, &[(bound, 7946).into()], Arc::default());
+
+            address.on_datagram(asked);
+
+            assert_eq!(address.is_reached, saves, "{bound}, {asked:?}");
+        }
     }
 }

@@ -51,7 +51,7 @@ use crate::runtime::error::{Error, from_net};
 use crate::runtime::events::delegate::Delegate;
 use crate::runtime::events::subscriber::Subscriber;
 use crate::runtime::log::Log;
-use crate::runtime::node::address::{first_addr, is_chosen};
+use crate::runtime::node::address::{LatestCheck, first_addr, is_chosen};
 use crate::runtime::node::launch::launch;
 use crate::runtime::node::shared::{Pools, Shared};
 use crate::runtime::node::site::Site;
@@ -82,6 +82,7 @@ pub(crate) struct SharedNode {
     pub(crate) heavy: Arc<Semaphore>,
     /// The memory that the TCP messages of all pools may use.
     budget: Budget,
+    latest_check: Arc<LatestCheck>,
     pub(crate) pools: Arc<Pools>,
     state: Mutex<NodeState>,
     stopped: Condvar,
@@ -136,6 +137,7 @@ impl SharedNode {
             number,
             heavy: Arc::new(Semaphore::new(config.threads)),
             budget: Budget::default(),
+            latest_check: Arc::default(),
             config,
             identity: Identity { name, addr },
             clock: Clock::start(),
@@ -269,6 +271,7 @@ impl SharedNode {
             id: pool.id,
             identity: self.identity_in(pool),
             chooses_addr: is_chosen(&self.config, self.port.local_addrs()),
+            latest_check: Arc::clone(&self.latest_check),
             clock: self.clock,
             port: Arc::clone(&self.port),
             inputs,

@@ -15,6 +15,7 @@ use crate::pool::machine::Identity;
 use crate::runtime::clock::Clock;
 use crate::runtime::driver::input::Input;
 use crate::runtime::events::answer::Asker;
+use crate::runtime::node::address::LatestCheck;
 use crate::runtime::stats::RuntimeCounters;
 use crate::runtime::threads::callers::CallbackSite;
 use crate::runtime::threads::wait_group::WaitGroup;
@@ -29,6 +30,7 @@ pub(crate) struct Site {
     pub(crate) identity: Identity,
     /// The library chose the address, and may choose again.
     pub(crate) chooses_addr: bool,
+    pub(crate) latest_check: Arc<LatestCheck>,
     pub(crate) clock: Clock,
     /// The pool's log. Callbacks run outside it, because the application has its own.
     pub(crate) scope: Scope,
