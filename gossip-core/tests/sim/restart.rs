@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use gossip_core::pool::config::{BroadcastMode, PoolConfig};
 use gossip_core::pool::machine::Received;
-use gossip_core::sim::app::News;
+use gossip_core::sim::app::{Habit, News, Script};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::seed::for_each_seed;
@@ -188,5 +188,40 @@ fn a_member_with_two_start_numbers_for_one_incarnation_is_asked_to_announce_itse
 
         let own = |world: &World| world.belief(nodes[1], nodes[1]).unwrap().incarnation;
         world.run_until(SECOND / 100, |world| own(world) == member.incarnation + 2);
+    });
+}
+
+#[test]
+fn a_stripped_record_is_completed_while_the_application_considers_its_node() {
+    for_each_seed(3, |world| {
+        let sender = cluster(world, 2, &PoolConfig::lan(1))[0];
+        let slow = Some(Habit::Grants { least: SECOND / 5, most: SECOND / 5 });
+        let script = Script { admit_alive: slow, ..Script::default() };
+        let receiver = world.spawn_with(1, &PoolConfig::lan(1), &script)[0];
+        world.run_for(SECOND * 5);
+        let member = world.belief(sender, sender).unwrap();
+        let stripped = Alive {
+            incarnation: member.incarnation,
+            node: member.name().as_bytes().into(),
+            addr: Some(member.node.addr.ip.as_bytes().into()),
+            port: member.addr().port(),
+            versions: Some(member.node.versions.to_bytes().to_vec().into()),
+            ..Alive::default()
+        };
+        let mut bytes = Vec::new();
+        encode_alive(&stripped, &mut bytes);
+        world.command(receiver, |machine, now| {
+            machine.handle_packet(
+                now,
+                Received { from: ([10, 9, 9, 9], 7946).into(), at: now, bytes: &mut bytes },
+            );
+        });
+        world.run_until(SECOND, |world| world.state(receiver, sender).is_some());
+
+        world.broadcast(sender, b"plain words").unwrap();
+        world.run_for(SECOND * 2);
+
+        let received: Vec<_> = world.app(receiver).messages.iter().map(|message| &*message.bytes).collect();
+        assert_eq!(received, [b"plain words"]);
     });
 }

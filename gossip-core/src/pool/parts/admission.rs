@@ -131,6 +131,7 @@ impl Admission {
         };
         if let Some(&asked) = self.asked.get(&*alive.node) {
             if let Some(waiting) = self.waiting.get_mut(&asked) {
+                complete_announcement(waiting, &alive);
                 if waiting.incarnation >= alive.incarnation {
                     return;
                 }
@@ -143,6 +144,7 @@ impl Admission {
             context.settle_question(asked);
             self.waiting.remove(&asked);
         } else if let Some(known) = self.later.get_mut(&*alive.node) {
+            complete_announcement(known, &alive);
             if known.incarnation < alive.incarnation {
                 **known = alive.into_owned();
             }
@@ -183,6 +185,16 @@ impl Admission {
         {
             self.consider(context, *alive);
         }
+    }
+}
+
+/// Adds the features and the start number that a Go node has dropped, if `copy` is the same announcement with them.
+fn complete_announcement(known: &mut Alive<'_>, copy: &Alive<'_>) {
+    if known.start == 0
+        && known.incarnation == copy.incarnation
+        && (blob_bytes(&known.addr), known.port) == (blob_bytes(&copy.addr), copy.port)
+    {
+        (known.relay, known.start) = (known.relay.max(copy.relay), copy.start);
     }
 }
 
