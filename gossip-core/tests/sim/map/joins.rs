@@ -286,6 +286,23 @@ fn a_join_through_a_seed_without_a_map_waits_for_the_member_that_has_it() {
 }
 
 #[test]
+fn the_map_is_not_complete_before_the_members_that_a_slow_seed_lists_have_answered() {
+    for_each_seed(5, |world| {
+        let (_, seed) = holder_and_seed(world);
+        world.set_dns("seed", &[seed]);
+        world.pause(seed);
+        world.after(SECOND * 5 / 2, move |world| world.resume(seed));
+
+        let node = world.spawn(1, &PoolConfig { seeds: vec!["seed".to_owned()], ..config() })[0];
+
+        while !map(world, node).is_complete() {
+            assert!(!world.run_some(world.now() + SECOND * 5, 1));
+        }
+        assert_eq!(map(world, node).len(), 10);
+    });
+}
+
+#[test]
 fn a_seed_that_responds_after_a_failed_load_does_not_end_the_join_without_the_map() {
     for_each_seed(5, |world| {
         let (holder, seed) = holder_and_seed(world);

@@ -124,7 +124,7 @@ impl Loading {
 
     pub(super) fn on_join(&mut self, context: &Context) {
         if !self.has_met_a_member && !context.swim.has_left() {
-            self.joining_until = Some(context.now() + context.config.probe_timeout * 2);
+            self.joining_until = Some(members_due(context));
         }
     }
 
@@ -152,10 +152,12 @@ impl Loading {
     }
 
     /// The first other member may have a map, no matter which of the two nodes joined the other.
-    pub(super) fn on_member(&mut self, now: Time) {
+    pub(super) fn on_member(&mut self, context: &Context) {
         if !std::mem::replace(&mut self.has_met_a_member, true) {
             self.is_complete = false;
-            self.attempt = Some(LoadAttempt { begun: now, ..LoadAttempt::default() });
+            // It may be a seed that has responded late. The nodes that it lists need time to answer.
+            self.joining_until = self.joining_until.map(|_| members_due(context));
+            self.attempt = Some(LoadAttempt { begun: context.now(), ..LoadAttempt::default() });
         }
     }
 
@@ -323,6 +325,11 @@ impl LoadAttempt {
         let hint = self.hint.take().filter(|hint| !self.brought.contains(&hint.name));
         hint.or_else(|| seed.filter(|_| self.turns % 2 == 1)).or(Some(open))
     }
+}
+
+/// Until when a joining node expects to learn of more members.
+fn members_due(context: &Context) -> Time {
+    context.now() + context.config.probe_timeout * 2
 }
 
 fn others(context: &Context) -> impl Iterator<Item = &Record> {

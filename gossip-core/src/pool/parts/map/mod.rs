@@ -254,7 +254,7 @@ impl SharedMap {
                 self.loading.on_failure();
             }
         } else if member.state.is_live() && name != context.swim.name() {
-            self.loading.on_member(now);
+            self.loading.on_member(context);
             // It may bring the map of the other side of a partition.
             self.totals.begin_rounds(now);
         }
