@@ -412,3 +412,42 @@ fn it_ends_in_time_and_costs_a_bounded_number_of_packets() {
         assert!(world.now().since(begun) <= TIMEOUT + Duration::from_millis(100), "{diagnosis}");
     });
 }
+
+#[test]
+fn a_member_whose_address_was_examined_under_another_name_is_heard() {
+    for_each_seed(2, |world| {
+        let nodes = acquainted(world, 2, &PoolConfig::lan(1));
+        let mistaken = Target { name: Some("former".into()), addr: world.addr(nodes[1]) };
+        found(&examine(world, nodes[0], mistaken), &[Finding::OtherName]);
+
+        world.leave(nodes[1]);
+
+        world.run_until(Duration::from_secs(1), |world| world.state(nodes[0], nodes[1]) == Some(State::Left));
+    });
+}
+
+#[test]
+fn helpers_that_had_no_time_to_give_up_are_not_taken_as_silent() {
+    for_each_seed(2, |world| {
+        let nodes = acquainted(world, 4, &PoolConfig { probe_timeout: TIMEOUT, ..quiet() });
+        let _guard = world.isolate(nodes[1]);
+
+        let diagnosis = diagnose(world, nodes[0], nodes[1]);
+
+        found(&diagnosis, &[Finding::Unreachable]);
+        assert_eq!(result(&diagnosis, CheckKind::Helpers), CheckResult::Unknown);
+    });
+}
+
+#[test]
+fn helpers_are_not_said_to_be_missing_if_a_member_is_examined_at_another_address() {
+    for_each_seed(1, |world| {
+        let nodes = acquainted(world, 3, &quiet());
+        let outsider = world.spawn(1, &quiet())[0];
+        let elsewhere = Target { addr: world.addr(outsider), ..world.target(nodes[1]) };
+
+        let diagnosis = examine(world, nodes[0], elsewhere);
+
+        assert!(diagnosis.check(CheckKind::Helpers).unwrap().detail.contains("not asked"), "{diagnosis}");
+    });
+}

@@ -24,7 +24,11 @@ pub(super) struct Facts {
     pub(super) is_allowed: bool,
     /// Whether this host has lost its advertised address.
     pub(super) address_lost: bool,
+    /// Whether the member list has the peer at this address. Helpers are asked only then.
+    pub(super) is_known: bool,
     pub(super) helpers: Vec<Helper>,
+    /// Whether the run lasts longer than `probe_timeout`. A helper that gets no ack is silent until then.
+    pub(super) waits_for_nacks: bool,
     /// No member responds to this node any more, so there were no helpers.
     pub(super) is_isolated: bool,
     pub(super) tries: Vec<Try>,
@@ -230,7 +234,9 @@ impl Facts {
     /// The findings if no UDP ping was answered.
     fn of_silence(&self, talk: Talk) -> Vec<Finding> {
         let reached = self.is_reached();
-        let unheard = !self.helpers.is_empty() && self.helpers.iter().all(|helper| helper.answered.is_none());
+        let unheard = self.waits_for_nacks
+            && !self.helpers.is_empty()
+            && self.helpers.iter().all(|helper| helper.answered.is_none());
         let udp = match self.refused {
             Some(_) => Finding::DatagramsRefused,
             None if self.comes_one_way() => Finding::UdpOutBlocked,
@@ -340,8 +346,7 @@ impl Facts {
     fn check_helpers(&self) -> Check {
         let kind = CheckKind::Helpers;
         if self.helpers.is_empty() {
-            let asked = self.versions.is_some();
-            let detail = if asked {
+            let detail = if self.is_known {
                 "there is no other member to ask"
             } else {
                 "other members are not asked to ping a non-member"
@@ -354,7 +359,11 @@ impl Facts {
             (!names.is_empty()).then(|| format!("{} {what}", names.join(", ")))
         };
         let parts = [(Some(true), "got an answer"), (Some(false), "got none"), (None, "did not respond")];
-        let result = if self.is_reached() { Passed } else { Failed };
+        let result = match self.is_reached() {
+            true => Passed,
+            false if self.waits_for_nacks => Failed,
+            false => Unknown,
+        };
         check(kind, result, parts.into_iter().filter_map(describe).collect::<Vec<_>>().join("; "))
     }
 

@@ -116,18 +116,22 @@ impl Doctor {
         let is_known = node.is_some();
         let unknown = || Node::at(to.addr, to.name.clone().unwrap_or_else(|| "".into())).into();
         let node = node.map_or_else(unknown, Arc::clone);
+        let probe_timeout = context.config.probe_timeout;
         let facts = Facts {
             full_size: context.config.udp_buffer_size,
             is_allowed: swim.allows(to.addr.ip().into()),
             address_lost: swim.is_address_lost(),
+            is_known,
+            waits_for_nacks: timeout > probe_timeout,
             ..Facts::default()
         };
-        let probe_timeout = context.config.probe_timeout;
         let step = (probe_timeout / 2).min(timeout / 8).min(STEP);
         let udp_wait = probe_timeout.saturating_mul(4).max(context.config.tcp_timeout.min(timeout / 4));
         let udp_ends = begun + timeout.min(udp_wait);
         let ends = begun + timeout.min(context.config.tcp_timeout.max(udp_wait));
-        self.non_member = (!is_known).then(|| NonMember { addr: to.addr, until: ends + AFTERWARDS });
+        // A member of another name may have the address.
+        let is_non_member = !is_known && context.peer_at(to.addr).is_none();
+        self.non_member = is_non_member.then(|| NonMember { addr: to.addr, until: ends + AFTERWARDS });
         let task = context.begin(TaskKind::Doctor, None);
         let target = to;
         let mut run = DoctorRun { task, target, node, member, begun, udp_ends, ends, step, rounds: 0, facts };
