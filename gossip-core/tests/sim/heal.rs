@@ -466,3 +466,24 @@ fn lost_members_expire_even_if_they_are_never_tried() {
         assert_eq!(lost(world), 0, "they would block every migration");
     });
 }
+
+#[test]
+fn a_lost_member_whose_address_is_taken_is_forgotten_even_if_it_is_never_tried() {
+    for successor_after in [Duration::ZERO, MINUTE] {
+        for_each_seed(1, |world| {
+            let config = PoolConfig { reconnect_interval: Duration::ZERO, ..PoolConfig::lan(1) };
+            let nodes = cluster(world, 3, &config);
+            let (successor, addr) = (world.spawn(1, &config)[0], world.addr(nodes[2]));
+            world.crash(nodes[2]);
+            world.run_for(successor_after);
+
+            world.restart_at(successor, addr);
+            world.join(successor, nodes[0]);
+
+            world.run_until(MINUTE, |world| {
+                sees(world, nodes[0], successor) && !sees(world, nodes[0], nodes[2])
+            });
+            assert_eq!(world.machine(nodes[0]).stats().members_lost, 0, "it would block every migration");
+        });
+    }
+}

@@ -350,6 +350,10 @@ impl Rejoin {
             self.returned += 1;
             self.await_more(context);
         }
+        // Without turns, nothing else notices that the address of a lost member is taken.
+        if context.config.reconnect_interval.is_zero() {
+            self.lost.retain(|_, lost| lost.node.addr != member.node.addr);
+        }
         self.consider_isolation(context);
     }
 
@@ -370,6 +374,9 @@ impl Rejoin {
             self.lost.insert(member.name().clone(), lost);
             let interval = context.config.reconnect_interval;
             if interval.is_zero() {
+                if context.peer_at(member.addr()).is_some_and(|(node, _)| node.name != *member.name()) {
+                    self.lost.remove(member.name());
+                }
                 self.schedule_expiry(context);
             } else if context.timers.get(Timer::Rejoin).is_none() {
                 set_turn(context, self.wait(interval));
