@@ -1,11 +1,15 @@
 """What agents tell of the other members, why a member is suspected, and what is wrong with the way to it."""
 
 import json
+import shutil
 import signal
 import socket
+import subprocess
+import sys
 from pathlib import Path
 
-from cli import FAST_POOL, KEYS, StartAgent, get, key_file, run, run_here
+import pytest
+from cli import FAST_POOL, KEYS, StartAgent, environment, get, key_file, run, run_here
 from conftest import MakeNode
 from gossip_agent.output.lines import render
 from support import DEADLINE, eventually, pool_config
@@ -147,6 +151,31 @@ def test_doctor_without_an_agent(tmp_path: Path, make_node: MakeNode) -> None:
     ):
         done = run_here(tmp_path, "doctor", address, *arguments)
         assert (done.returncode, done.stdout) == (2, "") and text in done.stderr, done.stderr
+
+
+BOTH_FAMILIES = """
+import gossip
+from gossip_agent.cli.main import main
+
+for address in ("127.0.0.1", "::1"):
+    with gossip.Gossip(gossip.Config(name="b", bind_addr=address, bind_port=0)) as node:
+        node.register_pool(gossip.PoolConfig.local(1))
+        main(["doctor", f"localhost:{node.address[1]}", "--as", "1,preset=local", "--timeout", "15", "--json"])
+"""
+
+
+def test_doctor_finds_a_node_that_listens_on_one_family_of_its_host_name(tmp_path: Path) -> None:
+    (tmp_path / "hosts").write_text("::1 localhost\n127.0.0.1 localhost\n")
+    script = 'ip link set lo up; ip address replace ::1/128 dev lo; mount --bind "$0" /etc/hosts; exec "$@"'
+    apart = ["unshare", "-rmn", "sh", "-euc", script, str(tmp_path / "hosts")]
+    if not shutil.which("unshare") or subprocess.run([*apart, "true"], capture_output=True, check=False).returncode:
+        pytest.skip("cannot make a network namespace with IPv6")
+    done = subprocess.run(
+        [*apart, sys.executable, "-c", BOTH_FAMILIES],
+        capture_output=True, text=True, timeout=DEADLINE, env=environment(tmp_path), check=False,
+    )  # fmt: skip
+    found = [(one["address"].rpartition(":")[0], one["healthy"]) for one in map(json.loads, done.stdout.splitlines())]
+    assert found == [("127.0.0.1", True), ("[::1]", True)], done.stderr
 
 
 def test_a_step_of_a_migration_is_told(agent: StartAgent, make_node: MakeNode, tmp_path: Path) -> None:

@@ -6,7 +6,7 @@ import os
 import socket
 from typing import Any
 
-from gossip import Config, Gossip, GossipError
+from gossip import Config, Finding, Gossip, GossipError
 
 from ..binding import split
 from ..config.settings import one_pool
@@ -18,6 +18,9 @@ from .client import find
 from .commands import lines_of
 
 __all__ = ["run"]
+
+ABSENT = {Finding.CANNOT_SEND, Finding.UNREACHABLE, Finding.NOT_LISTENING}
+"""Findings after which the node may still be at another address of its host."""
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -56,19 +59,32 @@ def _alone(arguments: argparse.Namespace, timeout: float) -> dict[str, Any]:
     except ValueError as error:
         raise Failure(str(error), USAGE) from None
     try:
-        with Gossip(Config(name="doctor", bind_addr=_near_end(host, port), bind_port=0)) as node:
-            pool = node.register_pool(pool_config)
-            return diagnosed(pool, pool.doctor(f"{name}{slash}{endpoint((host, port))}", timeout=timeout))
+        answers = []
+        for near_end in _near_ends(host, port):
+            with Gossip(Config(name="doctor", bind_addr=near_end, bind_port=0)) as node:
+                pool = node.register_pool(pool_config)
+                answers.append(diagnosed(pool, pool.doctor(f"{name}{slash}{endpoint((host, port))}", timeout=timeout)))
+            if ABSENT.isdisjoint(answers[-1]["findings"]):
+                return answers[-1]
+        return answers[0]
     except OSError as error:
         raise Failure(f"{host}: {(error.strerror or str(error)).lower()}", FAILED) from None
     except (GossipError, ValueError) as error:
         raise Failure(str(error), FAILED) from None
 
 
-def _near_end(host: str, port: int) -> str:
-    """The source address of the route to the peer, which sends its responses there."""
-    family, kind, _, _, address = socket.getaddrinfo(host, port, type=socket.SOCK_DGRAM)[0]
-    with socket.socket(family, kind) as probe:
-        # Sends nothing.
-        probe.connect(address)
-        return str(probe.getsockname()[0])
+def _near_ends(host: str, port: int) -> list[str]:
+    """The source address of the route to the peer, for each IP version. IPv4 is first, because agents prefer it."""
+    found: dict[int, str] = {}
+    errors = []
+    for family, kind, _, _, address in socket.getaddrinfo(host, port, type=socket.SOCK_DGRAM):
+        try:
+            with socket.socket(family, kind) as probe:
+                # Sends nothing.
+                probe.connect(address)
+                found.setdefault(family, str(probe.getsockname()[0]))
+        except OSError as error:
+            errors.append(error)
+    if not found:
+        raise errors[0]
+    return [found[family] for family in (socket.AF_INET, socket.AF_INET6) if family in found]

@@ -219,7 +219,7 @@ def _add_doctor(commands: Any) -> None:
         "They work with any memberlist node and change nothing.",
     )
     doctor.add_argument("to", metavar="ADDR", help="the name of a member, or an address")
-    doctor.add_argument("--timeout", type=float, metavar="SECONDS", help="time limit, at most 15 (default: 5)")
+    doctor.add_argument("--timeout", type=float, metavar="SECONDS", help="time per address, at most 15 (default: 5)")
     _add_target(doctor)
     _add_json(doctor)
     alone = doctor.add_argument_group("without an agent")
