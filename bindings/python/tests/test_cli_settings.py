@@ -50,8 +50,9 @@ def test_a_blank_option_is_an_error(tmp_path: Path, arguments: list[str]) -> Non
     "text",
     [
         "[[pool]]\nid = 1\nkey_file = ''\n", "[agent]\ntoken_file = ''\n",
-        "[agent]\nread_token_file = ''\n", "[agent]\ncontrol = ''\n",
+        "[agent]\nread_token_file = ''\n", "[agent]\ncontrol = ''\n", "[agent]\ncontrol = ' '\n",
         "[[pool]]\nid = 1\ncidrs_allowed = ['']\n", "[[pool]]\nid = 1\ncidrs_allowed = ''\n",
+        "[[pool]]\nid = 1\ncidrs_allowed = [' ']\n", "[[pool]]\nid = 1\ncidrs_allowed = [', ', ' ']\n",
     ],
 )  # fmt: skip
 def test_a_blank_value_in_the_file_is_an_error(tmp_path: Path, text: str) -> None:

@@ -47,6 +47,8 @@ AGENT_KEYS = ("http", "token_file", "read_token_file", "control", "json", "log_l
 KEYS_IN = ("GOSSIP_KEY", "GOSSIP_KEY_FILE")
 UNITS = {"ms": 0.001, "s": 1.0, "min": 60.0, "h": 3600.0}
 SIZE = re.compile(r"([0-9]{1,12}) ?([KMG])iB", re.IGNORECASE | re.ASCII)
+SEPARATORS = re.compile(r"[\s,]+")
+"""The core reads a list with nothing else as empty, and an empty `cidrs_allowed` allows every network."""
 LOG_LEVELS = ("error", "warning", "info", "debug")
 TOKEN_LENGTH = 16
 TYPOGRAPHIC = re.compile("[\u00a0\u2000-\u200b\u2018-\u201f\u202f\u2060\u3000\ufeff\uff1d\uff02]")
@@ -188,7 +190,7 @@ def _values(table: Any, keys: Mapping[str, Key], more: Iterable[str], where: str
             pass
         elif name in keys:
             value = _text(keys[name], value, where) if isinstance(value, str) else value
-            if isinstance(value, list) and "" in value:
+            if isinstance(value, list) and ("" in value or SEPARATORS.fullmatch("".join(map(str, value)))):
                 raise _blank(f"an item in {name}", where)
         else:
             raise _unknown_in_file(name, [*keys, *more], where)
@@ -249,7 +251,7 @@ def _agent(table: Any, path: str | None) -> dict[str, Any]:
         kind, wanted = (bool, "true or false, without quotes") if name == "json" else (str, "text in quotes")
         if not isinstance(value, kind):
             raise Failure(f"{name} in [agent] of {path} is {value!r}, must be {wanted}", USAGE)
-        if value == "":
+        if isinstance(value, str) and not value.strip():
             raise _blank(name, f"[agent] of {path}")
     for name in ("token_file", "read_token_file"):
         if path and name in agent:
