@@ -343,6 +343,23 @@ def test_a_suspicion_is_not_told_before_the_join(served: Served, make_node: Make
         assert served.call(look_after_it_came_back) == ["suspect", "suspect"]
 
 
+def test_a_short_suspicion_that_a_snapshot_shows_is_refuted(served: Served) -> None:
+    view = served.view.pool(1)
+    own = view.pool.local_node
+    eventually(lambda: own.name in view.since, "its join is published")
+
+    def snapshot_between_two_polls() -> str:
+        with pytest.MonkeyPatch.context() as patch:
+            suspect = dataclasses.replace(own, state=gossip.MemberState.SUSPECT)
+            patch.setattr(type(view.pool), "_by_name", lambda _: {own.name: suspect})
+            return str(served.view.snapshot()["pools"][0]["members"][0]["state"])
+
+    told: list[tuple[str, str]] = []
+    served.call(lambda: served.view.listeners.append(lambda event: told.append((event["event"], event["state"]))))
+    assert served.call(snapshot_between_two_polls) == "suspect"
+    eventually(lambda: told == [("suspect", "suspect"), ("refuted", "alive")], "followers learn that it is alive")
+
+
 def test_a_node_that_hears_nobody_is_called_isolated(served: Served) -> None:
     view = served.view.pool(1)
 

@@ -123,6 +123,7 @@ class PoolView:
         self.history: deque[tuple[str, int, int]] = deque(maxlen=HISTORY)
         self.gone: dict[str, Event] = {}
         self.suspects: set[str] = set()
+        self.shown_suspects: dict[str, Member] = {}
         self.looked_at: object = None
         self.probes_fail = False
         self.udp_blocked: set[str] = set()
@@ -135,6 +136,7 @@ class PoolView:
         self.since.pop(member.name, None)
         self.trips.pop(member.name, None)
         self.suspects.discard(member.name)
+        self.shown_suspects.pop(member.name, None)
         self.udp_blocked.discard(member.name)
         # If the member is back and suspected again, that event follows its join.
         self.looked_at = None
@@ -198,7 +200,9 @@ class PoolView:
         return found
 
     def snapshot(self) -> Event:
-        pool, config = self.pool, self.pool.config
+        pool, config, members = self.pool, self.pool.config, self.pool.members()
+        untold = (member for member in members if member.name not in self.suspects)
+        self.shown_suspects |= {member.name: member for member in untold if member.state is MemberState.SUSPECT}
         return {
             "id": pool.id,
             "framing": config.framing,
@@ -206,7 +210,7 @@ class PoolView:
             "encrypted": len(pool.keyring) > 0,
             "map_size": config.map_size,
             "self": pool.local_node.name,
-            "members": [self.member(member) for member in pool.members()],
+            "members": [self.member(member) for member in members],
             "gone": list(self.gone.values()),
             "history": list(self.history),
             **self.numbers(),
@@ -403,6 +407,10 @@ class View:
         for id, view in self._pools.items():
             # The same object while nothing has changed: a large idle pool costs nothing.
             members = members_by_name(view.pool)
+            if shown := view.shown_suspects:
+                # A suspicion in a snapshot is published even if it is over, or followers would never see it end.
+                members = {name: shown.get(name, member) for name, member in members.items()}
+                shown.clear()
             if members is view.looked_at:
                 continue
             suspects = {name for name, member in members.items() if member.state is MemberState.SUSPECT}
