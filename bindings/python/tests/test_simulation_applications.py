@@ -4,6 +4,9 @@ import asyncio
 import gc
 import inspect
 import math
+import socket
+from collections.abc import Callable
+from contextlib import suppress
 
 import gossip
 import pytest
@@ -281,3 +284,140 @@ def test_an_infinite_timeout_is_like_none() -> None:
         events = a.sync.events(gossip.MemberJoined, snapshot=False)
         b.sync.join([a.name], timeout=math.inf)
         assert events.get(math.inf).member.name == b.name
+
+
+@pytest.mark.parametrize("stop", [Node.crash, Node.restart, Node.shutdown])
+def test_a_task_that_is_done_keeps_its_result_when_the_node_stops(stop: Callable[[Node], object]) -> None:
+    with Simulation(9) as sim:
+        a, b = sim.spawn(2, LOCAL)
+        join, ping = a.join([b]), a.ping(f"other/{b.local_node.endpoint}")
+        sim.run_until(lambda: join.done and ping.done)
+        late = a.ping(b)
+        stop(a)
+        assert join.result().joined == (b.address,)
+        with pytest.raises(TimeoutError):
+            ping.result()
+        with pytest.raises(gossip.ClosedError):
+            late.result()
+
+
+def test_a_pool_can_be_read_after_its_shutdown() -> None:
+    def read(pool: gossip.BasePool) -> tuple[object, ...]:
+        return len(pool), pool.members(), pool.local_node, pool.health_score, pool.max_broadcast_size, pool.map.copy()
+
+    with Simulation(9) as sim:
+        a, _ = joined(sim, 2, LOCAL.replace(map_size=1 << 20))
+        a.map.put("key", b"value", ttl=100)
+        before, entry = read(a), a.map.entry("key")
+        a.shutdown()
+        assert read(a) == read(a.sync) == before and a.map.entry("key") == entry and "memberlist" in a.metrics()
+        a.restart()
+        assert len(a) == len(a.members()) == 1 and not a.map
+
+
+def test_a_shutdown_waits_a_second_for_the_hooks() -> None:
+    log: list[str] = []
+
+    class Slow(aio.Delegate):
+        async def notify_shutdown(self) -> None:
+            for step in ("begun", "saved"):
+                log.append(step)
+                await asyncio.sleep(0.6)
+            log.append("late")
+
+    async def stop(pool: aio.Pool) -> list[str]:
+        await pool.shutdown()
+        return list(log)
+
+    with Simulation(9) as sim:
+        a = sim.spawn_one(delegate=lambda node: Slow())
+        assert sim.wait(a.run(stop(a))) == ["begun", "saved"]
+        sim.advance(5)
+        assert log == ["begun", "saved"]
+
+
+def test_a_blocking_shutdown_calls_the_last_hook_and_works_in_a_timer() -> None:
+    class Last(gossip.Delegate):
+        has_ended = False
+
+        def notify_shutdown(self) -> None:
+            self.has_ended = True
+
+    with Simulation(9) as sim:
+        a, b = sim.spawn(2, delegate=lambda node: Last())
+        a.sync.shutdown()
+        assert a.delegate.has_ended
+        b.call_later(1, b.sync.shutdown)
+        sim.run_until(lambda: b.delegate.has_ended)
+
+
+def test_seeds_are_trimmed_and_joined_once() -> None:
+    with Simulation(9) as sim:
+        a, b = sim.spawn(2, LOCAL)
+        result = a.sync.join([b.address, f" {b.local_node.endpoint}\n", " n001"])
+        assert (result.joined, result.failed) == ((b.address,), {})
+
+
+def test_a_target_that_does_not_resolve_raises_the_error_of_a_real_pool() -> None:
+    with Simulation(9) as sim, pytest.raises(socket.gaierror, match="typo"):
+        sim.spawn_one().sync.send("typo", b"")
+
+
+def test_a_timeout_of_zero_prevents_a_diagnosis() -> None:
+    with Simulation(9) as sim:
+        a, b = sim.spawn(2, LOCAL)
+        with pytest.raises(TimeoutError):
+            a.sync.doctor(b.name, timeout=0)
+
+
+def test_added_seeds_are_reported_within_three_tcp_timeouts() -> None:
+    with Simulation(9) as sim:
+        a = sim.spawn_one("a", LOCAL.replace(tcp_timeout=1))
+        tried = a.sync.events(gossip.SeedsTried)
+        a.add_seeds([f"127.0.0.{host}" for host in range(2, 66)])
+        assert len(tried.get(3.1).result.failed) == 64
+
+
+def test_broadcasts_that_wait_for_room_keep_their_order() -> None:
+    async def update(pool: aio.Pool) -> None:
+        with suppress(gossip.QueueFullError):
+            while True:
+                await pool.broadcast(bytes(1000))
+        async with asyncio.TaskGroup() as group:
+            for version in range(8):
+                group.create_task(pool.broadcast(b"%1000d" % version, name="version", timeout=None))
+                await asyncio.sleep(0.007)
+
+    with Simulation(11) as sim:
+        a, b = joined(sim, 2, LOCAL.replace(broadcast_queue_depth=8))
+        sim.wait(update(a))
+        sim.advance(10)
+        versions = [int(message.data) for message in b.messages if message.data[0]]
+        assert versions == sorted(versions) and versions[-1] == 7
+
+
+def test_a_broadcast_that_times_out_or_is_cancelled_is_not_sent() -> None:
+    async def give_up(pool: aio.Pool) -> None:
+        with suppress(gossip.QueueFullError):
+            while True:
+                await pool.broadcast(bytes(1000))
+        late, cancelled = (asyncio.create_task(pool.broadcast(b"no", timeout=wait)) for wait in (0.001, None))
+        with pytest.raises(gossip.QueueFullError):
+            await pool.broadcast(b"no", timeout=None)
+        cancelled.cancel()
+        with pytest.raises(gossip.QueueFullError):
+            await late
+
+    with Simulation(11) as sim:
+        a, b = joined(sim, 2, LOCAL.replace(broadcast_queue_depth=2))
+        sim.wait(give_up(a))
+        sim.advance(10)
+        assert {message.data for message in b.messages} == {bytes(1000)}
+
+
+def test_closing_the_blocking_form_of_a_subscription_wakes_its_coroutines() -> None:
+    with Simulation(9) as sim:
+        messages = sim.spawn_one().messages()
+        sim.call_later(1, messages.sync.close)
+        with pytest.raises(gossip.ClosedError):
+            sim.wait(messages.get())

@@ -41,8 +41,12 @@ class BlockingPool(Pool):
     ping = _blocking(Pool.ping)
     send = _blocking(Pool.send)
     send_reliable = _blocking(Pool.send_reliable)
-    shutdown = _blocking(Pool.shutdown)
     update_node = _blocking(Pool.update_node)
+
+    def shutdown(self, timeout: Seconds | None = 5.0) -> None:
+        task = self._node.shutdown(timeout)
+        if not self._node._clock.is_running:
+            self._wait(task, timeout)
 
     def broadcast(self, message: Buffer, *, name: str | Buffer = b"", timeout: Seconds | None = 0.0) -> None:
         self._wait(self._node._broadcast(as_bytes(name), message, limit(timeout)), timeout)

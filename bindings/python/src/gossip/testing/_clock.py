@@ -36,6 +36,11 @@ class Clock:
         """Seconds since the start of the simulation."""
         return self.core.now() / 1e9
 
+    @property
+    def is_running(self) -> bool:
+        """Whether the simulation is advancing, as in every hook, timer and task."""
+        return self._is_running
+
     def call_later(self, delay: Seconds, call: Callable[[], object]) -> None:
         """Schedules a call."""
         number = next(self._numbers)

@@ -4,7 +4,7 @@ import asyncio
 from collections import deque
 
 from .._caller import HookCaller
-from .._dispatcher import serving
+from .._dispatcher import HOOKS_END, serving
 from .._events import Call
 from .._hooks import overridden
 from .._types import Buffer
@@ -28,6 +28,8 @@ class Dispatcher(HookCaller):
         self._loop = loop
         self._events: deque[Call] = deque()
         self._questions: deque[Call] = deque()
+        self._tasks: dict[bool, asyncio.Task[None]] = {}
+        """The latest task for events, and for questions."""
 
     def serve(self, call: Call) -> None:
         """Calls a hook, now or when the hooks before it have returned."""
@@ -36,8 +38,17 @@ class Dispatcher(HookCaller):
         lane = self._events if call[3] is None else self._questions
         lane.append(call)
         if len(lane) == 1:
-            self._loop.create_task(self._run(lane))
+            self._tasks[lane is self._events] = self._loop.create_task(self._run(lane))
         self._loop.run()
+
+    async def ended(self) -> None:
+        """Waits for the hooks of a pool that has been shut down, and cancels those that take too long."""
+        # The last events arrive when time continues.
+        await asyncio.sleep(1e-6)
+        if tasks := list(self._tasks.values()):
+            await asyncio.wait(tasks, timeout=HOOKS_END)
+            for task in tasks:
+                task.cancel()
 
     def is_merging(self) -> bool:
         """Whether the delegate has yet to merge a state that came in a join."""

@@ -13,6 +13,7 @@ from .._delegate import Delegate
 from .._late import Late
 from .._types import Member, Message
 from ..errors import UnknownMemberError
+from ._broadcasts import Broadcasts
 from ._dispatcher import Answer, Dispatcher
 from ._loop import new_loop
 from ._pool import SimulatedPool
@@ -163,6 +164,7 @@ class Node(SimulatedPool):
         self._life += 1
         self._random = Random(name_of(f"{self._clock.seed}/{self.name}/{self._life}"))
         self._loop, self._is_open, self._added_seeds = new_loop(self._clock, self.name), True, []
+        self._broadcasts = Broadcasts(self._loop, self.config.broadcast_queue_depth)
         try:
             with self._loop.entered():
                 self._delegate = None if self._make_delegate is None else self._make_delegate(self)
@@ -179,7 +181,7 @@ class Node(SimulatedPool):
             self.call_later(0, self._main, self)
 
     def _kill(self) -> None:
-        self._clock.core.crash(self._index)
+        self._host.stop(partial(self._clock.core.crash, self._index), f"{self.name} crashed before the task was done")
         self._is_open = False
         self._loop.close()
 

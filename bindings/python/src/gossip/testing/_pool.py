@@ -4,7 +4,9 @@
 # pyright: reportIncompatibleMethodOverride=false
 
 import asyncio
+import socket
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from ipaddress import ip_address
 from typing import Any, Literal, NoReturn, TypeAlias, TypeVar, cast, overload
 
@@ -19,10 +21,12 @@ from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._requests import complete, seed_of, wanted
 from .._subscription import Subscription
 from .._types import Buffer, Delivery, HostPort, JoinResult, Member, MemberState
-from ..errors import ClosedError, JoinError, QueueFullError
+from ..errors import ClosedError, JoinError
 from ._blocking import BlockingPool
+from ._broadcasts import Broadcasts
 from ._clock import POLL, Clock
 from ._dispatcher import Dispatcher
+from ._handle import Handle
 from ._loop import Loop, new_loop
 from ._subscription import BlockingSubscription, Readers
 from ._task import CoroutineTask, Task
@@ -41,6 +45,10 @@ class UnresolvedError(JoinError, ValueError):
     """None of the seeds has an address in the simulation."""
 
 
+class UnknownHostError(socket.gaierror, ValueError):
+    """A host name has no address in the simulation."""
+
+
 class SimulatedPool(aio.Pool):
     """Replaces the coroutines of a pool with methods that start the operation and return a `Task`."""
 
@@ -49,9 +57,11 @@ class SimulatedPool(aio.Pool):
         self._peers = peers
         self._name = name
         self._index = len(peers)
-        self._pool = clock.core.pool(self._index, config.id)
+        self._host = Handle(clock.core.pool(self._index, config.id))
+        self._pool = cast(_core.SimulatedPool, self._host)
         self._loop = new_loop(clock, name)
         self._hooks = Dispatcher(self._loop, config.id, None)
+        self._broadcasts = Broadcasts(self._loop, config.broadcast_queue_depth)
         self._readers = Readers()
         self._added_seeds: list[str] = []
         self._leaves = 0
@@ -85,8 +95,7 @@ class SimulatedPool(aio.Pool):
         """Joins the pool through nodes, their names or addresses. Fails with `JoinError` if no seed responds."""
         peers, unresolved = self._resolve_all(self._seeds(seeds))
         if limit(timeout) == 0:
-            self._check_up()
-            return Task(f"join of {self.name}", lambda: True, _time_out)
+            return self._timed_out("join")
         if unresolved and not peers:
             raise _join_error(UnresolvedError, unresolved)
         if not peers:
@@ -123,9 +132,11 @@ class SimulatedPool(aio.Pool):
         async def attempt() -> JoinResult:
             try:
                 if leaves == self._leaves:
-                    return await self.join(added)
+                    return await self.join(added, timeout=3 * seconds(self.config.tcp_timeout))
             except JoinError as error:
                 return JoinResult((), error.failed)
+            except TimeoutError as error:
+                return JoinResult((), dict.fromkeys(added, str(error)))
             except ClosedError:
                 self._check_up()
             return JoinResult((), dict.fromkeys(added, "cancelled by a later leave"))
@@ -148,11 +159,18 @@ class SimulatedPool(aio.Pool):
         return self._task("leave", number, lambda _: None)
 
     def shutdown(self, timeout: Seconds | None = 5.0) -> Task[None]:
-        """Stops the pool without notifying the other members. The application's tasks and timers keep running."""
-        if self._is_open:
-            self._pool.shutdown()
-            self._is_open = False
-        return self._finished("shutdown")
+        """Stops the pool without notifying the other members. The application's tasks and timers keep running.
+
+        As in a real pool, the task waits up to a second for the delegate's hooks, and then cancels them.
+        """
+        limit(timeout)  # checks it
+        if not self._is_open:
+            return self._finished("shutdown")
+        self._host.shut_down(f"{self.name} was shut down before the task was done")
+        self._is_open = False
+        if not self._hooks.hooks or serving.get() is self._hooks:
+            return self._finished("shutdown")
+        return CoroutineTask(self._loop, self._hooks.ended(), quiet=True)
 
     def broadcast(self, message: Buffer, *, name: str | Buffer = b"", timeout: Seconds | None = 0.0) -> Any:
         """Sends a message to every other member. You can await the result, but don't have to.
@@ -195,7 +213,10 @@ class SimulatedPool(aio.Pool):
 
     def doctor(self, target: Target, *, timeout: Seconds = 5.0) -> Task[Diagnosis]:
         """Tests UDP, TCP, label, keys and versions between this node and a peer."""
-        return self._task("doctor", self._pool.doctor(self._resolve(target), seconds(timeout)), Diagnosis._from_core)
+        peer = self._resolve(target)
+        if seconds(timeout) == 0:
+            return self._timed_out("doctor")
+        return self._task("doctor", self._pool.doctor(peer, seconds(timeout)), Diagnosis._from_core)
 
     def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> Task[None]:
         """Announces new metadata. The task is done when it has been gossiped."""
@@ -252,35 +273,19 @@ class SimulatedPool(aio.Pool):
             raise ClosedError(f"{self.name} is down")
 
     def _task(self, what: str, number: int, convert: Callable[[Any], T]) -> Task[T]:
-        loop = self._loop
+        operation = self._host.operation(number)
+        return Task(f"{what} of {self.name}", lambda: operation.is_done(), lambda: convert(operation.result()))
 
-        def read() -> T:
-            if loop.is_closed():
-                raise ClosedError(f"{self.name} crashed before the task was done")
-            return convert(self._pool.result(number))
-
-        return Task(f"{what} of {self.name}", lambda: loop.is_closed() or self._pool.is_done(number), read)
+    def _timed_out(self, what: str) -> Task[Any]:
+        self._check_up()
+        return Task(f"{what} of {self.name}", lambda: True, _time_out)
 
     def _finished(self, what: str) -> Task[None]:
         return Task(f"{what} of {self.name}", lambda: True, lambda: None)
 
     def _broadcast(self, name: Buffer, message: Buffer, timeout: float | None) -> Task[None]:
-        begun = self._clock.now
-
-        def is_queued() -> bool:
-            try:
-                self._pool.broadcast(name, message)
-            except QueueFullError:
-                if timeout is not None and self._clock.now >= begun + timeout:
-                    raise
-                return False
-            return True
-
-        async def broadcast() -> None:
-            while not is_queued():
-                await asyncio.sleep(POLL)
-
-        return self._finished("broadcast") if is_queued() else CoroutineTask(self._loop, broadcast(), quiet=True)
+        send = partial(self._pool.broadcast, name, message)
+        return self._broadcasts.send(send, timeout) or self._finished("broadcast")
 
     def _subscribe(
         self, make: Callable[[Call], T | None], hooks: list[str], maxsize: int, snapshot: bool
@@ -290,7 +295,7 @@ class SimulatedPool(aio.Pool):
             self._pool.subscribe(queue, hooks, snapshot)
         else:
             queue.close()
-        return BlockingSubscription(queue, make, self._clock)
+        return BlockingSubscription(queue, make, self._clock, self._readers)
 
     def _wrap(self, subscription: Subscription[T]) -> aio.Subscription[T]:
         wrapped = aio.Subscription(subscription)
@@ -317,7 +322,7 @@ class SimulatedPool(aio.Pool):
             else:
                 # As in a real pool, a seed is a host name first. The member of that name may have an old address.
                 peers.append((name, self._peers[seed].address if seed in self._peers else address))
-        return peers, unresolved
+        return list(dict.fromkeys(peers)), unresolved
 
     def _resolve(self, target: Target) -> Peer:
         if isinstance(target, SimulatedPool):
@@ -327,13 +332,14 @@ class SimulatedPool(aio.Pool):
         if not isinstance(found := self._direct(target), str):
             return found
         name, _, endpoint = found.rpartition("/")
-        host, port = split(endpoint)
+        host, port = split(endpoint.strip())
+        name = name if name in self._peers else name.lstrip()
         if host in self._peers:
             host = self._peers[host].address[0]
         try:
             ip_address(host)
         except ValueError:
-            raise ValueError(f"{host!r} must be an IP address, a member or a node of the simulation") from None
+            raise UnknownHostError(f"{host!r} must be an IP address, a member or a node of the simulation") from None
         return name_of(name), (host, port)
 
 

@@ -29,9 +29,14 @@ def finite(timeout: float | None) -> float | None:
 class BlockingSubscription(Subscription[T]):
     """Advances the simulation while it waits."""
 
-    def __init__(self, queue: _core.Events, make: Callable[[Call], T | None], clock: Clock) -> None:
+    def __init__(self, queue: _core.Events, make: Callable[[Call], T | None], clock: Clock, readers: "Readers") -> None:
         super().__init__(queue, make)
         self._clock = clock
+        self._readers = readers
+
+    def close(self) -> None:
+        super().close()
+        self._readers.wake()
 
     def _next(self, timeout: float | None) -> T | None:
         events: list[T] = []

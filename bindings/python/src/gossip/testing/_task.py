@@ -35,7 +35,7 @@ class Task(Coroutine[Any, Any, T], Generic[T]):
     def result(self) -> T:
         """Returns or raises the same as the call of a real pool.
 
-        Raises `RuntimeError` if the task isn't done, and `ClosedError` if its node has crashed.
+        Raises `RuntimeError` if the task isn't done, and `ClosedError` if its node stopped before it was done.
         """
         if not self.done:
             raise RuntimeError(f"{self!r} is not done yet; wait for it with Simulation.wait")

@@ -1,0 +1,71 @@
+"""The compiled pool of a simulated host, and the results that outlive its process."""
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any, TypeVar
+from weakref import WeakSet
+
+from .. import _core
+from ..errors import ClosedError
+
+__all__ = ["Handle", "Operation"]
+
+T = TypeVar("T")
+
+READABLE = ("health_score", "local_node", "map", "max_broadcast_size", "metrics", "num_members")
+"""The methods without arguments that a real pool still answers after its shutdown."""
+
+
+class Operation:
+    """A task of the core. Its number is valid only until the pool stops."""
+
+    def __init__(self, pool: _core.SimulatedPool, number: int) -> None:
+        self.is_done: Callable[[], bool] = partial(pool.is_done, number)
+        self.result: Callable[[], Any] = partial(pool.result, number)
+
+
+class Handle:
+    """Passes calls on to the compiled pool. That forgets everything when it stops, so this keeps the last answers."""
+
+    def __init__(self, pool: _core.SimulatedPool) -> None:
+        self._pool = pool
+        self._operations: WeakSet[Operation] = WeakSet()
+        self._last: dict[str, Callable[..., Any]] = {}
+
+    def __getattr__(self, name: str) -> Any:
+        return self._last.get(name) or getattr(self._pool, name)
+
+    def operation(self, number: int) -> Operation:
+        """Follows a task of the core."""
+        self._operations.add(operation := Operation(self._pool, number))
+        return operation
+
+    def stop(self, stop: Callable[[], None], reason: str) -> None:
+        """Calls `stop`. Operations that are done keep their results, and the others fail with `reason`."""
+        failure = partial(_raise, ClosedError(reason))
+        results = {each: _kept(each.result) if each.is_done() else failure for each in self._operations}
+        stop()
+        for operation, result in results.items():
+            operation.is_done, operation.result = lambda: True, result
+        self._operations.clear()
+        self._last = {}
+
+    def shut_down(self, reason: str) -> None:
+        """Stops the pool, which remains readable until the next `stop`."""
+        last: dict[str, Callable[..., Any]] = {name: _kept(getattr(self._pool, name)) for name in READABLE}
+        members, start = self._pool.members(None), self._pool.wall_clock(0.0)
+        self.stop(self._pool.shutdown, reason)
+        self._last = {**last, "members": lambda _: members, "wall_clock": lambda received: start + received}
+
+
+def _kept(call: Callable[[], T]) -> Callable[[], T]:
+    """Calls a function now, and returns one that repeats its result or exception."""
+    try:
+        value = call()
+    except Exception as error:
+        return partial(_raise, error)
+    return lambda: value
+
+
+def _raise(error: Exception) -> Any:
+    raise error.with_traceback(None)
