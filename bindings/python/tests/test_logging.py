@@ -160,3 +160,29 @@ def test_a_new_node_does_not_hide_a_new_level_from_the_others(monkeypatch: pytes
         bridge.add(node)
 
     old._core.set_log.assert_called_with(4, bridge.log)
+
+
+def test_a_handler_that_exits_does_not_end_the_hooks() -> None:
+    ended = run("""
+        import logging, sys, threading
+        import gossip, support
+
+        class Exiting(logging.Handler):
+            def emit(self, record):
+                sys.exit(1)
+
+        class Failing(gossip.Delegate):
+            def notify_join(self, member):
+                raise ValueError
+
+            def notify_shutdown(self):
+                heard.set()
+
+        heard = threading.Event()
+        logging.getLogger("gossip.delegate").addHandler(Exiting())
+        with gossip.Gossip(support.config("a")) as node:
+            node.register_pool(support.pool_config(), Failing())
+        print(heard.wait(support.DEADLINE / 2))
+    """)
+
+    assert (ended.returncode, ended.stdout) == (0, "True\n"), ended.stderr

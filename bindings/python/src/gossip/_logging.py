@@ -78,8 +78,11 @@ def safely(log: Callable[..., object], *args: Any) -> None:
     """Calls a logging function, and survives filters and handlers that raise exceptions."""
     try:
         log(*args)
-    except Exception:
-        if logging.raiseExceptions:
+    except BaseException as error:
+        # In another thread, `sys.exit` would silently end that thread, and with it all logging or all hooks.
+        if not isinstance(error, Exception) and threading.current_thread() is threading.main_thread():
+            raise
+        if logging.raiseExceptions and not isinstance(error, SystemExit):
             traceback.print_exc()
 
 
