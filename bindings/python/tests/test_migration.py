@@ -266,7 +266,11 @@ def test_coroutines_migrate_and_are_told_on_the_loop(run: Callable[[Main], None]
             def cancel(news: MigrationProgress) -> None:
                 task.cancel()
 
-            for kind, stop in ((LookupError, fail), (asyncio.CancelledError, cancel)):
+            def fail_test(news: MigrationProgress) -> None:
+                pytest.fail(news.member)
+
+            stops = (LookupError, fail), (asyncio.CancelledError, cancel), (pytest.fail.Exception, fail_test)
+            for kind, stop in stops:
                 task = asyncio.create_task(at_a.migrate(key=OLD, timeout=600, progress=stop))
                 with pytest.raises(kind):
                     await task

@@ -98,8 +98,8 @@ class Calls:
         except StopIteration as error:
             # A future can't hold a StopIteration.
             future.set_exception(RuntimeError(f"progress raised {error!r}"))
-        except Exception as error:
-            # The coroutine raises it, and aborts the call.
+        except BaseException as error:
+            # The coroutine raises it, and aborts the call. Raised here, it would lose the results of other calls.
             future.set_exception(error)
 
     def _rest(self) -> None:
