@@ -1,6 +1,8 @@
 """Servers end with their listener or node, and say clearly why they did not begin."""
 
 import asyncio
+import os
+import socket
 import subprocess
 import sys
 from collections.abc import AsyncIterator, Callable
@@ -152,6 +154,32 @@ def test_gunicorn_has_one_time_limit_for_its_end(node: gossip.Gossip, monkeypatc
         arbiter._shared.close()
 
     assert left == [5]
+
+
+def test_gunicorn_stops_its_workers_despite_a_default_timeout(
+    node: gossip.Gossip, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    need("gunicorn")
+    from gossip.contrib import gunicorn
+    from gunicorn.arbiter import Arbiter
+
+    stops: list[bool] = []
+    monkeypatch.setattr(Arbiter, "stop", lambda self, graceful: stops.append(graceful))
+    with node.listen_tcp() as listener:
+        socket.setdefaulttimeout(1.0)
+        try:
+            arbiter = gunicorn._Arbiter(gunicorn._Application(wsgi, {}), listener)
+        finally:
+            socket.setdefaulttimeout(None)
+        monkeypatch.setattr(arbiter, "WORKERS", {1: None})
+        monkeypatch.setattr(os, "kill", lambda process, number: None)
+        with arbiter._shared:
+            try:
+                arbiter.stop()
+            finally:
+                arbiter._ended.set()
+
+    assert stops == [True]
 
 
 def test_gunicorn_ends_with_its_listener(make_node: MakeNode) -> None:

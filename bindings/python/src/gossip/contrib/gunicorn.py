@@ -64,6 +64,8 @@ class _Arbiter(Arbiter):  # type: ignore[misc,unused-ignore]
         self._passed_on = Event()
         self._ended = Event()
         self._shared = share(listener, self._end)
+        # With a timeout from `socket.setdefaulttimeout`, `_is_empty` would wait, and then raise.
+        self._shared.settimeout(None)
         self.__dict__["LISTENERS"] = [_Shared(self._shared)]
 
     def _end(self) -> None:
