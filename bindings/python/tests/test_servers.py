@@ -399,3 +399,22 @@ def test_uvloop_is_told_apart_before_it_waits_for_ever(node: gossip.Gossip) -> N
 
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
         runner.run(main())
+
+
+def test_uvicorn_does_not_wait_for_a_stalled_handshake(
+    node: gossip.Gossip, certificate: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    need("uvicorn")
+    from gossip.contrib import uvicorn
+
+    monkeypatch.setattr(uvicorn, "HANDSHAKE", 0.01)
+
+    async def main() -> None:
+        with node.listen_tcp() as listener, socket.create_connection(node.address) as dawdler:
+            dawdler.sendall(b"\x16\x03\x01")
+            node.stop_accepting()
+            # Less than asyncio's time limit for a handshake.
+            async with asyncio.timeout(DEADLINE / 2):
+                await uvicorn.serve(asgi, listener, log_config=None, ssl_certfile=str(certificate))
+
+    asyncio.run(main())

@@ -15,7 +15,7 @@ from typing import Any
 import uvicorn
 
 from .._listener import Listener as SyncListener
-from ..aio import AnyListener, Listener, create_server
+from ..aio import AnyListener, Listener, Server, create_server
 from ..aio._unbroken import unbroken
 from ..errors import GossipError
 
@@ -27,6 +27,23 @@ HANDSHAKE = 1.0
 
 TURNS = 4
 """The turns that the loop needs to register, watch, poll and read a new connection."""
+
+
+class _Accepting:
+    """Gives a server the interface that uvicorn's shutdown uses."""
+
+    def __init__(self, server: Server) -> None:
+        self.server = server
+
+    def close(self) -> None:
+        """Stops accepting."""
+        self.server.close()
+
+    async def wait_closed(self) -> None:
+        """Called after the last request. Ends the remaining TLS handshakes, which a client could delay for a minute."""
+        for connecting in self.server._connecting:
+            connecting.cancel()
+        await self.server.wait_closed()
 
 
 class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
@@ -87,14 +104,14 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
         # It ends when the node or the listener does.
         server._accepting.add_done_callback(self.end)
         servers: list[Any] = self.servers
-        servers.append(server)
+        servers.append(_Accepting(server))
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Stops the server. uvicorn closes idle connections first, so the last requests must have been read by then."""
         servers: list[Any] = self.servers
-        for server in servers:
-            if server._connecting:
-                await asyncio.wait(set(server._connecting), timeout=HANDSHAKE)
+        for accepting in servers:
+            if connecting := set(accepting.server._connecting):
+                await asyncio.wait(connecting, timeout=HANDSHAKE)
         for _ in range(TURNS):
             await asyncio.sleep(0)
         await super().shutdown(sockets)
