@@ -140,7 +140,7 @@ def test_a_loop_that_goes_on_after_the_main_thread_can_use_and_close_its_node() 
     assert (ended.returncode, ended.stdout, ended.stderr) == (0, "closed True\n", "")
 
 
-def test_datagrams_do_not_wait_for_the_executor_of_the_program(run: Callable[[Main], None]) -> None:
+def test_datagrams_and_dials_do_not_wait_for_the_executor_of_the_program(run: Callable[[Main], None]) -> None:
     async def main() -> None:
         busy = threading.Event()
         loop = asyncio.get_running_loop()
@@ -148,6 +148,7 @@ def test_datagrams_do_not_wait_for_the_executor_of_the_program(run: Callable[[Ma
         working = loop.run_in_executor(None, busy.wait, DEADLINE)
         async with aio.Gossip(config("a")) as node:
             await node.register_pool(pool_config()).send("127.0.0.1:1", b"")
+            (await aio.dial(node.address)).close()
             assert not working.done()
             busy.set()
             await working
@@ -321,5 +322,21 @@ def test_a_pool_that_has_ended_is_not_listed_when_its_id_is_used_again() -> None
             await node.register_pool(pool_config()).shutdown()
             node.sync.register_pool(pool_config())
             assert not node.pools
+
+    asyncio.run(main())
+
+
+def test_a_server_of_asyncio_can_be_stopped_after_its_node() -> None:
+    async def main() -> None:
+        loop = asyncio.get_running_loop()
+        async with aio.Gossip(config("a")) as node:
+            listener, packets = node.listen_tcp(), node.packets()
+            server = await loop.create_server(asyncio.Protocol, sock=listener.sync)
+            transport, _ = await loop.create_datagram_endpoint(asyncio.DatagramProtocol, sock=packets.sync)
+        # The loop still watches both. A new socket with the number of one would never be served.
+        assert listener.sync.fileno() >= 0 and packets.sync.fileno() >= 0
+        server.close()
+        transport.close()
+        await until(lambda: listener.sync.fileno() == packets.sync.fileno() == -1)
 
     asyncio.run(main())

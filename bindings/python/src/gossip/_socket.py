@@ -93,6 +93,8 @@ class QueueSocket(WatchedSocket, Generic[T]):
         self._source: Source[T] | ClosedSource = source
         self._address = address
         self._kind = kind
+        # Whether another library's server has made it non-blocking, and so watches it and will close it.
+        self._is_served = False
         # Held while the file descriptor is read or closed. Reentrant, because a signal handler may call `close`.
         self._lock = threading.RLock()
 
@@ -123,6 +125,7 @@ class QueueSocket(WatchedSocket, Generic[T]):
         """Sets the blocking mode. Raises `RuntimeError` under uvloop, which would bypass this object."""
         if not flag:
             refuse_uvloop(self)
+            self._is_served = True
         super().setblocking(flag)
 
     def close(self) -> None:

@@ -25,5 +25,10 @@ def literal(target: Target) -> HostPort:
 async def addresses(target: Target, kind: socket.SocketKind) -> list[tuple[socket.AddressFamily, HostPort]]:
     """Every address of a target, with its family."""
     host, port = target.address if isinstance(target, Member) else split(target)
-    found = await asyncio.get_running_loop().getaddrinfo(host, port, type=kind)
+    try:
+        # An IP address must not wait for the loop's executor, which may be busy.
+        found = socket.getaddrinfo(host, port, type=kind, flags=socket.AI_NUMERICHOST)
+    except socket.gaierror:
+        found = []
+    found = found or await asyncio.get_running_loop().getaddrinfo(host, port, type=kind)
     return [(family, address) for family, _, _, _, address in found]  # type: ignore[misc]

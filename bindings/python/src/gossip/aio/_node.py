@@ -209,9 +209,10 @@ class Gossip(BaseNode, EventSource):
         return self._sync
 
     def _release(self) -> None:
-        """Closes the file descriptors that the loop may be watching."""
+        """Closes the file descriptors that the loop may be watching, except those that other servers watch."""
         for opened in self._opened:
-            opened.close()
+            if not getattr(opened.sync, "_is_served", False):
+                opened.close()
         self._calls.close()
 
     async def __aenter__(self) -> Self:
