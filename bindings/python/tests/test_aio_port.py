@@ -4,7 +4,7 @@ import asyncio
 import errno
 import socket
 from collections.abc import Awaitable, Callable
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import Any
 
 import gossip
@@ -105,6 +105,23 @@ def test_what_a_handler_raises_closes_its_connection_and_is_told(run: Callable[[
     run(main)
 
 
+def test_a_plain_handler_that_raises_closes_its_connection_too(run: Callable[[Main], None]) -> None:
+    async def main() -> None:
+        told: list[dict[str, Any]] = []
+        asyncio.get_running_loop().set_exception_handler(lambda loop, context: told.append(context))
+
+        def broken(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            raise ZeroDivisionError
+
+        async with aio.Gossip(config("a")) as node, await aio.start_server(broken, node.listen(0x0101)):
+            reader, writer = await node.open_connection(node.address, 0x0101)
+            with closing(writer), suppress(ConnectionError):
+                assert await asyncio.wait_for(reader.read(), DEADLINE) == b""
+        assert [type(context["exception"]) for context in told] == [ZeroDivisionError]
+
+    run(main)
+
+
 def test_listeners_accept_and_a_cancelled_accept_takes_nothing(run: Callable[[Main], None]) -> None:
     async def main() -> None:
         async with aio.Gossip(config("a")) as node, node.listen(0x0101) as listener:
@@ -176,3 +193,25 @@ def test_dialling_nobody_is_an_error_with_a_number(run: Callable[[Main], None]) 
             await aio.dial(nobody, 0xFE00)
 
     run(main)
+
+
+def test_a_refused_datagram_does_not_close_an_endpoint(node: gossip.Gossip) -> None:
+    told: list[Any] = []
+
+    class Noting(asyncio.DatagramProtocol):
+        def error_received(self, exc: Exception) -> None:
+            told.append(exc)
+
+    async def main() -> None:
+        transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(Noting, sock=node.packets())
+        with closing(transport):
+            transport.sendto(b"a reply to a sender without a port", ("127.0.0.1", 0))
+            transport.sendto(b"\xfe", node.address)
+            transport.sendto(bytes(70_000), node.address)
+            assert not transport.is_closing()
+
+    asyncio.run(main())
+
+    assert [error.errno for error in told] == [errno.EINVAL, errno.EINVAL, errno.EMSGSIZE]
+    assert all(isinstance(error, ValueError) for error in told)
+    assert isinstance(told[2], gossip.MessageTooLargeError) and told[2].size == 70_000

@@ -11,9 +11,21 @@ from ._address import Seconds, Target, split
 from ._address import limit as time_limit
 from ._socket import ClosedSource, QueueSocket
 from ._types import HostPort, Member, Packet, host_port
-from .errors import ClosedError
+from .errors import ClosedError, MessageTooLargeError
 
 __all__ = ["Packets"]
+
+
+class InvalidDatagramError(ValueError, OSError):
+    """An error of `sendto`. It is an `OSError` too, because asyncio closes an endpoint after any other exception."""
+
+    errno = errno.EINVAL
+
+
+class DatagramTooLargeError(MessageTooLargeError, InvalidDatagramError):
+    """The same for a datagram that is too large."""
+
+    errno = errno.EMSGSIZE
 
 
 @final
@@ -77,7 +89,12 @@ class Packets(QueueSocket[tuple[bytes, Any]]):
         *_, target = args
         if isinstance(source := self._source, ClosedSource):
             raise ClosedError("the port is closed")
-        cast(_core.Packets, source).send_to(data, _resolve(_target(target), self._preferred))
+        try:
+            cast(_core.Packets, source).send_to(data, _resolve(_target(target), self._preferred))
+        except MessageTooLargeError as error:
+            raise DatagramTooLargeError(*error.args) from None
+        except ValueError as error:
+            raise InvalidDatagramError(str(error)) from None
         return memoryview(data).nbytes
 
     def __iter__(self) -> Iterator[Packet]:

@@ -189,7 +189,11 @@ async def start_server(
     server: Server
 
     def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        serving = client_connected_cb(reader, writer)
+        try:
+            serving = client_connected_cb(reader, writer)
+        except Exception:
+            writer.transport.abort()
+            raise
         if serving is not None:
             server._spawn(server._handle(serving, writer))
 
