@@ -72,11 +72,14 @@ def test_changes_arrive_as_events(pair: Pair) -> None:
 
 
 def test_a_full_subscription_asks_for_a_reload(pair: Pair) -> None:
-    _, pool = pair
+    other, pool = pair
     changes = pool.events(EntryChanged, maxsize=2)
     changes.get(DEADLINE)
     pool.map.update({str(number): b"" for number in range(10)})
+    # A write may return before its event is queued. The result of a ping comes after all earlier events.
+    pool.ping(other.local_node, timeout=DEADLINE)
 
+    assert changes.dropped == 8
     assert [changes.get(DEADLINE).key for _ in range(3)] == ["0", "1", None]
 
 
