@@ -421,3 +421,59 @@ def test_closing_the_blocking_form_of_a_subscription_wakes_its_coroutines() -> N
         sim.call_later(1, messages.sync.close)
         with pytest.raises(gossip.ClosedError):
             sim.wait(messages.get())
+
+
+def test_a_blocking_shutdown_works_in_the_clean_up_of_a_coroutine() -> None:
+    ended: list[float] = []
+
+    class Last(gossip.Delegate):
+        def notify_shutdown(self) -> None:
+            pass
+
+    async def main(node: Node) -> None:
+        try:
+            await asyncio.sleep(math.inf)
+        finally:
+            await asyncio.to_thread(node.sync.shutdown)
+            ended.append(node.sim.now)
+
+    with Simulation(9) as sim:
+        sim.spawn(2, delegate=lambda node: Last(), main=main)
+        sim.advance(1)
+    assert ended == [1, 1]
+
+
+@pytest.mark.parametrize("stop", [Node.crash, lambda node: node.sync.shutdown()])
+def test_a_join_does_not_wait_for_hooks_that_were_cancelled(stop: Callable[[Node], object]) -> None:
+    class Slow(aio.Delegate):
+        async def notify_join(self, member: gossip.Member) -> None:
+            await asyncio.sleep(100)
+
+        async def merge_remote_state(self, state: bytes, join: bool) -> None:
+            pass
+
+    with Simulation(9) as sim:
+        a, b = sim.spawn(2, delegate=lambda node: Slow())
+        b.set_local_state(b"state")
+        join = a.join([b])
+        sim.advance(1)
+        assert not join.done
+        stop(a)
+        assert join.done
+
+
+def test_time_passes_in_the_shortest_wait() -> None:
+    """Otherwise a loop that waits for a deadline never ends, because of a rounding error."""
+
+    async def wait() -> None:
+        loop = asyncio.get_running_loop()
+        for delay in (0.1 + 0.2 - 0.3, 1e-30):
+            before = loop.time()
+            await asyncio.sleep(delay)
+            assert loop.time() > before
+
+    with Simulation(9) as sim:
+        sim.advance(0.3)
+        sim.advance(0.1 + 0.2 - sim.now)
+        assert sim.now >= 0.1 + 0.2
+        sim.wait(wait())

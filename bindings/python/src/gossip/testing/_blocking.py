@@ -1,5 +1,6 @@
 """The synchronous API of a simulated pool."""
 
+import asyncio
 from collections.abc import Callable
 from functools import wraps
 from typing import Any, TypeVar
@@ -10,6 +11,7 @@ from .._pool import Pool
 from .._requests import wanted_of
 from .._subscription import Subscription
 from .._types import Buffer
+from ._loop import Loop
 from ._subscription import PATIENCE, finite
 from ._task import Task
 
@@ -45,7 +47,8 @@ class BlockingPool(Pool):
 
     def shutdown(self, timeout: Seconds | None = 5.0) -> None:
         task = self._node.shutdown(timeout)
-        if not self._node._clock.is_running:
+        # Coroutines also run while time stands still, when they are cancelled at the end.
+        if not (self._node._clock.is_running or isinstance(asyncio._get_running_loop(), Loop)):
             self._wait(task, timeout)
 
     def broadcast(self, message: Buffer, *, name: str | Buffer = b"", timeout: Seconds | None = 0.0) -> None:

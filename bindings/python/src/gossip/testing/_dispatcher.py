@@ -52,7 +52,8 @@ class Dispatcher(HookCaller):
 
     def is_merging(self) -> bool:
         """Whether the delegate has yet to merge a state that came in a join."""
-        return any(hook == "merge_remote_state" and args[1] for hook, _, args, _ in self._events)
+        is_queued = any(hook == "merge_remote_state" and args[1] for hook, _, args, _ in self._events)
+        return is_queued and not self._tasks[True].cancelled()
 
     def report(self, call: Call, error: BaseException) -> None:
         """Raises the exception, unless it only says that a question was answered too late."""

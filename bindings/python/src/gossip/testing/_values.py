@@ -185,11 +185,11 @@ class Heard:
 
 
 def nanos(value: Seconds, name: str) -> int:
-    """A duration in whole nanoseconds."""
+    """A duration in whole nanoseconds. Only 0 becomes 0, or a loop that waits for a deadline might never end."""
     wait = seconds(value, name)
     if wait > LONGEST:
         raise ValueError(f"{name} is {value}, must be at most {LONGEST:.0f} seconds")
-    return round(wait * 1e9)
+    return max(1, round(wait * 1e9)) if wait else 0
 
 
 def _time(value: Seconds) -> float:
