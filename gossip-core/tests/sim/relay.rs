@@ -12,6 +12,9 @@ use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
+use gossip_core::swim::node::State;
+
+use crate::cluster;
 
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);
@@ -217,6 +220,41 @@ fn lost_broadcasts_are_reported_after_a_long_isolation() {
         world.broadcast(nodes[0], b"much later").unwrap();
         world.run_for(5 * SECOND);
         assert_eq!(world.app(nodes[3]).broadcasts_lost.len(), 1, "nothing more was lost");
+    });
+}
+
+#[test]
+fn lost_broadcasts_are_reported_although_members_were_declared_dead_late() {
+    for_each_seed(2, |world| {
+        let nodes = pool(world, 4, 0.0, &PoolConfig::wan(1));
+        let guard = world.isolate(nodes[3]);
+        world.broadcast(nodes[0], b"lost").unwrap();
+        world.run_for(3 * MINUTE);
+        drop(guard);
+
+        world.run_until(2 * MINUTE, |world| world.agreed());
+
+        assert!(!world.app(nodes[3]).got(b"lost"));
+        assert_eq!(world.app(nodes[3]).broadcasts_lost.len(), 1);
+    });
+}
+
+#[test]
+fn what_an_isolated_node_broadcasts_reaches_members_that_return_soon() {
+    for_each_seed(3, |world| {
+        let nodes = cluster(world, 2, &PoolConfig::lan(1));
+        let guard = world.isolate(nodes[1]);
+        world.run_until(MINUTE, |world| world.state(nodes[0], nodes[1]) == Some(State::Dead));
+        world.broadcast(nodes[0], b"meanwhile").unwrap();
+        let late = world.spawn(1, &PoolConfig::lan(1))[0];
+        world.run_for(SECOND);
+        world.join(late, nodes[0]);
+
+        drop(guard);
+
+        world.run_until(MINUTE, |world| world.app(nodes[1]).got(b"meanwhile"));
+        world.run_for(5 * SECOND);
+        assert!(!world.app(late).got(b"meanwhile"));
     });
 }
 

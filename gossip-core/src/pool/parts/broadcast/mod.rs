@@ -50,6 +50,9 @@ use seen_messages::SeenMessages;
 const STORED_LEAST: Duration = Duration::from_secs(60);
 const STORED_MOST: Duration = Duration::from_secs(600);
 
+/// A node that is cut off declares the other members dead after this many probe intervals.
+const PROBES_UNTIL_DEAD: u32 = 30;
+
 /// The shortest time between two `BroadcastsLost` events.
 const LOST_PAUSE: Duration = Duration::from_secs(5);
 
@@ -162,7 +165,8 @@ impl Broadcast {
     pub(crate) fn on_member(&mut self, context: &mut Context, lost_since: Option<Time>) {
         if let Some(since) = self.isolated_since.take().into_iter().chain(lost_since).min() {
             // Members are listed as dead only some time after they fell silent.
-            self.miss(context, context.now().since(since) + STORED_LEAST / 2);
+            let delay = (context.config.probe_interval * PROBES_UNTIL_DEAD).max(STORED_LEAST / 2);
+            self.miss(context, context.now().since(since) + delay);
         }
     }
 
@@ -204,10 +208,16 @@ impl Broadcast {
         if context.swim.has_left() {
             return Err(CommandError::HasLeft);
         }
-        // In a pool of one nothing would ever leave the queue.
         if !context.swim.has_peers() {
             context.stats.broadcasts_unheard += 1;
-            return Ok(());
+            // Members that were only cut off request relayed messages when they return. Plain ones would never leave
+            // the queue, so the caller must not wait for room either.
+            let is_stored = self.isolated_since.is_some()
+                && context.config.broadcast_mode != BroadcastMode::Plain
+                && self.waiting() < context.config.broadcast_queue_depth;
+            if !is_stored {
+                return Ok(());
+            }
         }
         if self.pending.replace(name, message) {
             return Ok(());
