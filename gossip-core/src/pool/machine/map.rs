@@ -66,8 +66,7 @@ impl Machine {
 
     /// The join `task` has merged the members of the seed at `addr`. Returns whether it must wait for the map.
     pub(super) fn waits_for_map(&mut self, task: TaskId, addr: SocketAddr) -> bool {
-        let swim = &self.context.swim;
-        let map = self.map.as_mut().filter(|_| swim.roster().len() > 1 && !swim.has_left());
+        let map = self.map.as_mut().filter(|_| !self.context.swim.has_left());
         map.is_some_and(|map| map.on_arrival(&mut self.context, task, addr))
     }
 

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use gossip_core::pool::action::{Action, Asks};
 use gossip_core::pool::exchange::{ExchangeError, ExchangeNews};
 use gossip_core::pool::machine::{Identity, Machine};
+use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::seed::for_each_seed;
 use gossip_core::swim::node::State;
@@ -384,5 +385,77 @@ fn the_map_is_not_complete_while_seeds_are_being_looked_up() {
         machine.set_seeds(now, Vec::new(), 1);
         while machine.poll_action().is_some() {}
         assert!(machine.map().unwrap().is_complete());
+    });
+}
+
+#[test]
+fn a_join_through_another_address_of_the_seed_waits_for_the_map() {
+    for_each_seed(10, |world| {
+        let (seed, node) = (pool(world, 2, &config())[0], world.spawn(1, &config())[0]);
+        fill(world, seed, "key", 10);
+        world.run_for(SECOND);
+        let other = SocketAddr::from(([10, 9, 9, 9], 7946));
+        world.also_reach_at(seed, other);
+        let until = world.now() + SECOND * 6 / 10;
+        let _loss = world.rule(move |packet: &Packet<'_>| match packet.carrier {
+            Carrier::Datagram if packet.sent < until => Verdict::Drop,
+            _ => Verdict::Pass,
+        });
+
+        let join = world.task(node, |machine, now| machine.join(now, vec![other.into()], None));
+
+        finish_joins(world, vec![(node, join)], |world, node| assert_eq!(map(world, node).len(), 10));
+    });
+}
+
+#[test]
+fn a_node_whose_load_has_failed_is_not_taken_for_a_member_with_the_whole_map() {
+    for_each_seed(5, |world| {
+        let (holder, seed) = holder_and_seed(world);
+        let [first, second] = world.spawn(2, &config())[..] else { unreachable!() };
+        world.pause(holder);
+        let join = world.join(first, seed);
+        world.run_until(SECOND * 4, |world| world.outcome(first, join).is_some());
+        world.after(SECOND, move |world| world.resume(holder));
+
+        let join = world.join(second, seed);
+
+        finish_joins(world, vec![(second, join)], |world, node| assert_eq!(map(world, node).len(), 10));
+    });
+}
+
+#[test]
+fn a_join_waits_for_a_seed_that_the_node_has_only_just_declared_dead() {
+    for_each_seed(30, |world| {
+        let nodes = pool(world, 4, &config());
+        let (node, seed) = (nodes[0], nodes[2]);
+        let partition = world.partition(&[&nodes[..2], &nodes[2..]]);
+        fill(world, seed, "key", 10);
+        world.run_until(SECOND * 120, |world| !world.state(node, seed).is_some_and(State::is_live));
+        drop(partition);
+
+        let join = world.join(node, seed);
+
+        finish_joins(world, vec![(node, join)], |world, node| assert_eq!(map(world, node).len(), 10));
+    });
+}
+
+#[test]
+fn a_join_after_a_partition_waits_for_the_members_that_the_node_has_declared_dead() {
+    for_each_seed(20, |world| {
+        let count = 2 + world.rng().below(3);
+        let nodes = pool(world, count, &config());
+        let (node, seed) = (nodes[0], nodes[1]);
+        let partition = world.isolate(node);
+        fill(world, seed, "key", 10);
+        let is_gone = |world: &World, &other| !world.state(node, other).is_some_and(State::is_live);
+        world.run_until(SECOND * 120, |world| nodes[1..].iter().all(|other| is_gone(world, other)));
+        let later = world.rng().up_to(SECOND * 40);
+        world.run_for(later);
+        drop(partition);
+
+        let join = world.join(node, seed);
+
+        finish_joins(world, vec![(node, join)], |world, node| assert_eq!(map(world, node).len(), 10));
     });
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::format::{Holding, checksum};
-use super::survey::{Survey, is_expected};
+use super::survey::{Survey, dead_since, is_expected};
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
@@ -35,6 +35,8 @@ const BLIND_MAX: usize = 16;
 #[derive(Debug, Default)]
 pub(super) struct Loading {
     is_complete: bool,
+    /// The last attempt ended without the map, and no member has supplied it since. Others must not rely on this node.
+    has_failed: bool,
     has_met_a_member: bool,
     /// A join is under way, and has reached no seed yet. Until this time the node expects to learn of more members.
     joining_until: Option<Time>,
@@ -69,6 +71,7 @@ struct LoadAttempt {
     turns: u32,
     /// When the last entries arrived.
     loaded: Option<Time>,
+    next_push_pull: Time,
 }
 
 /// How a comparison ended.
@@ -93,6 +96,8 @@ pub(super) enum Compared {
 
 pub(super) enum LoadStep {
     Compare(Arc<Node>),
+    /// This node had declared the seed dead. Another push/pull carries the refutations.
+    PushPull(Arc<Node>),
     Wait,
     /// These joins end with this result.
     Done(Vec<(TaskId, SocketAddr)>, Result<(), ExchangeError>),
@@ -110,7 +115,7 @@ impl Loading {
 
     pub(super) fn holding(&self, now: Time) -> Holding {
         match self.joining_until {
-            _ if self.is_complete => Holding::Whole,
+            _ if self.is_complete && !self.has_failed => Holding::Whole,
             Some(until) if now < until => Holding::Joining,
             _ => Holding::Loading,
         }
@@ -173,6 +178,12 @@ impl Loading {
         }
     }
 
+    /// Whether the seeds of the join `task` have listed a node with a map that may still become a member.
+    pub(super) fn expects_members(&self, context: &Context, task: TaskId) -> bool {
+        let mut listed = self.surveys.get(&task).into_iter().flat_map(|survey| survey.expected.values());
+        listed.any(|listed| is_expected(context, listed))
+    }
+
     /// Whether the join `task` has found a map that it hasn't begun to load.
     pub(super) fn needs_attempt(&self, task: TaskId) -> bool {
         self.surveys.get(&task).is_some_and(|survey| survey.new_cluster.is_some())
@@ -226,15 +237,22 @@ impl Loading {
             self.attempt = Some(attempt);
             return LoadStep::Compare(peer);
         }
-        self.seeds.clear();
-        let lacks_source =
-            !attempt.has_source && attempt.expected.values().any(|listed| is_expected(context, listed));
+        let was_dead = |seed: &&Member| dead_since(context, seed).is_some_and(|since| since <= attempt.begun);
+        let dead_seed = self.seeds.iter().filter_map(|seed| attempt.expected.get(seed)).find(was_dead);
+        let dead_seed = dead_seed.map(|seed| Arc::clone(&seed.node));
+        let lacks_source = dead_seed.is_some()
+            || !attempt.has_source && attempt.expected.values().any(|listed| is_expected(context, listed));
         if (lacks_owners || lacks_source)
             && context.now() < *attempt.loaded.get_or_insert_with(|| context.now()) + OWNERS_WAIT
         {
+            let seed = dead_seed.filter(|_| context.now() >= attempt.next_push_pull);
+            if seed.is_some() {
+                attempt.next_push_pull = context.now() + OWNERS_WAIT / 4;
+            }
             self.attempt = Some(LoadAttempt { due: context.now() + PAUSE, ..attempt });
-            return LoadStep::Wait;
+            return seed.map_or(LoadStep::Wait, LoadStep::PushPull);
         }
+        self.seeds.clear();
         self.is_complete = true;
         let result = if attempt.has_overflowed {
             Err(ExchangeError::Incompatible(
@@ -245,7 +263,8 @@ impl Loading {
         } else {
             Ok(())
         };
-        if result.is_err() {
+        self.has_failed = result.is_err();
+        if self.has_failed {
             // The other seeds of these joins must not succeed without the map.
             for survey in self.surveys.values_mut() {
                 survey.new_cluster.get_or_insert_with(|| context.now());
@@ -262,6 +281,7 @@ impl Loading {
         result: Compared,
         rng: &mut Rng,
     ) {
+        self.has_failed &= result != Compared::Whole;
         let Some(attempt) = &mut self.attempt else { return };
         let now = context.now();
         let is_overdue = now.since(attempt.begun) > context.config.tcp_timeout * 2;

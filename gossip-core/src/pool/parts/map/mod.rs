@@ -116,7 +116,7 @@ pub(crate) enum MapNeed {
     EndJoin(TaskId, SocketAddr, Result<(), ExchangeError>),
     /// The leave may finish.
     EndLeave,
-    /// This member has a map, but its record came through a Go node and doesn't say so.
+    /// This node has a map, but its record is out of date, or came through a Go node and doesn't say so.
     PushPull(Arc<Node>),
 }
 
@@ -308,6 +308,9 @@ impl SharedMap {
 
     /// The join `task` has made this node a member. Returns whether it must wait for [`MapNeed::EndJoin`].
     pub(crate) fn on_arrival(&mut self, context: &mut Context, task: TaskId, seed: SocketAddr) -> bool {
+        if context.swim.roster().len() <= 1 && !self.loading.expects_members(context, task) {
+            return false;
+        }
         if self.must_load(context, task) && self.loading.needs_attempt(task) {
             // They began before the join, so they prove nothing about it.
             self.close_comparisons(context);
@@ -403,6 +406,7 @@ impl SharedMap {
         let lacks_owners = self.table.hidden_since(self.loading.begun()).any(is_unknown);
         match self.loading.next(context, lacks_owners, &mut self.rng) {
             LoadStep::Compare(peer) => self.compare(context, peer),
+            LoadStep::PushPull(seed) => self.needs.push_back(MapNeed::PushPull(seed)),
             LoadStep::Wait => {}
             LoadStep::Done(joins, result) => {
                 self.follow_members(context);

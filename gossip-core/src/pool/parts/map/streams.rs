@@ -188,7 +188,8 @@ impl SharedMap {
                 self.follow_members(context);
                 let buckets = comparison::differences(&self.table, &sums);
                 let holding = if self.overflow.is_some() { Holding::Full } else { self.loading.holding(now) };
-                let members = if holding == Holding::Whole { Vec::new() } else { loading::members(context) };
+                let lists = holding == Holding::Full || !self.loading.is_complete();
+                let members = if lists { loading::members(context) } else { Vec::new() };
                 MapResponse::Differences { holding, members, buckets }
             }
             Some(MapMessage::Entries(range, entries)) => {

@@ -47,10 +47,18 @@ impl Survey {
     }
 }
 
-/// Whether a node that a seed has listed may still become a member. A suspect isn't pinged until it has refuted.
+/// Whether a node that a seed has listed may still become a member. If the seed suspects it, or this node has declared
+/// it dead, it isn't pinged until it has refuted.
 pub(super) fn is_expected(context: &Context, listed: &Member) -> bool {
     !is_member(context, listed.name().as_bytes())
-        && (listed.state == State::Suspect || context.swim.awaits_answer(listed.addr()))
+        && (listed.state == State::Suspect
+            || dead_since(context, listed).is_some()
+            || context.swim.awaits_answer(listed.addr()))
+}
+
+pub(super) fn dead_since(context: &Context, listed: &Member) -> Option<Time> {
+    let record = context.swim.roster().last_known(listed.name().as_bytes())?;
+    (record.state == State::Dead).then_some(record.since)
 }
 
 fn is_member(context: &Context, name: &[u8]) -> bool {
