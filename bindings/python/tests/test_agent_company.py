@@ -7,6 +7,7 @@ import socket
 import subprocess
 import sys
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from cli import FAST_POOL, KEYS, StartAgent, environment, get, key_file, run, run_here
@@ -138,8 +139,10 @@ def test_doctor_without_an_agent(tmp_path: Path, make_node: MakeNode) -> None:
 
     bare = run_here(tmp_path, "doctor", address, "--as", "3,preset=local", "--timeout", "15", "--json")
     assert bare.returncode == 1 and list(json.loads(bare.stdout)["findings"]) == ["keys_missing_here"]
-    nowhere = run_here(tmp_path, "doctor", "node.invalid", "--as", "1")
-    assert (nowhere.returncode, nowhere.stdout) == (1, "") and nowhere.stderr.startswith("gossip: node.invalid: ")
+    # The system's resolver would send a query.
+    with mock.patch("socket.getaddrinfo", side_effect=socket.gaierror(socket.EAI_NONAME, "Not known")):
+        nowhere = run_here(tmp_path, "doctor", "node.invalid", "--as", "1")
+    assert (nowhere.returncode, nowhere.stdout, nowhere.stderr) == (1, "", "gossip: node.invalid: not known\n")
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
         closed = run_here(tmp_path, "doctor", f"127.0.0.1:{free.getsockname()[1]}", "--as", "1")
