@@ -156,6 +156,17 @@ def test_doctor_without_an_agent(tmp_path: Path, make_node: MakeNode) -> None:
         assert (done.returncode, done.stdout) == (2, "") and text in done.stderr, done.stderr
 
 
+def test_doctor_keeps_its_diagnosis_if_the_other_family_cannot_be_used(tmp_path: Path) -> None:
+    # A host with an IPv6 route may have only a link-local address, to which no node can bind.
+    with (
+        mock.patch("gossip_agent.cli.doctor._near_ends", return_value=["127.0.0.1", "fe80::5"]),
+        socket.socket() as free,
+    ):
+        free.bind(("127.0.0.1", 0))
+        done = run_here(tmp_path, "doctor", f"127.0.0.1:{free.getsockname()[1]}", "--as", "1")
+    assert done.returncode == 1 and "not_listening: " in done.stdout, done.stderr
+
+
 BOTH_FAMILIES = """
 import gossip
 from gossip_agent.cli.main import main

@@ -58,19 +58,20 @@ def _alone(arguments: argparse.Namespace, timeout: float) -> dict[str, Any]:
         host, port = split(where)
     except ValueError as error:
         raise Failure(str(error), USAGE) from None
+    answers = []
     try:
-        answers = []
         for near_end in _near_ends(host, port):
             with Gossip(Config(name="doctor", bind_addr=near_end, bind_port=0)) as node:
                 pool = node.register_pool(pool_config)
                 answers.append(diagnosed(pool, pool.doctor(f"{name}{slash}{endpoint((host, port))}", timeout=timeout)))
             if ABSENT.isdisjoint(answers[-1]["findings"]):
                 return answers[-1]
-        return answers[0]
-    except OSError as error:
-        raise Failure(f"{host}: {(error.strerror or str(error)).lower()}", FAILED) from None
-    except (GossipError, ValueError) as error:
-        raise Failure(str(error), FAILED) from None
+    except (GossipError, OSError, ValueError) as error:
+        # An error with IPv6, such as a link-local source address, must not hide the diagnosis for IPv4.
+        if not answers:
+            why = f"{host}: {(error.strerror or str(error)).lower()}" if isinstance(error, OSError) else str(error)
+            raise Failure(why, FAILED) from None
+    return answers[0]
 
 
 def _near_ends(host: str, port: int) -> list[str]:
