@@ -5,10 +5,12 @@ import json
 import os
 import pty
 import re
+import select
 import signal
 import socket
 import subprocess
 import sys
+import time
 from pathlib import Path
 from typing import Any
 
@@ -339,6 +341,35 @@ def on_a_terminal(folder: Path, *arguments: str, until: str, **more: str) -> str
         process.wait(DEADLINE)
         os.close(leader)
     return out.decode()
+
+
+def test_watch_restores_the_terminal_while_it_is_suspended(agent: StartAgent, tmp_path: Path) -> None:
+    leader, follower = pty.openpty()
+    # As a shell starts it: the kernel does not stop an orphaned process group.
+    process = subprocess.Popen(
+        [*COMMAND, "watch", "--agent", agent().ready["control"]], stdout=follower, process_group=0,
+        env=environment(tmp_path, TERM="xterm"),
+    )  # fmt: skip
+
+    def expect(text: bytes) -> None:
+        out, until = b"", time.monotonic() + DEADLINE
+        while text not in out:
+            assert select.select([leader], [], [], max(until - time.monotonic(), 0))[0], out
+            out += os.read(leader, 65536)
+
+    try:
+        expect(b"alive")
+        for _ in range(2):
+            process.send_signal(signal.SIGTSTP)
+            expect(b"\x1b[?25h\x1b[?1049l")
+            eventually(lambda: os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WNOHANG) is not None)
+            process.send_signal(signal.SIGCONT)
+            expect(b"\x1b[?1049h\x1b[?25l")
+    finally:
+        process.kill()
+        process.wait()
+        os.close(leader)
+        os.close(follower)
 
 
 @pytest.mark.parametrize("with_rich", [True, False])

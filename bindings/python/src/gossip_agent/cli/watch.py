@@ -26,6 +26,7 @@ EVENTS = 8
 SILENT = (*QUIET, "snapshot")
 REDRAW = 0.1
 """Minimum seconds between redraws. The agent sends an event every second."""
+ENTER, RESTORE = "\x1b[?1049h\x1b[?25l", "\x1b[?25h\x1b[?1049l"
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -171,16 +172,26 @@ def _watch(events: Iterator[dict[str, Any]], pool: int | None) -> None:
 
 @contextmanager
 def _screen() -> Iterator[None]:
-    """Switches to the terminal's alternate screen and hides the cursor. Restores both afterwards."""
+    """Switches to the terminal's alternate screen and hides the cursor. Restores both afterwards, and on Ctrl-Z."""
 
     def end(number: int, frame: object) -> NoReturn:
         raise SystemExit(128 + number)
 
-    before = signal.signal(signal.SIGTERM, end)
-    sys.stdout.write("\x1b[?1049h\x1b[?25l")
+    def suspend(number: int, frame: object) -> None:
+        # The signal may have interrupted `sys.stdout`, which is not reentrant.
+        os.write(sys.stdout.fileno(), RESTORE.encode())
+        signal.signal(number, usual_stop)
+        signal.raise_signal(number)
+        signal.signal(number, suspend)
+        os.write(sys.stdout.fileno(), ENTER.encode())
+
+    before, usual_stop = signal.signal(signal.SIGTERM, end), signal.getsignal(signal.SIGTSTP)
+    signal.signal(signal.SIGTSTP, suspend)
+    sys.stdout.write(ENTER)
     try:
         yield
     finally:
-        sys.stdout.write("\x1b[?25h\x1b[?1049l")
+        signal.signal(signal.SIGTSTP, usual_stop)
+        sys.stdout.write(RESTORE)
         sys.stdout.flush()
         signal.signal(signal.SIGTERM, before)
