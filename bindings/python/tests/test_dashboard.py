@@ -360,6 +360,18 @@ def test_a_short_suspicion_that_a_snapshot_shows_is_refuted(served: Served) -> N
     eventually(lambda: told == [("suspect", "suspect"), ("refuted", "alive")], "followers learn that it is alive")
 
 
+def test_a_pool_with_a_key_is_called_encrypted_only_once_it_encrypts(node: gossip.Gossip) -> None:
+    with serving(node) as served:
+        pool = add_pool(served, keys=[bytes(16)], gossip_verify_incoming=False, gossip_verify_outgoing=False)
+
+        def is_encrypted() -> bool:
+            return bool(served.call(served.view.snapshot)["pools"][0]["encrypted"])
+
+        assert not is_encrypted()
+        pool.migrate(encryption=bytes(16), until="speak", timeout=DEADLINE)
+        eventually(is_encrypted)
+
+
 def test_a_node_that_hears_nobody_is_called_isolated(served: Served) -> None:
     view = served.view.pool(1)
 

@@ -428,6 +428,13 @@ def test_old_events_have_their_date_and_do_not_pile_up(served: Served, watch: An
     assert len(shown["tomorrow"]) > len(shown["today"]) == len("23:59:59")
 
 
+def test_an_open_page_shows_that_encryption_was_turned_on(served: Served, watch: Any) -> None:
+    about = watch(served).page.locator("#about")
+    about.filter(has_text="· not encrypted").wait_for()
+    served.view.pool(1).pool.keyring.add(bytes(16))
+    about.filter(has_text="· encrypted").wait_for()
+
+
 def crowd(served: Served, size: int, odd: dict[int, dict[str, Any]]) -> None:
     """Shows a pool of members that have just joined; every 20th has failed, the one after it is suspect.
 

@@ -126,6 +126,7 @@ class PoolView:
         self.shown_suspects: dict[str, Member] = {}
         self.looked_at: object = None
         self.probes_fail = False
+        self.verifies_outgoing = pool.config.gossip_verify_outgoing
         self.udp_blocked: set[str] = set()
 
     def came(self, member: Member) -> None:
@@ -207,7 +208,6 @@ class PoolView:
             "id": pool.id,
             "framing": config.framing,
             "label": config.label,
-            "encrypted": len(pool.keyring) > 0,
             "map_size": config.map_size,
             "self": pool.local_node.name,
             "members": [self.member(member) for member in members],
@@ -230,6 +230,7 @@ class PoolView:
     def numbers(self) -> Event:
         stats = self.pool.stats()
         return {
+            "encrypted": self.verifies_outgoing and len(self.pool.keyring) > 0,
             "health_score": stats.health_score,
             "isolated": bool(stats.counters["isolated"]) or self.probes_fail or self._suspects_everyone(),
             "udp_blocked": sorted(self.udp_blocked),
@@ -454,6 +455,11 @@ class View:
         with suppress(RuntimeError):
             self._loop.call_soon_threadsafe(run)
 
+    def _migrated(self, id: int, kind: MigrationKind, step: Step, by: str) -> None:
+        if kind is MigrationKind.ENCRYPTION and step is not Step.ACCEPT:
+            self._pools[id].verifies_outgoing = True
+        self.publish("migrated", id, kind=kind.value, step=step.value, by=by)
+
     def _answered(self, id: int, member: Member, rtt: float) -> None:
         smooth = self._pools[id].answered(member.name, rtt)
         self.publish("ping", id, name=member.name, rtt_ms=round(rtt * 1000, 3), smooth_ms=round(smooth * 1000, 3))
@@ -495,8 +501,7 @@ class _Hooks(Delegate):
         self._view._hand_over(lambda: self._view.publish("healed", self._id, returned=returned, missing=missing))
 
     def notify_migrated(self, kind: MigrationKind, step: Step, by: str) -> None:
-        facts = {"kind": kind.value, "step": step.value, "by": by}
-        self._view._hand_over(lambda: self._view.publish("migrated", self._id, **facts))
+        self._view._hand_over(self._view._migrated, self._id, kind, step, by)
 
     def notify_msg(self, message: Message) -> None:
         # A relayed broadcast comes from a member that passed it on.

@@ -89,7 +89,7 @@ function takeNumbers(event) {
   for (const [id, news] of Object.entries(event.pools)) {
     const shown = state.pools.get(Number(id));
     if (!shown) continue;
-    Object.assign(shown, { stats: news.stats, health_score: news.health_score, isolated: news.isolated });
+    Object.assign(shown, { stats: news.stats, health_score: news.health_score, isolated: news.isolated, encrypted: news.encrypted });
     // The curves start from this when the user switches to the pool.
     shown.history = [...shown.history.slice(1 - SECONDS), [event.time, news.stats.packets_received, news.stats.packets_sent]];
     const blocked = new Set(news.udp_blocked);
