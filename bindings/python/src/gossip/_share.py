@@ -29,6 +29,7 @@ class _Accepting(Protocol):
     def id(self) -> int | None: ...
     @property
     def address(self) -> HostPort: ...
+    def fileno(self) -> int: ...
     def getsockname(self) -> Any: ...
     def _accept(self, timeout: float | None) -> tuple[socket.socket, Any]: ...
 
@@ -205,7 +206,11 @@ def _arrived(duplicate: Any, address: Any, id: int | None) -> SharedListener:
     return SharedListener(duplicate.detach(), tuple(address), id)
 
 
-_entrances: Living[socket.socket] = Living()
+_private: Living[socket.socket] = Living()
+"""The sockets that a forked child must close: the sending ends, and the connections that are being passed on."""
+
+_forking = threading.RLock()
+"""Held during a fork, and while a connection is open but not in `_private`."""
 
 
 def share(listener: _Accepting, ended: Callable[[], object] = lambda: None) -> SharedListener:
@@ -216,7 +221,7 @@ def share(listener: _Accepting, ended: Callable[[], object] = lambda: None) -> S
     entrance, exit = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
     entrance.setblocking(True)
     exit.setblocking(True)
-    _entrances.add(entrance)
+    _private.add(entrance)
     shared = SharedListener(exit.detach(), listener.getsockname(), listener.id)
     feed = threading.Thread(target=_feed, args=(listener, entrance, ended), name="gossip-share", daemon=True)
     undisturbed(feed.start)
@@ -228,17 +233,32 @@ def _feed(listener: _Accepting, entrance: socket.socket, ended: Callable[[], obj
     with entrance:
         while True:
             try:
-                # The listener's timeout only applies to the program's own calls.
-                connection, address = listener._accept(None)
+                connection, address = _next(listener)
             except OSError as error:
                 if error.errno == errno.EBADF:
                     break
                 sleep(PAUSE)
                 continue
-            with connection:
+            try:
                 if not _pass_on(entrance, connection, " ".join(map(str, address)).encode().ljust(_RECORD)):
                     return
+            finally:
+                with _forking:
+                    connection.close()
         ended()
+
+
+def _next(listener: _Accepting) -> tuple[socket.socket, Any]:
+    """Waits for a connection that forked children won't keep. The listener's timeout doesn't apply."""
+    while True:
+        descriptor = listener.fileno()
+        with _forking, suppress(BlockingIOError):
+            connection, address = listener._accept(0)
+            _private.add(connection)
+            return connection, address
+        # With a limit, because another thread may close the listener and reuse its number.
+        with suppress(TimeoutError):
+            readable(descriptor, deadline_of(1.0))
 
 
 def _pass_on(entrance: socket.socket, connection: socket.socket, name: bytes) -> bool:
@@ -260,10 +280,11 @@ def _pass_on(entrance: socket.socket, connection: socket.socket, name: bytes) ->
 
 
 def _in_child() -> None:
-    # Otherwise forked workers would never notice that the listener is closed.
-    for entrance in _entrances:
+    _forking._at_fork_reinit()  # type: ignore[attr-defined]
+    # Otherwise workers would never notice that the listener is closed, nor clients that their connection is.
+    for private in _private:
         with suppress(OSError):
-            entrance.close()
+            private.close()
 
 
-os.register_at_fork(after_in_child=_in_child)
+os.register_at_fork(before=_forking.acquire, after_in_parent=_forking.release, after_in_child=_in_child)
