@@ -2,10 +2,13 @@
 
 import asyncio
 import errno
+import multiprocessing
 import os
 import socket
 import ssl
 import struct
+import threading
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -219,3 +222,58 @@ def test_a_passed_connection_is_never_inherited(node: gossip.Gossip) -> None:
         assert descriptor is not None
         assert not os.get_inheritable(descriptor)
         os.close(descriptor)
+
+
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+def test_a_new_worker_does_not_keep_a_connection_that_is_being_passed_on(
+    node: gossip.Gossip, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    send, passing, forked = socket.send_fds, threading.Event(), threading.Event()
+
+    def slowly(*arguments: Any) -> int:
+        passing.set()
+        forked.wait(DEADLINE)
+        return send(*arguments)
+
+    monkeypatch.setattr(socket, "send_fds", slowly)
+    with node.listen(0x0101) as listener, listener.share() as shared, connect(node) as client:
+        assert passing.wait(DEADLINE)
+        worker = multiprocessing.get_context("fork").Process(target=time.sleep, args=(2 * DEADLINE,))
+        worker.start()
+        try:
+            forked.set()
+            shared.settimeout(DEADLINE)
+            shared.accept()[0].close()
+            assert client.recv(1) == b""
+        finally:
+            worker.kill()
+            worker.join()
+
+
+def test_a_handler_can_still_write_after_its_tls_server_was_cancelled(certificate: Path) -> None:
+    async def main() -> None:
+        serving, told = asyncio.Event(), []
+        asyncio.get_running_loop().set_exception_handler(lambda loop, context: told.append(context))
+
+        async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            serving.set()
+            await reader.read()
+            writer.write(b"too late")
+
+        async def run(node: aio.Gossip) -> None:
+            async with await aio.start_server(serve, node.listen(0x0101), ssl=secure(certificate)) as server:
+                await server.serve_forever()
+
+        trusting = ssl.create_default_context(cafile=certificate)
+        trusting.check_hostname = False
+        async with aio.Gossip(config("a")) as node:
+            running = asyncio.create_task(run(node))
+            await asyncio.sleep(0)
+            _, writer = await node.open_connection(node.address, 0x0101, ssl=trusting)
+            await serving.wait()
+            running.cancel()
+            await asyncio.wait([running])
+            writer.close()
+        assert told == []
+
+    asyncio.run(asyncio.wait_for(main(), DEADLINE))

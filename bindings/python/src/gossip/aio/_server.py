@@ -70,7 +70,9 @@ class Server:
     def close_clients(self) -> None:
         """Closes every connection, once its buffered data has been sent."""
         for transport in list(self._transports):
-            transport.close()
+            # After a second `close`, writing to a TLS transport of asyncio raises `AttributeError`.
+            if not transport.is_closing():
+                transport.close()
         # Includes connections that are being set up, because a client can delay a TLS handshake.
         for connecting in self._connecting:
             connecting.cancel()
