@@ -340,3 +340,34 @@ def test_a_server_of_asyncio_can_be_stopped_after_its_node() -> None:
         await until(lambda: listener.sync.fileno() == packets.sync.fileno() == -1)
 
     asyncio.run(main())
+
+
+def test_the_end_of_a_block_waits_for_a_hook_that_has_closed_the_node(run: Callable[[Main], None]) -> None:
+    async def main() -> None:
+        closed = asyncio.Event()
+
+        async def close() -> None:
+            await node.close()
+            closed.set()
+            await asyncio.sleep(0.01)
+
+        async with aio.Gossip(config("a")) as node:
+            node.register_pool(pool_config(), delegate := Closing(close))
+            await closed.wait()
+        assert delegate.told == ["closed", "the end"]
+
+    run(main)
+
+
+def test_a_hook_that_hangs_is_cancelled_at_the_timeout_of_its_pools_shutdown(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def main() -> None:
+        async with aio.Gossip(config("a")) as node:
+            pool = node.register_pool(pool_config(), Closing(asyncio.Event().wait))
+            # The core has ended already, so even a timeout of zero is enough for it.
+            await asyncio.to_thread(pool.sync.shutdown)
+            monkeypatch.setattr(pool.sync, "shutdown", lambda timeout: None)
+            with mock.patch("asyncio.wait", wraps=asyncio.wait) as wait:
+                await pool.shutdown(timeout=0)
+            assert wait.call_args.kwargs["timeout"] == 0
+
+    asyncio.run(main())

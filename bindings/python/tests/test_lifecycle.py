@@ -451,3 +451,24 @@ def test_a_node_ends_in_silence_amid_a_large_state(make_node: MakeNode, capfd: p
         for node in nodes:
             node.close()
     assert "panicked" not in capfd.readouterr().err
+
+
+def test_the_end_of_a_block_waits_for_a_hook_that_has_closed_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("gossip._node.HOOKS_END", DEADLINE)
+    closed, saved = threading.Event(), threading.Event()
+
+    class Closing(gossip.Delegate):
+        def notify_join(self, member: gossip.Member) -> None:
+            node.shutdown(timeout=DEADLINE)
+            closed.set()
+
+        def notify_shutdown(self) -> None:
+            # A slow hook.
+            saved.wait(0.05)
+            saved.set()
+
+    with gossip.Gossip(config("a")) as node:
+        node.register_pool(pool_config(), Closing())
+        assert closed.wait(DEADLINE)
+
+    assert saved.is_set()

@@ -14,7 +14,7 @@ from ._base_node import BaseNode
 from ._caller import HookCaller
 from ._config import Config, PoolConfig, Unset
 from ._delegate import Delegate
-from ._dispatcher import HOOKS_END, Dispatcher, Serving
+from ._dispatcher import HOOKS_END, Dispatcher, Serving, serving
 from ._events import Event, event
 from ._green import refuse_green_threads
 from ._late import Late
@@ -59,6 +59,8 @@ class Gossip(BaseNode, EventSource):
     _closed = True
     # Whether the shutdown has finished. After a timeout, a node is closed but hasn't ended.
     _ended = True
+    # The time until which a finished shutdown waits for hooks.
+    _hooks_end = 0.0
 
     def __init__(self, config: Config | None = None, /, *, sockets: "Iterable[socket.socket] | None" = None) -> None:
         """Binds the port, or raises `OSError`.
@@ -189,25 +191,26 @@ class Gossip(BaseNode, EventSource):
         """Frees the port, threads and file descriptors, and wakes all waiting calls.
 
         It doesn't notify the other members, so call `leave` first. After a `TimeoutError` or an interruption, call it
-        again to wait for the rest. Once it has succeeded, further calls do nothing.
+        again to wait for the rest. Once it has succeeded, further calls only wait briefly for running hooks.
         """
-        if self._ended:
+        # Hooks must not wait for each other.
+        if self._ended and (monotonic() >= self._hooks_end or serving.get() is not None):
             return
-        wait, begun = limit(timeout), monotonic()
+        wait = limit(timeout)
+        latest = float("inf") if wait is None else monotonic() + wait
+        if self._ended:
+            # A hook or another thread has shut the node down, and the program may end after this call.
+            return self._end_hooks(min(self._hooks_end, latest))
         self._closed = True
         try:
             # Before the listeners are closed, so that their queued connections go to the next node on the same sockets.
             self._core.shutdown(wait)
+            self._hooks_end = min(monotonic() + HOOKS_END, latest)
             self._ended = True
         finally:
             for waiting in self._sockets:
                 waiting._source.close()
-            dispatchers = [pool._dispatcher for pool in self._pools.copy().values() if pool._dispatcher]
-            for dispatcher in dispatchers:
-                dispatcher.close()
-            deadline = monotonic() + HOOKS_END
-            for dispatcher in dispatchers:
-                dispatcher.wait(deadline if wait is None else min(deadline, begun + wait))
+            self._end_hooks(min(monotonic() + HOOKS_END, latest))
 
     def close(self) -> None:
         """The same as `shutdown()`."""
@@ -275,6 +278,14 @@ class Gossip(BaseNode, EventSource):
             self.stop_accepting()
         self.leave(timeout)
 
+    def _end_hooks(self, deadline: float) -> None:
+        """Lets the hooks handle the remaining events, and waits for that."""
+        dispatchers = [pool._dispatcher for pool in self._pools.copy().values() if pool._dispatcher]
+        for dispatcher in dispatchers:
+            dispatcher.close()
+        for dispatcher in dispatchers:
+            dispatcher.wait(deadline)
+
     def _forget(self, pool: Pool) -> None:
         """Removes a pool that has been shut down on its own."""
         if self._pools.get(pool.id) is pool:
@@ -283,6 +294,7 @@ class Gossip(BaseNode, EventSource):
     def _disown(self) -> None:
         """Marks the parent's node as closed in a forked child."""
         self._closed = self._ended = True
+        self._hooks_end = 0.0
 
 
 BACKLOG = 2048

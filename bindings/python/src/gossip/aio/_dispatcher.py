@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from .. import _core
 from .._caller import HookCaller
-from .._dispatcher import HOOKS_END, serving
+from .._dispatcher import serving
 from .._events import Call
 from ._watch import Watch
 
@@ -82,7 +82,7 @@ class Dispatcher:
     def wait(self, deadline: float) -> None:
         """Does nothing, because a thread must not wait for the loop. Await `ended` instead."""
 
-    async def ended(self, timeout: float = HOOKS_END) -> None:
+    async def ended(self, timeout: float) -> None:
         """Waits for the tasks to empty their queues, then cancels them. Skips the calling hook's own task."""
         tasks = [task for task in self._tasks if task is not serving.get()]
         if tasks:

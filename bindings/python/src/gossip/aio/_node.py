@@ -181,7 +181,7 @@ class Gossip(BaseNode, EventSource):
         """Frees the port, threads and file descriptors, and wakes all waiting calls.
 
         It doesn't notify the other members, so call `leave` first. After a `TimeoutError` or an interruption, call it
-        again to wait for the rest. Once it has succeeded, further calls do nothing.
+        again to wait for the rest. Once it has succeeded, further calls only wait briefly for running hooks.
 
         The shutdown continues if the call is cancelled.
         """
@@ -239,7 +239,7 @@ class Gossip(BaseNode, EventSource):
         except Exception as failure:
             safely(nodes.warning, "%s could not leave its pools: %s", self.node_name, failure)
         finally:
-            if self._sync._ended:
+            if self.state == "forked":
                 self._release()
             else:
                 await self._shutdown(5.0)

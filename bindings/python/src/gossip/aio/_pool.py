@@ -10,6 +10,7 @@ from typing import Literal, overload
 from .._address import Endpoint, Peer, Seconds, Target, as_bytes, is_address, limit, seconds
 from .._base_pool import BasePool
 from .._diagnosis import Diagnosis
+from .._dispatcher import HOOKS_END
 from .._events import CHANGES
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._pool import Pool as SyncPool
@@ -78,9 +79,11 @@ class Pool(BasePool, EventSource):
         The shutdown continues if the call is cancelled.
         """
         self._calls.bind()
+        deadline = deadline_of(limit(timeout))
         await threaded(self._sync.shutdown, timeout)
         if self._dispatcher:
-            await self._dispatcher.ended()
+            rest = left(deadline)
+            await self._dispatcher.ended(HOOKS_END if rest is None else min(rest, HOOKS_END))
 
     async def broadcast(self, message: Buffer, *, name: str | Buffer = b"", timeout: Seconds | None = 0.0) -> None:
         """Sends a message to every other member, exactly once.
