@@ -1,12 +1,14 @@
 """Applications with coroutines in simulated clusters: they wait in virtual time."""
 
 import asyncio
+import math
+from collections.abc import AsyncIterator
 from typing import Any
 
 import gossip
 import pytest
 from gossip import aio
-from gossip.testing import Node, Simulation
+from gossip.testing import Node, Simulation, ViolationError
 from simulated import LOCAL, joined
 
 
@@ -183,3 +185,91 @@ def test_the_exception_of_a_task_that_is_never_awaited_comes_out(kept: bool) -> 
         with pytest.raises(ZeroDivisionError):
             sim.advance(10)
         assert sim.now == (2 if kept else 1)
+
+
+def test_the_exception_of_a_task_that_main_returns_comes_out() -> None:
+    with Simulation(4) as sim:
+        sim.spawn_one(main=lambda node: node.join(["127.0.0.9"]))
+        with pytest.raises(gossip.JoinError):
+            sim.advance(60)
+
+
+async def leave_at_the_end(node: Node, ended: list[str]) -> None:
+    try:
+        await asyncio.sleep(math.inf)
+    finally:
+        try:
+            await node.leave()
+        finally:
+            ended.append(node.name)
+
+
+def test_the_end_of_the_block_ends_all_coroutines_even_if_a_clean_up_fails() -> None:
+    ended: list[str] = []
+    with Simulation(4) as sim:
+        nodes = joined(sim, 3, LOCAL)
+        for node in nodes:
+            sim.run(leave_at_the_end(node, ended))
+        sim.advance(1)
+        nodes[0].crash()
+    assert ended == ["n000", "n001", "n002"]
+
+
+def test_the_end_of_the_block_ends_the_coroutines_after_a_violation() -> None:
+    ended: list[str] = []
+    with pytest.raises(ViolationError), Simulation(4) as sim:
+        sim.spawn(2, main=lambda node: leave_at_the_end(node, ended))
+        sim.advance(1)
+        sim._core.fail("made up")
+    assert ended == ["n000", "n001"]
+
+
+def test_a_hook_that_restarts_its_node_ends_the_old_process_first() -> None:
+    ended: list[str] = []
+
+    class Fragile(aio.Delegate):
+        def __init__(self, node: Node) -> None:
+            self.node = node
+
+        async def notify_msg(self, message: gossip.Message) -> None:
+            self.node.restart()
+
+    with Simulation(4) as sim:
+        a, b = joined(sim, 2, LOCAL, delegate=Fragile, main=lambda node: leave_at_the_end(node, ended))
+        a.send(b, b"")
+        sim.advance(1)
+        assert ended == ["n001"] and b.local_node.state is gossip.MemberState.ALIVE
+
+
+def test_a_coroutine_that_crashes_its_node_ends_even_if_its_clean_up_waits() -> None:
+    async def crash(node: Node) -> None:
+        try:
+            node.crash()
+            await asyncio.sleep(1)
+        finally:
+            await asyncio.sleep(1)
+
+    async def watch(node: Node) -> None:
+        await node.run(crash(node))
+
+    with Simulation(4) as sim, pytest.raises(gossip.ClosedError, match="crashed"):
+        sim.wait(watch(sim.spawn_one()))
+
+
+def test_the_clean_up_of_an_abandoned_generator_can_wait() -> None:
+    ended: list[float] = []
+
+    async def numbers() -> AsyncIterator[int]:
+        try:
+            yield 1
+        finally:
+            await asyncio.sleep(1)
+            ended.append(asyncio.get_running_loop().time())
+
+    async def first() -> int:
+        return await anext(numbers())
+
+    with Simulation(4) as sim:
+        assert sim.wait(first()) == 1
+        sim.advance(2)
+        assert ended == [1]

@@ -2,9 +2,10 @@
 
 import asyncio
 import math
+import sys
 from collections import deque
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import AsyncGenerator, Callable, Iterator
+from contextlib import contextmanager, suppress
 from contextvars import Context
 from functools import partial
 from typing import Any, TypeVar, TypeVarTuple
@@ -36,6 +37,7 @@ class Loop(asyncio.AbstractEventLoop):
         # Ordered and strong, so that neither addresses nor the garbage collector affect a run.
         self._tasks: dict[asyncio.Task[Any], None] = {}
         self._is_running = False
+        self._is_cancelling = False
         self._is_closed = False
         self._failure: BaseException | None = None
 
@@ -69,14 +71,23 @@ class Loop(asyncio.AbstractEventLoop):
         self._is_closed, self.is_paused = True, False
         self._held.clear()
         self.cancel(self._tasks)
+        if self._is_running:
+            # The caller is one of the tasks, and can't end before it awaits something.
+            self._clock.due.appendleft(partial(self.cancel, self._tasks))
 
     def cancel(self, tasks: dict[asyncio.Task[Any], None]) -> None:
-        """Ends these tasks without advancing time. They are cancelled again if their clean-up waits."""
-        for _ in range(CANCELLATIONS):
-            for task in list(tasks):
-                task.cancel()
-            if tasks:
-                self.run()
+        """Ends these tasks without advancing time, and ignores errors. A clean-up that waits is cancelled again."""
+        # The tasks must run now, even if the caller runs on this loop.
+        before = self._is_running, self._is_cancelling
+        self._is_running, self._is_cancelling = False, True
+        try:
+            for _ in range(CANCELLATIONS):
+                for task in list(tasks):
+                    task.cancel()
+                if tasks:
+                    self.run()
+        finally:
+            self._is_running, self._is_cancelling = before
 
     @contextmanager
     def entered(self) -> Iterator[None]:
@@ -86,9 +97,12 @@ class Loop(asyncio.AbstractEventLoop):
         if outer is not None and task is not None:
             asyncio.tasks._leave_task(outer, task)
         asyncio._set_running_loop(self)
+        hooks = sys.get_asyncgen_hooks()
+        sys.set_asyncgen_hooks(None, self._close_generator)
         try:
             yield
         finally:
+            sys.set_asyncgen_hooks(*hooks)
             asyncio._set_running_loop(outer)
             if outer is not None and task is not None:
                 asyncio.tasks._enter_task(outer, task)
@@ -121,7 +135,7 @@ class Loop(asyncio.AbstractEventLoop):
         self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
     ) -> asyncio.Handle:
         handle = asyncio.Handle(callback, args, self, context)
-        if not self._ready and not self._is_running and not self._is_closed:
+        if not (self._ready or self._is_running or self._is_cancelling or self._is_closed):
             self.execute_later(0, "a task", self.run)
         self._ready.append(handle)
         return handle
@@ -153,6 +167,15 @@ class Loop(asyncio.AbstractEventLoop):
     def _timer_handle_cancelled(self, handle: asyncio.TimerHandle) -> None:
         """Does nothing, because `_due` skips cancelled timers."""
 
+    def _close_generator(self, generator: AsyncGenerator[Any, Any]) -> None:
+        """Runs the clean-up of an unfinished generator that is being freed."""
+        if self.is_running():
+            self.create_task(generator.aclose())
+        else:
+            # The loop may never run again, and the garbage collector must not schedule events.
+            with suppress(StopIteration):
+                generator.aclose().send(None)
+
     def create_future(self) -> asyncio.Future[Any]:
         return asyncio.Future(loop=self)
 
@@ -172,8 +195,8 @@ class Loop(asyncio.AbstractEventLoop):
         return future
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
-        """Makes the simulation raise the exception, unless the process has crashed."""
-        if not self._is_closed:
+        """Makes the simulation raise the exception, unless the process or the test is ending."""
+        if not (self._is_closed or self._is_cancelling):
             self._failure = self._failure or context.get("exception")
             if not self._is_running:
                 self._clock.due.append(partial(self.execute, "a task", self.run))

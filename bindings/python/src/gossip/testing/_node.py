@@ -112,7 +112,7 @@ class Node(SimulatedPool):
         self._loop.is_paused = True
 
     def resume(self) -> None:
-        """Continues a paused process. It handles the queued traffic first, then the timers that are due."""
+        """Continues a paused process. The timers that are due run before the hooks for the queued traffic."""
         self._check_up()
         self._clock.core.resume(self._index)
         self._loop.resume()
@@ -178,7 +178,12 @@ class Node(SimulatedPool):
             # Not now: the test may be about to spawn the seeds.
             self._clock.due.append(self._log_unresolved)
         if self._main is not None:
-            self.call_later(0, self._main, self)
+            self.call_later(0, self._run_main, self._main)
+
+    def _run_main(self, main: Main) -> None:
+        # A timer would ignore a `Task`, and so its exception.
+        if isinstance(coroutine := main(self), Coroutine):
+            self.run(coroutine)
 
     def _kill(self) -> None:
         self._host.stop(partial(self._clock.core.crash, self._index), f"{self.name} crashed before the task was done")

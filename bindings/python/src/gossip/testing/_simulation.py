@@ -285,7 +285,7 @@ class Simulation:
         if error is not None:
             error.add_note(self._clock.where())
         for loop in (self._loop, *(node._loop for node in self._nodes)):
-            # The test is over, and the clean-up may find its node paused or down.
+            # The test is over, so a failure that is still pending doesn't matter.
             with suppress(Exception):
                 loop.cancel(loop.mains)
 
