@@ -30,6 +30,7 @@ impl Driver {
     }
 
     /// Serves a connection that another node opened, or holds it until there is room.
+    #[inline(never)]
     pub(super) fn serve(&mut self, now: Time, inbound: InboundStream) {
         if self.streams.has_room() || self.streams.unread() + self.control.len() <= BEHIND {
             self.behind = None;

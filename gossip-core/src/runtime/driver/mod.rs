@@ -28,6 +28,7 @@ use std::time::Duration;
 use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
 use tracing::{debug, trace};
 
+use crate::base::ids::ExchangeId;
 use crate::base::limit::{Limiter, warn_limited};
 use crate::base::time::Time;
 use crate::net::error::NetError;
@@ -38,7 +39,7 @@ use crate::net::udp::UdpSender;
 use crate::pool::api::action::kinds::{EventKind, EventKinds};
 use crate::pool::api::action::{Action, Notice, Outcome};
 use crate::pool::api::labels::Labels;
-use crate::pool::exchange::{Broken, Exchange, ExchangeError, ExchangeNews, Refusal};
+use crate::pool::exchange::{Broken, Exchange, ExchangeError, ExchangeNews, Opening, Refusal};
 use crate::pool::machine::{Machine, Received};
 use crate::runtime::driver::input::Input;
 use crate::runtime::driver::sleep::Sleep;
@@ -76,8 +77,9 @@ const LONG_STALL: Duration = Duration::from_millis(500);
 /// How often running callbacks are looked at.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// While nothing needs the view, changes are gathered for this long.
-const VIEW_INTERVAL: Duration = Duration::from_millis(10);
+/// While nothing needs the view, changes are gathered: the longer, the more members a new view has to list.
+const VIEW_INTERVAL_EACH: Duration = Duration::from_micros(250);
+const VIEW_INTERVALS: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(100)];
 
 /// The capacity that the buffer of notices keeps when idle.
 const TOLD_KEPT: usize = 16;
@@ -217,6 +219,7 @@ impl Driver {
     }
 
     /// Leaves behind what has been counted, and counts what is not handled any more.
+    #[cold]
     fn end(&mut self) {
         let abandoned = self.packets.len() + self.inbound.len() + usize::from(self.held.is_some());
         self.shared.site.counters.packets_abandoned.add(abandoned as u64);
@@ -236,10 +239,16 @@ impl Driver {
 
     /// When something is to be done even if nothing comes in.
     fn due(&self) -> Time {
-        let view = (self.published.0 != self.machine.version()).then(|| self.published.1 + VIEW_INTERVAL);
+        let view = (self.published.0 != self.machine.version()).then(|| self.view_due());
         let room = self.held.as_ref().map(|_| self.now() + inbound::CROWDED_INTERVAL);
         let dues = [self.machine.poll_timeout(), view, self.waiting.first_deadline(), room];
         dues.into_iter().flatten().fold(self.address.due(), Time::min)
+    }
+
+    /// When a changed view is published at the latest.
+    fn view_due(&self) -> Time {
+        let interval = VIEW_INTERVAL_EACH.saturating_mul(self.machine.members().len() as u32);
+        self.published.1 + interval.clamp(VIEW_INTERVALS[0], VIEW_INTERVALS[1])
     }
 
     /// Handles what has come in, up to a bound, and says whether it came up to that.
@@ -377,7 +386,7 @@ impl Driver {
             self.drain(now);
         }
         self.note_queued();
-        if !self.told.is_empty() || self.tasks.are_done() || now.since(self.published.1) >= VIEW_INTERVAL {
+        if !self.told.is_empty() || self.tasks.are_done() || now >= self.view_due() {
             self.publish(now);
         }
         self.deliver();
@@ -451,12 +460,7 @@ impl Driver {
 
     fn act(&mut self, now: Time, action: Action) {
         match action {
-            Action::Open { id, to, opening, deadline } => {
-                let timeout = self.shared.config.tuning().stream_timeout;
-                let wire = Arc::clone(self.machine.wire_of(id, to.addr));
-                let exchange = Exchange::outbound(now, wire, nonces(), opening, deadline, timeout);
-                self.streams.connect(id, exchange, to.addr);
-            }
+            Action::Open { id, to, opening, deadline } => self.open(now, id, to.addr, opening, deadline),
             Action::Answer { .. }
             | Action::Say { .. }
             | Action::Settle { .. }
@@ -504,6 +508,14 @@ impl Driver {
                 self.tasks.end(id, outcome);
             }
         }
+    }
+
+    /// Not inlined: each datagram would pay for the pages of stack that an exchange needs.
+    #[inline(never)]
+    fn open(&mut self, now: Time, id: ExchangeId, to: SocketAddr, opening: Opening, deadline: Time) {
+        let timeout = self.shared.config.tuning().stream_timeout;
+        let wire = Arc::clone(self.machine.wire_of(id, to));
+        self.streams.connect(id, Exchange::outbound(now, wire, nonces(), opening, deadline, timeout), to);
     }
 
     fn tell(&mut self, notice: Notice) {
