@@ -4,12 +4,26 @@
 //! code of both. Each step has to wait for the code of the last one. So the code that most recently followed each
 //! string is tried first: states of many members take two thirds of the time, data without repetitions an
 //! eighth more.
+//!
+//! Go clears a dictionary as soon as it is full. This encoder keeps it while it compresses better than a new one, which
+//! makes a long member list a third shorter. Go's decoder accepts that.
 
 use super::codes::{CLEAR, END, FIRST, NARROWEST, STRINGS_MAX};
 
 /// Entries of the table, a power of two. Short messages need fewer.
 const TABLE_MAX: usize = 2 * STRINGS_MAX;
 const TABLE_MIN: usize = 64;
+
+/// The strings that a new table has room for, if the input is long: those of any datagram of the usual size. A table
+/// doubles when it has room for fewer than `ROOM_MIN`.
+const ROOM_FIRST: usize = 1536;
+const ROOM_MIN: usize = 256;
+
+/// A full dictionary is judged after so many codes at a time.
+const TRIAL: u32 = 256;
+
+/// Before Go 1.9, the decoder counted codes in 16 bits until the next `CLEAR`.
+const KEPT_MAX: u32 = 200 * TRIAL;
 
 /// The bits of an entry that have the code.
 const CODE: u32 = STRINGS_MAX as u32 - 1;
@@ -24,8 +38,9 @@ pub(in crate::wire) struct Encoder {
     table: Vec<u32>,
     /// The latest successor of each code's string, from [`followed`]; 0 for nothing.
     likely: Vec<u32>,
-    /// Bytes of input, each of which may have added a string.
+    /// Bytes of input before the current piece.
     input_len: usize,
+    yields: Yields,
     /// The code that is not written yet.
     code: Option<u32>,
     codes: CodeWriter,
@@ -49,12 +64,21 @@ impl Encoder {
     pub(in crate::wire) fn begin(&mut self, room: usize) {
         self.table.clear();
         self.likely.clear();
-        (self.input_len, self.code, self.codes) = (0, None, CodeWriter { room, ..CodeWriter::default() });
+        (self.input_len, self.yields) = (0, Yields::default());
+        (self.code, self.codes) = (None, CodeWriter { room, ..CodeWriter::default() });
     }
 
     /// Compresses the next piece; `None` if there is no room.
-    pub(in crate::wire) fn put(&mut self, message: &[u8], out: &mut Vec<u8>) -> Option<()> {
-        self.grow_table(message.len());
+    pub(in crate::wire) fn put(&mut self, mut message: &[u8], out: &mut Vec<u8>) -> Option<()> {
+        while !message.is_empty() {
+            let piece = message.split_off(..self.make_room(message.len()))?;
+            self.compress(piece, out)?;
+            self.input_len = self.input_len.wrapping_add(piece.len());
+        }
+        Some(())
+    }
+
+    fn compress(&mut self, message: &[u8], out: &mut Vec<u8>) -> Option<()> {
         let (table, likely) = (self.table.as_mut_slice(), self.likely.as_mut_slice());
         // A copy, so that the compiler keeps it in registers.
         let mut codes = self.codes;
@@ -67,7 +91,7 @@ impl Encoder {
                 u32::from(*first)
             }
         };
-        for byte in rest {
+        while let Some(byte) = rest.next() {
             let last = likely.get_mut(code as usize)?;
             if *last >> 12 == u32::from(*byte) + 1 {
                 code = *last & CODE;
@@ -80,10 +104,14 @@ impl Encoder {
                 *last = followed(*byte, code);
                 continue;
             }
-            *entry = pair << 12 | codes.next;
-            *last = followed(*byte, codes.next);
             codes.put(code, out)?;
-            if codes.widen(out)? {
+            let at = self.input_len.wrapping_add(message.len() - rest.len());
+            if !codes.is_full() {
+                *entry = pair << 12 | codes.next;
+                *last = followed(*byte, codes.next);
+                codes.widen();
+            } else if !self.yields.keeps_dictionary(at) {
+                codes.clear(out)?;
                 table.fill(0);
                 likely.fill(0);
             }
@@ -98,7 +126,11 @@ impl Encoder {
         match self.code.take() {
             Some(code) => {
                 self.codes.put(code, out)?;
-                self.codes.widen(out)?;
+                if self.codes.is_full() {
+                    self.codes.clear(out)?;
+                } else {
+                    self.codes.widen();
+                }
             }
             None => self.codes.put(CLEAR as u32, out)?,
         }
@@ -106,10 +138,11 @@ impl Encoder {
         self.codes.finish(out)
     }
 
-    fn grow_table(&mut self, more: usize) {
-        self.input_len = self.input_len.saturating_add(more).min(TABLE_MAX);
-        self.likely.resize(STRINGS_MAX.min(FIRST + self.input_len), 0);
-        let size = (self.input_len + self.input_len / 4).next_power_of_two().clamp(TABLE_MIN, TABLE_MAX);
+    /// Returns how many of `len` bytes the tables have room for. Each byte may add a string, but few do in a member list.
+    fn make_room(&mut self, len: usize) -> usize {
+        let strings = self.codes.next as usize - FIRST;
+        let wanted = strings + len.min(if self.table.is_empty() { ROOM_FIRST } else { ROOM_MIN });
+        let size = (4 * wanted).div_ceil(3).next_power_of_two().clamp(TABLE_MIN, TABLE_MAX);
         if size > self.table.len() {
             let so_far: Vec<u32> = self.table.drain(..).filter(|entry| *entry != 0).collect();
             self.table.resize(size, 0);
@@ -119,6 +152,43 @@ impl Encoder {
                 }
             }
         }
+        let len =
+            if self.table.len() == TABLE_MAX { len } else { len.min(self.table.len() / 4 * 3 - strings) };
+        let more = STRINGS_MAX.min(FIRST + strings + len).saturating_sub(self.likely.len());
+        self.likely.reserve_exact(more);
+        self.likely.resize(self.likely.len() + more, 0);
+        len
+    }
+}
+
+/// Compares how many bytes a code stands for while the dictionary grows, and once it is full.
+#[derive(Debug, Default)]
+struct Yields {
+    /// The position in the input at which the dictionary, or the current trial, began.
+    since: usize,
+    /// The bytes that a new dictionary would cover in the bits of a trial.
+    least: usize,
+    /// Codes since the dictionary became full.
+    kept: u32,
+}
+
+impl Yields {
+    /// Called for each code of a full dictionary, with the position in the input.
+    #[inline]
+    fn keeps_dictionary(&mut self, at: usize) -> bool {
+        let kept = self.kept;
+        self.kept += 1;
+        if !kept.is_multiple_of(TRIAL) {
+            return true;
+        }
+        let bytes = at.wrapping_sub(std::mem::replace(&mut self.since, at));
+        if kept == 0 {
+            // The codes of a growing dictionary take 14 times the bits of a trial.
+            self.least = bytes / 14;
+        } else if bytes < self.least || kept == KEPT_MAX {
+            self.kept = 0;
+        }
+        self.kept > 0
     }
 }
 
@@ -162,20 +232,25 @@ impl CodeWriter {
         Some(())
     }
 
-    /// A code was written, so the decoder adds a string. Like Go, clears the dictionary before it is full, and
-    /// then returns true.
+    /// Like Go, the encoder never uses the last code.
     #[inline]
-    fn widen(&mut self, out: &mut Vec<u8>) -> Option<bool> {
+    fn is_full(&self) -> bool {
+        self.next == STRINGS_MAX as u32 - 1
+    }
+
+    /// A code was written, so the decoder adds a string.
+    #[inline]
+    fn widen(&mut self) {
         if self.next == 1 << self.width {
             self.width += 1;
         }
-        if self.next < STRINGS_MAX as u32 - 1 {
-            self.next += 1;
-            return Some(false);
-        }
+        self.next += 1;
+    }
+
+    fn clear(&mut self, out: &mut Vec<u8>) -> Option<()> {
         self.put(CLEAR as u32, out)?;
         (self.width, self.next) = (NARROWEST, FIRST as u32);
-        Some(true)
+        Some(())
     }
 
     fn finish(&mut self, out: &mut Vec<u8>) -> Option<()> {
@@ -230,6 +305,38 @@ mod tests {
                 assert_eq!(lzw, encoded(&message), "{} bytes, {size} at a time", message.len());
             }
         }
+    }
+
+    /// Records that are alike, with `word` in each.
+    fn records(word: &str, count: u32) -> Vec<u8> {
+        (0..count)
+            .flat_map(|number| format!("{word} {:05} of many;", number * 7919 % count).into_bytes())
+            .collect()
+    }
+
+    #[test]
+    fn a_full_dictionary_is_kept_only_while_it_fits_the_input() {
+        let cleared =
+            |message: &[u8]| weezl::encode::Encoder::new(BitOrder::Lsb, 8).encode(message).unwrap().len();
+        let alike = records("a member with the name", 40_000);
+        let changing =
+            [records("member", 3000), records("SOMETHING_ELSE/X", 3000), b"#".repeat(99_000)].concat();
+
+        for (message, percent) in [(alike, 80), (changing, 100)] {
+            let lzw = encoded(&message);
+
+            assert!(lzw.len() * 100 < cleared(&message) * percent, "{} and {}", lzw.len(), cleared(&message));
+            assert_eq!(decode::Decoder::new(BitOrder::Lsb, 8).decode(&lzw).unwrap(), message);
+        }
+    }
+
+    #[test]
+    fn a_short_member_list_needs_a_small_table() {
+        let mut encoder = Encoder::default();
+
+        assert!(encoder.encode(&records("a member with the name", 150), usize::MAX, &mut Vec::new()));
+
+        assert_eq!(encoder.table.len(), 2048);
     }
 
     #[test]
