@@ -33,10 +33,14 @@ use crate::mux::routes::{Owner, Routing, Stray};
 /// The loop yields to other tasks after this many datagrams.
 const PER_TURN: usize = 128;
 
+/// A burst begins with so many short turns. Its datagrams then wait in the socket and not in buffers, which keep their
+/// memory.
+const SHORT_TURNS: usize = 8;
+
 /// The size of the first read. Most datagrams arrive alone, and an unused second slot saves another system call.
 const AT_FIRST: usize = 2;
 
-/// Reads stay small for this many datagrams, because each buffer that was used once keeps a page of memory.
+/// The datagrams of a short turn. Its reads stay small, because each buffer that was used once keeps a page of memory.
 const BURST: usize = 32;
 
 /// The receive buffers. They are mapped separately, so that untouched pages use no memory.
@@ -104,29 +108,38 @@ impl PacketLoop {
     ) -> std::io::Result<Infallible> {
         loop {
             let watched = readable(Arc::clone(socket))?;
-            loop {
+            let mut turns = 0;
+            while turns < SHORT_TURNS {
                 let mut ready = watched.readable().await?;
-                if self.drain(socket, scratch, batch)? {
-                    break;
+                if self.drain(socket, scratch, batch, BURST)? {
+                    turns += 1;
+                    tokio::task::yield_now().await;
+                } else {
+                    turns = 0;
+                    ready.clear_ready();
+                    backoff.reset();
                 }
-                ready.clear_ready();
-                backoff.reset();
             }
             drop(watched);
-            tokio::task::yield_now().await;
-            while self.drain(socket, scratch, batch)? {
+            while self.drain(socket, scratch, batch, PER_TURN)? {
                 tokio::task::yield_now().await;
             }
         }
     }
 
-    /// Reads for one turn, and returns whether more may be pending. Receivers are woken at the end, because waking
+    /// Reads about `turn` datagrams, and returns whether more may be pending. Receivers are woken at the end, because waking
     /// costs more than everything else.
-    fn drain(&self, socket: &UdpSocket, scratch: &mut [u8], batch: &mut Batch) -> std::io::Result<bool> {
+    fn drain(
+        &self,
+        socket: &UdpSocket,
+        scratch: &mut [u8],
+        batch: &mut Batch,
+        turn: usize,
+    ) -> std::io::Result<bool> {
         let table = self.owners.table();
         let (mut result, mut most) = (Ok(true), AT_FIRST);
         let mut count = 0;
-        while count < PER_TURN {
+        while count < turn {
             let mut received = None;
             let read = receive(socket, scratch, most, |datagram| {
                 count += 1;
@@ -141,7 +154,7 @@ impl PacketLoop {
             if !matches!(result, Ok(true)) {
                 break;
             }
-            most = if count < BURST { 2 * AT_FIRST } else { AT_ONCE };
+            most = if turn == BURST { 2 * AT_FIRST } else { AT_ONCE };
         }
         if let (Some(inbox), false) = (&table.packets, batch.packets.is_empty()) {
             self.hand_over(inbox, &mut batch.packets);
