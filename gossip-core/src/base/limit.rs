@@ -49,7 +49,8 @@ macro_rules! warn_limited {
         $limiter:expr, $now:expr, reason: $reason:expr, $message:literal,
         hint: $hint:expr $(, $($fields:tt)+)?
     ) => {
-        if tracing::enabled!(tracing::Level::WARN) {
+        // `enabled!` ignores a `log` logger that `tracing` itself feeds.
+        if tracing::enabled!(tracing::Level::WARN) || tracing::if_log_enabled! { tracing::Level::WARN, { true } else { false } } {
             // If the limiter is locked, this statement releases the lock.
             let passed = $limiter.pass($now, $reason);
             if let Some(suppressed) = passed {

@@ -110,7 +110,7 @@ impl BroadcastQueue {
     }
 
     /// Finishes what a message about `subject` replaces.
-    fn replace(&mut self, subject: &Subject) {
+    pub(crate) fn replace(&mut self, subject: &Subject) {
         let is_same =
             |place: &u32| entry(&self.entries, *place).is_some_and(|entry| entry.subject == *subject);
         match subject {

@@ -601,3 +601,22 @@ fn a_node_whose_members_relay_nothing_comes_to_rest() {
         assert_eq!(world.machine(relays).gossip_rounds(), rounds);
     });
 }
+
+#[test]
+fn a_relayed_broadcast_replaces_a_queued_plain_one_of_its_name() {
+    for_each_seed(2, |world| {
+        let nodes = pool(world, 2, 0.0, &PoolConfig::lan(1));
+        let plain = PoolConfig { broadcast_mode: BroadcastMode::Plain, ..PoolConfig::lan(1) };
+        let deaf = world.spawn(1, &plain)[0];
+        world.join(deaf, nodes[0]);
+        world.run_until_agreed();
+        world.broadcast_named(nodes[0], b"cfg", b"old").unwrap();
+        world.leave(deaf);
+        world.run_until(SECOND, |world| stats(world, nodes[0]).relay_deaf == 0);
+
+        world.broadcast_named(nodes[0], b"cfg", b"new").unwrap();
+        world.run_for(5 * SECOND);
+
+        assert_eq!(world.app(nodes[1]).messages.last().unwrap().bytes, "new");
+    });
+}

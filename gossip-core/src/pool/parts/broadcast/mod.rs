@@ -268,6 +268,10 @@ impl Broadcast {
                 self.plain.queue(subject, message.into(), None);
             } else if self.pace.spend(context.now(), payload.len() + MESSAGE_OVERHEAD) {
                 let (name, payload) = (name.clone(), payload.clone());
+                if self.plain.holds(&name) {
+                    // The older message would arrive after this one.
+                    self.plain.replace(&Subject::Named((&*name).into()));
+                }
                 self.begin_message(context, &name, &payload);
             } else {
                 return;

@@ -146,7 +146,8 @@ impl Join {
     /// Waits before it retries the seeds that closed the connection. False if there is no retry.
     fn pause(&mut self, context: &mut Context, id: TaskId) -> bool {
         let is_own = context.tasks.kind(id) == Some(TaskKind::Join);
-        if !is_own || self.silent.is_empty() || !self.report.reached.is_empty() || self.pauses == PAUSES {
+        let has_seed = self.report.reached.iter().any(|addr| *addr != context.swim.addr().socket_addr());
+        if !is_own || self.silent.is_empty() || has_seed || self.pauses == PAUSES {
             return false;
         }
         let wait = context.random_wait(FIRST_PAUSE * (1 << self.pauses));
