@@ -24,7 +24,7 @@ fn without_the_check_a_label_pool_hears_what_has_no_label_and_answers_with_its_o
     let client = UdpSocket::bind("127.0.0.1:0").unwrap();
     client.set_read_timeout(Some(PATIENCE)).unwrap();
     let mut ping = Vec::new();
-    encode_ping(&Ping { seq: 7, node: b"behind"[..].into(), source: Default::default() }, &mut ping);
+    encode_ping(&Ping { seq: 7, node: b"behind"[..].into(), ..Ping::default() }, &mut ping);
 
     // Go refuses a second header, too: "unexpected double packet label header".
     client.send_to(&[HEADER, &ping].concat(), gossip.local_addr()).unwrap();

@@ -11,7 +11,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use gossip_core::wire::encode::encode;
-use gossip_core::wire::message::{Ack, Message, Ping, Source};
+use gossip_core::wire::message::{Ack, Message, Ping};
 use gossip_core::wire::nonce::Nonces;
 use gossip_core::wire::onion::Wire;
 use gossip_core::wire::packet::{self, Scratch};
@@ -121,10 +121,7 @@ fn pinging<T>(udp: &UdpSocket, to: &str, work: impl FnOnce() -> T) -> (T, f64) {
 
 fn ping(udp: &UdpSocket, to: &str, seq: u32) -> Duration {
     let mut ping = Vec::new();
-    encode(
-        &Message::Ping(Ping { seq, node: b"bench".as_slice().into(), source: Source::default() }),
-        &mut ping,
-    );
+    encode(&Message::Ping(Ping { seq, node: b"bench".as_slice().into(), ..Ping::default() }), &mut ping);
     let begun = Instant::now();
     udp.send_to(&ping, to).expect("loopback");
     let (mut buffer, mut scratch) = ([0; 2048], Scratch::default());

@@ -28,6 +28,8 @@ pub enum Body {
     Gossip,
     /// An empty name is for any node.
     Ping { seq: u32, node: NodeName },
+    /// A ping with this node's announcement in it, without broadcasts.
+    Greeting { seq: u32, node: NodeName },
     /// A ping of the doctor, without broadcasts. `full`: as large as a datagram of this pool can be.
     Check { seq: u32, node: NodeName, full: bool },
     /// A ping and the suspicion (Lifeguard's buddy system), without broadcasts, so that both fit.
@@ -44,6 +46,8 @@ pub enum Body {
     IndirectPing { seq: u32, node: Arc<Node>, nack: bool },
     /// `payload` has bytes of the application, if it gives any.
     Ack { seq: u32, payload: Option<Bytes>, start: u64 },
+    /// The ack of a greeting, without broadcasts: its receiver has only just got a whole member list.
+    Welcome { seq: u32, start: u64 },
     /// The node that was to be pinged does not answer.
     Nack { seq: u32 },
     /// Bytes of the application, without broadcasts.

@@ -5,6 +5,7 @@
 
 use std::collections::{HashSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hint::black_box;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -20,6 +21,9 @@ use crate::wire::message::feature;
 
 /// Removed members that can still be explained.
 const GONE_MAX: usize = 512;
+
+/// Nodes lie scattered in memory. Reading a little of each of so many first lets their cache misses overlap.
+pub(crate) const GROUP: usize = 32;
 
 #[derive(Debug)]
 pub struct Record {
@@ -174,6 +178,19 @@ impl Roster {
         self.list.iter()
     }
 
+    /// Like [`iter`](Self::iter), but faster for a caller that reads or clones each node.
+    pub(crate) fn iter_prefetched(&self) -> impl Iterator<Item = &Record> {
+        self.list.chunks(GROUP).inspect(|group| touch(group.iter().map(|record| &record.node))).flatten()
+    }
+
+    /// Makes the next lookups of up to [`GROUP`] names faster.
+    pub(crate) fn prefetch<'a>(&self, mut names: impl Iterator<Item = &'a [u8]>) {
+        let hashes = [(); GROUP].map(|()| names.next().map(|name| hash(self.salt, name)));
+        let positions = hashes.map(|hash| self.index.iter_hash(hash?).next().copied());
+        let nodes = positions.map(|position| Some(&self.list.get(position? as usize)?.node));
+        touch(nodes.into_iter().flatten());
+    }
+
     /// Adds an unknown node at a random place of the list.
     pub fn insert(&mut self, record: Record, rng: &mut Rng) {
         debug_assert!(self.get(record.node.name.as_bytes()).is_none(), "names are unique");
@@ -290,6 +307,14 @@ impl Roster {
         let entry = self.addrs.find_entry(hash(self.salt, addr), |&other| other as usize == position);
         entry.map(|entry| entry.remove()).is_ok()
     }
+}
+
+/// Reads each cache line of the nodes.
+fn touch<'a>(nodes: impl Iterator<Item = &'a Arc<Node>>) {
+    let read = |node: &Arc<Node>| {
+        Arc::strong_count(node) + node.meta.as_bytes().len() + usize::from(node.versions.dcur)
+    };
+    black_box(nodes.map(read).max());
 }
 
 fn addr_at(list: &[Record], position: u32) -> Option<SocketAddr> {

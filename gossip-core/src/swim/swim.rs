@@ -35,6 +35,9 @@ use crate::wire::message::Source;
 /// The limit for queued datagrams, in addition to those of this node's own rounds.
 const PACKETS_MAX: usize = 256;
 
+/// The capacity that the empty queue keeps.
+const PACKETS_KEPT: usize = 32;
+
 #[derive(Debug)]
 pub(super) enum SwimTimer {
     ProbeTick,
@@ -181,6 +184,10 @@ impl Swim {
     }
 
     pub fn poll_packet(&mut self) -> Option<OutgoingPacket> {
+        if self.packets.is_empty() {
+            // A join may have made it large.
+            self.packets.shrink_to(PACKETS_KEPT);
+        }
         self.packets.pop_front()
     }
 

@@ -38,27 +38,33 @@ fn split<'a, R: Decode<'a>>(bytes: &'a [u8]) -> Result<(R, &'a [u8]), Refused> {
     Ok((record, reader.rest()))
 }
 
+#[inline]
 pub(super) fn split_node_record(bytes: &[u8]) -> Result<(NodeRecord<'_>, &[u8]), Refused> {
     split_sorted_node_record(bytes).map_or_else(|| split(bytes), Ok)
 }
 
-/// The same for fields in the order of their keys, as memberlist writes them. Each key takes one comparison.
+/// The same for fields in their usual forms and in the order of their keys, as memberlist writes them. Each key takes
+/// one comparison.
+#[inline]
 fn split_sorted_node_record(bytes: &[u8]) -> Option<(NodeRecord<'_>, &[u8])> {
     let (&head, fields) = bytes.split_first()?;
     let mut reader = Reader::new(fields);
-    let addr = reader.value_of(b"\xa4Addr")?.blob().ok()?;
-    let incarnation = reader.value_of(b"\xabIncarnation")?.unsigned().ok()?;
-    let meta = reader.value_of(b"\xa4Meta")?.blob().ok()?;
-    let name = reader.value_of(b"\xa4Name")?.text().ok()?;
-    let port = reader.value_of(b"\xa4Port")?.unsigned().ok()?;
-    let features = reader.value_of(b"\xa5Relay").map(Reader::bits);
-    let start = reader.value_of(b"\xa5Start").map(Reader::unsigned);
-    let state = reader.value_of(b"\xa5State")?.int().ok()?;
-    let versions = reader.value_of(b"\xa3Vsn")?.blob().ok()?;
+    let addr = reader.value_of(b"\xa4Addr")?.short()?;
+    let incarnation = reader.value_of(b"\xabIncarnation")?.usual_number()?;
+    let meta = match reader.value_of(b"\xa4Meta\xc0") {
+        Some(_) => None,
+        None => Some(reader.value_of(b"\xa4Meta")?.short()?),
+    };
+    let name = reader.value_of(b"\xa4Name")?.short()?;
+    let port = reader.value_of(b"\xa4Port")?.usual_number()?.try_into().ok()?;
+    let features = reader.value_of(b"\xa5Relay").map(Reader::usual_number);
+    let start = reader.value_of(b"\xa5Start").map(Reader::usual_number);
+    let state = reader.value_of(b"\xa5State")?.usual_number()?.into();
+    let versions = reader.value_of(b"\xa3Vsn")?.short()?;
     let count = 7 + u8::from(features.is_some()) + u8::from(start.is_some());
-    let start = start.unwrap_or(Ok(0)).ok()?;
-    let relay = features.unwrap_or(Ok(0)).ok()?;
-    let node = NodeRecord { name, addr, port, meta, incarnation, state, relay, start, versions };
+    let (relay, start) = (features.unwrap_or(Some(0))? as u8, start.unwrap_or(Some(0))?.into());
+    let (addr, meta, versions) = (Some(addr.into()), meta.map(Into::into), Some(versions.into()));
+    let node = NodeRecord { name: name.into(), addr, port, meta, incarnation, state, relay, start, versions };
     (head == 0x80 | count).then_some((node, reader.rest()))
 }
 
@@ -96,6 +102,7 @@ records! {
         b"SourceAddr": source.addr = blob,
         b"SourcePort": source.port = unsigned,
         b"SourceNode": source.node = text,
+        ; b"Alive": alive = text,
     }
     decode_indirect_ping -> IndirectPing<'a> {
         b"SeqNo": seq = unsigned,

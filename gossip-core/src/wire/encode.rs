@@ -29,7 +29,9 @@ pub fn encode(message: &Message<'_>, out: &mut Vec<u8>) {
 
 pub fn encode_ping(ping: &Ping<'_>, out: &mut Vec<u8>) {
     out.push(MessageType::Ping as u8);
-    let record = Writer::record(out, 2 + source_fields(&ping.source));
+    let greets = !ping.alive.is_empty();
+    let record = Writer::record(out, 2 + u8::from(greets) + source_fields(&ping.source))
+        .only_if(greets, |record| record.text("Alive", &ping.alive));
     source(record.text("Node", &ping.node).unsigned("SeqNo", ping.seq), &ping.source);
 }
 

@@ -85,6 +85,8 @@ pub struct Ping<'a> {
     /// The receiver; empty for any node.
     pub node: Text<'a>,
     pub source: Source<'a>,
+    /// The sender's encoded announcement, or nothing. memberlist skips it.
+    pub alive: Text<'a>,
 }
 
 /// Asks the receiver to ping `target`.

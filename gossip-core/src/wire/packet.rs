@@ -12,8 +12,8 @@ use super::onion::Wire;
 use super::seal::{self, Sealing};
 use super::{compound, decode, label};
 
-/// A ping or an ack up to this length hardly ever shrinks, and an idle node sends nothing else.
-const PROBE_MAX: usize = 128;
+/// An ack up to this length hardly ever shrinks. Nor does a ping, unless it is padded to test the path.
+const ACK_MAX: usize = 128;
 
 /// Coders and buffers, reused for each datagram.
 #[derive(Default)]
@@ -72,10 +72,9 @@ pub fn close(
     crc: bool,
     out: &mut Vec<u8>,
 ) {
-    let is_probe = plain.len() <= PROBE_MAX
-        && plain
-            .first()
-            .is_some_and(|&first| first == MessageType::Ping as u8 || first == MessageType::Ack as u8);
+    let is_probe = plain.first().is_some_and(|&first| {
+        first == MessageType::Ping as u8 || first == MessageType::Ack as u8 && plain.len() <= ACK_MAX
+    });
     let shrunk = wire.compression && !is_probe && scratch.coder.shrink(plain, &mut scratch.spare);
     let message = if shrunk { &scratch.spare } else { plain };
     out.extend_from_slice(wire.prefix.as_ref().map_or(&[], |prefix| prefix));

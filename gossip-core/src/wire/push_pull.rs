@@ -91,7 +91,7 @@ impl RemoteState {
     }
 
     fn record_at(&self, start: u32) -> Option<NodeRecord<'_>> {
-        decode_node_record(self.body.get(start as usize..)?).ok()
+        Some(split_node_record(self.body.get(start as usize..)?).ok()?.0)
     }
 }
 
@@ -114,13 +114,14 @@ pub(super) struct StateReader {
     records_start: Option<usize>,
     starts: Vec<u32>,
     kinds: BTreeSet<NodeKind>,
+    last_kind: Option<NodeKind>,
 }
 
 impl StateReader {
     /// A reader of the push/pull whose header `scan` will find.
     pub(super) fn new(scan: Scan) -> Self {
         let (header, starts, kinds) = (PushPullHeader::default(), Vec::new(), BTreeSet::new());
-        Self { scan, header, records_start: None, starts, kinds }
+        Self { scan, header, records_start: None, starts, kinds, last_kind: None }
     }
 
     /// True once the push/pull is complete.
@@ -180,7 +181,10 @@ impl StateReader {
             },
         };
         let versions = blob_bytes(&record.versions).first_chunk().copied().unwrap_or_default();
-        self.kinds.insert((record.state, versions));
+        let kind = (record.state, versions);
+        if self.last_kind.replace(kind) != Some(kind) {
+            self.kinds.insert(kind);
+        }
         self.starts.push(u32::try_from(start).map_err(|_| Refused::RecordTooLong(NODE_RECORDS_MAX))?);
         self.scan = Scan::of_record(end);
         Ok(true)

@@ -203,7 +203,8 @@ fn invented_names_fill_the_table_to_its_limit_and_no_further() {
 fn a_ping_is_not_answered_to_an_address_that_only_the_ping_names() {
     let mut lone = Lone::among(2, probing());
     let victim = [192, 0, 2, 1];
-    let ping = |seq, source| Message::Ping(Ping { seq, node: b"n0".as_slice().into(), source });
+    let ping =
+        |seq, source| Message::Ping(Ping { seq, node: b"n0".as_slice().into(), source, ..Ping::default() });
 
     lone.hear_from(addr(9), &ping(1, source(&victim, "n1")));
     lone.hear_from(addr(9), &ping(2, source(&[10, 0, 0, 9], "")));
@@ -220,7 +221,9 @@ fn a_ping_is_answered_by_the_family_that_it_came_by() {
     // n1 tells its IPv4 address, and reaches us from its IPv6 one.
     let named =
         Source { addr: Some([10, 0, 0, 1].as_slice().into()), port: 7946, node: b"n1".as_slice().into() };
-    let ping = |seq| Message::Ping(Ping { seq, node: b"n0".as_slice().into(), source: named.clone() });
+    let ping = |seq| {
+        Message::Ping(Ping { seq, node: b"n0".as_slice().into(), source: named.clone(), ..Ping::default() })
+    };
     let by_ipv6: SocketAddr = "[fd00::1]:7946".parse().unwrap();
 
     lone.hear_from(by_ipv6, &ping(1));

@@ -190,10 +190,11 @@ fn source() -> impl Strategy<Value = Source<'static>> {
 /// A message that is a record.
 fn record_message() -> impl Strategy<Value = Message<'static>> {
     prop_oneof![
-        (any::<u32>(), text(), source()).prop_map(|(seq, node, source)| Message::Ping(Ping {
+        (any::<u32>(), text(), source(), text()).prop_map(|(seq, node, source, alive)| Message::Ping(Ping {
             seq,
             node,
-            source
+            source,
+            alive
         })),
         (any::<u32>(), blob(), any::<u16>(), text(), any::<bool>(), source()).prop_map(
             |(seq, target, port, node, nack, source)| {

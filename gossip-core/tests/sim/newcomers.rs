@@ -256,6 +256,60 @@ fn a_joining_node_is_a_member_everywhere_before_gossip_could_have_spread() {
 }
 
 #[test]
+fn a_joining_node_sends_one_datagram_to_each_member() {
+    for_each_seed(5, |world| {
+        let nodes = acquainted(world, 100);
+        let newcomer = world.spawn(1, &PoolConfig::lan(1))[0];
+
+        let task = world.join(newcomer, nodes[7]);
+        world.run_until(SECOND, |world| world.outcome(newcomer, task).is_some());
+
+        assert!(nodes.iter().all(|&node| world.state(node, newcomer).is_some()));
+        assert!(world.machine(newcomer).stats().packets_sent < 120);
+    });
+}
+
+/// The visitor's ping, with its announcement, waits in the socket of the suspended host.
+#[test]
+fn a_suspended_host_does_not_list_a_node_that_came_and_left_meanwhile() {
+    for_each_seed(200, |world| {
+        let nodes = acquainted(world, 3);
+        let visitor = world.spawn(1, &PoolConfig::lan(1))[0];
+        world.pause(nodes[0]);
+        world.join(visitor, nodes[1]);
+        world.run_for(SECOND);
+        depart(world, &[visitor]);
+        let seconds = world.rng().below(40) as u32;
+        world.run_for(seconds * SECOND);
+
+        world.resume(nodes[0]);
+        world.run_for(10 * SECOND);
+
+        assert_eq!(world.app(nodes[0]).news_of(&world.name(visitor)), []);
+    });
+}
+
+/// A node that was suspended ignores the announcement in a ping, and a large one doesn't fit.
+#[test]
+fn a_joining_node_announces_itself_separately_where_its_ping_is_not_enough() {
+    for (pause, meta) in [(2 * SECOND, 0), (Duration::ZERO, 400)] {
+        for_each_seed(5, |world| {
+            let config = PoolConfig { gossip_nodes: 0, udp_buffer_size: 600, ..PoolConfig::lan(1) };
+            let nodes = world.spawn(3, &config);
+            world.acquaint(&nodes);
+            let newcomer = world.spawn(1, &PoolConfig { meta: vec![7; meta].into(), ..config })[0];
+            world.pause(nodes[0]);
+            world.run_for(pause);
+            world.resume(nodes[0]);
+
+            world.join(newcomer, nodes[1]);
+
+            world.run_until(SECOND / 50, |world| world.state(nodes[0], newcomer).is_some());
+        });
+    }
+}
+
+#[test]
 fn late_acks_cause_few_tcp_pings() {
     for_each_seed(5, |world| {
         let nodes = acquainted(world, 60);

@@ -84,6 +84,7 @@ pub(crate) struct Context {
 
 impl Context {
     /// Announces the node in its own table. `instance` names it in tickets.
+    #[inline(never)]
     pub(crate) fn new(
         pool: CheckedPool,
         identity: Identity,
@@ -92,7 +93,7 @@ impl Context {
         nonces: Nonces,
         instance: u64,
         now: Time,
-    ) -> Result<Self, CommandError> {
+    ) -> Result<Box<Self>, CommandError> {
         let CheckedPool { config, tuning } = pool;
         let Identity { name, addr } = identity;
         // 32 bits tell the starts of one name apart. More would only make member lists longer.
@@ -102,7 +103,7 @@ impl Context {
             return Err(CommandError::OwnAddressNotAllowed(addr.socket_addr()));
         }
         swim.announce(now, (!config.meta.is_empty()).then_some(&*config.meta), None);
-        let context = Self {
+        let context = Box::new(Self {
             layers: Layers::new(config.wire(), config.next_label.is_some()),
             config,
             asks,
@@ -122,7 +123,7 @@ impl Context {
             last_id: 0,
             instance,
             tickets: Rng::from_seed(instance).child_seed() >> 32,
-        };
+        });
         fits("metadata", context.config.meta.len(), context.meta_limit())?;
         Ok(context)
     }
@@ -325,7 +326,10 @@ impl Context {
         if !self.config.gossips() {
             // Updates are then sent only with pings.
             let (node, source) = (bare.node, self.swim.source());
-            encode(&Message::Ping(Ping { seq: u32::MAX, node, source }), &mut announcement);
+            encode(
+                &Message::Ping(Ping { seq: u32::MAX, node, source, ..Ping::default() }),
+                &mut announcement,
+            );
             announcement.extend_from_slice(&[0; COMPOUND_PART_OVERHEAD]);
         }
         let taken = COMPOUND_OVERHEAD + COMPOUND_PART_OVERHEAD + announcement.len() + BLOB_HEADER;
@@ -341,7 +345,7 @@ pub(crate) fn target(node: &Node) -> Target {
 #[cfg(test)]
 impl Context {
     /// The context of a node without other members.
-    pub(crate) fn of(config: PoolConfig) -> Self {
+    pub(crate) fn of(config: PoolConfig) -> Box<Self> {
         let identity = Identity { name: "n0".into(), addr: SocketAddr::from(([10, 0, 0, 1], 7946)).into() };
         let (pool, nonces) = (config.check().unwrap(), Nonces::seeded(1));
         let mut context = Self::new(pool, identity, Asks::default(), 1, nonces, 1, Time::ZERO).unwrap();

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::swim::node::{Node, State};
-use crate::swim::roster::Record;
+use crate::swim::roster::{GROUP, Record};
 use crate::wire::encode::encode_node_record;
 use crate::wire::message::NodeRecord;
 use crate::wire::push_pull::begin_state;
@@ -20,10 +20,7 @@ use crate::wire::push_pull::begin_state;
 const RECORD_LIKELY: usize = 128;
 
 /// Bytes of the message that are put at a time: they stay in the processor's nearest cache.
-const PIECE: usize = 16 * 1024;
-
-/// Members lie scattered in memory. Reading one byte of each of a group first lets their cache misses overlap.
-const GROUP: usize = 32;
+const PIECE: usize = 2 * 1024;
 
 /// All members as this node knows them at one moment, and what goes with it.
 #[derive(Clone, Default, PartialEq, Eq)]

@@ -19,6 +19,7 @@ use crate::pool::machine::inbound::remedy;
 use crate::pool::parts::push_pull::{PushPullNeed, own_state};
 use crate::swim::alive::alive_from;
 use crate::swim::node::State;
+use crate::swim::roster::GROUP;
 use crate::swim::swim::Swim;
 use crate::wire::error::Refused;
 use crate::wire::message::{NodeRecord, blob_bytes};
@@ -177,15 +178,10 @@ impl Machine {
     }
 
     pub(super) fn merge_slice(&mut self) {
-        let Some(merge) = self.push_pull.take_merge() else { return };
+        let Some(merge) = self.push_pull.take_merge(&mut self.context) else { return };
         let known = |swim: &Swim| swim.version() + swim.newcomers_told();
         let before = known(&self.context.swim);
-        for record in merge.slice() {
-            self.admission.on_record(&mut self.context, &record);
-            if State::from_wire(record.state) == Some(State::Left) {
-                self.rejoin.on_leave_message(&mut self.context, &record.name, record.incarnation);
-            }
-        }
+        self.merge_records(merge.slice());
         let news = known(&self.context.swim) - before;
         let Some(merge) = self.push_pull.on_slice(&mut self.context, merge, news) else { return };
         let (state, join) = (merge.state, merge.join);
@@ -209,6 +205,23 @@ impl Machine {
             self.push_pull.on_joined(&mut self.context, task, addr, Err(error));
         } else if let Some((task, addr)) = join {
             self.admission.on_merged(&self.context, task, addr);
+        }
+    }
+
+    fn merge_records<'a>(&mut self, mut records: impl Iterator<Item = NodeRecord<'a>>) {
+        let mut group = Vec::new();
+        loop {
+            group.extend(records.by_ref().take(GROUP));
+            if group.is_empty() {
+                return;
+            }
+            self.context.swim.roster().prefetch(group.iter().map(|record| &*record.name));
+            for record in group.drain(..) {
+                self.admission.on_record(&mut self.context, &record);
+                if State::from_wire(record.state) == Some(State::Left) {
+                    self.rejoin.on_leave_message(&mut self.context, &record.name, record.incarnation);
+                }
+            }
         }
     }
 

@@ -73,7 +73,14 @@ impl Machine {
     fn on_message(&mut self, now: Time, received: Time, from: SocketAddr, message: Message<'_>) {
         let context = &mut self.context;
         match message {
-            Message::Ping(ping) => context.swim.hear_ping(now, from, &ping, self.ack_payload.clone()),
+            Message::Ping(ping) => {
+                if let Some(alive) = context.swim.greeting(now, from, &ping)
+                    && !self.doctor.ignores(now, from)
+                {
+                    self.admission.on_datagram(context, from, alive);
+                }
+                context.swim.hear_ping(now, from, &ping, self.ack_payload.clone());
+            }
             Message::IndirectPing(ping) => context.swim.hear_indirect_ping(now, from, &ping),
             Message::Ack(ack) if self.doctor.on_ack(context, received, ack.seq) => {}
             Message::Nack(nack) if self.doctor.on_nack(context, nack.seq) => {}

@@ -71,7 +71,8 @@ pub struct Received<'a> {
 /// One pool's membership. The [parent module](super) explains how to drive it.
 #[derive(Debug)]
 pub struct Machine {
-    context: Context,
+    /// Boxed, because each stack frame that it passes through would keep pages of memory.
+    context: Box<Context>,
     admission: Admission,
     broadcast: Broadcast,
     doctor: Doctor,
@@ -289,7 +290,7 @@ impl Machine {
         self.settle();
         let before = self.context.now();
         let now = self.context.advance(now);
-        self.context.swim.begin_input();
+        self.context.swim.begin_input(now, now.since(before));
         if now.since(before) > LONG_PAUSE {
             self.broadcast.on_pause(&mut self.context, now.since(before));
         }

@@ -2,7 +2,6 @@
 //! around them.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use crate::base::time::Time;
 use crate::pool::context::Packer;
@@ -10,10 +9,9 @@ use crate::pool::machine::Machine;
 use crate::swim::alive::announcement;
 use crate::swim::broadcast::Room;
 use crate::swim::effect::{Body, OutgoingPacket};
-use crate::wire::encode::encode;
+use crate::wire::encode::{encode, encode_alive, encode_ping};
 use crate::wire::limits::{COMPOUND_OVERHEAD, COMPOUND_PART_OVERHEAD, COMPOUND_PARTS_SAFE};
 use crate::wire::message::{Ack, Dead, IndirectPing, Message, Nack, Ping, Suspect};
-use crate::wire::onion::Wire;
 use crate::wire::packet;
 
 impl Machine {
@@ -50,7 +48,7 @@ impl Machine {
                 let has_update = packer.parts() > 1 || matches!(body, Body::Alive);
                 let crc = crc
                     || has_update && self.context.peer_at(to).is_some_and(|(node, _)| node.understands(5));
-                self.close((to, crc), matches!(body, Body::Check { full: true, .. }), packer, out);
+                self.close((to, crc), packer, out);
                 return Some(to);
             }
         }
@@ -60,20 +58,17 @@ impl Machine {
         let of_map =
             self.map.as_mut().and_then(|map| Some((map.take_packet(self.context.now(), packer)?, true)));
         let (to, crc) = of_map.or_else(|| self.broadcast.take_packets(room, packer))?;
-        self.close((to, crc), false, packer, out);
+        self.close((to, crc), packer, out);
         Some(to)
     }
 
-    /// Wraps the packed messages in the layers; if `plain`, without compression.
-    fn close(&mut self, (to, crc): (SocketAddr, bool), plain: bool, packer: &mut Packer, out: &mut Vec<u8>) {
+    /// Wraps the packed messages in the layers.
+    fn close(&mut self, (to, crc): (SocketAddr, bool), packer: &mut Packer, out: &mut Vec<u8>) {
         self.packed += 1;
         let start = out.len();
         let mut scratch = self.scratch.take().unwrap_or_default();
-        let mut wire = Arc::clone(self.context.layers.to(to));
-        if plain && wire.compression {
-            wire = Arc::new(Wire { compression: false, ..Wire::clone(&wire) });
-        }
-        packet::close(&wire, &mut scratch, &mut self.context.nonces, packer.finish(), crc, out);
+        let wire = self.context.layers.to(to);
+        packet::close(wire, &mut scratch, &mut self.context.nonces, packer.finish(), crc, out);
         self.scratch = Some(scratch);
         self.context.stats.packets_sent += 1;
         self.context.stats.bytes_sent += (out.len() - start) as u64;
@@ -83,7 +78,8 @@ impl Machine {
     fn write_body(&self, body: &Body, packer: &mut Packer) {
         let (source, local) = (self.context.swim.source(), self.context.swim.local());
         let own = || source.node.clone();
-        let ping = |seq: u32, node| Message::Ping(Ping { seq, node, source: source.clone() });
+        let ping =
+            |seq: u32, node| Message::Ping(Ping { seq, node, source: source.clone(), ..Ping::default() });
         let suspect = |incarnation: u32, node| Message::Suspect(Suspect { incarnation, node, from: own() });
         let incarnation = local.map_or(0, |local| local.incarnation);
         let left = || Message::Dead(Dead { incarnation, node: own(), from: own() });
@@ -99,16 +95,28 @@ impl Machine {
                 nack: *nack,
                 source: source.clone(),
             })),
-            Body::Ack { seq, payload, start } => {
+            Body::Greeting { seq, node } => packer.add(|out| {
+                let (start, mut alive) = (out.len(), Vec::new());
+                if let Some(local) = local.filter(|_| !self.context.swim.has_left()) {
+                    encode_alive(&announcement(local), &mut alive);
+                }
+                let (seq, node) = (*seq, node.as_bytes());
+                encode_ping(
+                    &Ping { seq, node: node.into(), source: source.clone(), alive: alive.into() },
+                    out,
+                );
+                if out.len() - start > self.context.packet_room() {
+                    out.truncate(start);
+                    encode(&ping(seq, node.into()), out);
+                }
+            }),
+            Body::Ack { seq, start, .. } | Body::Welcome { seq, start } => {
                 if self.context.swim.has_left() {
                     // The ack must not be taken as proof that this node is still a member.
                     say(left());
                 }
-                say(Message::Ack(Ack {
-                    seq: *seq,
-                    payload: payload.as_deref().map(Into::into),
-                    start: *start,
-                }));
+                let payload = if let Body::Ack { payload, .. } = body { payload.as_deref() } else { None };
+                say(Message::Ack(Ack { seq: *seq, payload: payload.map(Into::into), start: *start }));
             }
             Body::Nack { seq } => say(Message::Nack(Nack { seq: *seq })),
             Body::Check { seq, node, full } => {
@@ -143,6 +151,9 @@ impl Machine {
     /// If there is gossip, the application's broadcasts travel only with it: each round goes to different members,
     /// whereas acks would go to the same one again. Returns whether any of them were added.
     fn add_broadcasts(&mut self, packer: &mut Packer, by_gossip: bool) -> bool {
+        if self.context.swim.queued() == 0 && !self.broadcast.has_plain() {
+            return false;
+        }
         let most = self.context.packet_room().saturating_sub(COMPOUND_OVERHEAD + COMPOUND_PART_OVERHEAD);
         self.context.swim.drop_long_broadcasts(most);
         self.broadcast.drop_long(&mut self.context, most);

@@ -44,7 +44,7 @@ impl Machine {
 
     /// The number of commands, exchanges and questions that have not ended.
     pub fn outstanding(&self) -> usize {
-        let Context { tasks, streams, questions, .. } = &self.context;
+        let Context { tasks, streams, questions, .. } = &*self.context;
         tasks.open() + streams.len() + questions.len()
     }
 
@@ -65,7 +65,7 @@ impl Machine {
 
     /// The counters at this moment.
     pub fn stats(&self) -> Stats {
-        let Context { swim, streams, tasks, questions, stats, .. } = &self.context;
+        let Context { swim, streams, tasks, questions, stats, .. } = &*self.context;
         let inbound = streams.values().filter(|stream| stream.purpose.is_inbound()).count();
         let mut stats = Stats {
             overflows: stats.verdicts_overflowed + stats.lost_overflowed + swim.counters().overflows(),

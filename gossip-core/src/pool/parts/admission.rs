@@ -205,7 +205,7 @@ mod tests {
     use crate::pool::api::config::PoolConfig;
 
     /// The application is to be asked about `count` nodes, m1 and so on.
-    fn with_candidates(count: u8) -> (Context, Admission) {
+    fn with_candidates(count: u8) -> (Box<Context>, Admission) {
         let (mut context, mut admission) = (Context::of(PoolConfig::lan(1)), Admission::default());
         context.asks = Asks { admit_alive: true, ..Asks::default() };
         for number in 1..=count {

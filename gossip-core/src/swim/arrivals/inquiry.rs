@@ -33,9 +33,14 @@ impl Swim {
     /// Checks whether `node` is at its address. Returns the number of the inquiry.
     pub(super) fn inquire(&mut self, now: Time, node: Arc<Node>, about: About) -> u32 {
         self.counters.inquiries += u64::from(!matches!(about, About::Newcomer(..)));
+        let greets = matches!(&about, About::Newcomer(claim, _) if claim.start != 0 || claim.relay != 0);
         let inquiry = Inquiry { node: Arc::clone(&node), about, pings: 1, helpers: Vec::new() };
         let seq = self.expect_ack(PingFor::Inquiry(inquiry), Some(now + self.tuning.probe_timeout));
-        self.post_to(&node, Body::Ping { seq, node: node.name.clone() });
+        let name = node.name.clone();
+        self.post_to(
+            &node,
+            if greets { Body::Greeting { seq, node: name } } else { Body::Ping { seq, node: name } },
+        );
         seq
     }
 

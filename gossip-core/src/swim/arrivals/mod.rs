@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use crate::base::name::NodeName;
+use crate::base::time::Time;
 use crate::swim::arrivals::claims::Claims;
 use crate::swim::timers::TimerKey;
 use crate::wire::message::Alive;
@@ -34,6 +35,8 @@ struct Newcomers {
     late: BTreeMap<u64, u32>,
     /// The newcomers that are being pinged in these ways.
     escalated: BTreeSet<u64>,
+    /// This node was suspended, and may still be reading the datagrams of that time.
+    stale_until: Time,
 }
 
 #[derive(Debug)]

@@ -6,8 +6,9 @@
 //!
 //! A node answers by announcing itself in a datagram from its own address, by speaking on a connection that this node
 //! opened, or by joining through this node. All others are pinged, nearly 200 at a time, so that a list of thousands
-//! takes a few round trips. If the ack shows that the node doesn't know this one, it gets an announcement. So a joining
-//! node is a member everywhere after one and a half round trips, and no member has to ping it.
+//! takes a few round trips. The first ping carries this node's announcement, so no member has to ping a joining node. A
+//! node that has just been suspended ignores that announcement, whose sender may have left long ago. Its ack then shows
+//! that it doesn't know this node, and it gets a fresh one.
 //!
 //! A node that misses its first ping is also pinged over TCP and through other members. An answer through other members
 //! counts only if each of them has got one, because a node that few members reach would come and go. An address that
@@ -34,7 +35,7 @@ use crate::swim::pings::{About, Inquiry, PingFor};
 use crate::swim::swim::{Swim, SwimTimer};
 use crate::wire::decode::decode;
 use crate::wire::encode::encode_alive;
-use crate::wire::message::{Alive, Dead, Message, blob_bytes};
+use crate::wire::message::{Alive, Dead, Message, Ping, blob_bytes};
 
 /// Nodes that are pinged at a time and have not been silent yet.
 const AT_ONCE: usize = 192;
@@ -223,6 +224,29 @@ impl Swim {
         self.inquiry_ended(now, number);
     }
 
+    /// The announcement in a ping from `from`, if this node doesn't know its sender and may rely on it.
+    pub(crate) fn greeting<'a>(&self, now: Time, from: SocketAddr, ping: &'a Ping<'_>) -> Option<Alive<'a>> {
+        // Only a node with a running timer notices that it was suspended.
+        let is_watchful = self.roster.len() > 1 && !self.tuning.probe_interval.is_zero();
+        let is_fresh = is_watchful && now >= self.arrivals.newcomers.stale_until;
+        if ping.alive.is_empty() || !is_fresh || *ping.node != *self.name.as_bytes() || self.has_left() {
+            return None;
+        }
+        decoded(&ping.alive)
+            .filter(|alive| self.roster.get(&alive.node).is_none() && self.speaks_for_itself(from, alive))
+    }
+
+    /// An input comes `silence` after the last. If a timer is overdue, the datagrams that follow may be old.
+    pub(in crate::swim) fn note_silence(&mut self, now: Time, silence: Duration) {
+        let patience = self.tuning.probe_timeout;
+        if silence > patience
+            && self.poll_timeout(false).is_none_or(|due| now.since(due) > patience)
+            && self.roster.len() > 1
+        {
+            self.arrivals.newcomers.stale_until = now + patience;
+        }
+    }
+
     /// The ack of the inquiry `seq` has a start number, which a node only sends to nodes that it doesn't know.
     pub(in crate::swim) fn announce_to_newcomer(&mut self, seq: u32) {
         if !self.has_left()
@@ -313,6 +337,16 @@ impl Swim {
     pub(crate) fn awaits_answer(&self, addr: SocketAddr) -> bool {
         let newcomer = self.arrivals.newcomers.at.get(&addr);
         newcomer.is_some_and(|newcomer| !matches!(newcomer.stage, NewcomerStage::Answered(..)))
+    }
+
+    /// How many newcomers have not had the time for an answer yet.
+    pub(in crate::swim) fn newcomers_pending(&self) -> usize {
+        self.arrivals.newcomers.fresh.len()
+    }
+
+    /// Whether newcomers wait for their first ping.
+    pub(crate) fn has_unpinged_newcomers(&self) -> bool {
+        self.arrivals.newcomers.fresh.len() > self.arrivals.newcomers.asked
     }
 
     /// How many newcomers other members have reported.

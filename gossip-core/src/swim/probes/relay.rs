@@ -38,7 +38,16 @@ impl Swim {
         let to = self.reply_address(from, &ping.source);
         let start =
             if is_known || ping.node.is_empty() || ping.source.node.is_empty() { 0 } else { self.start };
-        self.post(to, false, Body::Ack { seq: ping.seq, payload, start });
+        let seq = ping.seq;
+        self.post(
+            to,
+            false,
+            if ping.alive.is_empty() {
+                Body::Ack { seq, payload, start }
+            } else {
+                Body::Welcome { seq, start }
+            },
+        );
     }
 
     /// Whether a ping of the rules has reached this node itself. That answers none of their questions.
@@ -112,8 +121,9 @@ impl Swim {
         self.pings.remove_all(|ping| matches!(ping, PingFor::Application { task: of, .. } if *of == task));
     }
 
-    /// A new input begins, such as a datagram.
-    pub(crate) fn begin_input(&mut self) {
+    /// A new input begins, such as a datagram, `silence` after the last.
+    pub(crate) fn begin_input(&mut self, now: Time, silence: Duration) {
+        self.note_silence(now, silence);
         self.probes.has_ping = false;
     }
 }

@@ -83,7 +83,8 @@ impl Swim {
         let last = self.syncs.catch_up.take().filter(|last| last.pause < period);
         let Some(CatchUp { pause, idle, known: before }) = last else { return };
         let known = self.roster.len();
-        let is_growing = self.is_significant(known.saturating_sub(before) as u64);
+        let is_growing =
+            self.is_significant((known.saturating_sub(before) + self.newcomers_pending()) as u64);
         if is_growing || idle < IDLE_MAX {
             let idle = if is_growing { 0 } else { idle + 1 };
             self.syncs.catch_up = Some(CatchUp { pause: pause + pause / 2, idle, known });

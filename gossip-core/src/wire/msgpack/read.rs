@@ -4,7 +4,7 @@
 //! may be raw, str, bin or arrays of small integers. Integers may have any width and sign that fits. A
 //! record may also be an array of its fields, in the order of Go's struct.
 //!
-//! Small numbers and the two usual forms of strings have fast paths; other values go through tokens.
+//! Unsigned numbers and the two usual forms of strings have fast paths; other values go through tokens.
 
 use std::borrow::Cow;
 
@@ -79,9 +79,9 @@ impl<'a> Reader<'a> {
 
     /// An unsigned field of any width.
     #[inline]
-    pub(in crate::wire) fn unsigned<T: TryFrom<i128> + From<u8>>(&mut self) -> Result<T, Refused> {
-        match self.small() {
-            Some(small) => Ok(small.into()),
+    pub(in crate::wire) fn unsigned<T: TryFrom<i128>>(&mut self) -> Result<T, Refused> {
+        match self.usual_number() {
+            Some(number) => T::try_from(number.into()).map_err(|_| Refused::RecordRange),
             None => self.number(|value| T::try_from(value).ok()),
         }
     }
@@ -94,18 +94,23 @@ impl<'a> Reader<'a> {
     /// A Go `int`; what only fits unsigned wraps, as in Go.
     #[inline]
     pub(in crate::wire) fn int(&mut self) -> Result<i64, Refused> {
-        match self.small() {
-            Some(small) => Ok(small.into()),
+        match self.usual_number() {
+            Some(number) => Ok(number.into()),
             None => self.number(|value| Some(value as i64)),
         }
     }
 
-    /// A number in its usual form, if it is below 128.
-    #[inline]
-    fn small(&mut self) -> Option<u8> {
-        let (&small @ 0..=0x7f, rest) = self.rest.split_first()? else { return None };
+    /// An unsigned number of up to 32 bits, in one of the usual forms.
+    #[inline(always)]
+    pub(in crate::wire) fn usual_number(&mut self) -> Option<u32> {
+        let (number, rest) = match *self.rest {
+            [small @ 0..=0x7f, ref rest @ ..] | [0xcc, small, ref rest @ ..] => (small.into(), rest),
+            [0xcd, a, b, ref rest @ ..] => (u16::from_be_bytes([a, b]).into(), rest),
+            [0xce, a, b, c, d, ref rest @ ..] => (u32::from_be_bytes([a, b, c, d]), rest),
+            _ => return None,
+        };
         self.rest = rest;
-        Some(small)
+        Some(number)
     }
 
     /// A number in any form, unless it does not fit.
@@ -174,8 +179,8 @@ impl<'a> Reader<'a> {
     }
 
     /// A string in one of the usual forms.
-    #[inline]
-    fn short(&mut self) -> Option<&'a [u8]> {
+    #[inline(always)]
+    pub(in crate::wire) fn short(&mut self) -> Option<&'a [u8]> {
         let (len, rest) = match self.rest {
             [head @ 0xa0..=0xbf, rest @ ..] => (usize::from(head & 0x1f), rest),
             [0xda, high, low, rest @ ..] => (usize::from(u16::from_be_bytes([*high, *low])), rest),

@@ -186,7 +186,7 @@ impl Fields<'_> {
     }
 
     fn ping(&self) -> Ping<'static> {
-        Ping { seq: self.u32("SeqNo"), node: self.text("Node"), source: self.source() }
+        Ping { seq: self.u32("SeqNo"), node: self.text("Node"), source: self.source(), ..Ping::default() }
     }
 
     fn indirect_ping(&self) -> IndirectPing<'static> {

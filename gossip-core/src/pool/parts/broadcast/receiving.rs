@@ -249,7 +249,7 @@ impl Broadcast {
         }
         // Even if no member understands digests: otherwise a message that is never listed would stay new for ever.
         self.expire(context);
-        if !context.peer_at(to).is_some_and(|(_, understands)| understands) {
+        if self.store.len() == 0 || !context.peer_at(to).is_some_and(|(_, understands)| understands) {
             return;
         }
         let framing = COMPOUND_PART_OVERHEAD + 1 + MARK.len() + 1;

@@ -6,6 +6,7 @@ mod versions;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
+use std::ptr;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -28,6 +29,10 @@ const SLICE: usize = 512;
 
 /// Pause between two slices.
 const SLICE_PAUSE: Duration = Duration::from_millis(1);
+
+/// A slice waits up to so many more pauses while earlier newcomers are still to be pinged. In the state they take less
+/// memory than in the table of newcomers.
+const PAUSES_MAX: u32 = 16;
 
 /// Start numbers don't compress, so most periodic states have only those of new members and of the sender. A
 /// receiver that needs another one asks its member.
@@ -88,6 +93,8 @@ pub(crate) struct Merge {
     pub(crate) join: JoinSeed,
     /// How often it has changed the table.
     changes: u64,
+    /// The pauses that the next slice has waited for newcomers.
+    pauses: u32,
 }
 
 /// What this part needs from other parts.
@@ -262,7 +269,7 @@ impl PushPull {
 
     fn begin_merge(&mut self, context: &mut Context, state: RemoteState, join: JoinSeed) {
         let is_large = state.len() > SLICE;
-        self.merges.push_back(Merge { state, next: 0, join, changes: 0 });
+        self.merges.push_back(Merge { state, next: 0, join, changes: 0, pauses: 0 });
         match self.merges.len() {
             // The response to the peer is sent first.
             1 if is_large => context.timers.set(context.now() + SLICE_PAUSE, Timer::MergeSlice),
@@ -272,8 +279,15 @@ impl PushPull {
     }
 
     /// Takes the next state, of which a slice is to be merged.
-    pub(crate) fn take_merge(&mut self) -> Option<Merge> {
-        self.merges.pop_front()
+    pub(crate) fn take_merge(&mut self, context: &mut Context) -> Option<Merge> {
+        let mut merge = self.merges.pop_front()?;
+        if merge.next > 0 && merge.pauses < PAUSES_MAX && context.swim.has_unpinged_newcomers() {
+            merge.pauses += 1;
+            self.merges.push_back(merge);
+            context.timers.set(context.now() + SLICE_PAUSE, Timer::MergeSlice);
+            return None;
+        }
+        Some(Merge { pauses: 0, ..merge })
     }
 
     /// A slice has been merged, and changed the table `changes` times. Returns the state if it was the last slice.
@@ -329,17 +343,16 @@ impl Merge {
 /// This node's member list, with the state of the application and of the relay.
 pub(crate) fn own_state(context: &Context, join: bool, user_state: Bytes, relay: Bytes) -> OwnState {
     let has_all_starts = join || context.stats.push_pulls.is_multiple_of(ALL_STARTS_EVERY);
-    let known = context.swim.roster().iter().filter_map(|record| {
-        let state = context.swim.state_to_send(record)?;
-        let has_start = has_all_starts
-            || context.now().since(record.since) < NEW_FOR
-            || record.node.name == *context.swim.name();
-        Some(Known { state, start: if has_start { record.start } else { 0 }, ..Known::from(record) })
+    let (roster, local) = (context.swim.roster(), context.swim.local());
+    let (mut known, mut own) = (Vec::with_capacity(roster.len()), None);
+    roster.iter_prefetched().for_each(|record| {
+        let Some(state) = context.swim.state_to_send(record) else { return };
+        let is_own = local.is_some_and(|local| ptr::eq(local, record));
+        own = if is_own { Some(known.len()) } else { own };
+        let has_start = has_all_starts || is_own || context.now().since(record.since) < NEW_FOR;
+        known.push(Known { state, start: if has_start { record.start } else { 0 }, ..Known::from(record) });
     });
-    let mut known: Vec<_> = known.collect();
-    if let Some(own) = known.iter().position(|known| known.node.name == *context.swim.name()) {
-        known.swap(0, own);
-    }
+    own.into_iter().for_each(|own| known.swap(0, own));
     OwnState { known, user_state, relay }
 }
 

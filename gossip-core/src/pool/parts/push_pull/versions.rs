@@ -21,7 +21,7 @@ pub(super) fn incompatibility(swim: &Swim, state: &RemoteState) -> Option<String
     let remote = |state, versions: &[u8]| Some((State::from_wire(state)?, Versions::from_bytes(versions)?));
     let kinds = state.kinds().iter().filter_map(|(state, versions)| remote(*state, versions));
     let own = swim.local().map(known);
-    let ((what, of), one, other) = find_clash(own, kinds.chain(swim.roster().iter().map(known)))?;
+    let ((what, of), one, other) = find_clash(own, kinds.chain(swim.roster().iter_prefetched().map(known)))?;
     let name = |speaker: Speaker| {
         if Some(speaker) == own {
             return "this node".to_owned();
@@ -50,8 +50,8 @@ fn find_clash(
     own: Option<Speaker>,
     all: impl Iterator<Item = Speaker>,
 ) -> Option<(Protocol, Speaker, Speaker)> {
-    let mut all: Vec<_> = all.filter(|(_, versions)| versions.pmax > 0).collect();
-    all.dedup();
+    let mut last = None;
+    let all: Vec<_> = all.filter(|one| one.1.pmax > 0 && last.replace(*one) != Some(*one)).collect();
     let alive = || all.iter().copied().filter(|(state, _)| *state == State::Alive);
     PROTOCOLS.into_iter().find_map(|protocol @ (_, of)| {
         let understands = |(state, versions): Speaker, (_, other): Speaker| {
