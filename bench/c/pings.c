@@ -1,7 +1,7 @@
 /* The least that a member of an idle cluster can do: send one ping per second, and answer pings.
  *
  * It prints its address. Each line of input is the address of a peer, or empty, and is answered with the number of
- * members (see cases/process.py). It runs until its input ends.
+ * members (see cases/processes.py). It runs until its input ends.
  */
 #include <arpa/inet.h>
 #include <netinet/in.h>

@@ -1,22 +1,27 @@
 """Storms of joins."""
 
+from contextlib import ExitStack
+from functools import partial
 from statistics import median
+from time import monotonic, sleep
 
 from harness.case import Options
-from harness.runs import interleaved
+from harness.runs import Figures, interleaved
 from harness.tables import Row, Table, at_most, label, value_at_most
 
-from .clusters import AL8N, GO, once
+from .clusters import AL8N, GO
+from .processes import JOIN_LIMIT, started
 
-# How many nodes, and how many storms of each.
-STORMS = {50: 7, 200: 3}
+STORMS = {50: (5, 3.0), 200: (3, 0.0)}
+"""For each number of nodes: the rounds, and the seconds in which all libraries finish gossiping about the joins."""
+POLL, RETRY = 0.01, 0.1
 
 
 def join(table: Table, options: Options) -> None:
-    """all nodes join one seed at once, until each lists all members, LAN preset"""
-    for count, times in STORMS.items() if not options.short else {5: 2}.items():
-        contenders = {name: once(name, "join", count) for name in ("ours", GO, AL8N)}
-        samples = interleaved(contenders, options.rounds(times), options.limit(22))
+    """one node in each process; all join one seed at once, until each lists all members, LAN preset"""
+    for count, (times, span) in STORMS.items() if not options.short else {5: (2, 0.2)}.items():
+        contenders = {name: partial(storm, name, count, span) for name in ("ours", GO, AL8N)}
+        samples = interleaved(contenders, options.rounds(times), options.limit(60))
         where = f"{count} nodes"
         table.add(f"{where}: time", "s", samples, "seconds", peer=GO, goal=at_most(1 / 4))
         if count == max(STORMS):
@@ -24,6 +29,9 @@ def join(table: Table, options: Options) -> None:
         table.add(f"{where}: CPU time", "s", samples, "cpu", peer=GO, goal=at_most(1 / 4))
         table.add(f"{where}: time", "s", samples, "seconds", peer=AL8N)
         table.add(f"{where}: CPU time", "s", samples, "cpu", peer=AL8N, goal=at_most(1))
+        for peer in (GO, AL8N) if span else ():
+            figure = f"{where}: CPU time in {span:g} s, with the gossip that follows"
+            table.add(figure, "s", samples, "all cpu", peer=peer, goal=at_most(1))
         for name, rounds in samples.rounds.items():
             seconds = [round_["seconds"] for round_ in rounds]
             worst = max(seconds) / median(seconds)
@@ -43,3 +51,31 @@ def join(table: Table, options: Options) -> None:
                 )
             elif name != "ours":
                 table.note(f"{where}: the slowest round of {name} took {worst:.1f} times its median.")
+
+
+def storm(name: str, count: int, span: float) -> Figures:
+    """The time and the CPU time of all processes until each lists all members, and the CPU time in `span` seconds."""
+    with ExitStack() as stack:
+        nodes = [stack.enter_context(started(name, number)) for number in range(count)]
+
+        def cpu() -> float:
+            return sum(node.cpu() for node in nodes)
+
+        before, begun, alone = cpu(), monotonic(), nodes[1:]
+        while alone and monotonic() - begun < JOIN_LIMIT:
+            for node in alone:
+                node.send(nodes[0].address)
+            # The seed limits concurrent joins, so a refused node tries again.
+            if alone := [node for node in alone if node.receive()["members"] < 2]:
+                sleep(RETRY)
+        for node in nodes:
+            while node.ask("")["members"] < count and monotonic() - begun < JOIN_LIMIT:
+                sleep(POLL)
+        seconds = monotonic() - begun
+        figures = {"seconds": min(seconds, JOIN_LIMIT), "cpu": cpu() - before, "late": float(seconds >= JOIN_LIMIT)}
+        sleep(max(0, begun + span - monotonic()))
+        figures["all cpu"] = cpu() - before
+        # All at once: the others would spend their time on the members that have ended.
+        for node in nodes:
+            node.process.kill()
+        return figures

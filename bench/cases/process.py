@@ -1,8 +1,4 @@
-"""One node in each process, as users run it.
-
-`PROGRAM node NAME` prints its address once it listens. Each line of its input is an address to join, or empty, and is
-answered with the number of members. All figures are read from the kernel, in the same way for every program.
-"""
+"""One node in each process, as users run it."""
 
 from contextlib import ExitStack
 from functools import partial
@@ -12,13 +8,13 @@ from time import monotonic, sleep
 from harness import plot
 from harness.case import Options
 from harness.programs import Missing
-from harness.runs import Figures, Server, in_series, serving
+from harness.runs import Figures, Server, in_series
 from harness.tables import Table, at_most, label, middle
 
-from .clusters import AL8N, FOCA, GO, PINGS, program
+from .clusters import AL8N, FOCA, GO, PINGS
+from .processes import JOIN_LIMIT, started
 
 NODES = 50
-JOIN_LIMIT = 20.0
 # Seconds. Gossiping about 50 joins takes about half as long.
 SETTLE = 5.0
 WINDOW = 3.0
@@ -37,7 +33,9 @@ GOALS = {("cpu", PINGS): at_most(2)} | {
 def process(table: Table, options: Options) -> None:
     """an idle node in a process of its own, LAN preset"""
     count = options.count(NODES, 3)
-    samples = in_series({name: partial(measure, name, count, options) for name in NAMES}, options.rounds(1))
+    # The closest contender comes next to this library, because the speed of the machine drifts.
+    order = (PINGS, *(name for name in NAMES if name != PINGS))
+    samples = in_series({name: partial(measure, name, count, options) for name in order}, options.rounds(1))
     names = {name: label(name) for name in NAMES if name not in samples.missing}
     table.summary = [
         f"An idle node in a cluster of {count} processes:",
@@ -71,13 +69,12 @@ def process(table: Table, options: Options) -> None:
 
 def measure(name: str, count: int, options: Options) -> list[Figures]:
     """Starts a cluster, and measures it three times."""
-    command = program(name)
     with ExitStack() as stack:
         nodes: list[Server] = []
         starts = []
         for number in range(count):
             begun = monotonic()
-            nodes.append(stack.enter_context(serving([*command, "node", f"node-{number:04}"])))
+            nodes.append(stack.enter_context(started(name, number)))
             starts.append((monotonic() - begun) * 1e3)
             if name == PINGS:
                 for other in nodes[:-1]:

@@ -91,11 +91,19 @@ class Server:
         return int(Path(f"/proc/{self.process.pid}/{file}").read_text().partition(f"\n{name}:")[2].split()[0])
 
     def ask(self, question: str) -> dict[str, float]:
-        """Sends it a line and reads its answer, a line of JSON."""
+        """Sends it a line and reads its answer."""
+        self.send(question)
+        return self.receive()
+
+    def send(self, question: str) -> None:
+        """Sends it a line."""
         assert self.process.stdin
         with suppress(BrokenPipeError):
             self.process.stdin.write(question + "\n")
             self.process.stdin.flush()
+
+    def receive(self) -> dict[str, float]:
+        """Reads an answer, a line of JSON."""
         return dict(json.loads(answer(self.process)))
 
 

@@ -7,7 +7,6 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -41,43 +40,7 @@ func start(count int, logs io.Writer, adapt func(number int, config *memberlist.
 	return c
 }
 
-// join lets all join through the first at once, and says in how many seconds all saw all,
-// if they did, and how much processor time that took.
-func (c *cluster) join() (converged float64, agreed bool, cpu float64) {
-	begun := now()
-	seed := c.seed()
-	var joining sync.WaitGroup
-	for _, list := range c.lists[1:] {
-		joining.Add(1)
-		go func() {
-			defer joining.Done()
-			// The seed serves so many at once and no more: who is refused asks again.
-			for {
-				if _, err := list.Join([]string{seed}); err == nil || begun.wall() > patience.Seconds() {
-					return
-				}
-				time.Sleep(again)
-			}
-		}()
-	}
-	joining.Wait()
-	agreed = c.converged(begun)
-	return begun.wall(), agreed, begun.cpu()
-}
-
 func (c *cluster) seed() string { return c.lists[0].LocalNode().FullAddress().Addr }
-
-func (c *cluster) converged(begun since) bool {
-	for _, list := range c.lists {
-		for list.NumMembers() != len(c.lists) {
-			if begun.wall() > patience.Seconds() {
-				return false
-			}
-			time.Sleep(look)
-		}
-	}
-	return true
-}
 
 // settled is a cluster that agrees and has nothing to tell any more.
 func settled(count int, logs io.Writer, adapt func(int, *memberlist.Config)) *cluster {
@@ -118,16 +81,6 @@ func (c *cluster) end() {
 	for _, list := range c.lists {
 		_ = list.Shutdown()
 	}
-}
-
-func join(arguments []string) {
-	c := start(number(arguments[0]), io.Discard, nil)
-	seconds, agreed, cpu := c.join()
-	late := 0.0
-	if !agreed {
-		seconds, late = patience.Seconds(), 1
-	}
-	tell("join", fields{"seconds": seconds, "cpu": cpu, "late": late})
 }
 
 func steady(arguments []string) {

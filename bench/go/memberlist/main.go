@@ -16,7 +16,6 @@ func main() {
 		"codec":     func([]string) { codec() },
 		"detect":    detect,
 		"idle":      idle,
-		"join":      join,
 		"node":      node,
 		"quiet":     quiet,
 		"steady":    steady,

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// node runs one node until its input ends. cases/process.py describes the dialogue.
+// node runs one node until its input ends. cases/processes.py describes the dialogue.
 func node(arguments []string) {
 	c := start(1, io.Discard, func(_ int, config *memberlist.Config) { config.Name = arguments[0] })
 	fmt.Printf("{\"addr\": \"%s\"}\n", c.seed())

@@ -28,7 +28,6 @@ fn main() -> ExitCode {
     match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["codec"] => codec::run(),
         ["crowd"] => crowd::run(),
-        ["join", count] => cluster::join::run(number(count)),
         ["steady", count, seconds] => cluster::steady::run(number(count), span(seconds)),
         ["detect", count, victims] => cluster::detect::run(number(count), number(victims)),
         ["broadcast", count, times] => cluster::broadcast::single(number(count), number(times)),
@@ -36,7 +35,6 @@ fn main() -> ExitCode {
             cluster::broadcast::sustained(number(count), number(rate), span(seconds));
         }
         ["member", name, addr, seed] => member::run(name, number(addr), seed),
-        ["node", name] => node::run(name),
         ["map", count, seconds, changes] => map::cluster(number(count), span(seconds), number(changes)),
         ["map-seed", entries] => map::seed(number(entries)),
         ["map-join", seed, entries] => map::join(seed, number(entries)),

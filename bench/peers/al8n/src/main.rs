@@ -1,5 +1,5 @@
 //! Clusters of memberlist's port to Rust, measured as `gossip-bench` measures ours:
-//! `gossip-bench-al8n node NAME | join NODES | steady NODES SECONDS`. It has a wire format of its own.
+//! `gossip-bench-al8n node NAME | steady NODES SECONDS`. It has a wire format of its own.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -32,12 +32,11 @@ fn main() {
     runtime.block_on(async {
         match (args.first().map(String::as_str), number(1), number(2)) {
             (Some("node"), ..) if args.len() == 2 => node(&args[1]).await,
-            (Some("join"), Some(count), None) => join(count as usize).await,
             (Some("steady"), Some(count), Some(span)) => {
                 steady(count as usize, Duration::from_secs_f64(span)).await;
             }
             _ => {
-                eprintln!("usage: gossip-bench-al8n node NAME | join NODES | steady NODES SECONDS");
+                eprintln!("usage: gossip-bench-al8n node NAME | steady NODES SECONDS");
                 std::process::exit(2);
             }
         }
@@ -50,7 +49,7 @@ async fn create(name: &str) -> List {
     List::new(transport, Options::lan()).await.expect("a node")
 }
 
-/// Runs one node until standard input ends. `cases/process.py` describes the dialogue.
+/// Runs one node until standard input ends. `cases/processes.py` describes the dialogue.
 async fn node(name: &str) {
     let list = create(name).await;
     println!("{{\"addr\": \"{}\"}}", list.advertise_address());
@@ -94,18 +93,6 @@ async fn storm(lists: &[List]) -> bool {
         }
     }
     true
-}
-
-async fn join(count: usize) {
-    let lists = start(count).await;
-    let (begun, used) = (Instant::now(), cpu());
-    let agreed = storm(&lists).await;
-    let seconds = if agreed { begun.elapsed() } else { PATIENCE }.as_secs_f64();
-    println!(
-        "{{\"figure\": \"join\", \"seconds\": {seconds}, \"cpu\": {}, \"late\": {}}}",
-        (cpu() - used).as_secs_f64(),
-        u8::from(!agreed)
-    );
 }
 
 async fn steady(count: usize, span: Duration) {

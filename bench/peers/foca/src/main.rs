@@ -22,7 +22,7 @@ const RHYTHM: Duration = Duration::from_secs(1);
 /// As in the other programs.
 const SINGLE_PATIENCE: f64 = 5.0;
 const SIZE: usize = 100;
-/// The size of the cluster in `cases/process.py`. foca derives its settings from it.
+/// The size of the cluster in `cases/processes.py`. foca derives its settings from it.
 const PROCESSES: usize = 50;
 
 fn main() {
@@ -63,7 +63,7 @@ async fn settled(count: usize, heard: &Heard) -> Vec<Node> {
     nodes
 }
 
-/// Runs one node until standard input ends. `cases/process.py` describes the dialogue.
+/// Runs one node until standard input ends. `cases/processes.py` describes the dialogue.
 async fn node() {
     let node = Node::start(PROCESSES, Heard::default()).await.expect("loopback has a free port");
     println!("{{\"addr\": \"{}\"}}", node.id.addr);

@@ -1,10 +1,9 @@
 //! Clusters of many nodes in this process, over real sockets on loopback. The program
 //! `go/memberlist` and the one in `peers` do the same with others' nodes: LAN preset, all
-//! join through the first, at once.
+//! join through the first.
 
 pub(crate) mod broadcast;
 pub(crate) mod detect;
-pub(crate) mod join;
 pub(crate) mod steady;
 
 use std::net::Ipv4Addr;
@@ -18,9 +17,7 @@ use crate::measure::Since;
 
 /// The time limit for all nodes to list all members.
 const PATIENCE: Duration = Duration::from_secs(20);
-/// How often that is checked.
-const LOOK: Duration = Duration::from_millis(5);
-/// The wait after a refused join.
+/// The wait between two checks.
 const AGAIN: Duration = Duration::from_millis(100);
 /// How long a cluster is left alone once its queues are empty.
 const SETTLE: Duration = Duration::from_secs(1);
@@ -29,14 +26,6 @@ const SETTLE: Duration = Duration::from_secs(1);
 pub(crate) struct Cluster {
     pub(crate) nodes: Vec<Gossip>,
     pub(crate) pools: Vec<Pool>,
-}
-
-/// How a join went.
-pub(crate) struct Joined {
-    /// Seconds until all saw all; nothing if they never did.
-    pub(crate) converged: Option<f64>,
-    /// Seconds of processor until then.
-    pub(crate) cpu: f64,
 }
 
 impl Cluster {
@@ -62,25 +51,6 @@ impl Cluster {
             nodes.push(node);
         }
         Self { nodes, pools }
-    }
-
-    /// Joins all nodes through the first at once, and waits until each lists all members.
-    pub(crate) fn join(&self) -> Joined {
-        let begun = Since::now();
-        let seed = self.nodes[0].local_addr().to_string();
-        thread::scope(|scope| {
-            for pool in &self.pools[1..] {
-                let (seed, begun) = (&seed, &begun);
-                scope.spawn(move || {
-                    // The seed limits concurrent joins, so a refused node tries again.
-                    while pool.join(&[&seed], PATIENCE).is_err() && begun.wall() < PATIENCE.as_secs_f64() {
-                        thread::sleep(AGAIN);
-                    }
-                });
-            }
-        });
-        let converged = self.converged(&begun);
-        Joined { converged, cpu: begun.cpu() }
     }
 
     /// A cluster in which all nodes list all members, and no update is queued.
@@ -109,18 +79,6 @@ impl Cluster {
             wait();
         }
         thread::sleep(SETTLE);
-    }
-
-    fn converged(&self, begun: &Since) -> Option<f64> {
-        for pool in &self.pools {
-            while pool.num_members() != self.pools.len() {
-                if begun.wall() > PATIENCE.as_secs_f64() {
-                    return None;
-                }
-                thread::sleep(LOOK);
-            }
-        }
-        Some(begun.wall())
     }
 
     /// Ends all nodes at once, rather than one after the other.
