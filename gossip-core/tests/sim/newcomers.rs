@@ -294,8 +294,9 @@ fn a_suspended_host_does_not_list_a_node_that_came_and_left_meanwhile() {
 fn a_joining_node_announces_itself_separately_where_its_ping_is_not_enough() {
     for (pause, meta) in [(2 * SECOND, 0), (Duration::ZERO, 400)] {
         for_each_seed(5, |world| {
-            let config = PoolConfig { gossip_nodes: 0, udp_buffer_size: 600, ..PoolConfig::lan(1) };
-            let nodes = world.spawn(3, &config);
+            let probing = PoolConfig { gossip_nodes: 0, udp_buffer_size: 600, ..PoolConfig::lan(1) };
+            let config = PoolConfig { probe_interval: Duration::ZERO, ..probing.clone() };
+            let nodes = [world.spawn(1, &probing), world.spawn(2, &config)].concat();
             world.acquaint(&nodes);
             let newcomer = world.spawn(1, &PoolConfig { meta: vec![7; meta].into(), ..config })[0];
             world.pause(nodes[0]);

@@ -177,6 +177,19 @@ fn the_largest_of_everything_arrives(go: &Program, _: Release) {
     assert_eq!(ours.all_refused(), []);
 }
 
+/// This library keeps a full LZW dictionary, which Go's encoder never does.
+fn a_long_compressed_message_arrives(go: &Program, _: Release) {
+    let ours = Ours::start("ours", bare());
+    let go = go.peer("go").start();
+    meet(&go, &ours);
+    let record = |number: u32| format!("member-{:05}.eu-1.example,role=web;", number * 7919 % 40_000);
+    let text: String = (0..40_000).map(record).collect();
+
+    ours.send_reliable("go", &text);
+
+    go.wait_message(&text);
+}
+
 fn nodes_meet_by_ipv6(go: &Program, _: Release) {
     let any: SocketAddr = (Ipv6Addr::LOCALHOST, 0).into();
     let ours = Ours::start_at("ours", any, bare());

@@ -22,7 +22,10 @@ const ROOM_MIN: usize = 256;
 /// A full dictionary is judged after so many codes at a time.
 const TRIAL: u32 = 256;
 
-/// Before Go 1.9, the decoder counted codes in 16 bits until the next `CLEAR`.
+/// A dictionary whose codes stand for fewer than about three bytes each is not worth a trial.
+const BYTES_MIN: usize = 3 * TRIAL as usize;
+
+/// Until <https://go.dev/cl/42032>, a 16-bit counter in Go's decoder overflowed if no `CLEAR` came.
 const KEPT_MAX: u32 = 200 * TRIAL;
 
 /// The bits of an entry that have the code.
@@ -185,7 +188,8 @@ impl Yields {
         if kept == 0 {
             // The codes of a growing dictionary take 14 times the bits of a trial.
             self.least = bytes / 14;
-        } else if bytes < self.least || kept == KEPT_MAX {
+        }
+        if self.least < BYTES_MIN || bytes < self.least || kept == KEPT_MAX {
             self.kept = 0;
         }
         self.kept > 0
