@@ -1,8 +1,10 @@
 """Applications with coroutines in simulated clusters: they wait in virtual time."""
 
 import asyncio
+import gc
 import math
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
 from typing import Any
 
 import gossip
@@ -273,3 +275,122 @@ def test_the_clean_up_of_an_abandoned_generator_can_wait() -> None:
         assert sim.wait(first()) == 1
         sim.advance(2)
         assert ended == [1]
+
+
+@pytest.mark.parametrize("stop", [Node.crash, Node.restart, Node.pause])
+def test_no_hook_follows_one_that_stops_its_node(stop: Callable[[Node], None]) -> None:
+    got: list[bytes] = []
+
+    class Fragile(aio.Delegate):
+        def __init__(self, node: Node) -> None:
+            self.node = node
+
+        async def notify_msg(self, message: gossip.Message) -> None:
+            got.append(message.data)
+            if message.data == b"stop":
+                await asyncio.sleep(0.1)
+                stop(self.node)
+
+    with Simulation(4) as sim:
+        a, b = joined(sim, 2, LOCAL, delegate=Fragile)
+        for data in (b"stop", b"next"):
+            a.send(b, data)
+            sim.advance(0.01)
+        sim.advance(1)
+        assert got == [b"stop"]
+        if b.is_paused:
+            b.resume()
+            sim.advance(0)
+            assert got == [b"stop", b"next"]
+
+
+def test_a_coroutine_that_pauses_its_node_stops_the_other_tasks() -> None:
+    async def pause(node: Node) -> None:
+        node.pause()
+
+    async def speak(node: Node) -> None:
+        await node.broadcast(b"awake")
+
+    with Simulation(4) as sim:
+        node = sim.spawn_one()
+        node.run(pause(node))
+        task = node.run(speak(node))
+        sim.advance(1)
+        assert not task.done
+        node.resume()
+        sim.wait(task)
+
+
+def test_the_end_of_the_block_ends_the_tasks_that_main_has_started() -> None:
+    ended: list[str] = []
+    tasks: list[asyncio.Task[None]] = []
+
+    async def main(node: Node) -> None:
+        tasks.append(asyncio.create_task(leave_at_the_end(node, ended)))
+
+    with Simulation(4) as sim:
+        sim.spawn(2, main=main)
+        sim.advance(1)
+    assert ended == ["n000", "n001"]
+
+
+@pytest.mark.parametrize("crashes", [False, True])
+def test_a_pending_failure_does_not_keep_coroutines_from_ending(crashes: bool) -> None:
+    ended: list[str] = []
+    futures: list[asyncio.Future[float]] = []
+
+    async def main(node: Node) -> None:
+        futures.append(asyncio.get_running_loop().run_in_executor(None, lambda: 1 / 0))
+        await leave_at_the_end(node, ended)
+
+    with Simulation(4) as sim:
+        node = sim.spawn_one(main=main)
+        sim.advance(1)
+        futures.clear()
+        gc.collect()
+        if crashes:
+            with pytest.raises(ZeroDivisionError):
+                node.crash()
+    assert ended == ["n000"]
+
+
+def test_an_unfinished_generator_ends_with_its_process() -> None:
+    ended: list[str] = []
+
+    async def numbers(node: Node) -> AsyncIterator[int]:
+        try:
+            yield 1
+        finally:
+            ended.append(node.name)
+            with suppress(gossip.ClosedError):
+                await node.leave()
+
+    async def main(node: Node) -> None:
+        kept = numbers(node)
+        async for _ in kept:
+            await asyncio.sleep(math.inf)
+
+    with Simulation(4) as sim:
+        node = sim.spawn_one(main=main)
+        sim.advance(1)
+        node.restart()
+        gc.collect()
+        sim.advance(1)
+        assert ended == ["n000"] and node.local_node.state is gossip.MemberState.ALIVE
+    assert ended == ["n000", "n000"]
+
+
+def test_the_time_at_which_a_generator_is_freed_does_not_change_the_run() -> None:
+    def run(is_freed: bool) -> object:
+        kept: list[AsyncIterator[object]] = []
+
+        async def main(node: Node) -> None:
+            kept.append(aiter(node.events()))
+            await anext(kept[0])
+
+        with Simulation(4) as sim:
+            sim.spawn_one(main=main).call_later(1, kept.clear if is_freed else list)
+            sim.advance(2)
+            return sim.report()
+
+    assert run(True) == run(False)

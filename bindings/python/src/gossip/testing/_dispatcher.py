@@ -64,7 +64,11 @@ class Dispatcher(HookCaller):
         serving.set(self)
         while lane:
             try:
-                await await_hook(self, lane[0])
+                # The previous hook may have paused or crashed its own node.
+                if self._loop.is_paused:
+                    await asyncio.sleep(0)
+                if not self._loop.is_closed():
+                    await await_hook(self, lane[0])
             except (asyncio.CancelledError, GeneratorExit):
                 raise
             except BaseException as error:

@@ -8,7 +8,9 @@ from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import Context
 from functools import partial
+from types import AsyncGeneratorType
 from typing import Any, TypeVar, TypeVarTuple
+from weakref import WeakKeyDictionary
 
 from .._address import Seconds
 from ._clock import Clock
@@ -30,12 +32,14 @@ class Loop(asyncio.AbstractEventLoop):
         self.name: str = name
         self.is_paused: bool = False
         self.mains: dict[asyncio.Task[Any], None] = {}
-        """The tasks that the simulator has started, unlike those of `asyncio.create_task`."""
+        """The tasks of `CoroutineTask`, and those that they have started. They end with the test, unlike hooks."""
         self._clock = clock
         self._ready: deque[asyncio.Handle] = deque()
         self._held: list[Callable[[], object]] = []
         # Ordered and strong, so that neither addresses nor the garbage collector affect a run.
         self._tasks: dict[asyncio.Task[Any], None] = {}
+        self._generators: WeakKeyDictionary[AsyncGeneratorType[Any, Any], bool] = WeakKeyDictionary()
+        """For each asynchronous generator, whether one of `mains` has started it."""
         self._is_running = False
         self._is_cancelling = False
         self._is_closed = False
@@ -74,20 +78,30 @@ class Loop(asyncio.AbstractEventLoop):
         if self._is_running:
             # The caller is one of the tasks, and can't end before it awaits something.
             self._clock.due.appendleft(partial(self.cancel, self._tasks))
+        else:
+            self._raise_failure()
 
     def cancel(self, tasks: dict[asyncio.Task[Any], None]) -> None:
-        """Ends these tasks without advancing time, and ignores errors. A clean-up that waits is cancelled again."""
+        """Ends these tasks and then their generators, without advancing time, and ignores their errors.
+
+        A clean-up that waits is cancelled again.
+        """
         # The tasks must run now, even if the caller runs on this loop.
-        before = self._is_running, self._is_cancelling
-        self._is_running, self._is_cancelling = False, True
+        before = self._is_running, self._is_cancelling, self._failure
+        self._is_running, self._is_cancelling, self._failure = False, True, None
         try:
             for _ in range(CANCELLATIONS):
                 for task in list(tasks):
                     task.cancel()
+                if tasks.keys() <= {asyncio.current_task(self)}:
+                    for generator, is_main in list(self._generators.items()):
+                        if (is_main or tasks is self._tasks) and not generator.ag_running:
+                            del self._generators[generator]
+                            self.create_task(generator.aclose())
                 if tasks:
                     self.run()
         finally:
-            self._is_running, self._is_cancelling = before
+            self._is_running, self._is_cancelling, self._failure = before
 
     @contextmanager
     def entered(self) -> Iterator[None]:
@@ -98,7 +112,7 @@ class Loop(asyncio.AbstractEventLoop):
             asyncio.tasks._leave_task(outer, task)
         asyncio._set_running_loop(self)
         hooks = sys.get_asyncgen_hooks()
-        sys.set_asyncgen_hooks(None, self._close_generator)
+        sys.set_asyncgen_hooks(self._add_generator, self._close_generator)
         try:
             yield
         finally:
@@ -114,7 +128,7 @@ class Loop(asyncio.AbstractEventLoop):
         self._is_running = True
         try:
             with self.entered():
-                while self._ready and self._failure is None:
+                while self._ready and self._failure is None and (self._is_cancelling or not self.is_paused):
                     handle = self._ready.popleft()
                     if not handle.cancelled():
                         handle._run()
@@ -124,6 +138,9 @@ class Loop(asyncio.AbstractEventLoop):
             self._is_running = False
             if self._ready:
                 self.execute_later(0, "a task", self.run)
+        self._raise_failure()
+
+    def _raise_failure(self) -> None:
         if self._failure is not None:
             failure, self._failure = self._failure, None
             raise failure
@@ -167,9 +184,16 @@ class Loop(asyncio.AbstractEventLoop):
     def _timer_handle_cancelled(self, handle: asyncio.TimerHandle) -> None:
         """Does nothing, because `_due` skips cancelled timers."""
 
+    def _is_in_main(self) -> bool:
+        """Whether a new task or generator ends with `mains`. So do those that a clean-up starts."""
+        return self._is_cancelling or asyncio.current_task(self) in self.mains
+
+    def _add_generator(self, generator: Any) -> None:
+        self._generators[generator] = self._is_in_main()
+
     def _close_generator(self, generator: AsyncGenerator[Any, Any]) -> None:
         """Runs the clean-up of an unfinished generator that is being freed."""
-        if self.is_running():
+        if self._is_running and self.is_running():
             self.create_task(generator.aclose())
         else:
             # The loop may never run again, and the garbage collector must not schedule events.
@@ -182,8 +206,14 @@ class Loop(asyncio.AbstractEventLoop):
     def create_task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:
         task: asyncio.Task[Any] = asyncio.Task(coro, loop=self, **options)
         self._tasks[task] = None
-        task.add_done_callback(self._tasks.pop)
+        if self._is_in_main():
+            self.mains[task] = None
+        task.add_done_callback(self._remove_task)
         return task
+
+    def _remove_task(self, task: asyncio.Task[Any]) -> None:
+        del self._tasks[task]
+        self.mains.pop(task, None)
 
     def run_in_executor(self, executor: Any, func: Callable[[*Ts], T], *args: *Ts) -> asyncio.Future[T]:
         """Calls the function immediately, because threads would make runs differ."""

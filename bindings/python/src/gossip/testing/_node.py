@@ -98,6 +98,8 @@ class Node(SimulatedPool):
 
         It has the same name and configuration and a new delegate, and hasn't joined yet. With `elsewhere` it gets an
         address that no node has had.
+
+        A coroutine that restarts its own node keeps running until it next waits, so its clean-up sees the new process.
         """
         if elsewhere and self._moves == MOVES_MAX:
             raise ValueError(f"{self.name} has used all {MOVES_MAX} of its addresses; spawn another node")

@@ -61,7 +61,7 @@ class Simulation:
     event, and a failure raises `ViolationError`.
 
     Use it in a `with` block. Every exception then gets a note on how to repeat the run, and the end of the block
-    cancels the coroutines of `run` and `main`.
+    cancels the coroutines of `run` and `main`, and the tasks that they have started.
     """
 
     def __init__(self, seed: int = 0) -> None:
@@ -285,9 +285,7 @@ class Simulation:
         if error is not None:
             error.add_note(self._clock.where())
         for loop in (self._loop, *(node._loop for node in self._nodes)):
-            # The test is over, so a failure that is still pending doesn't matter.
-            with suppress(Exception):
-                loop.cancel(loop.mains)
+            loop.cancel(loop.mains)
 
     def __repr__(self) -> str:
         return f"<gossip.testing.Simulation seed={self._seed}, {len(self._nodes)} nodes, at {self.now:.6f} s>"

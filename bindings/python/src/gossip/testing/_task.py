@@ -114,7 +114,6 @@ class CoroutineTask(Task[T]):
         self._task.cancel()
 
     def _end(self, task: asyncio.Task[T]) -> None:
-        del self._loop.mains[task]
         self._has_ended = not self._loop.is_closed()
         if not task.cancelled() and (error := task.exception()) is not None and not self._quiet:
             self._loop.call_exception_handler({"exception": error})
