@@ -6,7 +6,7 @@ use gossip_core::pool::action::{Action, Asks};
 use gossip_core::pool::exchange::{ExchangeError, ExchangeNews};
 use gossip_core::pool::machine::{Identity, Machine};
 use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
-use gossip_core::sim::link::Quality;
+use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::seed::for_each_seed;
 use gossip_core::swim::node::State;
 use gossip_core::wire::nonce::Nonces;
@@ -455,6 +455,94 @@ fn a_join_after_a_partition_waits_for_the_members_that_the_node_has_declared_dea
         drop(partition);
 
         let join = world.join(node, seed);
+
+        finish_joins(world, vec![(node, join)], |world, node| assert_eq!(map(world, node).len(), 10));
+    });
+}
+
+/// The seed is a new process with ten shared entries and an own one. The join of the node must bring them all.
+fn join_restarted(world: &mut World, node: HostId, seed: HostId) {
+    fill(world, seed, "key", 10);
+    world.put(seed, "web", b"up", OWN).unwrap();
+    let join = world.join(node, seed);
+    finish_joins(world, vec![(node, join)], |world, node| assert_eq!(map(world, node).len(), 11));
+}
+
+#[test]
+fn a_join_waits_for_a_seed_that_has_left_and_restarted() {
+    for_each_seed(3, |world| {
+        let nodes = pool(world, 3, &config());
+        world.leave(nodes[1]);
+        world.run_for(SECOND * 3);
+        world.restart(nodes[1]);
+
+        join_restarted(world, nodes[0], nodes[1]);
+    });
+}
+
+#[test]
+fn a_join_waits_for_the_own_entries_of_a_seed_that_has_restarted_unnoticed() {
+    for_each_seed(3, |world| {
+        let nodes = pool(world, 2, &config());
+        world.restart(nodes[1]);
+
+        join_restarted(world, nodes[0], nodes[1]);
+    });
+}
+
+#[test]
+fn a_join_waits_while_the_former_address_of_a_dead_seed_is_checked() {
+    for_each_seed(3, |world| {
+        let nodes = pool(world, 2, &PoolConfig { map_size: 1 << 20, ..PoolConfig::wan(1) });
+        world.crash(nodes[1]);
+        world.run_until(SECOND * 300, |world| world.state(nodes[0], nodes[1]) == Some(State::Dead));
+        world.restart_elsewhere(nodes[1]);
+
+        join_restarted(world, nodes[0], nodes[1]);
+    });
+}
+
+#[test]
+fn a_join_waits_for_a_seed_that_still_loads_from_a_member_that_has_left() {
+    for_each_seed(3, |world| {
+        let [holder, seed, node] = world.spawn(3, &config())[..] else { unreachable!() };
+        fill(world, holder, "key", 10);
+        let slow = Quality::lan().with_latency(Latency::Uniform(SECOND / 10, SECOND / 5));
+        world.set_quality_between(holder, seed, slow);
+        world.join(seed, holder);
+        world.run_until(SECOND, |world| world.state(seed, holder).is_some());
+        world.leave(holder);
+        world.run_until(SECOND, |world| world.state(seed, holder) == Some(State::Left));
+
+        let join = world.join(node, seed);
+
+        finish_joins(world, vec![(node, join)], |world, node| assert_eq!(map(world, node).len(), 10));
+    });
+}
+
+#[test]
+fn a_join_gets_the_map_that_a_leaving_member_has_handed_to_another_newcomer() {
+    for_each_seed(3, |world| {
+        let (holder, seed) = holder_and_seed(world);
+        let [heir, node] = world.spawn(2, &config())[..] else { unreachable!() };
+        let [to_heir, _to_node] = [heir, node].map(|newcomer| {
+            world.rule(move |packet: &Packet<'_>| match packet.carrier {
+                Carrier::Stream if (packet.from, packet.to) == (holder, newcomer) => Verdict::Drop,
+                _ => Verdict::Pass,
+            })
+        });
+        world.join(heir, seed);
+        let join = world.join(node, seed);
+        world.run_for(SECOND * 3);
+        drop(to_heir);
+        // The heir's totals would show that it has the map.
+        let _totals = world.rule(move |packet: &Packet<'_>| match packet.carrier {
+            Carrier::Datagram if (packet.from, packet.to) == (heir, node) => Verdict::Drop,
+            _ => Verdict::Pass,
+        });
+
+        let leave = world.leave(holder);
+        exit_after(world, vec![(holder, leave)]);
 
         finish_joins(world, vec![(node, join)], |world, node| assert_eq!(map(world, node).len(), 10));
     });

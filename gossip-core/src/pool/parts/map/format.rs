@@ -59,7 +59,7 @@ pub(super) enum MapResponse {
 pub(super) enum Holding {
     Whole,
     Loading,
-    /// It is about to learn of more members.
+    /// It is about to learn of more members, or to load from one that has left.
     Joining,
     /// It has dropped entries for lack of room.
     Full,

@@ -10,14 +10,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::format::{Holding, checksum};
-use super::survey::{Survey, dead_since, is_expected};
+use super::survey::{ListedNode, Survey};
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::context::{Context, TaskKind};
 use crate::pool::exchange::ExchangeError;
-use crate::swim::node::{Member, Node, State};
+use crate::swim::node::{Node, State};
 use crate::swim::roster::Record;
 use crate::wire::message::feature;
 use crate::wire::push_pull::RemoteState;
@@ -63,7 +63,7 @@ struct LoadAttempt {
     has_gap: bool,
     has_overflowed: bool,
     /// Nodes with a map that the seeds have listed, and that weren't members here.
-    expected: BTreeMap<NodeName, Member>,
+    expected: BTreeMap<NodeName, ListedNode>,
     /// How many members without feature bits were asked.
     blind: usize,
     /// A member that has sent its total, and so has the whole map.
@@ -96,7 +96,7 @@ pub(super) enum Compared {
 
 pub(super) enum LoadStep {
     Compare(Arc<Node>),
-    /// This node had declared the seed dead. Another push/pull carries the refutations.
+    /// This node lists the seed as dead or left. Another push/pull carries the refutations.
     PushPull(Arc<Node>),
     Wait,
     /// These joins end with this result.
@@ -113,10 +113,15 @@ impl Loading {
         self.is_complete
     }
 
-    pub(super) fn holding(&self, now: Time) -> Holding {
+    pub(super) fn holding(&self, context: &Context) -> Holding {
+        // Newcomers don't learn of a member that has left, so they must wait until this node has its entries.
+        let awaits_leaver = |attempt: &LoadAttempt| {
+            attempt.leavers(context).any(|record| !attempt.compared.contains(&record.node.name))
+        };
         match self.joining_until {
             _ if self.is_complete && !self.has_failed => Holding::Whole,
-            Some(until) if now < until => Holding::Joining,
+            Some(until) if context.now() < until => Holding::Joining,
+            _ if self.attempt.as_ref().is_some_and(awaits_leaver) => Holding::Joining,
             _ => Holding::Loading,
         }
     }
@@ -181,7 +186,13 @@ impl Loading {
     /// Whether the seeds of the join `task` have listed a node with a map that may still become a member.
     pub(super) fn expects_members(&self, context: &Context, task: TaskId) -> bool {
         let mut listed = self.surveys.get(&task).into_iter().flat_map(|survey| survey.expected.values());
-        listed.any(|listed| is_expected(context, listed))
+        listed.any(|listed| listed.is_expected(context))
+    }
+
+    /// Whether a seed has listed the node `name` with this start number, which was new to this node.
+    pub(super) fn expects_start(&self, name: &NodeName, start: u64) -> bool {
+        let listed = self.attempt.as_ref().and_then(|attempt| attempt.expected.get(name));
+        listed.is_some_and(|listed| listed.start == start)
     }
 
     /// Whether the join `task` has found a map that it hasn't begun to load.
@@ -237,15 +248,19 @@ impl Loading {
             self.attempt = Some(attempt);
             return LoadStep::Compare(peer);
         }
-        let was_dead = |seed: &&Member| dead_since(context, seed).is_some_and(|since| since <= attempt.begun);
-        let dead_seed = self.seeds.iter().filter_map(|seed| attempt.expected.get(seed)).find(was_dead);
-        let dead_seed = dead_seed.map(|seed| Arc::clone(&seed.node));
-        let lacks_source = dead_seed.is_some()
-            || !attempt.has_source && attempt.expected.values().any(|listed| is_expected(context, listed));
+        let was_gone =
+            |seed: &&ListedNode| seed.gone_since(context).is_some_and(|since| since <= attempt.begun);
+        let gone_seed = self.seeds.iter().filter_map(|seed| attempt.expected.get(seed)).find(was_gone);
+        let gone_seed = gone_seed.map(|seed| Arc::clone(&seed.member.node));
+        let lacks_source = gone_seed.is_some()
+            || !attempt.has_source && attempt.expected.values().any(|listed| listed.is_expected(context));
+        let has_moved = lacks_source && attempt.expected.values().any(|listed| listed.has_moved(context));
+        let address_check = if has_moved { context.config.probe_timeout * 4 } else { Duration::ZERO };
         if (lacks_owners || lacks_source)
-            && context.now() < *attempt.loaded.get_or_insert_with(|| context.now()) + OWNERS_WAIT
+            && context.now()
+                < *attempt.loaded.get_or_insert_with(|| context.now()) + OWNERS_WAIT + address_check
         {
-            let seed = dead_seed.filter(|_| context.now() >= attempt.next_push_pull);
+            let seed = gone_seed.filter(|_| context.now() >= attempt.next_push_pull);
             if seed.is_some() {
                 attempt.next_push_pull = context.now() + OWNERS_WAIT / 4;
             }
@@ -289,7 +304,16 @@ impl Loading {
         let takes_part = record.is_some_and(Record::has_map);
         // A node that has left hands over its map before it exits.
         let has_left = record.is_some_and(|record| record.state == State::Left);
-        let result = if has_left && result == Compared::Failed { Compared::Absent } else { result };
+        let has_exited = has_left && result == Compared::Failed;
+        if has_exited && takes_part {
+            // Its heir may be a member that had only a part when this node compared with it.
+            for record in others(context)
+                .filter(|record| record.has_map() && !attempt.brought.contains(&record.node.name))
+            {
+                attempt.compared.remove(&record.node.name);
+            }
+        }
+        let result = if has_exited { Compared::Absent } else { result };
         let is_done = match result {
             // Its own entries stay hidden until its record is complete.
             Compared::Whole => takes_part || is_overdue,
@@ -319,13 +343,18 @@ impl Loading {
 }
 
 impl LoadAttempt {
+    /// The members that have left meanwhile. One of them may be the only one with the map.
+    fn leavers<'a>(&self, context: &'a Context) -> impl Iterator<Item = &'a Record> {
+        let has_just_left = |record: &&Record| record.state == State::Left && record.since >= self.begun;
+        context.swim.roster().iter().filter(has_just_left).filter(|record| record.has_map())
+    }
+
     /// The next member to compare with, unless the map is complete.
     fn choose(&mut self, context: &Context, seeds: &BTreeSet<NodeName>, rng: &mut Rng) -> Option<Arc<Node>> {
-        // A member that leaves meanwhile may be the only one with the map.
-        let has_just_left = |record: &&Record| record.state == State::Left && record.since >= self.begun;
-        let leaving = || context.swim.roster().iter().filter(has_just_left).filter(|record| record.has_map());
+        let leaving: Vec<_> = self.leavers(context).collect();
         let mut any = |is_meant: &dyn Fn(&Record) -> bool| {
-            let meant: Vec<_> = others(context).chain(leaving()).filter(|record| is_meant(record)).collect();
+            let meant: Vec<_> =
+                others(context).chain(leaving.iter().copied()).filter(|record| is_meant(record)).collect();
             meant.get(rng.below(meant.len())).map(|record| Arc::clone(&record.node))
         };
         let is_open = |record: &Record| !self.compared.contains(&record.node.name);

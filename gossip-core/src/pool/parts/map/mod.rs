@@ -400,8 +400,10 @@ impl SharedMap {
     }
 
     fn load(&mut self, context: &mut Context) {
-        let is_unknown = |name: &NodeName| {
-            context.swim.roster().get(name.as_bytes()).is_none_or(|record| record.last_start() == 0)
+        let is_unknown = |(name, start): &(NodeName, u64)| {
+            context.swim.roster().get(name.as_bytes()).is_none_or(|record| {
+                record.last_start() == 0 || record.state.is_live() && self.loading.expects_start(name, *start)
+            })
         };
         let lacks_owners = self.table.hidden_since(self.loading.begun()).any(is_unknown);
         match self.loading.next(context, lacks_owners, &mut self.rng) {

@@ -187,7 +187,8 @@ impl SharedMap {
             Some(MapMessage::Sums(sums)) => {
                 self.follow_members(context);
                 let buckets = comparison::differences(&self.table, &sums);
-                let holding = if self.overflow.is_some() { Holding::Full } else { self.loading.holding(now) };
+                let holding =
+                    if self.overflow.is_some() { Holding::Full } else { self.loading.holding(context) };
                 let lists = holding == Holding::Full || !self.loading.is_complete();
                 let members = if lists { loading::members(context) } else { Vec::new() };
                 MapResponse::Differences { holding, members, buckets }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::start_of;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::Context;
@@ -15,8 +16,15 @@ pub(super) struct Survey {
     listed: BTreeSet<NodeName>,
     /// When a seed listed another cluster than the seeds before it, which may have another map to load.
     pub(super) new_cluster: Option<Time>,
-    /// Listed nodes with a map that aren't members here yet.
-    pub(super) expected: BTreeMap<NodeName, Member>,
+    /// Listed nodes with a map that aren't members here yet, or only as another process.
+    pub(super) expected: BTreeMap<NodeName, ListedNode>,
+}
+
+/// A node as a seed has listed it.
+#[derive(Debug, Clone)]
+pub(super) struct ListedNode {
+    pub(super) member: Member,
+    pub(super) start: u64,
 }
 
 impl Survey {
@@ -31,9 +39,11 @@ impl Survey {
             }
             if !self.listed.insert(record.name.as_ref().into()) {
                 is_first = false;
-            } else if record.relay & feature::MAP != 0 && !is_member(context, &record.name) {
-                let member = context.described_member(&record);
-                self.expected.extend(member.map(|member| (member.name().clone(), member)));
+            } else if record.relay & feature::MAP != 0
+                && start_of(context, &record.name) != Some(record.start)
+                && let Some(member) = context.described_member(&record)
+            {
+                self.expected.insert(member.name().clone(), ListedNode { member, start: record.start });
             }
         }
         if is_first {
@@ -47,20 +57,26 @@ impl Survey {
     }
 }
 
-/// Whether a node that a seed has listed may still become a member. If the seed suspects it, or this node has declared
-/// it dead, it isn't pinged until it has refuted.
-pub(super) fn is_expected(context: &Context, listed: &Member) -> bool {
-    !is_member(context, listed.name().as_bytes())
-        && (listed.state == State::Suspect
-            || dead_since(context, listed).is_some()
-            || context.swim.awaits_answer(listed.addr()))
-}
+impl ListedNode {
+    /// Whether it may still become a member. If the seed suspects it, or this node lists it as gone, it isn't pinged
+    /// until it has refuted.
+    pub(super) fn is_expected(&self, context: &Context) -> bool {
+        start_of(context, self.member.name().as_bytes()).is_none()
+            && (self.member.state == State::Suspect
+                || self.gone_since(context).is_some()
+                || context.swim.awaits_answer(self.member.addr()))
+    }
 
-pub(super) fn dead_since(context: &Context, listed: &Member) -> Option<Time> {
-    let record = context.swim.roster().last_known(listed.name().as_bytes())?;
-    (record.state == State::Dead).then_some(record.since)
-}
+    /// When this node declared it dead, or another process of its name left.
+    pub(super) fn gone_since(&self, context: &Context) -> Option<Time> {
+        let record = context.swim.roster().last_known(self.member.name().as_bytes())?;
+        let is_replaced = record.state == State::Left && record.last_start() != self.start;
+        (record.state == State::Dead || is_replaced).then_some(record.since)
+    }
 
-fn is_member(context: &Context, name: &[u8]) -> bool {
-    context.swim.roster().get(name).is_some_and(|record| record.state.is_live())
+    /// Whether this node has declared it dead at another address, which must be checked first.
+    pub(super) fn has_moved(&self, context: &Context) -> bool {
+        let record = context.swim.roster().get(self.member.name().as_bytes());
+        record.is_some_and(|record| record.state == State::Dead && record.node.addr != self.member.node.addr)
+    }
 }

@@ -240,8 +240,8 @@ impl MapTable {
     }
 
     /// The members whose own entries were hidden at `time` or later.
-    pub(super) fn hidden_since(&self, time: Time) -> impl Iterator<Item = &NodeName> {
-        self.hidden.iter().rev().take_while(move |(since, _)| *since >= time).map(|(_, (name, _))| name)
+    pub(super) fn hidden_since(&self, time: Time) -> impl Iterator<Item = &OwnerId> {
+        self.hidden.iter().rev().take_while(move |(since, _)| *since >= time).map(|(_, owner)| owner)
     }
 
     /// Shows the own entries that the member `name` has written since this `start`, and hides all its others.
