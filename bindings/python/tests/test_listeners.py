@@ -277,3 +277,24 @@ def test_a_handler_can_still_write_after_its_tls_server_was_cancelled(certificat
         assert told == []
 
     asyncio.run(asyncio.wait_for(main(), DEADLINE))
+
+
+def test_the_error_of_a_handler_that_has_closed_its_connection_is_reported() -> None:
+    async def main() -> None:
+        told: asyncio.Queue[dict[str, Any]] = asyncio.Queue()
+        asyncio.get_running_loop().set_exception_handler(lambda loop, context: told.put_nowait(context))
+
+        async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            # More than the kernel buffers.
+            writer.write(bytes(16 << 20))
+            writer.close()
+            await writer.wait_closed()
+            raise LookupError
+
+        async with aio.Gossip(config("a")) as node, await aio.start_server(serve, node.listen(0x0101)):
+            reader, writer = await node.open_connection(node.address, 0x0101)
+            await reader.read()
+            writer.close()
+            assert isinstance((await told.get())["exception"], LookupError)
+
+    asyncio.run(asyncio.wait_for(main(), DEADLINE))

@@ -5,6 +5,7 @@ import logging
 import socket
 import ssl as tls
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from types import TracebackType
 from typing import Any, Self, TypeAlias, final
 from weakref import WeakSet
@@ -147,16 +148,23 @@ class Server:
         try:
             await serving
         except asyncio.CancelledError:
-            writer.transport.abort()
+            _abort(writer)
             raise
         except Exception as error:
-            writer.transport.abort()
+            _abort(writer)
             self._loop.call_exception_handler(
                 {"message": "connection handler raised an exception", "exception": error, "transport": writer.transport}
             )
 
     def __repr__(self) -> str:
         return f"<gossip.aio.Server on {self._listener!r}>"
+
+
+def _abort(writer: asyncio.StreamWriter) -> None:
+    """Closes a connection immediately."""
+    # asyncio raises this if the transport was closed with buffered data, and has sent it since.
+    with suppress(AttributeError):
+        writer.transport.abort()
 
 
 async def create_server(
@@ -194,7 +202,7 @@ async def start_server(
         try:
             serving = client_connected_cb(reader, writer)
         except Exception:
-            writer.transport.abort()
+            _abort(writer)
             raise
         if serving is not None:
             server._spawn(server._handle(serving, writer))
