@@ -371,3 +371,15 @@ def test_a_hook_that_hangs_is_cancelled_at_the_timeout_of_its_pools_shutdown(mon
             assert wait.call_args.kwargs["timeout"] == 0
 
     asyncio.run(main())
+
+
+def test_hooks_that_close_the_node_together_do_not_cancel_each_other(run: Callable[[Main], None]) -> None:
+    async def main() -> None:
+        async with aio.Gossip(config("a")) as node:
+            delegates = [Closing(node.close), Closing(node.close)]
+            for id, delegate in enumerate(delegates):
+                node.register_pool(pool_config(id), delegate)
+            await until(lambda: node.closed)
+        assert [delegate.told for delegate in delegates] == [["closed", "the end"]] * 2
+
+    run(main)

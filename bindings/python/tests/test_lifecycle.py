@@ -472,3 +472,45 @@ def test_the_end_of_a_block_waits_for_a_hook_that_has_closed_the_node(monkeypatc
         assert closed.wait(DEADLINE)
 
     assert saved.is_set()
+
+
+def test_the_end_of_a_block_waits_for_a_hook_that_has_shut_down_its_pool(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("gossip._node.HOOKS_END", DEADLINE)
+    closed, saved = threading.Event(), threading.Event()
+
+    class Closing(gossip.Delegate):
+        def notify_join(self, member: gossip.Member) -> None:
+            node.pool(1).shutdown(timeout=DEADLINE)
+            closed.set()
+
+        def notify_shutdown(self) -> None:
+            # A slow hook.
+            saved.wait(0.2)
+            saved.set()
+
+    node = gossip.Gossip(config("a"))
+    node.register_pool(pool_config(), Closing())
+    with node:
+        assert closed.wait(DEADLINE)
+
+    assert saved.is_set()
+
+
+def test_hooks_that_shut_down_together_do_not_wait_for_each_other(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("gossip._node.HOOKS_END", DEADLINE)
+    together, ended = threading.Barrier(2), threading.Semaphore(0)
+
+    class Closing(gossip.Delegate):
+        def notify_join(self, member: gossip.Member) -> None:
+            together.wait(DEADLINE)
+            node.shutdown(timeout=DEADLINE)
+
+        def notify_shutdown(self) -> None:
+            ended.release()
+
+    node = gossip.Gossip(config("a"))
+    for id in (1, 2):
+        node.register_pool(pool_config(id), Closing())
+    node.start()
+
+    assert all(ended.acquire(timeout=DEADLINE / 4) for _ in range(2))

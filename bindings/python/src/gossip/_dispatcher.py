@@ -2,10 +2,11 @@
 
 import threading
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from contextvars import ContextVar
 from time import monotonic
-from typing import Protocol
+from typing import Protocol, TypeVar
 
 from . import _core
 from ._caller import HookCaller
@@ -13,10 +14,26 @@ from ._events import Call
 from ._undisturbed import undisturbed
 from ._wait import SLICE
 
-__all__ = ["HOOKS_END", "Dispatcher", "Serving", "serving"]
+__all__ = ["HOOKS_END", "Dispatcher", "Serving", "serving", "waiting_for"]
+
+T = TypeVar("T")
 
 serving: ContextVar[object] = ContextVar("gossip_serving", default=None)
 """The thread or task whose hook is running in this context."""
+
+_waiting: list[object] = []
+"""The threads and tasks whose hooks are waiting for other hooks to end."""
+
+
+@contextmanager
+def waiting_for(lanes: Iterable[T]) -> Iterator[list[T]]:
+    """Selects the threads or tasks for which a shutdown can wait. A hook skips itself, and hooks that also wait."""
+    hook = serving.get()
+    _waiting.append(hook)
+    try:
+        yield [lane for lane in lanes if hook is None or lane not in _waiting]
+    finally:
+        _waiting.remove(hook)
 
 
 class Serving(Protocol):
@@ -56,8 +73,9 @@ class Dispatcher:
     def wait(self, deadline: float) -> None:
         """Waits until the threads have ended. In a hook, it returns immediately."""
         if threading.current_thread() not in self._threads:
-            for thread in self._threads:
-                thread.join(max(0.0, deadline - monotonic()))
+            with waiting_for(self._threads) as threads:
+                for thread in threads:
+                    thread.join(max(0.0, deadline - monotonic()))
 
     def wait_merged(self, timeout: float) -> None:
         """Waits until the states that have arrived so far are merged. In a hook, it returns immediately."""

@@ -81,6 +81,8 @@ class Gossip(BaseNode, EventSource):
             self._core = adopt(self._config, list(sockets))
         self._pools: dict[int, Pool] = {}
         self._sockets: Living[Listener | Packets] = Living()
+        # The dispatchers of pools that have been shut down, whose hooks may still be running.
+        self._ending: Living[Serving] = Living()
         self._closed = False
         self._ended = False
         # Imported first, so that `atexit` closes the nodes before it shuts down `logging`.
@@ -281,6 +283,7 @@ class Gossip(BaseNode, EventSource):
     def _end_hooks(self, deadline: float) -> None:
         """Lets the hooks handle the remaining events, and waits for that."""
         dispatchers = [pool._dispatcher for pool in self._pools.copy().values() if pool._dispatcher]
+        dispatchers += self._ending
         for dispatcher in dispatchers:
             dispatcher.close()
         for dispatcher in dispatchers:
@@ -288,6 +291,8 @@ class Gossip(BaseNode, EventSource):
 
     def _forget(self, pool: Pool) -> None:
         """Removes a pool that has been shut down on its own."""
+        if pool._dispatcher:
+            self._ending.add(pool._dispatcher)
         if self._pools.get(pool.id) is pool:
             del self._pools[pool.id]
 

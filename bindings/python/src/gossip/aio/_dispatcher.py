@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from .. import _core
 from .._caller import HookCaller
-from .._dispatcher import serving
+from .._dispatcher import serving, waiting_for
 from .._events import Call
 from ._watch import Watch
 
@@ -84,11 +84,11 @@ class Dispatcher:
 
     async def ended(self, timeout: float) -> None:
         """Waits for the tasks to empty their queues, then cancels them. Skips the calling hook's own task."""
-        tasks = [task for task in self._tasks if task is not serving.get()]
-        if tasks:
-            _, late = await asyncio.wait(tasks, timeout=timeout)
-            for task in late:
-                task.cancel()
+        with waiting_for(self._tasks) as tasks:
+            if tasks:
+                _, late = await asyncio.wait(tasks, timeout=timeout)
+                for task in late:
+                    task.cancel()
         # Each queue has a file descriptor.
         self._queues, self._told = [], None
 
