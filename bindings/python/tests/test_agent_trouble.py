@@ -239,7 +239,7 @@ def test_another_server_is_not_mistaken_for_an_agent(tmp_path: Path, command: st
 
 def test_a_pattern_that_cannot_be_compiled_is_a_usage_error(agent: StartAgent) -> None:
     a = agent("a")
-    for pattern in ("(", "a{99999999999}"):
+    for pattern in ("(", "a{99999999999}", "(?a)(?u)", "(" * 2000):
         done = a.tell("members", "--name", pattern)
         assert done.returncode == 2 and "not a regular expression" in done.stderr
 

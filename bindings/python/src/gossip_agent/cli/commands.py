@@ -61,7 +61,7 @@ def select(snapshot: dict[str, Any], arguments: argparse.Namespace, states: Sequ
     """The members of a snapshot that match, each with the id of its pool."""
     try:
         pattern = re.compile(arguments.name or "")
-    except (re.error, OverflowError) as error:
+    except (re.error, OverflowError, RecursionError, ValueError) as error:
         raise Failure(f"--name is {arguments.name!r}, which is not a regular expression: {error}", USAGE) from None
     return [
         {"pool": pool["id"], **member}
