@@ -1,6 +1,7 @@
 """What people see: tables that fit, completion, the manual page, and Ctrl-C."""
 
 import os
+import pty
 import random
 import re
 import shutil
@@ -208,7 +209,34 @@ def test_a_name_that_means_something_to_a_shell_is_not_completed(
     assert words("ping", "") == []
 
 
+def test_completion_lists_the_members_of_the_agent_and_pool_on_the_line(
+    agent: StartAgent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("GOSSIP_AGENT", agent("a").ready["control"])
+    other = agent("b").ready["control"]
+    assert words("ping", "--agent", other, "") == words("ping", f"--agent={other}", "--pool", "1", "") == ["b"]
+    assert words("ping", "--pool", "2", "") == []
+
+
 # The manual page
+
+
+@pytest.mark.parametrize(("reaction", "status"), [(":", 0), ("exit 1", 130)])
+def test_ctrl_c_in_the_manual_page_is_left_to_the_pager(tmp_path: Path, reaction: str, status: int) -> None:
+    man = tmp_path / "man"
+    # The signal goes to the whole process group, as a terminal sends it.
+    man.write_text(f"#!/bin/sh\ntrap '{reaction}' INT\nwhile read -r line; do :; done\nkill -INT 0\n")
+    man.chmod(0o755)
+    leader, follower = pty.openpty()
+    try:
+        done = subprocess.run(
+            [*COMMAND, "man"], stdout=follower, process_group=0, timeout=DEADLINE, check=False,
+            env=environment(tmp_path, PATH=str(tmp_path)),
+        )  # fmt: skip
+    finally:
+        os.close(leader)
+        os.close(follower)
+    assert done.returncode == status
 
 
 def test_the_manual_page_names_every_command_and_option() -> None:

@@ -2,7 +2,7 @@
 
 import argparse
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from ..status import DONE, Failure
@@ -76,16 +76,21 @@ def candidates(parser: argparse.ArgumentParser, words: Sequence[str]) -> Iterato
     """The completions of the last word, with descriptions."""
     *before, current = words or [""]
     option, given = None, 0
+    typed: dict[str, str] = {}
     for word in before:
         if option is not None:
+            typed[option.option_strings[0]] = word
             option = None
+        elif word.startswith("--") and "=" in word:
+            name, _, value = word.partition("=")
+            typed[name] = value
         elif word.startswith("-"):
             option = next((each for each in parser._actions if word in each.option_strings and each.nargs != 0), None)
         elif word in (commands := subcommands(parser)):
             parser, given = commands[word][1], 0
         else:
             given += 1
-    for word, about in _possible(parser, option, given, current):
+    for word, about in _possible(parser, option, given, current, typed):
         if word == FILES or word.startswith(current):
             yield word, about
 
@@ -99,10 +104,10 @@ def subcommands(parser: argparse.ArgumentParser) -> dict[str, tuple[str, argpars
 
 
 def _possible(
-    parser: argparse.ArgumentParser, option: argparse.Action | None, given: int, current: str
+    parser: argparse.ArgumentParser, option: argparse.Action | None, given: int, current: str, typed: Mapping[str, str]
 ) -> Iterator[tuple[str, str]]:
     if option is not None:
-        yield from _values(option)
+        yield from _values(option, typed)
     elif current.startswith("-"):
         for action in parser._actions:
             for name in action.option_strings:
@@ -113,25 +118,26 @@ def _possible(
     elif places := [action for action in parser._actions if not action.option_strings]:
         # The last positional argument may accept several values.
         if given < len(places) or places[-1].nargs == "+":
-            yield from _values(places[min(given, len(places) - 1)])
+            yield from _values(places[min(given, len(places) - 1)], typed)
 
 
-def _values(action: argparse.Action) -> Iterator[tuple[str, str]]:
+def _values(action: argparse.Action, typed: Mapping[str, str]) -> Iterator[tuple[str, str]]:
     if action.choices is not None:
         for choice in action.choices:
             yield str(choice), ""
     elif action.metavar in ("FILE", "PATH", "WHERE"):
         yield FILES, ""
     elif action.dest == "to":
-        for member in _members():
+        for member in _members(typed):
             if SAFE.fullmatch(member["name"]):
                 yield member["name"], f"{member['state']}, {member['endpoint']}"
 
 
-def _members() -> list[dict[str, Any]]:
-    """The members that the agent lists; empty if no agent responds."""
+def _members(typed: Mapping[str, str]) -> list[dict[str, Any]]:
+    """The members that the options typed so far select; empty if no agent responds."""
     try:
-        pools = find(None, None).members()["pools"]
+        pools = find(typed.get("--agent"), typed.get("--token-file")).members()["pools"]
     except Failure:
         return []
+    pools = [pool for pool in pools if typed.get("--pool") in (None, str(pool["id"]))]
     return [member for pool in pools for member in [*pool["members"], *pool["gone"]]]

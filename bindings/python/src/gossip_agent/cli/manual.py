@@ -2,6 +2,7 @@
 
 import argparse
 import shutil
+import signal
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -23,9 +24,17 @@ FILES = {
 def run(arguments: argparse.Namespace) -> int:
     """`gossip man`"""
     if sys.stdout.isatty() and (man := shutil.which("man")):
-        done = subprocess.run([man, "-l", "-"], input=page(arguments.parser).encode(), check=False)
+        # In a pager, Ctrl-C only cancels a search. If this process ended, the pager would lose the terminal.
+        interrupts: list[int] = []
+        before = signal.signal(signal.SIGINT, lambda number, _: interrupts.append(number))
+        try:
+            done = subprocess.run([man, "-l", "-"], input=page(arguments.parser).encode(), check=False)
+        finally:
+            signal.signal(signal.SIGINT, before)
         if done.returncode == 0:
             return DONE
+        if interrupts:
+            raise KeyboardInterrupt
     print(page(arguments.parser), end="")
     return DONE
 
