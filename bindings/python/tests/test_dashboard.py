@@ -467,6 +467,16 @@ def test_who_may_read(read: str, request_: Request, code: int | None) -> None:
         assert caught.value.status == code
 
 
+@pytest.mark.parametrize(
+    ("read", "peer", "host"), [("token", "::1", "[::1]"), ("local", "203.0.113.5", "[::1]"), ("local", "::1", "name")]
+)
+def test_a_reader_with_a_wrong_token_is_told_so(read: str, peer: str, host: str) -> None:
+    with pytest.raises(HttpError, match="the token is wrong"):
+        Access(read, TOKEN).check_read(request(peer, host, f"Bearer {TOKEN}x"))
+    with pytest.raises(HttpError, match=r"^(?!.*wrong)"):
+        Access(read, TOKEN).check_read(request(peer, host))
+
+
 def test_the_refusal_is_true_for_a_client_at_another_address_of_this_machine() -> None:
     with pytest.raises(HttpError, match="through loopback"):
         Access("local").check_read(request("203.0.113.5", "203.0.113.5:7946"))

@@ -67,17 +67,19 @@ class Access:
         """Raises unless the request may read."""
         if self.trusted or self.read == "open" or _carries(request, self.token, self.read_token, basic=True):
             return
+        wrong = "the token is wrong; " if "authorization" in request.headers else ""
         if self.read == "local":
             # The machine's other addresses don't count: a container's port forwarder may connect from them.
             if not _is_loopback(request.peer):
                 raise HttpError(
-                    403, "reading without a token is allowed only through loopback; see gossip agent --http"
+                    403, f"{wrong}reading without a token is allowed only through loopback; see gossip agent --http"
                 )
             # Prevents DNS rebinding.
             if not _is_own_name(request.headers.get("host", "")):
-                raise HttpError(421, "use an IP address or localhost in the URL")
+                raise HttpError(421, f"{wrong}use an IP address or localhost in the URL")
             return
-        raise HttpError(401, "a token is needed", {"WWW-Authenticate": 'Basic realm="gossip", charset="UTF-8"'})
+        text = "the token is wrong" if wrong else "a token is needed"
+        raise HttpError(401, text, {"WWW-Authenticate": 'Basic realm="gossip", charset="UTF-8"'})
 
     def check_command(self, request: Request) -> None:
         """Raises unless the request may run commands."""
