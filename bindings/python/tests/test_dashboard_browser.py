@@ -387,6 +387,39 @@ def test_details_and_curves_do_not_show_what_was_selected_before(served: Served,
     watched.has(0, "#lately li")
 
 
+def test_another_pool_shows_its_own_drops_while_the_agent_is_silent(
+    served: Served, watch: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    served.call(lambda: served.view.register_pool(pool_config(2)))
+    page, publish = watch(served).page, served.view.publish
+    monkeypatch.setattr(served.view, "publish", lambda *event, **facts: None)
+    packets = {"packets_received": 0, "packets_sent": 0}
+    pools = {"1": {"stats": {**packets, "conflicts": 3}}, "2": {"stats": {**packets, "stalls": 5}}}
+    served.call(lambda: publish("numbers", pools=pools, port={"send_errors": 7}))
+    page.get_by_text("name conflicts").wait_for()
+
+    page.get_by_role("tab", name="pool 2").click()
+
+    assert page.locator("#drops b").all_inner_texts() == ["5", "7"]
+
+
+def test_only_a_click_outside_closes_the_details(served: Served, watch: Any) -> None:
+    page = watch(served).page
+    page.locator("#rows .name").click()
+    dialog = page.locator("#details")
+    dialog.get_by_text("conclusion: ").wait_for()
+    dialog.click(position={"x": 8, "y": 80})
+    assert dialog.is_visible()
+    # Selects text, and releases the button outside.
+    page.locator("#why").hover()
+    page.mouse.down()
+    page.mouse.move(5, 5)
+    page.mouse.up()
+    assert dialog.is_visible()
+    page.mouse.click(5, 5)
+    dialog.wait_for(state="hidden")
+
+
 @pytest.mark.skipif(sys.platform != "linux", reason="needs more loopback addresses")
 def test_a_quick_restart_is_printed_and_shown(start: Any, watch: Any) -> None:
     # The old process must not be declared dead, and no other test can take the port on this address.
@@ -512,6 +545,10 @@ def test_details_say_why_and_who_has_the_token_runs_the_doctor(
         dialog.get_by_role("button", name="Diagnose").click()
         if read == "open":
             dialog.get_by_text("the token is missing or wrong").wait_for()
+            # A browser cannot send this, and the page must not blame the agent.
+            dialog.locator("#token").fill("ключ")
+            assert dialog.locator("#token:invalid").count() == 1
+            dialog.locator("#token").fill("")
             page.page.keyboard.type(token)
             page.page.keyboard.press("Enter")
         dialog.get_by_text("everything that can be tried from here works").wait_for()

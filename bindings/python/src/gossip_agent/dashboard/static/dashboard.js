@@ -98,8 +98,14 @@ function takeNumbers(event) {
       if (member.udp_blocked) member.rtt_ms = null;
     }
   }
-  if (pool()) numbers.take(state.chosen, Date.parse(event.time), pool().stats, event.port);
+  state.port = event.port;
+  drawNumbers();
   later();
+}
+
+function drawNumbers() {
+  const shown = pool();
+  if (shown) numbers.take(shown.id, Date.parse(shown.history.at(-1)[0]), shown.stats, state.port);
 }
 
 function takeMember(shown, event) {
@@ -227,6 +233,7 @@ function choose(id) {
   table.clear();
   markTab();
   numbers.reset(id, pool().history);
+  drawNumbers();
   address();
   later();
 }

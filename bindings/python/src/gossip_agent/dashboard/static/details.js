@@ -18,7 +18,12 @@ export class Details {
     this.askedAt = -Infinity;
     this.access = null;
     this.token = "";
-    this.dialog.addEventListener("click", (event) => event.target === this.dialog && this.dialog.close());
+    // The dialog is also the target of clicks on its padding, and at the end of a selection.
+    this.dialog.addEventListener("pointerdown", ({ clientX: x, clientY: y }) => {
+      const { left, right, top, bottom } = this.dialog.getBoundingClientRect();
+      this.isPressedOutside = x < left || x > right || y < top || y > bottom;
+    });
+    this.dialog.addEventListener("click", (event) => event.target === this.dialog && this.isPressedOutside && this.dialog.close());
     this.dialog.addEventListener("close", () => this.show(null));
     $("doctor").addEventListener("submit", (event) => {
       event.preventDefault();
