@@ -122,6 +122,52 @@ fn its_own_late_datagrams_do_not_bring_back_a_departed_member() {
     });
 }
 
+/// The visitor's ping, with its announcement, arrives after the others have reported its leave.
+#[test]
+fn its_late_ping_does_not_make_a_member_of_a_node_that_came_and_left() {
+    for_each_seed(200, |world| {
+        let nodes = acquainted(world, 3);
+        let visitor = world.spawn(1, &PoolConfig::lan(1))[0];
+        world.set_quality_between(visitor, nodes[0], Quality::lan().with_latency(Latency::Fixed(2 * SECOND)));
+
+        world.join(visitor, nodes[1]);
+        let stay = Duration::from_millis(10 + world.rng().below(500) as u64);
+        world.run_for(stay);
+        let task = world.leave(visitor);
+        world.run_until(10 * SECOND, |world| world.outcome(visitor, task).is_some());
+        world.crash(visitor);
+        world.run_for(12 * SECOND);
+
+        let told = world.app(nodes[0]).news_of(&world.name(visitor));
+        assert!(told.is_empty() || told == [News::Joined, News::Left(State::Left)], "{told:?}");
+    });
+}
+
+#[test]
+fn pings_do_not_bring_back_a_failed_member_that_cannot_be_reached() {
+    for_each_seed(10, |world| {
+        let nodes = world.spawn(3, &PoolConfig { indirect_checks: 0, ..PoolConfig::lan(1) });
+        let [observer, seed, remote] = nodes[..] else { unreachable!() };
+        world.acquaint(&[observer, seed]);
+        let _firewall = world.rule(move |packet: &Packet<'_>| {
+            let is_outgoing = packet.from == remote && packet.carrier == Carrier::Datagram;
+            let is_between = ![packet.from, packet.to].contains(&seed);
+            if is_between && !is_outgoing { Verdict::Drop } else { Verdict::Pass }
+        });
+        world.join(remote, seed);
+        world.run_for(SECOND);
+        let cut = world.isolate(remote);
+        world.run_for(MINUTE);
+        drop(cut);
+
+        world.update(remote, vec![1]);
+        world.run_for(MINUTE);
+
+        let told = world.app(observer).news_of(&world.name(remote));
+        assert!(told.is_empty() || told == [News::Joined, News::Left(State::Dead)], "{told:?}");
+    });
+}
+
 /// Many invented names cause few pings to the address that they are said to have.
 #[test]
 fn made_up_members_flood_nobody() {

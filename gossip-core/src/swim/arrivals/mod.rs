@@ -5,7 +5,7 @@ mod inquiry;
 mod newcomers;
 pub(super) mod takeover;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 
 use crate::base::name::NodeName;
@@ -37,6 +37,8 @@ struct Newcomers {
     escalated: BTreeSet<u64>,
     /// This node was suspended, and may still be reading the datagrams of that time.
     stale_until: Time,
+    /// Nodes that were not in the table when they left, the latest first.
+    left: VecDeque<NodeName>,
 }
 
 #[derive(Debug)]

@@ -50,6 +50,9 @@ const SILENT_FOR: Duration = Duration::from_secs(10);
 /// How long an answer is valid, in addition to the time in which the application admits the node.
 const ANSWER_HOLDS: Duration = Duration::from_secs(10);
 
+/// The most names that are remembered of nodes that left without having been members here.
+const LEFT_MAX: usize = 64;
+
 impl Swim {
     /// Whether the node of this message has to answer before it is a member. If so, it is pinged, and the message
     /// comes back with `Effect::HearAgain`.
@@ -107,9 +110,10 @@ impl Swim {
         let ip = WireIp::from_bytes(blob_bytes(&alive.addr));
         let addr = ip.map(|ip| NodeAddr { ip, port: self.port_or_own(alive.port) });
         let Some(addr) = addr.filter(|addr| addr.socket_addr() == from) else { return false };
-        self.roster.last_known(&alive.node).is_none_or(|record| {
-            record.state.is_live() || record.node.addr == addr && record.incarnation < alive.incarnation
-        })
+        let Some(record) = self.roster.last_known(&alive.node) else {
+            return !self.arrivals.newcomers.left.iter().any(|name| name.as_bytes() == &*alive.node);
+        };
+        record.state.is_live() || record.node.addr == addr && record.incarnation < alive.incarnation
     }
 
     /// Whether the process that sent this announcement has left or failed since.
@@ -224,7 +228,8 @@ impl Swim {
         self.inquiry_ended(now, number);
     }
 
-    /// The announcement in a ping from `from`, if this node doesn't know its sender and may rely on it.
+    /// The announcement in a ping from `from`, if this node may rely on it. A former member must get an ack first: if
+    /// this node can't reach it, it would come and go.
     pub(crate) fn greeting<'a>(&self, now: Time, from: SocketAddr, ping: &'a Ping<'_>) -> Option<Alive<'a>> {
         // Only a node with a running timer notices that it was suspended.
         let is_watchful = self.roster.len() > 1 && !self.tuning.probe_interval.is_zero();
@@ -232,8 +237,9 @@ impl Swim {
         if ping.alive.is_empty() || !is_fresh || *ping.node != *self.name.as_bytes() || self.has_left() {
             return None;
         }
-        decoded(&ping.alive)
-            .filter(|alive| self.roster.get(&alive.node).is_none() && self.speaks_for_itself(from, alive))
+        decoded(&ping.alive).filter(|alive| {
+            self.roster.last_known(&alive.node).is_none() && self.speaks_for_itself(from, alive)
+        })
     }
 
     /// An input comes `silence` after the last. If a timer is overdue, the datagrams that follow may be old.
@@ -306,6 +312,11 @@ impl Swim {
     pub(in crate::swim) fn newcomer_left(&mut self, now: Time, leave: &Dead<'_>) {
         let is_it = |name: &NodeName| name.as_bytes() == &*leave.node;
         let known = self.roster.get(&leave.node).map(|record| record.node.addr.socket_addr());
+        let left = &mut self.arrivals.newcomers.left;
+        if known.is_none() && !left.iter().any(is_it) {
+            left.truncate(LEFT_MAX - 1);
+            left.push_front(leave.node.as_ref().into());
+        }
         let has_answered = |(&addr, newcomer): (&SocketAddr, &Newcomer)| match &newcomer.stage {
             NewcomerStage::Answered(_, name) => {
                 name.as_ref().map_or_else(|| known == Some(addr), is_it).then_some(addr)
