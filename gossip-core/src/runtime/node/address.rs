@@ -142,7 +142,8 @@ impl OwnAddress {
     /// A datagram has arrived. The port names its destination unless it has only one address.
     pub(crate) fn on_datagram(&mut self, asked: Option<IpAddr>) {
         let to = asked.or_else(|| self.bound.first().map(SocketAddr::ip));
-        self.is_reached |= to == Some(self.advertised.ip.ip());
+        // A local route can deliver to an address that no check finds. It would seem lost as soon as datagrams pause.
+        self.is_reached |= self.is_here == Some(true) && to == Some(self.advertised.ip.ip());
     }
 
     /// Switches to the address that leads to `seeds`, unless the pool already has other members.
@@ -292,5 +293,16 @@ mod tests {
 
             assert_eq!(address.is_reached, saves, "{bound}, {asked:?}");
         }
+    }
+
+    #[test]
+    fn a_datagram_saves_no_check_of_an_address_that_no_check_has_found() {
+        let (routed, any) = (SocketAddr::from(([192, 0, 2, 1], 7946)), SocketAddr::from(([0; 4], 7946)));
+        let mut address = OwnAddress::new(Time::ZERO, routed.into(), false, &[any], Arc::default());
+        address.is_here = None;
+
+        address.on_datagram(Some(routed.ip()));
+
+        assert!(!address.is_reached);
     }
 }
