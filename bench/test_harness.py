@@ -5,11 +5,14 @@ import sys
 import tempfile
 import unittest
 import xml.dom.minidom
+from contextlib import nullcontext
 from pathlib import Path
+from unittest.mock import Mock, patch
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
 from cases import CASES
+from cases.join import storm
 from harness import document, plot
 from harness.programs import Missing
 from harness.runs import Figures, interleaved, serving
@@ -31,6 +34,16 @@ class Rounds(unittest.TestCase):
         samples = interleaved({"a": lambda: turn("a"), "b": lambda: turn("b")}, 2)
         self.assertEqual(order, ["a", "b", "a", "b"])
         self.assertEqual(samples.of("b", "rate"), [2.0, 4.0])
+
+    def test_the_cpu_time_of_a_span_ends_with_the_span_although_the_join_is_late(self) -> None:
+        node = Mock()
+        readings = [2, 1, 0]
+        node.cpu.side_effect = readings.pop
+        # The join ends only after the second reading.
+        node.ask.side_effect = lambda _: {"members": 2 - len(readings)}
+        with patch("cases.join.started", return_value=nullcontext(node)):
+            figures = storm("a", 1, 0.01)
+        self.assertEqual((figures["all cpu"], figures["cpu"]), (1, 2))
 
     def test_one_that_fails_is_asked_no_more(self) -> None:
         calls: list[int] = []

@@ -3,6 +3,7 @@
 from contextlib import ExitStack
 from functools import partial
 from statistics import median
+from threading import Timer
 from time import monotonic, sleep
 
 from harness.case import Options
@@ -61,7 +62,12 @@ def storm(name: str, count: int, span: float) -> Figures:
         def cpu() -> float:
             return sum(node.cpu() for node in nodes)
 
+        figures: Figures = {}
         before, begun, alone = cpu(), monotonic(), nodes[1:]
+        # The span may end before the join does.
+        timer = Timer(span, lambda: figures.update({"all cpu": cpu() - before} if span else {}))
+        timer.start()
+        stack.callback(timer.cancel)
         while alone and monotonic() - begun < JOIN_LIMIT:
             for node in alone:
                 node.send(nodes[0].address)
@@ -72,9 +78,8 @@ def storm(name: str, count: int, span: float) -> Figures:
             while node.ask("")["members"] < count and monotonic() - begun < JOIN_LIMIT:
                 sleep(POLL)
         seconds = monotonic() - begun
-        figures = {"seconds": min(seconds, JOIN_LIMIT), "cpu": cpu() - before, "late": float(seconds >= JOIN_LIMIT)}
-        sleep(max(0, begun + span - monotonic()))
-        figures["all cpu"] = cpu() - before
+        figures.update(seconds=min(seconds, JOIN_LIMIT), cpu=cpu() - before, late=float(seconds >= JOIN_LIMIT))
+        timer.join()
         # All at once: the others would spend their time on the members that have ended.
         for node in nodes:
             node.process.kill()
