@@ -39,6 +39,8 @@ impl From<Rtt> for Duration {
 pub struct Case {
     /// While the member is suspected.
     pub(super) suspicion: Option<Suspicion>,
+    /// When it last became a suspect, even if the suspicion was gossiped only later.
+    pub(super) suspected: Time,
     /// The last probe without a direct ack in time.
     pub(super) silence: Option<Silence>,
     /// When the first such probe since its last ack was sent.

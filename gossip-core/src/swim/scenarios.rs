@@ -177,7 +177,7 @@ impl Replay {
                 Effect::Conflict { existing, other } => json!({
                     "event": "conflict", "existing": facts(&existing.node), "other": facts(&other),
                 }),
-                Effect::Suspected(_) => continue,
+                Effect::Suspected(_) | Effect::SuspicionEnded { .. } => continue,
                 other => panic!("unexpected {other:?}"),
             });
         }

@@ -240,6 +240,64 @@ fn lost_broadcasts_are_reported_although_members_were_declared_dead_late() {
 }
 
 #[test]
+fn lost_broadcasts_are_reported_although_no_member_was_declared_dead() {
+    for_each_seed(3, |world| {
+        let nodes = pool(world, 4, 0.0, &PoolConfig::wan(1));
+        for (seconds, reports) in [(60, 0), (140, 1)] {
+            let guard = world.isolate(nodes[3]);
+            world.broadcast(nodes[0], seconds.to_string().as_bytes()).unwrap();
+            world.run_for(seconds * SECOND);
+            drop(guard);
+
+            world.run_until(2 * MINUTE, |world| world.agreed());
+
+            world.run_for(MINUTE);
+            assert_eq!(world.app(nodes[3]).broadcasts_lost.len(), reports, "after {seconds} s");
+        }
+        assert!(world.app(nodes[3]).got(b"60"));
+    });
+}
+
+#[test]
+fn lost_broadcasts_are_reported_in_a_small_part_that_only_suspects_the_others() {
+    for_each_seed(6, |world| {
+        let nodes = pool(world, 8, 0.0, &PoolConfig::wan(1));
+        let small = [nodes[6], nodes[7]];
+        let guard = world.partition(&[&nodes[..6], &small]);
+        world.broadcast(nodes[0], b"lost").unwrap();
+        world.run_for(130 * SECOND);
+        drop(guard);
+
+        world.run_until(3 * MINUTE, |world| {
+            small.iter().all(|&node| !world.app(node).broadcasts_lost.is_empty())
+        });
+
+        assert!(small.iter().all(|&node| !world.app(node).got(b"lost")));
+    });
+}
+
+#[test]
+fn a_node_that_was_isolated_for_long_passes_on_no_replaced_broadcast() {
+    for_each_seed(6, |world| {
+        let nodes = cluster(world, 3, &PoolConfig::lan(1));
+        let brief = world.isolate(nodes[1]);
+        world.broadcast_named(nodes[0], b"cfg", b"old").unwrap();
+        world.run_until(SECOND, |world| world.app(nodes[2]).got(b"old"));
+        let long = world.isolate(nodes[2]);
+        world.broadcast_named(nodes[0], b"cfg", b"new").unwrap();
+        drop(brief);
+        world.run_for(150 * SECOND);
+
+        drop(long);
+
+        world.run_until(2 * MINUTE, |world| world.agreed());
+        world.run_for(5 * SECOND);
+        assert!(world.app(nodes[1]).got(b"new"));
+        assert!(!world.app(nodes[1]).got(b"old"));
+    });
+}
+
+#[test]
 fn what_an_isolated_node_broadcasts_reaches_members_that_return_soon() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 2, &PoolConfig::lan(1));
@@ -255,6 +313,20 @@ fn what_an_isolated_node_broadcasts_reaches_members_that_return_soon() {
         world.run_until(MINUTE, |world| world.app(nodes[1]).got(b"meanwhile"));
         world.run_for(5 * SECOND);
         assert!(!world.app(late).got(b"meanwhile"));
+    });
+}
+
+#[test]
+fn an_isolated_node_accepts_no_more_broadcasts_than_it_can_queue() {
+    for_each_seed(1, |world| {
+        let nodes = cluster(world, 2, &PoolConfig { broadcast_queue_depth: 4, ..PoolConfig::lan(1) });
+        let guard = world.isolate(nodes[1]);
+        world.run_until(MINUTE, |world| world.state(nodes[0], nodes[1]) == Some(State::Dead));
+        let accepted = (0..100).filter(|&number| world.broadcast(nodes[0], &[number; 1000]).is_ok()).count();
+
+        drop(guard);
+
+        world.run_until(MINUTE, |world| world.app(nodes[1]).messages.len() == accepted);
     });
 }
 

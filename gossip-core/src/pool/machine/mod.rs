@@ -265,6 +265,9 @@ impl Machine {
             Effect::PushPull(node) => self.push_pull_with(&node),
             Effect::GoodbyeHeard => self.end_leaves(),
             Effect::ContactBack => self.rejoin.on_contact(context),
+            Effect::SuspicionEnded { lasted, is_refuted } => {
+                self.broadcast.on_suspicion_end(context, lasted, is_refuted)
+            }
             Effect::Finished(task) => self.announcement_finished(task),
             Effect::PingDone { task, rtt } => {
                 context.finish(task, rtt.map_or(Outcome::TimedOut, Outcome::Pinged));

@@ -138,6 +138,7 @@ impl Swim {
         };
         debug!(member = %name, "no member responds; this node may be isolated");
         record.state = State::Suspect;
+        record.case_mut().suspected = now;
         record.since = now;
         let timer = self.timers.set(until.max(now + terms.min), SwimTimer::SuspicionEnd(name.clone()));
         record.case_mut().suspicion = Some(Suspicion::new(now, terms, own, timer));

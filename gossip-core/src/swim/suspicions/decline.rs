@@ -70,7 +70,9 @@ impl Swim {
             "member suspected"
         );
         record.incarnation = suspect.incarnation;
-        record.state = State::Suspect;
+        if std::mem::replace(&mut record.state, State::Suspect) != State::Suspect {
+            record.case_mut().suspected = now;
+        }
         record.since = now;
         let end = SwimTimer::SuspicionEnd(record.node.name.clone());
         let timer = self.timers.set(now + terms.initial(), end);
@@ -158,9 +160,14 @@ impl Swim {
         let from = self.roster.name(&dead.from);
         let Some(record) = self.roster.get_mut(&dead.node) else { return };
         record.incarnation = dead.incarnation;
+        let was_suspect = record.state == State::Suspect;
         record.state = if dead.node == dead.from { State::Left } else { State::Dead };
         if record.state == State::Dead {
             record.case_mut().buried_by = Some(from);
+            if was_suspect {
+                let lasted = now.since(record.case_mut().suspected);
+                self.effects.push_back(Effect::SuspicionEnded { lasted, is_refuted: false });
+            }
         }
         record.since = now;
         self.tell(Effect::Left, &dead.node);

@@ -53,6 +53,9 @@ const STORED_MOST: Duration = Duration::from_secs(600);
 /// A node that is cut off declares the other members dead after this many probe intervals.
 const PROBES_UNTIL_DEAD: u32 = 30;
 
+/// A node that is cut off suspects its first members within this many probe intervals.
+const PROBES_UNTIL_SUSPECT: u32 = 6;
+
 /// The shortest time between two `BroadcastsLost` events.
 const LOST_PAUSE: Duration = Duration::from_secs(5);
 
@@ -74,7 +77,7 @@ pub(crate) struct Broadcast {
     is_newcomer: bool,
     /// When this node became a member. It gets no earlier messages.
     member_since: Time,
-    /// Since when all other members are listed as dead: perhaps this node is cut off.
+    /// Since when all other members are listed as dead, or one was suspected for long: perhaps this node is cut off.
     isolated_since: Option<Time>,
     /// Messages were lost, and the earliest time for the next event about that.
     has_lost: bool,
@@ -170,6 +173,21 @@ impl Broadcast {
         }
     }
 
+    /// A suspicion that lasts long lacks confirmations, so this node may be cut off. With slow probes, such a network
+    /// partition can outlast the stored messages before several members are declared dead.
+    pub(crate) fn on_suspicion_end(&mut self, context: &mut Context, lasted: Duration, is_refuted: bool) {
+        let (now, delay) = (context.now(), context.config.probe_interval * PROBES_UNTIL_SUSPECT);
+        let silence = (lasted + delay.min(STORED_LEAST / 2)).min(now.since(self.member_since));
+        if context.swim.has_left() || silence <= stored_for(context) {
+            return;
+        }
+        if is_refuted {
+            self.miss(context, silence);
+        } else {
+            self.isolated_since.get_or_insert(now - lasted);
+        }
+    }
+
     /// This node has received nothing for so long. It may have missed messages that others no longer store.
     fn miss(&mut self, context: &mut Context, silence: Duration) {
         if silence > stored_for(context) {
@@ -214,7 +232,7 @@ impl Broadcast {
             // the queue, so the caller must not wait for room either.
             let is_stored = self.isolated_since.is_some()
                 && context.config.broadcast_mode != BroadcastMode::Plain
-                && self.waiting() < context.config.broadcast_queue_depth;
+                && self.plain.len() < context.config.broadcast_queue_depth;
             if !is_stored {
                 return Ok(());
             }

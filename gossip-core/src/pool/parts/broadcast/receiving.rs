@@ -267,7 +267,7 @@ impl Broadcast {
     }
 
     /// The relay part of a push/pull that this node begins.
-    pub(crate) fn section_for(&mut self, context: &Context, to: &Target, join: bool) -> Bytes {
+    pub(crate) fn section_for(&mut self, context: &mut Context, to: &Target, join: bool) -> Bytes {
         let record = to.name.as_ref().and_then(|name| context.swim.roster().get(name.as_bytes()));
         let understands = record.is_some_and(|record| record.relays());
         // The response would contain messages that this node must not receive.
@@ -280,7 +280,7 @@ impl Broadcast {
 
     /// The relay part of this node's response. Go nodes don't pass on feature bits, so a peer that sends any runs this
     /// library.
-    pub(crate) fn section_answering(&mut self, context: &Context, remote: &RemoteState) -> Bytes {
+    pub(crate) fn section_answering(&mut self, context: &mut Context, remote: &RemoteState) -> Bytes {
         let understands = !remote.relay.is_empty()
             || remote.join && remote.nodes().any(|record| record.relay & feature::RELAY != 0);
         if !understands || context.config.broadcast_mode == BroadcastMode::Plain {
@@ -295,7 +295,9 @@ impl Broadcast {
     }
 
     /// The relay part of a push/pull. An answer has the messages that are not in `remote`.
-    fn section(&mut self, context: &Context, remote: Option<&[DigestEntry]>) -> Section {
+    fn section(&mut self, context: &mut Context, remote: Option<&[DigestEntry]>) -> Section {
+        // An isolated node sends no pings, so it may still store messages that were replaced long ago.
+        self.expire(context);
         let mut entries = self.store.list_all(SECTION_PART);
         entries.extend(self.membership(context.now()));
         let bodies = remote.map_or_else(Vec::new, |remote| {
