@@ -336,6 +336,50 @@ def test_a_shutdown_waits_a_second_for_the_hooks() -> None:
         assert log == ["begun", "saved"]
 
 
+class Saver(aio.Delegate):
+    """Shuts down the node that a message names, and needs some time at its own end."""
+
+    def __init__(self, node: Node) -> None:
+        self.node = node
+        self.has_saved = False
+
+    async def notify_msg(self, message: gossip.Message) -> None:
+        await asyncio.sleep(0.1)
+        await self.node.sim.nodes[message.data.decode()].shutdown()
+
+    async def notify_shutdown(self) -> None:
+        await asyncio.sleep(0.3)
+        self.has_saved = True
+
+
+def test_hooks_that_shut_each_other_down_do_not_wait_for_each_other() -> None:
+    with Simulation(9) as sim:
+        a, b = joined(sim, 2, LOCAL, delegate=Saver)
+        a.send(b, a.name.encode())
+        b.send(a, b.name.encode())
+        sim.run_until(lambda: a.delegate.has_saved and b.delegate.has_saved, 1)
+
+
+def test_a_second_shutdown_also_waits_for_the_hooks() -> None:
+    with Simulation(9) as sim:
+        a, b = joined(sim, 2, LOCAL, delegate=Saver)
+        a.send(b, b.name.encode())
+        sim.run_until(lambda: not b.is_up)
+        b.sync.shutdown()
+        assert b.delegate.has_saved and b.shutdown().done
+        a.shutdown()
+        a.sync.shutdown()
+        assert a.delegate.has_saved
+
+
+def test_a_shutdown_waits_for_the_hooks_only_until_its_timeout() -> None:
+    with Simulation(9) as sim:
+        node = sim.spawn_one(delegate=Saver)
+        assert sim.run_until(node.shutdown(0.1)) < 0.2
+        sim.advance(1)
+        assert not node.delegate.has_saved
+
+
 def test_a_blocking_shutdown_calls_the_last_hook_and_works_in_a_timer() -> None:
     class Last(gossip.Delegate):
         has_ended = False

@@ -4,7 +4,7 @@ import asyncio
 from collections import deque
 
 from .._caller import HookCaller
-from .._dispatcher import HOOKS_END, serving
+from .._dispatcher import serving, waiting_for
 from .._events import Call
 from .._hooks import overridden
 from .._types import Buffer
@@ -41,14 +41,19 @@ class Dispatcher(HookCaller):
             self._tasks[lane is self._events] = self._loop.create_task(self._run(lane))
         self._loop.run()
 
-    async def ended(self) -> None:
+    async def ended(self, timeout: float) -> None:
         """Waits for the hooks of a pool that has been shut down, and cancels those that take too long."""
         # The last events arrive when time continues.
         await asyncio.sleep(1e-6)
-        if tasks := list(self._tasks.values()):
-            await asyncio.wait(tasks, timeout=HOOKS_END)
-            for task in tasks:
-                task.cancel()
+        with waiting_for([self]) as can_wait:
+            if can_wait and (tasks := list(self._tasks.values())):
+                await asyncio.wait(tasks, timeout=timeout)
+                for task in tasks:
+                    task.cancel()
+
+    def is_busy(self) -> bool:
+        """Whether a coroutine hook is running."""
+        return not all(task.done() for task in self._tasks.values())
 
     def is_merging(self) -> bool:
         """Whether the delegate has yet to merge a state that came in a join."""

@@ -15,7 +15,7 @@ from .._address import Endpoint, Peer, Seconds, as_bytes, count, joined, limit, 
 from .._base_pool import BasePool
 from .._config import PoolConfig
 from .._diagnosis import Diagnosis, Explanation
-from .._dispatcher import serving
+from .._dispatcher import HOOKS_END, serving
 from .._events import Call
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._requests import complete, seed_of, wanted
@@ -66,6 +66,7 @@ class SimulatedPool(aio.Pool):
         self._added_seeds: list[str] = []
         self._leaves = 0
         self._is_open = True
+        self._shut_down_at: float | None = None
         # The two compiled classes have the same methods, as far as `BasePool` uses them.
         BasePool.__init__(self, config, cast(_core.Pool, self._pool), self._hooks)
         self._sync = BlockingPool(self, config, self._core, self._hooks, lambda _: None)
@@ -163,14 +164,14 @@ class SimulatedPool(aio.Pool):
 
         As in a real pool, the task waits up to a second for the delegate's hooks, and then cancels them.
         """
-        limit(timeout)  # checks it
-        if not self._is_open:
+        wait, hooks = limit(timeout), self._hooks
+        if self._is_open:
+            self._host.shut_down(f"{self.name} was shut down before the task was done")
+            self._is_open, self._shut_down_at = False, self._clock.now
+        has_work = hooks.hooks and (self._shut_down_at == self._clock.now or hooks.is_busy())
+        if not has_work or self._loop.is_closed() or serving.get() is hooks:
             return self._finished("shutdown")
-        self._host.shut_down(f"{self.name} was shut down before the task was done")
-        self._is_open = False
-        if not self._hooks.hooks or serving.get() is self._hooks:
-            return self._finished("shutdown")
-        return CoroutineTask(self._loop, self._hooks.ended(), quiet=True)
+        return CoroutineTask(self._loop, hooks.ended(HOOKS_END if wait is None else min(wait, HOOKS_END)), quiet=True)
 
     def broadcast(self, message: Buffer, *, name: str | Buffer = b"", timeout: Seconds | None = 0.0) -> Any:
         """Sends a message to every other member. You can await the result, but don't have to.
