@@ -321,6 +321,22 @@ def test_a_coroutine_that_pauses_its_node_stops_the_other_tasks() -> None:
         sim.wait(task)
 
 
+def test_a_coroutine_that_pauses_its_node_can_return_or_fail() -> None:
+    async def pause(node: Node, divisor: int) -> float:
+        node.pause()
+        return 1 / divisor
+
+    async def wait(node: Node) -> float:
+        return await node.run(pause(node, 1))
+
+    with Simulation(4) as sim:
+        a, b, c = sim.spawn(3)
+        assert sim.wait(a.run(pause(a, 1))) == sim.wait(wait(b)) == 1
+        c.run(pause(c, 0))
+        with pytest.raises(ZeroDivisionError):
+            sim.advance(1)
+
+
 def test_the_end_of_the_block_ends_the_tasks_that_main_has_started() -> None:
     ended: list[str] = []
     tasks: list[asyncio.Task[None]] = []

@@ -33,6 +33,8 @@ class Loop(asyncio.AbstractEventLoop):
         self.is_paused: bool = False
         self.mains: dict[asyncio.Task[Any], None] = {}
         """The tasks of `CoroutineTask`, and those that they have started. They end with the test, unlike hooks."""
+        self.outside: Context = Context()
+        """The context of callbacks that report the end of a task. They aren't part of the process."""
         self._clock = clock
         self._ready: deque[asyncio.Handle] = deque()
         self._held: list[Callable[[], object]] = []
@@ -152,6 +154,10 @@ class Loop(asyncio.AbstractEventLoop):
         self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
     ) -> asyncio.Handle:
         handle = asyncio.Handle(callback, args, self, context)
+        if context is self.outside and self.is_paused and self._is_running:
+            # The task has paused its own node, and then ended.
+            handle._run()
+            return handle
         if not (self._ready or self._is_running or self._is_cancelling or self._is_closed):
             self.execute_later(0, "a task", self.run)
         self._ready.append(handle)

@@ -105,7 +105,7 @@ class CoroutineTask(Task[T]):
         self._quiet = quiet
         self._has_ended = False
         self._task: asyncio.Task[T] = loop.create_task(coroutine)
-        self._task.add_done_callback(self._end)
+        self._task.add_done_callback(self._end, context=loop.outside)
         loop.mains[self._task] = None
         what = f"{getattr(coroutine, '__name__', 'coroutine')} of {loop.name}"
         super().__init__(what, lambda: self._has_ended or loop.is_closed(), self._outcome)
@@ -125,7 +125,7 @@ class CoroutineTask(Task[T]):
 
     def _schedule(self, loop: Loop, wake: Callable[[], None]) -> None:
         self._quiet = True
-        self._task.add_done_callback(lambda _: wake())
+        self._task.add_done_callback(lambda _: wake(), context=self._loop.outside)
 
 
 @final
