@@ -181,6 +181,7 @@ def test_a_shell_completes_commands_members_and_files(shell: str, agent: StartAg
     def complete(line: str) -> str:
         if shell == "bash":
             text = f"""source {script}; COMP_WORDS=({line} ""); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1))
+                COMP_LINE="{line} "; COMP_POINT=${{#COMP_LINE}}
                 _gossip; printf '%s\\n' "${{COMPREPLY[@]}}\""""
         elif shell == "fish":
             text = f"source {script}; complete -C '{line} '"
@@ -201,6 +202,29 @@ def test_a_shell_completes_commands_members_and_files(shell: str, agent: StartAg
     assert "web-1" in complete("gossip ping") and re.search(r"some\\? keys", complete("gossip keys install"))
 
 
+def test_bash_completes_words_that_it_splits(agent: StartAgent, tmp_path: Path) -> None:
+    a = agent("db@web:1")
+    (tmp_path / "script").write_text(SCRIPTS["bash"])
+    (tmp_path / "old:some keys").write_text("")
+    (tmp_path / "some keys").write_text("")
+    lines = {
+        f"ping --agent {a.address} --pool=1 ": "db@web:1",
+        f"ping --agent={a.address} db@w": "db@web:1",
+        f"ping --agent {a.address} db@web:": "db@web:1",
+        "keys install old:s": "old:some keys",
+        "keys install some\\ k": "some keys",
+    }
+    # Tab completes each line; then Ctrl-A goes to its start, to insert a command that prints the last word.
+    typed = "".join(f"gossip {line}\t\x01last \n" for line in lines)
+    start = f'source ./script; gossip() {{ {" ".join(COMMAND)} "$@"; }}; last() {{ echo "${{!#}}"; }}\n'
+    done = subprocess.run(
+        ["bash", "--norc", "-i"], input=start + typed, capture_output=True, text=True, cwd=tmp_path, timeout=DEADLINE,
+        env=environment(tmp_path, HOME=str(tmp_path), TERM="dumb", GOSSIP_AGENT=str(tmp_path / "none")),
+        start_new_session=True, check=False,
+    )  # fmt: skip
+    assert done.stdout.splitlines() == list(lines.values()), done.stderr
+
+
 def test_a_name_that_means_something_to_a_shell_is_not_completed(
     agent: StartAgent, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -216,6 +240,11 @@ def test_completion_lists_the_members_of_the_agent_and_pool_on_the_line(
     other = agent("b").ready["control"]
     assert words("ping", "--agent", other, "") == words("ping", f"--agent={other}", "--pool", "1", "") == ["b"]
     assert words("ping", "--pool", "2", "") == []
+    # Shells pass the words as they were typed.
+    monkeypatch.setenv("HOME", str(Path(other).parent))
+    for typed in (f"'{other}'", f"~/{Path(other).name}", f'"$HOME"/{Path(other).name}'):
+        assert words("ping", "--agent", typed, "") == ["b"]
+    assert words("ping", "--agent", "'", "") == []
 
 
 # The manual page

@@ -1,7 +1,9 @@
 """Shell completion: small scripts that get their candidates from `gossip __complete`."""
 
 import argparse
+import os
 import re
+import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
@@ -18,16 +20,27 @@ SAFE = re.compile(r"[\w.@%+/-][\w.:@%+/-]*", re.ASCII)
 SCRIPTS = {
     "bash": r"""
 _gossip() {
-    local word about
+    local word about current kept rest=${COMP_LINE:0:COMP_POINT} last=0
+    local -a words=("")
+    # Bash also splits words at :, = and @. Join the parts that no space separates.
+    for word in "${COMP_WORDS[@]:0:COMP_CWORD+1}"; do
+        if [[ $rest == [[:space:]]* ]]; then words[++last]=; fi
+        rest=${rest#"${rest%%[![:space:]]*}"}
+        words[last]+=${rest:0:${#word}}
+        rest=${rest:${#word}}
+    done
+    # A completion replaces only the last part.
+    current=${words[last]}
+    kept=${current%"${2-}"}
     COMPREPLY=()
     while IFS=$'\t' read -r word about; do
         if [ "$word" = :files ]; then
             compopt -o filenames 2>/dev/null
-            while IFS= read -r word; do COMPREPLY+=("$word"); done < <(compgen -f -- "${COMP_WORDS[COMP_CWORD]}")
+            while IFS= read -r word; do COMPREPLY+=("${word#"$kept"}"); done < <(compgen -f -- "$current")
         else
-            COMPREPLY+=("$word")
+            COMPREPLY+=("${word#"$kept"}")
         fi
-    done < <("${COMP_WORDS[0]}" __complete "${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
+    done < <("${words[0]}" __complete "${words[@]:1}" 2>/dev/null)
 }
 complete -F _gossip gossip
 """,
@@ -79,11 +92,11 @@ def candidates(parser: argparse.ArgumentParser, words: Sequence[str]) -> Iterato
     typed: dict[str, str] = {}
     for word in before:
         if option is not None:
-            typed[option.option_strings[0]] = word
+            typed[option.option_strings[0]] = _expanded(word)
             option = None
         elif word.startswith("--") and "=" in word:
             name, _, value = word.partition("=")
-            typed[name] = value
+            typed[name] = _expanded(value)
         elif word.startswith("-"):
             option = next((each for each in parser._actions if word in each.option_strings and each.nargs != 0), None)
         elif word in (commands := subcommands(parser)):
@@ -101,6 +114,14 @@ def subcommands(parser: argparse.ArgumentParser) -> dict[str, tuple[str, argpars
         if isinstance(action, argparse._SubParsersAction):
             return {each.dest: (each.help or "", action.choices[each.dest]) for each in action._choices_actions}
     return {}
+
+
+def _expanded(word: str) -> str:
+    """A word without quotes, and with the values of `~` and variables. Shells pass it as it was typed."""
+    try:
+        return os.path.expandvars(os.path.expanduser(" ".join(shlex.split(word))))
+    except ValueError:
+        return word
 
 
 def _possible(
