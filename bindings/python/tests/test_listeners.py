@@ -16,6 +16,7 @@ from typing import Any
 import gossip
 import pytest
 from gossip import aio
+from loops import Main
 from support import DEADLINE, config, eventually
 from test_inherit import bound
 from test_servers import certificate
@@ -298,3 +299,29 @@ def test_the_error_of_a_handler_that_has_closed_its_connection_is_reported() -> 
             assert isinstance((await told.get())["exception"], LookupError)
 
     asyncio.run(asyncio.wait_for(main(), DEADLINE))
+
+
+@pytest.mark.parametrize("uses_tls", [False, True])
+def test_a_connection_that_is_closed_as_it_opens_sends_its_data(
+    run: Callable[[Main], None], certificate: Path, uses_tls: bool
+) -> None:
+    # More than the kernel buffers.
+    data = bytes(16 << 20)
+    trusting = ssl.create_default_context(cafile=certificate)
+    trusting.check_hostname = False
+
+    async def main() -> None:
+        def greet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            writer.write(data)
+            server.close_clients()
+
+        async with (
+            aio.Gossip(config("a")) as node,
+            await aio.start_server(greet, node.listen(0x0101), ssl=secure(certificate) if uses_tls else None) as server,
+        ):
+            reader, writer = await node.open_connection(node.address, 0x0101, ssl=trusting if uses_tls else None)
+            received = len(await reader.read())
+            writer.close()
+            assert received == len(data)
+
+    run(main)

@@ -71,12 +71,14 @@ class Server:
     def close_clients(self) -> None:
         """Closes every connection, once its buffered data has been sent."""
         for transport in list(self._transports):
-            # After a second `close`, writing to a TLS transport of asyncio raises `AttributeError`.
-            if not transport.is_closing():
-                transport.close()
-        # Includes connections that are being set up, because a client can delay a TLS handshake.
+            _close(transport)
         for connecting in self._connecting:
-            connecting.cancel()
+            if self._ssl:
+                # A client can delay the handshake.
+                connecting.cancel()
+            else:
+                # After a cancellation, uvloop would drop what the protocol has written already.
+                connecting.add_done_callback(lambda done: _close(None if done.cancelled() else done.result()))
 
     async def wait_closed(self) -> None:
         """Waits until the server has stopped accepting, and every handler has ended."""
@@ -115,11 +117,14 @@ class Server:
             # A flood of connections must not starve the handlers.
             await asyncio.sleep(0)
 
-    async def _connect(self, connection: Any) -> None:
+    async def _connect(self, connection: Any) -> asyncio.BaseTransport | None:
         try:
             transport, _ = await self._loop.connect_accepted_socket(
                 self._factory, connection, ssl=self._ssl, ssl_handshake_timeout=self._handshake
             )
+        except asyncio.CancelledError:
+            # The transport is closing the socket, and may still have data to send.
+            pass
         except (OSError, tls.SSLError) as error:
             # Any client can cause this, so it isn't a warning.
             log.debug("connection not established: %s", error)
@@ -131,10 +136,12 @@ class Server:
             )
         else:
             self._transports.add(transport)
+            return transport
+        return None
 
     def _connected(self, connecting: asyncio.Task[Any]) -> None:
         connection = self._connecting.pop(connecting)
-        # Also if it was cancelled before it began.
+        # It was cancelled before it began, so no transport has the socket.
         if connecting.cancelled():
             connection.close()
 
@@ -158,6 +165,13 @@ class Server:
 
     def __repr__(self) -> str:
         return f"<gossip.aio.Server on {self._listener!r}>"
+
+
+def _close(transport: asyncio.BaseTransport | None) -> None:
+    """Closes a connection, once its buffered data has been sent."""
+    # After a second `close`, writing to a TLS transport of asyncio raises `AttributeError`.
+    if transport is not None and not transport.is_closing():
+        transport.close()
 
 
 def _abort(writer: asyncio.StreamWriter) -> None:
