@@ -383,3 +383,23 @@ def test_hooks_that_close_the_node_together_do_not_cancel_each_other(run: Callab
         assert [delegate.told for delegate in delegates] == [["closed", "the end"]] * 2
 
     run(main)
+
+
+def test_the_end_of_a_block_waits_for_a_hook_that_has_replaced_its_pool(run: Callable[[Main], None]) -> None:
+    async def main() -> None:
+        replaced = asyncio.Event()
+
+        async def replace() -> None:
+            await node.pool(1).shutdown()
+            node.register_pool(pool_config())
+            replaced.set()
+            await until(lambda: node.closed)
+            # A slow hook.
+            await asyncio.sleep(0.1)
+
+        async with aio.Gossip(config("a")) as node:
+            node.register_pool(pool_config(), delegate := Closing(replace))
+            await replaced.wait()
+        assert delegate.told == ["closed", "the end"]
+
+    run(main)

@@ -201,7 +201,9 @@ class Gossip(BaseNode, EventSource):
         # In a thread, because it waits for hooks that may be waiting for the loop.
         await threaded(self._sync.shutdown, wait)
         left = HOOKS_END if wait is None else max(0.0, min(HOOKS_END, begun + wait - loop.time()))
-        dispatchers = [pool._dispatcher for pool in self._pools.values() if pool._dispatcher]
+        dispatchers = {pool._dispatcher for pool in self._pools.values() if pool._dispatcher}
+        # Another pool may have taken the id of one that has been shut down.
+        dispatchers.update(ending for ending in self._sync._ending if isinstance(ending, Dispatcher))
         await asyncio.gather(*(dispatcher.ended(left) for dispatcher in dispatchers))
         self._release()
 
