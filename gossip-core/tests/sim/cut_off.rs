@@ -257,3 +257,19 @@ fn a_member_that_crashed_during_a_partition_is_explained_after_it() {
         assert!(world.machine(nodes[0]).explain(world.now(), &name).is_ok());
     });
 }
+
+#[test]
+fn a_node_that_has_declared_all_dead_lists_them_when_its_join_ends() {
+    for_each_seed(20, |world| {
+        let config = PoolConfig { reconnect_interval: Duration::ZERO, ..PoolConfig::lan(1) };
+        let nodes = cluster(world, 5, &config);
+        let cut = world.isolate(nodes[0]);
+        world.run_until(60 * SECOND, |world| world.machine(nodes[0]).stats().members[0..2] == [1, 0]);
+        drop(cut);
+
+        let task = world.join(nodes[0], nodes[1]);
+        world.run_until(SECOND, |world| world.outcome(nodes[0], task).is_some());
+
+        assert_eq!(world.machine(nodes[0]).stats().members[0], 5);
+    });
+}

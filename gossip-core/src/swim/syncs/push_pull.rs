@@ -52,6 +52,11 @@ impl Swim {
         self.syncs.is_running = false;
     }
 
+    /// The state of another node will be merged. An isolated node first has to forget the members that it declared dead.
+    pub(crate) fn state_arrived(&mut self, now: Time) {
+        self.answered(now);
+    }
+
     /// The state of another node was merged, because of a join or not, and changed the table `changes` times.
     pub fn state_merged(&mut self, now: Time, by_join: bool, changes: u64) {
         let is_significant = self.is_significant(changes);

@@ -268,6 +268,7 @@ impl PushPull {
     }
 
     fn begin_merge(&mut self, context: &mut Context, state: RemoteState, join: JoinSeed) {
+        context.swim.state_arrived(context.now());
         let is_large = state.len() > SLICE;
         self.merges.push_back(Merge { state, next: 0, join, changes: 0, pauses: 0 });
         match self.merges.len() {
