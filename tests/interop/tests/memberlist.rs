@@ -41,6 +41,7 @@ with_each_release! {
     a_go_node_that_is_killed_is_dead_until_it_comes_back
     our_crash_is_seen_until_we_come_back
     the_largest_of_everything_arrives
+    a_long_compressed_message_arrives
     nodes_meet_by_ipv6
     a_name_is_given_to_one_only
 }

@@ -15,6 +15,7 @@ const LITERALS: usize = 256;
 /// Bytes that are copied at once: a constant length takes two instructions, and most strings are shorter. The
 /// next string overwrites the rest.
 const CHUNK: usize = 16;
+const LONG_CHUNK: usize = 64;
 
 const SMALLEST_STEP: usize = 1024;
 
@@ -88,6 +89,7 @@ impl Decoding<'_> {
                 NARROWEST => self.fast_loop::<NARROWEST>(),
                 10 => self.fast_loop::<10>(),
                 11 => self.fast_loop::<11>(),
+                _ if self.next as usize == STRINGS_MAX => self.full_loop(),
                 _ => self.fast_loop::<WIDEST>(),
             }
             if self.step(last)? {
@@ -122,6 +124,26 @@ impl Decoding<'_> {
             next += 1;
         }
         (self.codes.at, self.next, self.written) = (at, next, written);
+    }
+
+    /// The same for a full dictionary, to which no code adds a string. Its strings are longer.
+    fn full_loop(&mut self) {
+        let Some(starts) = self.starts.first_chunk::<STRINGS_MAX>() else { return };
+        let out = self.out.as_mut_slice();
+        let (mut codes, mut written) = (self.codes, self.written);
+        while let Some(code) = codes.next(WIDEST)
+            && let Some(&[start, stop]) = starts.get(code..).and_then(|two| two.first_chunk())
+            && let len = len(code, start, stop)
+            && len <= LONG_CHUNK as u32
+            && let (from, to) = (start as usize, written as usize)
+            && let Some(&chunk) = out.get(from..).and_then(|from| from.first_chunk::<LONG_CHUNK>())
+            && let Some(string) = out.get_mut(to..).and_then(|to| to.first_chunk_mut())
+        {
+            *string = chunk;
+            written += len;
+            self.codes = codes;
+        }
+        self.written = written;
     }
 
     /// Decodes any code. True if it ends the message.
