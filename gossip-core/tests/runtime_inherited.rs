@@ -141,6 +141,8 @@ fn a_node_goes_on_while_the_program_makes_its_copies_blocking() {
 
     kept.0.set_nonblocking(false).unwrap();
     gossip.shutdown(PATIENCE).unwrap();
+    // The node has made the socket non-blocking again if a push/pull came in between.
+    kept.0.set_nonblocking(false).unwrap();
     // No thread is left that takes a connection of the next node.
     let _client = TcpStream::connect(gossip.local_addr()).unwrap();
     kept.0.accept().unwrap();

@@ -353,6 +353,10 @@ impl Stage {
         let pool = another.register_pool(quick(1), None).unwrap();
         another.start().unwrap();
         let _ = pool.join(&[self.own.local_addr().to_string()], PATIENCE);
+        // A namesake that leaves at once causes no conflict. The callback may end the pool.
+        let is_seen =
+            || name != "b" || self.own_pool.stats().map_or(true, |stats| stats.machine.swim.conflicts > 0);
+        eventually("the conflict is seen", is_seen);
         another.leave(PATIENCE).unwrap();
         another.shutdown(PATIENCE).unwrap();
     }
