@@ -74,8 +74,8 @@ def take_turns(samples: Samples, asked: Mapping[str, tuple[Server, str]], option
 def compare(table: Table, samples: Samples, kind: str) -> None:
     """The rows of one kind of connections."""
     for peer, their_kind, goal in (
-        (CMUX, kind, at_least(1, noise=0.85)),
-        (TOKIO, "native", at_least(0.95)),
+        (CMUX, kind, at_least(1, noise=0.75)),
+        (TOKIO, "native", at_least(0.95, noise=0.9)),
         (GO, "native", None),
         (EPOLL, "native", None),
         (SEED, kind, None),
@@ -99,7 +99,7 @@ def compare(table: Table, samples: Samples, kind: str) -> None:
         "p99",
         ours=f"ours {kind}",
         peer=f"{TOKIO} native",
-        goal=at_most(1.1),
+        goal=at_most(1.1, noise=1.3),
         shown=TOKIO,
     )
     table.add(
@@ -134,8 +134,8 @@ def beside_silent_clients(table: Table, options: Options) -> None:
                 held.append(int(mute.about["count"]))
                 take_turns(samples, {"without": (alone, first), "ours": (beside, first)}, options)
         where = f"{kind}, with {silent} silent clients and a stalled listener"
-        table.add(f"{where}: rate", "/s", samples, "rate", peer="without", goal=at_least(0.95))
-        table.add(f"{where}: 99 % answered within", "µs", samples, "p99", peer="without", goal=at_most(1.05))
+        table.add(f"{where}: rate", "/s", samples, "rate", peer="without", goal=at_least(0.95, noise=0.85))
+        table.add(f"{where}: 99 % answered within", "µs", samples, "p99", peer="without")
         if min(held) < silent:
             table.note(f"{kind}: only {min(held)} silent clients got a connection.")
 

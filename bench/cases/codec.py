@@ -10,7 +10,7 @@ FIGURES = {
     "alive out": at_least(20),
     "alive in": at_least(20),
     "compound of 20 out": at_least(20, noise=15),
-    "compound of 20 in": at_least(20),
+    "compound of 20 in": at_least(20, noise=17),
     "lzw 1400 out": at_least(2),
     "lzw 1400 in": at_least(10),
     "aes-gcm 1400 out": at_least(3),

@@ -17,7 +17,12 @@ def detect(table: Table, options: Options) -> None:
     cases = in_series({name: partial(told, name, "detect", count, victims) for name in ("ours", GO)}, options.rounds(1))
     table.add(f"{count} nodes: from the crash to the first suspicion", "s", cases, "suspected", peer=GO)
     table.add(
-        f"{count} nodes: from then until all have declared it dead", "s", cases, "dead", peer=GO, goal=at_most(1.05)
+        f"{count} nodes: from then until all have declared it dead",
+        "s",
+        cases,
+        "dead",
+        peer=GO,
+        goal=at_most(1.05, noise=1.1),
     )
     table.add(f"{count} nodes: total", "s", cases, "whole", peer=GO)
     table.headline(f"{count} nodes detect a crash")

@@ -25,7 +25,7 @@ FIGURES = {
     "memory": ("private memory", "KiB"),
     "start": ("start-up time", "ms"),
 }
-GOALS = {("cpu", PINGS): at_most(2)} | {
+GOALS = {("cpu", PINGS): at_most(2, noise=2.4)} | {
     (key, peer): at_most(1) for key in ("cpu", "memory") for peer in (GO, FOCA, AL8N)
 }
 

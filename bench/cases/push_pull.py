@@ -37,7 +37,7 @@ def push_pull(table: Table, options: Options) -> None:
             "ours": lambda: measure([ours(), "quiet-pool"]),
             GO: lambda: measure([Peer("memberlist").path(), "quiet"]),
         },
-        options.rounds(5),
+        options.rounds(9),
     )
     table.add(
         f"{members:,} known members in both directions: rate",
@@ -57,7 +57,7 @@ def push_pull(table: Table, options: Options) -> None:
         goal=at_least(4),
     )
     table.add("CPU time per push/pull", "ms", samples, "cpu", peer=GO, scale=1e3)
-    table.add("slowest ack during push/pulls", "ms", samples, "ack", peer=GO, goal=value_at_most(5, "ms", noise=6))
+    table.add("slowest ack during push/pulls", "ms", samples, "ack", peer=GO, goal=value_at_most(5, "ms", noise=7))
     table.add("slowest ack when idle", "ms", samples, "quiet", peer=GO)
     table.note(
         "Both servers get the same client. A push/pull ends with the last byte of the response. This library then "

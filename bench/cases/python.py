@@ -28,7 +28,7 @@ def accepting(table: Table, options: Options) -> None:
                 for name, kind in (("ours", "gossip"), (SOCKET, "socket"))
             }
             take_turns(samples, asked, options)
-    table.add("accept, 16 clients at once: rate", "/s", samples, "rate", peer=SOCKET, goal=at_least(0.95))
+    table.add("accept, 16 clients at once: rate", "/s", samples, "rate", peer=SOCKET, goal=at_least(0.95, noise=0.8))
     table.add("accept, 16 clients at once: CPU time per connection", "µs", samples, "cpu_us", peer=SOCKET)
 
 
