@@ -224,6 +224,29 @@ fn lost_broadcasts_are_reported_after_a_long_isolation() {
 }
 
 #[test]
+fn lost_broadcasts_of_an_isolated_sender_are_reported_after_an_earlier_report_too() {
+    for_each_seed(2, |world| {
+        let nodes = pool(world, 3, 0.0, &PoolConfig::lan(1));
+        let (sender, receiver) = (nodes[0], nodes[2]);
+        world.broadcast(sender, b"first").unwrap();
+        world.run_for(SECOND);
+        for (cut_off, message) in [(receiver, None), (sender, Some(b"lost"))] {
+            let guard = world.isolate(cut_off);
+            message.into_iter().for_each(|message| world.broadcast(sender, message).unwrap());
+            world.run_for(90 * SECOND);
+            drop(guard);
+            world.run_until(2 * MINUTE, |world| world.agreed());
+        }
+        let earlier = world.app(receiver).broadcasts_lost.len();
+
+        world.broadcast(sender, b"next").unwrap();
+
+        world.run_until(2 * MINUTE, |world| world.app(receiver).broadcasts_lost.len() > earlier);
+        assert!(earlier > 0 && !world.app(receiver).got(b"lost"));
+    });
+}
+
+#[test]
 fn lost_broadcasts_are_reported_although_members_were_declared_dead_late() {
     for_each_seed(2, |world| {
         let nodes = pool(world, 4, 0.0, &PoolConfig::wan(1));

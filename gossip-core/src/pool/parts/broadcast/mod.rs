@@ -148,7 +148,7 @@ impl Broadcast {
     /// This node has left, and joins again as a newcomer.
     pub(crate) fn on_rejoin(&mut self, now: Time) {
         (self.is_newcomer, self.member_since, self.isolated_since) = (true, now, None);
-        self.seen.forget_gaps();
+        self.seen.forget_gaps(Time::FAR);
     }
 
     /// This node had no input for so long. Probes leave no long gaps, so the process was suspended.
@@ -191,7 +191,8 @@ impl Broadcast {
     /// This node has received nothing for so long. It may have missed messages that others no longer store.
     fn miss(&mut self, context: &mut Context, silence: Duration) {
         if silence > stored_for(context) {
-            self.seen.forget_gaps();
+            // A gap that shows later may have messages that were both sent and dropped after this report.
+            self.seen.forget_gaps(context.now() + stored_for(context));
             // Members return one by one, and the report for the first covers the same silence.
             if context.now() >= self.next_lost_report {
                 self.lose(context);

@@ -25,6 +25,8 @@ pub(crate) struct SeenMessages {
     full_until: Time,
     /// No gap is older.
     oldest_gap: Option<Time>,
+    /// See [`forget_gaps`](Self::forget_gaps).
+    excused_until: Time,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,12 +41,17 @@ pub(crate) enum Sighting {
 
 impl SeenMessages {
     pub(crate) fn new(origins_max: usize) -> Self {
-        Self { windows: BTreeMap::new(), origins_max, full_until: Time::ZERO, oldest_gap: None }
+        let (full_until, excused_until) = (Time::ZERO, Time::ZERO);
+        Self { windows: BTreeMap::new(), origins_max, full_until, oldest_gap: None, excused_until }
     }
 
     /// Notes a message. Origins that were silent for `memory` may be forgotten.
     pub(crate) fn insert(&mut self, now: Time, memory: Duration, id: Id, is_named: bool) -> Sighting {
+        let is_excused = now <= self.excused_until;
         let Some(window) = self.window(now, memory, id.instance) else { return Sighting::TooManyOrigins };
+        if window.last == 0 && !is_excused {
+            window.last = window.unclear;
+        }
         let follows_gap = window.last > 0 && id.sequence > window.last.saturating_add(1);
         let Some(lost) = window.insert(id.sequence) else { return Sighting::Repeated };
         if is_named {
@@ -82,13 +89,13 @@ impl SeenMessages {
         entry.ids().filter(move |id| window.is_none_or(|window| !window.contains(id.sequence)))
     }
 
-    /// Forgets all gaps, because a loss has already been reported, or this node was not a member.
-    pub(crate) fn forget_gaps(&mut self) {
+    /// Forgets all gaps, because a loss has already been reported, or this node was not a member. That includes the
+    /// gap before each origin's next message, if it arrives by `until`.
+    pub(crate) fn forget_gaps(&mut self, until: Time) {
         for window in self.windows.values_mut() {
-            // The next message shows how many there were.
-            (window.last, window.gap) = (0, None);
+            (window.unclear, window.last, window.gap) = (window.unclear.max(window.last), 0, None);
         }
-        self.oldest_gap = None;
+        (self.oldest_gap, self.excused_until) = (None, until);
     }
 
     /// Whether any message of this origin was seen.
