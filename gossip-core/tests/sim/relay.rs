@@ -422,6 +422,29 @@ fn a_newcomer_gets_nothing_from_before_its_time_and_all_from_then_on() {
 }
 
 #[test]
+fn a_newcomer_gets_a_repair_although_its_request_was_read_late() {
+    for_each_seed(4, |world| {
+        let nodes = cluster(world, 2, &PoolConfig::lan(1));
+        let guard = world.isolate(nodes[1]);
+        world.broadcast(nodes[0], b"after").unwrap();
+        world.run_for(SECOND / 100);
+        drop(guard);
+        // In small steps, because the request follows the digest within 50 ms.
+        let has_heard = (0..3000).any(|_| {
+            world.run_for(SECOND / 1000);
+            stats(world, nodes[1]).relay_wanted > 0 || world.app(nodes[1]).got(b"after")
+        });
+        assert!(has_heard);
+
+        world.pause(nodes[0]);
+        world.run_for(2 * SECOND);
+        world.resume(nodes[0]);
+
+        world.run_until(MINUTE, |world| world.app(nodes[1]).got(b"after"));
+    });
+}
+
+#[test]
 fn after_a_join_of_its_own_address_a_newcomer_gets_nothing_from_before_its_time_either() {
     for_each_seed(2, |world| {
         let nodes = pool(world, 2, 0.0, &PoolConfig::lan(1));

@@ -12,7 +12,8 @@
 //!
 //! An entry without bits lists no message. With instance 0, in a request, its first sequence number is the time in
 //! microseconds for which the sender has been a member; the response omits earlier messages. With another instance, in
-//! the response, the first sequence number is the first that the receiver may have.
+//! the response, the first sequence number is the first that the receiver may have. With instance 0, in the response,
+//! it is the age of the youngest omitted message: a receiver that has been a member for longer asks again.
 
 use std::time::Duration;
 

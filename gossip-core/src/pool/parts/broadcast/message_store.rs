@@ -90,6 +90,11 @@ impl MessageStore {
         self.messages.get(&id).map(|message| &message.body)
     }
 
+    /// How long ago a message came.
+    pub(crate) fn age(&self, now: Time, id: Id) -> Option<Duration> {
+        self.messages.get(&id).map(|message| now.since(message.came))
+    }
+
     /// The latest of these messages that came more than `age` ago, by instance. `ids` ascend.
     pub(crate) fn before(
         &self,
@@ -97,7 +102,7 @@ impl MessageStore {
         age: Duration,
         ids: impl Iterator<Item = Id>,
     ) -> BTreeMap<u64, u64> {
-        let is_before = |id: &Id| self.messages.get(id).is_some_and(|message| now.since(message.came) > age);
+        let is_before = |id: &Id| self.age(now, *id).is_some_and(|own| own > age);
         ids.filter(is_before).map(|id| (id.instance, id.sequence)).collect()
     }
 

@@ -163,8 +163,13 @@ impl Broadcast {
         }
         let now = context.now();
         if now.since(self.member_since) <= MEMORY {
+            // A member that reads a request late takes the join for later than it was. Then this node asks again.
+            let is_right =
+                DigestEntry::membership(entries).is_none_or(|age| age >= now.since(self.member_since));
             for last in entries.iter().filter_map(DigestEntry::last_before) {
-                self.seen.insert_up_to(now, MEMORY, last);
+                if is_right {
+                    self.seen.insert_up_to(now, MEMORY, last);
+                }
                 self.missing.remove_up_to(last);
             }
         }
@@ -206,7 +211,10 @@ impl Broadcast {
         let before = self.store.before(context.now(), age, ids());
         if !before.is_empty() {
             let last = before.iter().map(|(&instance, &sequence)| Id { instance, sequence });
-            let digest = Envelope::Digest(last.map(DigestEntry::before).collect());
+            let youngest = last.clone().filter_map(|id| self.store.age(context.now(), id)).min();
+            let entries =
+                youngest.map(DigestEntry::member_for).into_iter().chain(last.map(DigestEntry::before));
+            let digest = Envelope::Digest(entries.collect());
             self.push(context, from, crc, RelayPacket::of(&digest));
         }
         let mut fits = within(ANSWER_MAX);
