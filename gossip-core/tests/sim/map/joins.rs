@@ -547,3 +547,30 @@ fn a_join_gets_the_map_that_a_leaving_member_has_handed_to_another_newcomer() {
         finish_joins(world, vec![(node, join)], |world, node| assert_eq!(map(world, node).len(), 10));
     });
 }
+
+#[test]
+fn a_member_that_crashes_while_the_cluster_starts_does_not_slow_down_later_joins() {
+    for_each_seed(2, |world| {
+        let nodes = world.spawn(8, &config());
+        let (seed, crashed) = (nodes[0], nodes[1]);
+        world.join(crashed, seed);
+        while world.state(seed, crashed).is_none() {
+            assert!(!world.run_some(world.now() + SECOND, 1));
+        }
+        let _streams = world.rule(move |packet: &Packet<'_>| match packet.carrier {
+            Carrier::Stream if packet.to == crashed => Verdict::Drop,
+            _ => Verdict::Pass,
+        });
+        nodes[2..].iter().for_each(|&node| _ = world.join(node, seed));
+        world.run_until(SECOND, |world| nodes[2..].iter().all(|&node| world.state(node, crashed).is_some()));
+        world.crash(crashed);
+        world.run_until(SECOND * 30, |world| nodes[2..].iter().all(|&node| map(world, node).is_complete()));
+
+        let node = world.spawn(1, &config())[0];
+        let join = world.join(node, seed);
+
+        finish_joins(world, vec![(node, join)], |world, node| {
+            assert!(world.machine(node).stats().map_comparisons <= 3);
+        });
+    });
+}

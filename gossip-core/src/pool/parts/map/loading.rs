@@ -37,6 +37,8 @@ pub(super) struct Loading {
     is_complete: bool,
     /// The last attempt ended without the map, and no member has supplied it since. Others must not rely on this node.
     has_failed: bool,
+    /// The nodes that this attempt lacked, if nothing else went wrong. While all of them are dead, no member has more.
+    missed: BTreeSet<NodeName>,
     has_met_a_member: bool,
     /// A join is under way, and has reached no seed yet. Until this time the node expects to learn of more members.
     joining_until: Option<Time>,
@@ -57,10 +59,12 @@ struct LoadAttempt {
     compared: BTreeSet<NodeName>,
     /// Members that this node had before the join. They have the whole map, but not that of the seed's cluster.
     brought: BTreeSet<NodeName>,
+    /// The seeds that this attempt is done with.
+    seeds: BTreeSet<NodeName>,
     /// A member had the whole map.
     has_source: bool,
-    /// A member has failed or doesn't respond. It may have been the one with the map.
-    has_gap: bool,
+    /// Members that have failed or don't respond. One of them may have been the one with the map.
+    gaps: BTreeSet<NodeName>,
     has_overflowed: bool,
     /// Nodes with a map that the seeds have listed, and that weren't members here.
     expected: BTreeMap<NodeName, ListedNode>,
@@ -118,8 +122,16 @@ impl Loading {
         let awaits_leaver = |attempt: &LoadAttempt| {
             attempt.leavers(context).any(|record| !attempt.compared.contains(&record.node.name))
         };
+        let is_dead = |name: &NodeName| {
+            context
+                .swim
+                .roster()
+                .last_known(name.as_bytes())
+                .is_some_and(|record| record.state == State::Dead)
+        };
+        let is_rest_lost = || !self.missed.is_empty() && self.missed.iter().all(is_dead);
         match self.joining_until {
-            _ if self.is_complete && !self.has_failed => Holding::Whole,
+            _ if self.is_complete && (!self.has_failed || is_rest_lost()) => Holding::Whole,
             Some(until) if context.now() < until => Holding::Joining,
             _ if self.attempt.as_ref().is_some_and(awaits_leaver) => Holding::Joining,
             _ => Holding::Loading,
@@ -171,8 +183,8 @@ impl Loading {
         }
     }
 
-    pub(super) fn on_failure(&mut self) {
-        self.attempt.iter_mut().for_each(|attempt| attempt.has_gap = true);
+    pub(super) fn on_failure(&mut self, name: &NodeName) {
+        self.attempt.iter_mut().for_each(|attempt| _ = attempt.gaps.insert(name.clone()));
     }
 
     /// The join `task` has merged the state of a seed.
@@ -267,13 +279,14 @@ impl Loading {
             self.attempt = Some(LoadAttempt { due: context.now() + PAUSE, ..attempt });
             return seed.map_or(LoadStep::Wait, LoadStep::PushPull);
         }
-        self.seeds.clear();
+        attempt.seeds.append(&mut self.seeds);
+        self.missed = attempt.missed(context);
         self.is_complete = true;
         let result = if attempt.has_overflowed {
             Err(ExchangeError::Incompatible(
                 "the shared map is larger than this node's map_size allows".to_owned(),
             ))
-        } else if lacks_source || attempt.has_gap && !attempt.has_source {
+        } else if lacks_source || !attempt.gaps.is_empty() && !attempt.has_source {
             Err(ExchangeError::Timeout)
         } else {
             Ok(())
@@ -327,10 +340,10 @@ impl Loading {
         if is_done {
             attempt.compared.insert(peer.clone());
             attempt.has_source |= result == Compared::Whole;
-            attempt.has_gap |= result == Compared::Failed && takes_part;
+            attempt.gaps.extend((result == Compared::Failed && takes_part).then(|| peer.clone()));
             attempt.has_overflowed |= result == Compared::Overflowed;
             if !is_part || attempt.has_source {
-                self.seeds.remove(peer);
+                attempt.seeds.extend(self.seeds.take(peer));
             }
         }
         // When a cluster starts, one node hurries through all members. If all did, the work would be quadratic.
@@ -347,6 +360,18 @@ impl LoadAttempt {
     fn leavers<'a>(&self, context: &'a Context) -> impl Iterator<Item = &'a Record> {
         let has_just_left = |record: &&Record| record.state == State::Left && record.since >= self.begun;
         context.swim.roster().iter().filter(has_just_left).filter(|record| record.has_map())
+    }
+
+    /// The nodes that haven't responded. None are named if their death wouldn't settle the matter: a seed has probably
+    /// had the map, and a node that was gone here before the attempt may be alive.
+    fn missed(&self, context: &Context) -> BTreeSet<NodeName> {
+        let expected = self.expected.iter().filter(|(_, listed)| listed.is_expected(context));
+        let missed: BTreeSet<_> = expected.map(|(name, _)| name).chain(&self.gaps).cloned().collect();
+        let was_gone =
+            |listed: &ListedNode| listed.gone_since(context).is_some_and(|since| since <= self.begun);
+        let is_open =
+            self.has_overflowed || !missed.is_disjoint(&self.seeds) || self.expected.values().any(was_gone);
+        if is_open { BTreeSet::new() } else { missed }
     }
 
     /// The next member to compare with, unless the map is complete.

@@ -251,7 +251,7 @@ impl SharedMap {
         self.must_advance = true;
         if member.state == State::Dead {
             if context.swim.roster().get(name.as_bytes()).is_none_or(Record::has_map) {
-                self.loading.on_failure();
+                self.loading.on_failure(name);
             }
         } else if member.state.is_live() && name != context.swim.name() {
             self.loading.on_member(context);
