@@ -337,6 +337,40 @@ def test_a_coroutine_that_pauses_its_node_can_return_or_fail() -> None:
             sim.advance(1)
 
 
+@pytest.mark.parametrize("stop", [Node.crash, Node.restart, Node.pause])
+def test_a_coroutine_that_ends_just_before_its_node_stops_keeps_its_outcome(stop: Callable[[Node], None]) -> None:
+    async def divide(divisor: int) -> float:
+        return 1 / divisor
+
+    async def halt(node: Node) -> None:
+        stop(node)
+
+    with Simulation(4) as sim:
+        a, b = sim.spawn(2)
+        task = a.run(divide(1))
+        a.run(halt(a))
+        assert sim.wait(task) == 1
+        b.run(divide(0))
+        b.run(halt(b))
+        with pytest.raises(ZeroDivisionError):
+            sim.advance(1)
+
+
+def test_a_coroutine_that_pauses_its_node_can_await_one_that_has_just_ended() -> None:
+    async def main(node: Node) -> int:
+        other = node.run(asyncio.to_thread(int, "7"))
+        await asyncio.sleep(0)
+        node.pause()
+        return await other
+
+    with Simulation(4) as sim:
+        node = sim.spawn_one()
+        task = node.run(main(node))
+        sim.advance(1)
+        node.resume()
+        assert sim.wait(task) == 7
+
+
 def test_the_end_of_the_block_ends_the_tasks_that_main_has_started() -> None:
     ended: list[str] = []
     tasks: list[asyncio.Task[None]] = []

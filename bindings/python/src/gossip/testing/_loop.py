@@ -74,6 +74,8 @@ class Loop(asyncio.AbstractEventLoop):
         Its tasks are cancelled, and their errors ignored. Otherwise the garbage collector would run their `finally`
         blocks at some later time, when these could affect the node's next process.
         """
+        if self._is_running:
+            self._report_ends()
         self._is_closed, self.is_paused = True, False
         self._held.clear()
         self.cancel(self._tasks)
@@ -136,11 +138,19 @@ class Loop(asyncio.AbstractEventLoop):
                         handle._run()
                     # This may be the last reference to a failed task, which reports its exception when it is freed.
                     del handle
+                self._report_ends()
         finally:
             self._is_running = False
             if self._ready:
                 self.execute_later(0, "a task", self.run)
         self._raise_failure()
+
+    def _report_ends(self) -> None:
+        """Runs the ready callbacks of `outside`, which a pause or a crash must not hold back."""
+        for handle in list(self._ready):
+            if self._failure is None and handle._context is self.outside:  # type: ignore[attr-defined]
+                self._ready.remove(handle)
+                handle._run()
 
     def _raise_failure(self) -> None:
         if self._failure is not None:
@@ -154,10 +164,6 @@ class Loop(asyncio.AbstractEventLoop):
         self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
     ) -> asyncio.Handle:
         handle = asyncio.Handle(callback, args, self, context)
-        if context is self.outside and self.is_paused and self._is_running:
-            # The task has paused its own node, and then ended.
-            handle._run()
-            return handle
         if not (self._ready or self._is_running or self._is_cancelling or self._is_closed):
             self.execute_later(0, "a task", self.run)
         self._ready.append(handle)
