@@ -46,7 +46,7 @@ class Agent:
                 # A look-up would raise `UnicodeError` here, which is not an `OSError`.
                 self._address[0].encode("idna")
                 # Refuses spaces and control characters, and does not connect.
-                self._connection(TIMEOUT)
+                http.client.HTTPConnection(*self._address)
             except (UnicodeError, http.client.InvalidURL):
                 raise Failure(f"agent: {where} is not a valid host name", USAGE) from None
             except ValueError as error:
