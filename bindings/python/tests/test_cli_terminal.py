@@ -213,6 +213,9 @@ def test_bash_completes_words_that_it_splits(agent: StartAgent, tmp_path: Path) 
         f"ping --agent {a.address} db@web:": "db@web:1",
         "keys install old:s": "old:some keys",
         "keys install some\\ k": "some keys",
+        'keys install ./"some k': "./some keys",
+        # A path that cannot be completed stays as it is.
+        "keys install o\\ld:s": "old:s",
     }
     # Tab completes each line; then Ctrl-A goes to its start, to insert a command that prints the last word.
     typed = "".join(f"gossip {line}\t\x01last \n" for line in lines)

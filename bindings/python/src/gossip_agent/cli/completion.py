@@ -29,14 +29,17 @@ _gossip() {
         words[last]+=${rest:0:${#word}}
         rest=${rest:${#word}}
     done
-    # A completion replaces only the last part.
+    # A completion replaces only the last part, which may also begin after an open quote.
     current=${words[last]}
     kept=${current%"${2-}"}
+    kept=${kept%[\"\']}
     COMPREPLY=()
     while IFS=$'\t' read -r word about; do
         if [ "$word" = :files ]; then
             compopt -o filenames 2>/dev/null
-            while IFS= read -r word; do COMPREPLY+=("${word#"$kept"}"); done < <(compgen -f -- "$current")
+            while IFS= read -r word; do
+                if [[ $word == "$kept"* ]]; then COMPREPLY+=("${word#"$kept"}"); fi
+            done < <(compgen -f -- "$current")
         else
             COMPREPLY+=("${word#"$kept"}")
         fi
