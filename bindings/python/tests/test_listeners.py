@@ -325,3 +325,27 @@ def test_a_connection_that_is_closed_as_it_opens_sends_its_data(
             assert received == len(data)
 
     run(main)
+
+
+@pytest.mark.parametrize("is_coroutine", [False, True])
+def test_a_handler_that_fails_a_test_has_its_connection_closed(run: Callable[[Main], None], is_coroutine: bool) -> None:
+    def fail(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        # Its exception is outside the class `Exception`.
+        pytest.fail("in the handler")
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        fail(reader, writer)
+
+    async def main() -> None:
+        told: asyncio.Queue[dict[str, Any]] = asyncio.Queue()
+        asyncio.get_running_loop().set_exception_handler(lambda loop, context: told.put_nowait(context))
+        async with (
+            aio.Gossip(config("a")) as node,
+            await aio.start_server(serve if is_coroutine else fail, node.listen(0x0101)),
+        ):
+            reader, writer = await node.open_connection(node.address, 0x0101)
+            assert await reader.read() == b""
+            writer.close()
+            assert isinstance((await told.get())["exception"], pytest.fail.Exception)
+
+    run(main)

@@ -157,7 +157,10 @@ class Server:
         except asyncio.CancelledError:
             _abort(writer)
             raise
-        except Exception as error:
+        except (GeneratorExit, KeyboardInterrupt, SystemExit):
+            raise
+        # Not only `Exception`: after `pytest.fail`, for example, the client would wait for ever.
+        except BaseException as error:
             _abort(writer)
             self._loop.call_exception_handler(
                 {"message": "connection handler raised an exception", "exception": error, "transport": writer.transport}
@@ -215,7 +218,7 @@ async def start_server(
     def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
             serving = client_connected_cb(reader, writer)
-        except Exception:
+        except BaseException:
             _abort(writer)
             raise
         if serving is not None:
