@@ -349,3 +349,21 @@ def test_a_handler_that_fails_a_test_has_its_connection_closed(run: Callable[[Ma
             assert isinstance((await told.get())["exception"], pytest.fail.Exception)
 
     run(main)
+
+
+def test_a_dial_to_a_link_local_address_keeps_its_interface(
+    run: Callable[[Main], None], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    tried: list[Any] = []
+
+    def refuse(connection: socket.socket, address: Any) -> None:
+        tried.append(address)
+        raise ConnectionRefusedError
+
+    async def main() -> None:
+        monkeypatch.setattr(socket.socket, "connect", refuse)
+        with pytest.raises(ConnectionRefusedError):
+            await aio.dial(("fe80::1%1", 9))
+
+    run(main)
+    assert tried == [("fe80::1", 9, 0, 1)]

@@ -5,7 +5,7 @@ import socket
 import ssl as tls
 
 from .._address import Target, check_id, split
-from .._types import Member
+from .._types import Member, host_port
 from ._address import addresses
 
 __all__ = ["dial", "open_connection"]
@@ -19,12 +19,14 @@ async def dial(target: Target, id: int | None = None) -> socket.socket:
     """
     opening = b"" if id is None else check_id(id).to_bytes(2, "big")
     loop = asyncio.get_running_loop()
+    is_asyncio = isinstance(loop, asyncio.BaseEventLoop)
     failed: OSError | None = None
     for family, address in await addresses(target, socket.SOCK_STREAM):
         connection = socket.socket(family, socket.SOCK_STREAM)
         try:
             connection.setblocking(False)
-            await loop.sock_connect(connection, address)
+            # uvloop ignores the interface of a link-local address, unless it is part of the host.
+            await loop.sock_connect(connection, address if is_asyncio else host_port(address))
             # Sends the id immediately.
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             await loop.sock_sendall(connection, opening)
