@@ -226,6 +226,23 @@ fn a_node_that_pings_itself_still_notices_that_it_is_cut_off() {
     });
 }
 
+/// Programs repeat their join, with a list of seeds that is the same on all hosts.
+#[test]
+fn a_node_that_joins_itself_still_notices_that_it_is_cut_off() {
+    for_each_seed(10, |world| {
+        let nodes = cluster(world, 4, &PoolConfig::lan(1));
+
+        let _cut = world.isolate(nodes[0]);
+        for _ in 0..12 {
+            world.join(nodes[0], nodes[0]);
+            world.run_for(2 * SECOND);
+        }
+
+        assert_undisturbed(world, &nodes[..1], &nodes[1..]);
+        assert!(looks_isolated(world, nodes[0]));
+    });
+}
+
 /// However many there are, and however slowly it probes meanwhile.
 #[test]
 fn a_node_that_stays_isolated_declares_all_others_dead_at_once() {

@@ -54,14 +54,13 @@ impl Swim {
 
     /// The state of another node will be merged. An isolated node first has to forget the members that it declared dead.
     pub(crate) fn state_arrived(&mut self, now: Time) {
+        self.alarms.on_answer();
         self.answered(now);
     }
 
     /// The state of another node was merged, because of a join or not, and changed the table `changes` times.
     pub fn state_merged(&mut self, now: Time, by_join: bool, changes: u64) {
         let is_significant = self.is_significant(changes);
-        self.alarms.on_answer();
-        self.answered(now);
         match &mut self.syncs.catch_up {
             Some(catch_up) if is_significant => catch_up.idle = 0,
             None if is_significant && (by_join || now < self.syncs.joins_until) => self.begin_catch_up(now),

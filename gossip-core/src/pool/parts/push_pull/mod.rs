@@ -268,7 +268,9 @@ impl PushPull {
     }
 
     fn begin_merge(&mut self, context: &mut Context, state: RemoteState, join: JoinSeed) {
-        context.swim.state_arrived(context.now());
+        if !is_own_state(context, &state) {
+            context.swim.state_arrived(context.now());
+        }
         let is_large = state.len() > SLICE;
         self.merges.push_back(Merge { state, next: 0, join, changes: 0, pauses: 0 });
         match self.merges.len() {
@@ -355,6 +357,14 @@ pub(crate) fn own_state(context: &Context, join: bool, user_state: Bytes, relay:
     });
     own.into_iter().for_each(|own| known.swap(0, own));
     OwnState { known, user_state, relay }
+}
+
+/// Whether this node has sent the state to itself, as one of its seeds. That doesn't show that others are reachable.
+fn is_own_state(context: &Context, state: &RemoteState) -> bool {
+    let swim = &context.swim;
+    state
+        .sender()
+        .is_some_and(|sender| sender.start == swim.start() && *sender.name == *swim.name().as_bytes())
 }
 
 /// What the application is to be asked before the merge, if anything.
