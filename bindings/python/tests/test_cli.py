@@ -172,6 +172,17 @@ def test_options_may_come_between_the_addresses_to_join(capsys: pytest.CaptureFi
     assert "unrecognized arguments: --jsn" in capsys.readouterr().err
 
 
+@pytest.mark.parametrize("words", [["broadcast"], ["keys", "install", "-"]])
+def test_an_unreadable_standard_input_is_named(words: list[str], tmp_path: Path) -> None:
+    # `nohup` replaces a terminal with such an input.
+    with open(os.devnull, "w") as unreadable:
+        done = subprocess.run(
+            [*COMMAND, *words, "--agent", str(tmp_path / "none")], stdin=unreadable, capture_output=True, text=True,
+            timeout=DEADLINE, env=environment(tmp_path), check=False,
+        )  # fmt: skip
+    assert (done.returncode, done.stderr) == (1, "gossip: standard input cannot be read: bad file descriptor\n")
+
+
 def test_the_example_of_a_configuration_is_right(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["agent", "--check", "--config", str(EXAMPLE)]) == 0
     assert capsys.readouterr().out == "the configuration is valid: node (host name), pools 1, 2\n"

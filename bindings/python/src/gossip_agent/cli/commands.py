@@ -224,7 +224,7 @@ def _key(file: str, agent: Agent) -> str:
     if not agent.is_here:
         raise Failure(f"the key would be sent to {agent.where} unencrypted; run this on that machine", USAGE)
     if file == "-":
-        found = keys_in(decode(sys.stdin.buffer.read(65536), "replace"), "standard input")
+        found = keys_in(decode(_input(65536), "replace"), "standard input")
     else:
         found = read_keys(file)
     if len(found) != 1:
@@ -244,12 +244,19 @@ def _agent(arguments: argparse.Namespace) -> Agent:
 
 def _message(arguments: argparse.Namespace) -> bytes:
     if arguments.message is None or arguments.message == "-":
-        data = sys.stdin.buffer.read(MESSAGE_LIMIT + 1)
+        data = _input(MESSAGE_LIMIT + 1)
     else:
         data = arguments.message.encode("utf-8", "surrogateescape")
     if len(data) > MESSAGE_LIMIT:
         raise Failure(f"the message is longer than {MESSAGE_LIMIT} bytes; send a link to the data instead")
     return data
+
+
+def _input(limit: int) -> bytes:
+    try:
+        return sys.stdin.buffer.read(limit)
+    except OSError as error:
+        raise Failure(f"standard input cannot be read: {(error.strerror or str(error)).lower()}") from None
 
 
 def _done(arguments: argparse.Namespace, answer: dict[str, Any], text: str) -> int:
