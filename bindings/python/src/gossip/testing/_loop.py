@@ -52,11 +52,14 @@ class Loop(asyncio.AbstractEventLoop):
         if self.is_paused:
             self._held.append(partial(self.execute, what, call))
         elif not self._is_closed:
-            try:
-                call()
-            except BaseException as error:
-                error.add_note(f"raised in {what} of {self.name}; {self._clock.where()}")
-                raise
+            self._call(what, call)
+
+    def _call(self, what: str, call: Callable[[], object]) -> None:
+        try:
+            call()
+        except BaseException as error:
+            error.add_note(f"raised in {what} of {self.name}; {self._clock.where()}")
+            raise
 
     def execute_later(self, delay: Seconds, what: str, call: Callable[[], object]) -> None:
         """Schedules `execute`."""
@@ -138,7 +141,8 @@ class Loop(asyncio.AbstractEventLoop):
                         handle._run()
                     # This may be the last reference to a failed task, which reports its exception when it is freed.
                     del handle
-                self._report_ends()
+                if self.is_paused:
+                    self._report_ends()
         finally:
             self._is_running = False
             if self._ready:
@@ -148,9 +152,14 @@ class Loop(asyncio.AbstractEventLoop):
     def _report_ends(self) -> None:
         """Runs the ready callbacks of `outside`, which a pause or a crash must not hold back."""
         for handle in list(self._ready):
-            if self._failure is None and handle._context is self.outside:  # type: ignore[attr-defined]
+            if handle._context is self.outside:  # type: ignore[attr-defined]
                 self._ready.remove(handle)
+                earlier, self._failure = self._failure, None
                 handle._run()
+                if earlier is not None:
+                    if self._failure is not None:
+                        self._clock.due.append(partial(self._call, "a task", partial(_raise, self._failure)))
+                    self._failure = earlier
 
     def _raise_failure(self) -> None:
         if self._failure is not None:
@@ -256,3 +265,7 @@ class Loop(asyncio.AbstractEventLoop):
 def new_loop(clock: Clock, name: str) -> Loop:
     """Creates a loop. Type checkers consider the class abstract, because it lacks the methods for sockets."""
     return Loop(clock, name)  # type: ignore[abstract]
+
+
+def _raise(error: BaseException) -> None:
+    raise error
