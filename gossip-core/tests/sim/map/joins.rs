@@ -574,3 +574,20 @@ fn a_member_that_crashes_while_the_cluster_starts_does_not_slow_down_later_joins
         });
     });
 }
+
+#[test]
+fn a_join_waits_for_a_seed_that_still_expects_the_member_with_the_map() {
+    for_each_seed(5, |world| {
+        let (holder, seed) = holder_and_seed(world);
+        let [first, second] = world.spawn(2, &config())[..] else { unreachable!() };
+        world.pause(holder);
+        world.after(SECOND * 3 / 2, move |world| world.resume(holder));
+        let early = world.join(first, seed);
+        world.run_for(SECOND);
+
+        let late = world.join(second, first);
+
+        let joins = vec![(first, early), (second, late)];
+        finish_joins(world, joins, |world, node| assert_eq!(map(world, node).len(), 10));
+    });
+}

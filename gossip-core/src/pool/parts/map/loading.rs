@@ -122,6 +122,10 @@ impl Loading {
         let awaits_leaver = |attempt: &LoadAttempt| {
             attempt.leavers(context).any(|record| !attempt.compared.contains(&record.node.name))
         };
+        // Nor do they learn of a node that hasn't answered yet. The limit ends the wait of two nodes for each other.
+        let awaits_source = |attempt: &LoadAttempt| {
+            context.now() < attempt.begun + OWNERS_WAIT && attempt.expects_source(context)
+        };
         let is_dead = |name: &NodeName| {
             context
                 .swim
@@ -134,6 +138,7 @@ impl Loading {
             _ if self.is_complete && (!self.has_failed || is_rest_lost()) => Holding::Whole,
             Some(until) if context.now() < until => Holding::Joining,
             _ if self.attempt.as_ref().is_some_and(awaits_leaver) => Holding::Joining,
+            _ if self.attempt.as_ref().is_some_and(awaits_source) => Holding::Joining,
             _ => Holding::Loading,
         }
     }
@@ -264,8 +269,7 @@ impl Loading {
             |seed: &&ListedNode| seed.gone_since(context).is_some_and(|since| since <= attempt.begun);
         let gone_seed = self.seeds.iter().filter_map(|seed| attempt.expected.get(seed)).find(was_gone);
         let gone_seed = gone_seed.map(|seed| Arc::clone(&seed.member.node));
-        let lacks_source = gone_seed.is_some()
-            || !attempt.has_source && attempt.expected.values().any(|listed| listed.is_expected(context));
+        let lacks_source = gone_seed.is_some() || attempt.expects_source(context);
         let has_moved = lacks_source && attempt.expected.values().any(|listed| listed.has_moved(context));
         let address_check = if has_moved { context.config.probe_timeout * 4 } else { Duration::ZERO };
         if (lacks_owners || lacks_source)
@@ -356,6 +360,11 @@ impl Loading {
 }
 
 impl LoadAttempt {
+    /// Whether a node that isn't a member yet may be the only one with the map.
+    fn expects_source(&self, context: &Context) -> bool {
+        !self.has_source && self.expected.values().any(|listed| listed.is_expected(context))
+    }
+
     /// The members that have left meanwhile. One of them may be the only one with the map.
     fn leavers<'a>(&self, context: &'a Context) -> impl Iterator<Item = &'a Record> {
         let has_just_left = |record: &&Record| record.state == State::Left && record.since >= self.begun;
