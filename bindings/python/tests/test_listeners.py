@@ -10,6 +10,7 @@ import struct
 import threading
 import time
 from collections.abc import Callable
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
@@ -367,3 +368,28 @@ def test_a_dial_to_a_link_local_address_keeps_its_interface(
 
     run(main)
     assert tried == [("fe80::1", 9, 0, 1)]
+
+
+@pytest.mark.parametrize("kind", [FileNotFoundError, pytest.fail.Exception])
+@pytest.mark.parametrize("is_factory", [False, True])
+def test_an_error_as_a_tls_connection_opens_is_reported(
+    run: Callable[[Main], None], certificate: Path, kind: type[BaseException], is_factory: bool
+) -> None:
+    trusting = ssl.create_default_context(cafile=certificate)
+    trusting.check_hostname = False
+
+    def fail(*_: object) -> Any:
+        raise kind("in the program")
+
+    async def main() -> None:
+        told: list[dict[str, Any]] = []
+        asyncio.get_running_loop().set_exception_handler(lambda loop, context: told.append(context))
+        serve = aio.create_server if is_factory else aio.start_server
+        async with aio.Gossip(config("a")) as node, await serve(fail, node.listen(0x0101), ssl=secure(certificate)):
+            with suppress(ConnectionError):
+                reader, writer = await node.open_connection(node.address, 0x0101, ssl=trusting)
+                with closing(writer):
+                    assert await reader.read() == b""
+        assert [type(context["exception"]) for context in told] == [kind]
+
+    run(main)

@@ -118,22 +118,26 @@ class Server:
             await asyncio.sleep(0)
 
     async def _connect(self, connection: Any) -> asyncio.BaseTransport | None:
+        protocol = None
         try:
+            protocol = self._factory()
             transport, _ = await self._loop.connect_accepted_socket(
-                self._factory, connection, ssl=self._ssl, ssl_handshake_timeout=self._handshake
+                lambda: protocol, connection, ssl=self._ssl, ssl_handshake_timeout=self._handshake
             )
         except asyncio.CancelledError:
             # The transport is closing the socket, and may still have data to send.
             pass
-        except (OSError, tls.SSLError) as error:
-            # Any client can cause this, so it isn't a warning.
-            log.debug("connection not established: %s", error)
+        except (GeneratorExit, KeyboardInterrupt, SystemExit):
+            raise
+        except BaseException as error:
             connection.close()
-        except Exception as error:
-            connection.close()
-            self._loop.call_exception_handler(
-                {"message": "a connection could not be served", "exception": error, "socket": connection}
-            )
+            if protocol is not None and isinstance(error, OSError):
+                # Any client can cause this, so it isn't a warning.
+                log.debug("connection not established: %s", error)
+            else:
+                self._loop.call_exception_handler(
+                    {"message": "a connection could not be served", "exception": error, "socket": connection}
+                )
         else:
             self._transports.add(transport)
             return transport
@@ -184,6 +188,10 @@ def _abort(writer: asyncio.StreamWriter) -> None:
         writer.transport.abort()
 
 
+async def _raise(error: BaseException) -> None:
+    raise error
+
+
 async def create_server(
     protocol_factory: Callable[[], asyncio.BaseProtocol],
     listener: AnyListener,
@@ -218,9 +226,12 @@ async def start_server(
     def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
             serving = client_connected_cb(reader, writer)
-        except BaseException:
+        except (KeyboardInterrupt, SystemExit):
             _abort(writer)
             raise
+        except BaseException as error:
+            # Raised here, TLS would take an `OSError` for a failure of the connection, and hide it.
+            serving = _raise(error)
         if serving is not None:
             server._spawn(server._handle(serving, writer))
 
