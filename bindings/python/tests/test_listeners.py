@@ -17,7 +17,7 @@ from typing import Any
 import gossip
 import pytest
 from gossip import aio
-from loops import Main
+from loops import Main, until
 from support import DEADLINE, config, eventually
 from test_inherit import bound
 from test_servers import certificate
@@ -391,5 +391,27 @@ def test_an_error_as_a_tls_connection_opens_is_reported(
                 with closing(writer):
                     assert await reader.read() == b""
         assert [type(context["exception"]) for context in told] == [kind]
+
+    run(main)
+
+
+def test_the_end_of_a_server_closes_its_tls_connections(run: Callable[[Main], None], certificate: Path) -> None:
+    trusting = ssl.create_default_context(cafile=certificate)
+    trusting.check_hostname = False
+
+    async def echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        while line := await reader.readline():
+            writer.write(line)
+
+    async def main() -> None:
+        async with aio.Gossip(config("a")) as node:
+            async with await aio.start_server(echo, node.listen(0x0101), ssl=secure(certificate)) as server:
+                reader, writer = await node.open_connection(node.address, 0x0101, ssl=trusting)
+                writer.write(b"hello\n")
+                assert await reader.readline() == b"hello\n"
+            assert await reader.read() == b""
+            writer.close()
+            # The server must not keep closed connections.
+            await until(lambda: not server._by_socket)
 
     run(main)

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from types import TracebackType
 from typing import Any, Self, TypeAlias, final
-from weakref import WeakSet
+from weakref import WeakKeyDictionary, WeakSet
 
 from .._share import EXHAUSTED
 from ._queues import AnyListener, Listener, is_closed
@@ -42,6 +42,7 @@ class Server:
         self._handshake = ssl_handshake_timeout if ssl else None
         self._loop = asyncio.get_running_loop()
         self._transports: WeakSet[asyncio.BaseTransport] = WeakSet()
+        self._by_socket: WeakKeyDictionary[socket.socket, asyncio.BaseTransport] = WeakKeyDictionary()
         self._tasks: set[asyncio.Task[Any]] = set()
         self._connecting: dict[asyncio.Task[Any], socket.socket] = {}
         self._accepting = self._loop.create_task(self._accept(), name=f"gossip accept {self._listener.id}")
@@ -70,7 +71,7 @@ class Server:
 
     def close_clients(self) -> None:
         """Closes every connection, once its buffered data has been sent."""
-        for transport in list(self._transports):
+        for transport in [*self._transports, *self._by_socket.values()]:
             _close(transport)
         for connecting in self._connecting:
             if self._ssl:
@@ -139,7 +140,11 @@ class Server:
                     {"message": "a connection could not be served", "exception": error, "socket": connection}
                 )
         else:
-            self._transports.add(transport)
+            try:
+                self._transports.add(transport)
+            except TypeError:
+                # A TLS transport of uvloop allows no weak reference, but releases its socket when it has closed.
+                self._by_socket[connection] = transport
             return transport
         return None
 
