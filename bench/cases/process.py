@@ -62,8 +62,8 @@ def process(table: Table, options: Options) -> None:
         "a C program that only sends one ping per second and answers pings."
     )
     table.note(
-        "The measurement ends before Go's memberlist begins its periodic push/pulls. This library begins them within "
-        "30 s, so its figures include some."
+        "The measurement ends before Go's memberlist begins its periodic push/pulls. This library's figures include "
+        "them."
     )
 
 

@@ -145,8 +145,11 @@ impl Swim {
                 SwimTimer::SuspicionEnd(name) => self.suspicion_due(now, &name),
                 SwimTimer::PushPullTick => {
                     let period = push_pull_period(self.tuning.push_pull_interval, self.roster.len());
-                    self.timers.set(next_tick(due, period, now), SwimTimer::PushPullTick);
-                    self.push_pull_tick();
+                    let delay = self.first_push_pull_delay(period);
+                    self.timers.set(next_tick(due, delay.unwrap_or(period), now), SwimTimer::PushPullTick);
+                    if delay.is_none() {
+                        self.push_pull_tick();
+                    }
                 }
                 SwimTimer::CatchUp => self.catch_up(now),
                 SwimTimer::Leave => self.leave_due(now),

@@ -114,6 +114,24 @@ fn a_newcomer_among_those_who_rest_exchanges_states_a_few_times() {
     });
 }
 
+/// With 100 members, the period is three intervals.
+#[test]
+fn the_first_periodic_push_pulls_are_spread_over_the_period() {
+    for_each_seed(2, |world| {
+        let config = PoolConfig { probe_interval: Duration::ZERO, ..PoolConfig::lan(1) };
+        let nodes = world.spawn(100, &config);
+        world.acquaint(&nodes);
+        let begun = |world: &World| -> u64 {
+            nodes.iter().map(|&node| world.machine(node).stats().streams_connected).sum()
+        };
+
+        world.run_for(config.push_pull_interval);
+        assert!((15..55).contains(&begun(world)), "{}", begun(world));
+        world.run_for(config.push_pull_interval * 2);
+        assert!((99..=101).contains(&begun(world)), "{}", begun(world));
+    });
+}
+
 #[test]
 fn a_pool_of_one_waits_for_nothing_and_probes_as_soon_as_there_is_another() {
     for_each_seed(3, |world| {

@@ -9,6 +9,8 @@ use crate::base::time::Time;
 #[derive(Debug, Default)]
 pub(super) struct Syncs {
     is_running: bool,
+    /// The periodic timer has fired before.
+    has_phase: bool,
     catch_up: Option<CatchUp>,
     /// Nodes have joined lately: until then, a state with updates begins further push/pulls.
     joins_until: Time,

@@ -43,6 +43,17 @@ impl Swim {
         }
     }
 
+    /// The timer first fires within one `push_pull_interval`, because it is set before the size of the pool is known.
+    /// This delay spreads the first exchanges over the whole `period`. `None` if an exchange is due now.
+    pub(in crate::swim) fn first_push_pull_delay(&mut self, period: Duration) -> Option<Duration> {
+        let interval = self.tuning.push_pull_interval;
+        if std::mem::replace(&mut self.syncs.has_phase, true) || period <= interval {
+            return None;
+        }
+        let intervals = self.rng.below((period.as_nanos() / interval.as_nanos()) as usize);
+        (intervals > 0).then(|| interval.saturating_mul(intervals as u32))
+    }
+
     /// Notes a push/pull; false if one is running.
     pub(crate) fn begin_push_pull(&mut self) -> bool {
         !std::mem::replace(&mut self.syncs.is_running, true)
