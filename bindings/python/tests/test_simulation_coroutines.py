@@ -368,6 +368,19 @@ def test_a_failure_just_before_a_node_stops_does_not_hide_other_outcomes(stop: C
         assert sim.wait(tasks[2]) == 7
 
 
+@pytest.mark.parametrize("stop", [Node.crash, Node.restart, Node.pause])
+def test_stopping_a_node_after_a_failure_does_not_hide_other_outcomes(stop: Callable[[Node], None]) -> None:
+    with Simulation(4) as sim:
+        node = sim.spawn_one()
+        tasks = [node.run(asyncio.to_thread(int, text)) for text in ("first", "second", "7")]
+        with pytest.raises(ValueError, match="first"):
+            sim.advance(1)
+        stop(node)
+        with pytest.raises(ValueError, match="second"):
+            sim.advance(1)
+        assert sim.wait(tasks[2]) == 7
+
+
 def test_a_coroutine_that_pauses_its_node_can_await_one_that_has_just_ended() -> None:
     async def main(node: Node) -> int:
         other = node.run(asyncio.to_thread(int, "7"))

@@ -65,6 +65,12 @@ class Loop(asyncio.AbstractEventLoop):
         """Schedules `execute`."""
         self._clock.call_later(delay, partial(self.execute, what, call))
 
+    def pause(self) -> None:
+        """Holds back the code of the process until `resume`."""
+        self.is_paused = True
+        if not self._is_running:
+            self._report_ends()
+
     def resume(self) -> None:
         """Ends a pause."""
         self.is_paused = False
@@ -77,8 +83,7 @@ class Loop(asyncio.AbstractEventLoop):
         Its tasks are cancelled, and their errors ignored. Otherwise the garbage collector would run their `finally`
         blocks at some later time, when these could affect the node's next process.
         """
-        if self._is_running:
-            self._report_ends()
+        self._report_ends()
         self._is_closed, self.is_paused = True, False
         self._held.clear()
         self.cancel(self._tasks)
@@ -156,10 +161,9 @@ class Loop(asyncio.AbstractEventLoop):
                 self._ready.remove(handle)
                 earlier, self._failure = self._failure, None
                 handle._run()
-                if earlier is not None:
-                    if self._failure is not None:
-                        self._clock.due.append(partial(self._call, "a task", partial(_raise, self._failure)))
-                    self._failure = earlier
+                if self._failure is not None:
+                    self._clock.due.append(partial(self._call, "a task", partial(_raise, self._failure)))
+                self._failure = earlier
 
     def _raise_failure(self) -> None:
         if self._failure is not None:

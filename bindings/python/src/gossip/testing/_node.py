@@ -111,7 +111,7 @@ class Node(SimulatedPool):
         """Freezes the process until `resume`. Incoming traffic is queued, and timers are delayed."""
         self._check_up()
         self._clock.core.pause(self._index)
-        self._loop.is_paused = True
+        self._loop.pause()
 
     def resume(self) -> None:
         """Continues a paused process. The timers that are due run before the hooks for the queued traffic."""
