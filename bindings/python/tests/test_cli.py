@@ -5,6 +5,7 @@ import io
 import json
 import os
 import re
+import select
 import subprocess
 import threading
 import tomllib
@@ -17,7 +18,7 @@ from gossip_agent.cli.main import main
 from gossip_agent.cli.parser import parse
 from gossip_agent.output.lines import BACKLOG, Lines
 from gossip_agent.output.terminal import clean
-from support import DEADLINE
+from support import DEADLINE, eventually
 
 EXAMPLE = HERE.parent.parent / "examples" / "agent.toml"
 
@@ -181,6 +182,34 @@ def test_an_unreadable_standard_input_is_named(words: list[str], tmp_path: Path)
             timeout=DEADLINE, env=environment(tmp_path), check=False,
         )  # fmt: skip
     assert (done.returncode, done.stderr) == (1, "gossip: standard input cannot be read: bad file descriptor\n")
+
+
+def test_a_non_blocking_standard_input_is_read_to_its_end(tmp_path: Path) -> None:
+    key = base64.b64encode(KEYS[0])
+    reader, writer = os.pipe2(os.O_NONBLOCK)
+    with open(reader, "rb") as source, open(writer, "wb", buffering=0) as sink:
+        sink.write(key[:8])
+        process = subprocess.Popen(
+            [*COMMAND, "keys", "install", "-", "--agent", str(tmp_path / "none")], stdin=source,
+            stderr=subprocess.PIPE, text=True, env=environment(tmp_path),
+        )  # fmt: skip
+        eventually(lambda: not select.select([source], [], [], 0)[0])
+        sink.write(key[8:])
+    # The key is valid, so the command goes on to contact the agent.
+    assert process.communicate(timeout=DEADLINE)[1].startswith("gossip: no agent answers")
+
+
+def test_a_full_non_blocking_output_is_named(tmp_path: Path) -> None:
+    reader, writer = os.pipe2(os.O_NONBLOCK)
+    with open(reader, "rb"), open(writer, "wb", buffering=0) as full:
+        while full.write(bytes(4096)):
+            pass
+        done = subprocess.run(
+            [*COMMAND, "keys", "generate"], stdout=full, stderr=subprocess.PIPE, text=True, timeout=DEADLINE,
+            env=environment(tmp_path, PYTHONUNBUFFERED=""), check=False,
+        )  # fmt: skip
+    assert done.returncode == 1
+    assert done.stderr == "gossip: the output cannot be written: resource temporarily unavailable\n"
 
 
 def test_the_example_of_a_configuration_is_right(capsys: pytest.CaptureFixture[str]) -> None:

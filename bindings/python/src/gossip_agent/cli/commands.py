@@ -7,6 +7,7 @@ import os
 import re
 import sys
 from collections.abc import Iterable, Sequence
+from select import select as wait_until_ready
 from typing import Any
 
 from ..config.files import decode
@@ -253,8 +254,16 @@ def _message(arguments: argparse.Namespace) -> bytes:
 
 
 def _input(limit: int) -> bytes:
+    # If another program has made the input non-blocking, a buffered read takes a pause for the end.
+    source = getattr(sys.stdin.buffer, "raw", sys.stdin.buffer)
+    data = b""
     try:
-        return sys.stdin.buffer.read(limit)
+        while len(data) < limit and (part := source.read(limit - len(data))) != b"":
+            if part is None:
+                wait_until_ready([source], [], [])
+            else:
+                data += part
+        return data
     except OSError as error:
         raise Failure(f"standard input cannot be read: {(error.strerror or str(error)).lower()}") from None
 

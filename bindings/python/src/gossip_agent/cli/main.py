@@ -45,7 +45,8 @@ def _run(argv: Sequence[str] | None) -> int:
         status: int = arguments.run(arguments)
         sys.stdout.flush()
     except OSError as error:
-        if error.errno not in UNWRITTEN:
+        is_full = error.errno == errno.EAGAIN and not os.get_blocking(sys.stdout.fileno())
+        if error.errno is None or not (error.errno in UNWRITTEN or is_full):
             raise
         # The unwritten text is still in the buffer; the interpreter must not try to write it again.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
