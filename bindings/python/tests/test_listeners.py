@@ -415,3 +415,15 @@ def test_the_end_of_a_server_closes_its_tls_connections(run: Callable[[Main], No
             await until(lambda: not server._by_socket)
 
     run(main)
+
+
+def test_a_factory_that_meets_a_cancelled_future_has_its_connection_closed(run: Callable[[Main], None]) -> None:
+    async def main() -> None:
+        future = asyncio.get_running_loop().create_future()
+        future.cancel()
+        async with aio.Gossip(config("a")) as node, await aio.create_server(future.result, node.listen(0x0101)):
+            reader, writer = await node.open_connection(node.address, 0x0101)
+            with closing(writer):
+                assert await reader.read() == b""
+
+    run(main)

@@ -126,8 +126,9 @@ class Server:
                 lambda: protocol, connection, ssl=self._ssl, ssl_handshake_timeout=self._handshake
             )
         except asyncio.CancelledError:
-            # The transport is closing the socket, and may still have data to send.
-            pass
+            # Unless the factory raised this, the transport is closing the socket, and may still have data to send.
+            if protocol is None:
+                connection.close()
         except (GeneratorExit, KeyboardInterrupt, SystemExit):
             raise
         except BaseException as error:
