@@ -186,3 +186,31 @@ def test_a_delegate_without_coroutines_has_threads_of_its_own(run: Callable[[Mai
         assert threads == ["gossip-delegate-1"]
 
     run(main)
+
+
+def test_hooks_continue_after_a_failed_task_group_and_a_cancelled_future(run: Callable[[Main], None]) -> None:
+    told: list[bytes] = []
+
+    async def fail() -> None:
+        raise LookupError
+
+    class Failing(aio.Delegate):
+        async def notify_msg(self, message: gossip.Message) -> None:
+            told.append(message.data)
+            if message.data == b"group":
+                async with asyncio.TaskGroup() as group:
+                    group.create_task(fail())
+            elif message.data == b"cancel":
+                future = asyncio.get_running_loop().create_future()
+                future.cancel()
+                await future
+
+    async def main() -> None:
+        async with aio.Gossip(config("a")) as node:
+            pool = node.register_pool(pool_config(), Failing())
+            for text in (b"group", b"cancel", b"last"):
+                await pool.send(node.address, text, reliable=True)
+                await until(lambda: text in told)  # noqa: B023
+        assert told == [b"group", b"cancel", b"last"]
+
+    run(main)

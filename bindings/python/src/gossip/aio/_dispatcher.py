@@ -16,6 +16,12 @@ __all__ = ["Dispatcher", "await_hook"]
 async def await_hook(caller: HookCaller, call: Call) -> None:
     """Calls a hook, and awaits it if it is a coroutine. A question is cancelled when its time is up."""
     hook, _, _, answer = call
+    task = asyncio.current_task()
+    if task is not None and task.cancelling():
+        # A real cancellation is raised here. A failed `TaskGroup` of an earlier hook can leave a false one behind.
+        await asyncio.sleep(0)
+        while task.uncancel():
+            pass
     if caller.is_late(call):
         return
     try:
@@ -28,7 +34,6 @@ async def await_hook(caller: HookCaller, call: Call) -> None:
                     reply = await reply
         caller.finish(call, reply)
     except asyncio.CancelledError as error:
-        task = asyncio.current_task()
         if task is None or task.cancelling():
             raise
         # The hook awaited something that was cancelled. That must not stop the hooks after it.
