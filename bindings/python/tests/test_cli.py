@@ -6,6 +6,7 @@ import json
 import os
 import re
 import select
+import signal
 import subprocess
 import threading
 import tomllib
@@ -199,17 +200,52 @@ def test_a_non_blocking_standard_input_is_read_to_its_end(tmp_path: Path) -> Non
     assert process.communicate(timeout=DEADLINE)[1].startswith("gossip: no agent answers")
 
 
-def test_a_full_non_blocking_output_is_named(tmp_path: Path) -> None:
+@pytest.mark.parametrize("unbuffered", ["", "1"])
+def test_a_full_non_blocking_output_is_named(unbuffered: str, tmp_path: Path) -> None:
     reader, writer = os.pipe2(os.O_NONBLOCK)
     with open(reader, "rb"), open(writer, "wb", buffering=0) as full:
         while full.write(bytes(4096)):
             pass
         done = subprocess.run(
             [*COMMAND, "keys", "generate"], stdout=full, stderr=subprocess.PIPE, text=True, timeout=DEADLINE,
-            env=environment(tmp_path, PYTHONUNBUFFERED=""), check=False,
+            env=environment(tmp_path, PYTHONUNBUFFERED=unbuffered), check=False,
         )  # fmt: skip
     assert done.returncode == 1
     assert done.stderr == "gossip: the output cannot be written: resource temporarily unavailable\n"
+
+
+@pytest.mark.parametrize("unbuffered", ["", "1"])
+def test_help_that_cannot_be_written_is_an_error(unbuffered: str, tmp_path: Path) -> None:
+    with open(os.devnull) as unwritable:
+        done = subprocess.run(
+            [*COMMAND, "agent", "--help"], stdout=unwritable, stderr=subprocess.PIPE, text=True, timeout=DEADLINE,
+            env=environment(tmp_path, PYTHONUNBUFFERED=unbuffered), check=False,
+        )  # fmt: skip
+    assert (done.returncode, done.stderr) == (1, "gossip: the output cannot be written: bad file descriptor\n")
+
+
+def test_an_error_that_cannot_be_written_keeps_its_exit_status(tmp_path: Path) -> None:
+    with open(os.devnull) as unwritable:
+        done = subprocess.run(
+            [*COMMAND, "members", "--agent", str(tmp_path / "none")], stderr=unwritable, timeout=DEADLINE,
+            env=environment(tmp_path, PYTHONUNBUFFERED=""), check=False,
+        )  # fmt: skip
+    assert done.returncode == 3
+
+
+def test_ctrl_c_ends_a_command_whose_output_is_not_read(tmp_path: Path) -> None:
+    reader, writer = os.pipe2(os.O_NONBLOCK)
+    with open(reader, "rb"), open(writer, "wb", buffering=0) as full:
+        while full.write(bytes(4096)):
+            pass
+        os.set_blocking(writer, True)
+        process = subprocess.Popen(
+            [*COMMAND, "keys", "generate"], stdout=full, stderr=subprocess.PIPE, text=True,
+            env=environment(tmp_path, PYTHONUNBUFFERED=""),
+        )  # fmt: skip
+        eventually(lambda: "(sleeping)" in Path(f"/proc/{process.pid}/status").read_text())
+        process.send_signal(signal.SIGINT)
+        assert (process.communicate(timeout=DEADLINE)[1], process.returncode) == ("", 130)
 
 
 def test_the_example_of_a_configuration_is_right(capsys: pytest.CaptureFixture[str]) -> None:

@@ -25,6 +25,8 @@ def main(argv: Sequence[str] | None = None) -> int:
             complain(str(failure))
             return failure.status
     except KeyboardInterrupt:
+        if argv is None:
+            _discard_output()
         return 128 + signal.SIGINT
     finally:
         if argv is None:
@@ -40,18 +42,27 @@ def _run(argv: Sequence[str] | None) -> int:
         from .completion import answer
 
         return answer(build(), words[1:])
-    arguments = parse(argv)
     try:
+        try:
+            arguments = parse(argv)
+        except SystemExit:
+            # After --help or --version.
+            sys.stdout.flush()
+            raise
         status: int = arguments.run(arguments)
         sys.stdout.flush()
     except OSError as error:
         is_full = error.errno == errno.EAGAIN and not os.get_blocking(sys.stdout.fileno())
         if error.errno is None or not (error.errno in UNWRITTEN or is_full):
             raise
-        # The unwritten text is still in the buffer; the interpreter must not try to write it again.
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        _discard_output()
         if error.errno == errno.EPIPE:
             # The reader has closed the pipe, as `head` does.
             return 0
         raise Failure(f"the output cannot be written: {os.strerror(error.errno).lower()}") from None
     return status
+
+
+def _discard_output() -> None:
+    """Keeps the interpreter from writing the rest of the buffer at its exit, which could fail or block."""
+    os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
