@@ -79,6 +79,7 @@ def test_the_entry_point_is_the_same() -> None:
     [
         ([], {}, "the following arguments are required: COMMAND"),
         (["agnet"], {}, "invalid choice: 'agnet'"),
+        (["keys", "generate", "a\nb"], {}, "unrecognized arguments: a\\nb"),
         (["members", "--agent", "host:port"], {}, "endpoint 'host:port' must have a number as its port"),
         (["members", "--agent", "10.0.0..1:7946"], {}, "agent: 10.0.0..1:7946 is not a valid host name"),
         (["members", "--agent", "x" * 300], {}, "is not a valid host name"),
@@ -231,6 +232,20 @@ def test_an_error_that_cannot_be_written_keeps_its_exit_status(tmp_path: Path) -
             env=environment(tmp_path, PYTHONUNBUFFERED=""), check=False,
         )  # fmt: skip
     assert done.returncode == 3
+
+
+@pytest.mark.parametrize("unbuffered", ["", "1"])
+def test_a_closed_pipe_does_not_hide_a_failure(unbuffered: str, tmp_path: Path) -> None:
+    reader, writer = os.pipe()
+    os.close(reader)
+    node = gossip.Gossip(gossip.Config(name="without-pools", bind_addr="127.0.0.1", bind_port=0))
+    with node, open(writer, "wb") as closed:
+        done = subprocess.run(
+            [*COMMAND, "doctor", f"127.0.0.1:{node.address[1]}", "--as", "1", "--timeout", "0.1"], stdout=closed,
+            stderr=subprocess.PIPE, text=True, timeout=DEADLINE, env=environment(tmp_path, PYTHONUNBUFFERED=unbuffered),
+            check=False,
+        )  # fmt: skip
+    assert (done.returncode, done.stderr) == (1, "")
 
 
 def test_ctrl_c_ends_a_command_whose_output_is_not_read(tmp_path: Path) -> None:

@@ -42,6 +42,7 @@ def _run(argv: Sequence[str] | None) -> int:
         from .completion import answer
 
         return answer(build(), words[1:])
+    status = 0
     try:
         try:
             arguments = parse(argv)
@@ -49,7 +50,7 @@ def _run(argv: Sequence[str] | None) -> int:
             # After --help or --version.
             sys.stdout.flush()
             raise
-        status: int = arguments.run(arguments)
+        status = int(arguments.run(arguments))
         sys.stdout.flush()
     except OSError as error:
         is_full = error.errno == errno.EAGAIN and not os.get_blocking(sys.stdout.fileno())
@@ -58,7 +59,7 @@ def _run(argv: Sequence[str] | None) -> int:
         _discard_output()
         if error.errno == errno.EPIPE:
             # The reader has closed the pipe, as `head` does.
-            return 0
+            return status
         raise Failure(f"the output cannot be written: {os.strerror(error.errno).lower()}") from None
     return status
 

@@ -8,6 +8,7 @@ from typing import Any, NoReturn
 from gossip import __version__
 
 from ..config.settings import ACCESS, ENVIRONMENT, LOG_LEVELS
+from ..output.terminal import complain
 from ..status import STATUSES
 from . import commands as handlers
 
@@ -26,7 +27,8 @@ class Parser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         """Prints one line that points to `--help`."""
-        self.exit(2, f"gossip: {message}; see {self.prog} --help\n")
+        complain(f"{message}; see {self.prog} --help")
+        self.exit(2)
 
 
 def parse(argv: Sequence[str] | None) -> argparse.Namespace:

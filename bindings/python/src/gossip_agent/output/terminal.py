@@ -40,7 +40,7 @@ def open_streams() -> None:
     if sys.__stdout__ and sys.stdout is sys.__stdout__ and isinstance(sys.stdout.buffer, io.FileIO):
         # With PYTHONUNBUFFERED, the rest of a partial write would be lost without an error.
         buffer = io.BufferedWriter(io.FileIO(1, "w", closefd=False))
-        sys.stdout = io.TextIOWrapper(buffer, sys.stdout.encoding, line_buffering=True)
+        sys.stdout = io.TextIOWrapper(buffer, sys.stdout.encoding, line_buffering=buffer.isatty())
     if sys.__stderr__ and sys.stderr is sys.__stderr__:
         # A buffer would keep a line that cannot be written, and the interpreter would exit with status 120.
         sys.stderr = io.TextIOWrapper(io.FileIO(2, "w", closefd=False), sys.stderr.encoding, line_buffering=True)
