@@ -3,6 +3,7 @@
 import base64
 import json
 import logging
+import os
 import re
 import shutil
 import signal
@@ -235,6 +236,19 @@ def test_another_server_is_not_mistaken_for_an_agent(tmp_path: Path, command: st
     with responding(f"Content-Type: {kind}", body) as client:
         done = cli.run_here(tmp_path, *command.split(), "--agent", client.where)
     assert (done.returncode, done.stdout) == (3, "") and "not a gossip agent" in done.stderr
+
+
+def test_a_closed_pipe_does_not_hide_that_a_long_table_has_only_dead_members(tmp_path: Path) -> None:
+    gone = [{"name": f"web-{n}", "endpoint": "127.0.0.1:1", "state": "dead", "meta": "x" * 512} for n in range(256)]
+    body = json.dumps({"pools": [{"id": 1, "members": [], "gone": gone}]})
+    reader, writer = os.pipe()
+    os.close(reader)
+    with responding("Content-Type: application/json", body) as client, open(writer, "wb") as closed:
+        done = subprocess.run(
+            [*COMMAND, "members", "--agent", client.where], stdout=closed, stderr=subprocess.PIPE, text=True,
+            timeout=DEADLINE, env=environment(tmp_path), check=False,
+        )  # fmt: skip
+    assert (done.returncode, done.stderr) == (1, "")
 
 
 def test_a_pattern_that_cannot_be_compiled_is_a_usage_error(agent: StartAgent) -> None:

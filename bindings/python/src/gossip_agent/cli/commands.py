@@ -7,6 +7,7 @@ import os
 import re
 import sys
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from select import select as wait_until_ready
 from typing import Any
 
@@ -36,7 +37,9 @@ def members(arguments: argparse.Namespace) -> int:
         for row in rows:
             print(json.dumps(row, separators=(",", ":")))
     else:
-        show(select(snapshot, arguments, asked or (*LIVE, "dead")))
+        # A reader that ends early, as `head` does, must not change the exit status.
+        with suppress(BrokenPipeError):
+            show(select(snapshot, arguments, asked or (*LIVE, "dead")))
         for pool in pools_of(snapshot, arguments.pool):
             if pool.get("isolated"):
                 complain(f"warning: this node is isolated in pool {pool['id']}; check its network and its seeds")
