@@ -66,8 +66,8 @@ def _without_gaps(events: Iterator[dict[str, Any]]) -> Iterator[dict[str, Any]]:
             told += 1
             latest = [*(one for one in latest if one["time"] == event["time"]), event]
             continue
-        known = [*event["earlier"], *event["events"]]
-        # An agent of an earlier version does not say how many there were.
+        # An agent of an earlier version may send neither `earlier` nor `told`.
+        known = [*event.get("earlier", ()), *event["events"]]
         count = event.get("told", 0)
         if started is not None:
             # Several events can have the same time; skip those that were already printed.
