@@ -30,7 +30,8 @@ HostPort: TypeAlias = tuple[str, int]
 
 def host_port(address: tuple[Any, ...]) -> HostPort:
     """Returns the host and port of a socket address. A link-local host includes its interface."""
-    return (f"{address[0]}%{address[3]}", address[1]) if len(address) > 3 and address[3] else address[:2]
+    host, port, *rest = address
+    return (f"{host}%{rest[1]}" if len(rest) > 1 and rest[1] else host, port)
 
 
 def blank(cls: Any) -> Any:
