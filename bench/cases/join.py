@@ -14,7 +14,7 @@ from .clusters import AL8N, GO
 from .processes import JOIN_LIMIT, started
 
 STORMS = {50: (5, 3.0), 200: (3, 0.0)}
-"""For each number of nodes: the rounds, and the seconds in which all libraries finish gossiping about the joins."""
+"""For each number of nodes: the rounds, and the seconds for the row that includes later gossip (0: no such row)."""
 POLL, RETRY = 0.01, 0.1
 
 

@@ -33,15 +33,15 @@ use crate::mux::routes::{Owner, Routing, Stray};
 /// The loop yields to other tasks after this many datagrams.
 const PER_TURN: usize = 128;
 
-/// A burst begins with so many short turns. Its datagrams then wait in the socket and not in buffers, which keep their
-/// memory.
+/// The number of short turns at the start of a burst. Meanwhile the other datagrams wait in the socket, so they need no
+/// buffers.
 const SHORT_TURNS: usize = 8;
 
 /// The size of the first read. Most datagrams arrive alone, and an unused second slot saves another system call.
 const AT_FIRST: usize = 2;
 
 /// The datagrams of a short turn. Its reads stay small, because each buffer that was used once keeps a page of memory.
-const BURST: usize = 32;
+const SHORT_TURN: usize = 32;
 
 /// The receive buffers. They are mapped separately, so that untouched pages use no memory.
 pub(super) fn scratch() -> std::io::Result<MmapMut> {
@@ -111,7 +111,7 @@ impl PacketLoop {
             let mut turns = 0;
             while turns < SHORT_TURNS {
                 let mut ready = watched.readable().await?;
-                if self.drain(socket, scratch, batch, BURST)? {
+                if self.drain(socket, scratch, batch, SHORT_TURN)? {
                     turns += 1;
                     tokio::task::yield_now().await;
                 } else {
@@ -127,8 +127,8 @@ impl PacketLoop {
         }
     }
 
-    /// Reads about `turn` datagrams, and returns whether more may be pending. Receivers are woken at the end, because waking
-    /// costs more than everything else.
+    /// Reads about `turn` datagrams, and returns whether more may be pending. Receivers are woken at the end,
+    /// because waking costs more than everything else.
     fn drain(
         &self,
         socket: &UdpSocket,
@@ -154,7 +154,7 @@ impl PacketLoop {
             if !matches!(result, Ok(true)) {
                 break;
             }
-            most = if turn == BURST { 2 * AT_FIRST } else { AT_ONCE };
+            most = if turn < PER_TURN { 2 * AT_FIRST } else { AT_ONCE };
         }
         if let (Some(inbox), false) = (&table.packets, batch.packets.is_empty()) {
             self.hand_over(inbox, &mut batch.packets);

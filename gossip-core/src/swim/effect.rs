@@ -46,7 +46,7 @@ pub enum Body {
     IndirectPing { seq: u32, node: Arc<Node>, nack: bool },
     /// `payload` has bytes of the application, if it gives any.
     Ack { seq: u32, payload: Option<Bytes>, start: u64 },
-    /// The ack of a greeting, without broadcasts: its receiver has only just got a whole member list.
+    /// The ack of a greeting, without broadcasts: the greeting node has just received a whole member list.
     Welcome { seq: u32, start: u64 },
     /// The node that was to be pinged does not answer.
     Nack { seq: u32 },

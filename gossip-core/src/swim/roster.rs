@@ -22,7 +22,7 @@ use crate::wire::message::feature;
 /// Removed members that can still be explained.
 const GONE_MAX: usize = 512;
 
-/// Nodes lie scattered in memory. Reading a little of each of so many first lets their cache misses overlap.
+/// Nodes are scattered in memory. They are prefetched in groups of this size, so that their cache misses overlap.
 pub(crate) const GROUP: usize = 32;
 
 #[derive(Debug)]

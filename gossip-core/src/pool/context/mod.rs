@@ -83,7 +83,8 @@ pub(crate) struct Context {
 }
 
 impl Context {
-    /// Announces the node in its own table. `instance` names it in tickets.
+    /// Announces the node in its own table. `instance` names it in tickets. Not inlined, so that its
+    /// large stack frame isn't added to the caller's.
     #[inline(never)]
     pub(crate) fn new(
         pool: CheckedPool,

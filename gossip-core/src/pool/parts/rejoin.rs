@@ -350,7 +350,7 @@ impl Rejoin {
             self.returned += 1;
             self.await_more(context);
         }
-        // Without turns, nothing else notices that the address of a lost member is taken.
+        // If this node doesn't reconnect, nothing else notices that a member has taken a lost member's address.
         if context.config.reconnect_interval.is_zero() {
             self.lost.retain(|_, lost| lost.node.addr != member.node.addr);
         }
@@ -487,7 +487,7 @@ impl Rejoin {
         drawn.into_iter().take(count).map(|(_, node)| node).collect()
     }
 
-    /// Without a `reconnect_interval` there are no turns, so lost members expire by their own timer.
+    /// Removes lost members that have expired. Reconnecting does that too, unless `reconnect_interval` is 0.
     pub(crate) fn expire_lost(&mut self, context: &mut Context) {
         self.forget_lost(context);
         self.schedule_expiry(context);

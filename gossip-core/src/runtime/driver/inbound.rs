@@ -29,7 +29,8 @@ impl Driver {
         is_next.then(|| self.inbound.try_recv().ok()).flatten().map(Input::Stream)
     }
 
-    /// Serves a connection that another node opened, or holds it until there is room.
+    /// Serves a connection that another node opened, or holds it until there is room. Not inlined, to keep
+    /// its large stack frame off the path of datagrams.
     #[inline(never)]
     pub(super) fn serve(&mut self, now: Time, inbound: InboundStream) {
         if self.streams.has_room() || self.streams.unread() + self.control.len() <= BEHIND {

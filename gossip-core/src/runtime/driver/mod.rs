@@ -77,8 +77,10 @@ const LONG_STALL: Duration = Duration::from_millis(500);
 /// How often running callbacks are looked at.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// While nothing needs the view, changes are gathered: the longer, the more members a new view has to list.
+/// While nothing needs the view, changes are gathered for this long per member, because a new view lists all members.
 const VIEW_INTERVAL_EACH: Duration = Duration::from_micros(250);
+
+/// The bounds of that time.
 const VIEW_INTERVALS: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(100)];
 
 /// The capacity that the buffer of notices keeps when idle.

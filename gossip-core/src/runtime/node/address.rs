@@ -76,7 +76,7 @@ pub(crate) fn warn_about(addr: NodeAddr, config: &PoolConfig, bound: &[SocketAdd
     }
 }
 
-/// The latest check of an address by any pool of a node. A check takes seven system calls.
+/// The latest check of an address by any pool of a node. A check opens a socket and reads a file.
 #[derive(Debug, Default)]
 pub(crate) struct LatestCheck(Mutex<Option<(IpAddr, Time, bool)>>);
 
@@ -102,7 +102,7 @@ pub(crate) struct OwnAddress {
     is_provisional: bool,
     /// Whether the host had the address at the last check; `None` if it never had it, as behind NAT.
     is_here: Option<bool>,
-    /// A datagram has arrived at the address since the last check, which saves the next one.
+    /// A datagram has arrived at the address since the last check, so the next check can be skipped.
     is_reached: bool,
     is_loss_logged: bool,
     checked: Time,

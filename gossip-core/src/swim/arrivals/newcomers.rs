@@ -50,7 +50,7 @@ const SILENT_FOR: Duration = Duration::from_secs(10);
 /// How long an answer is valid, in addition to the time in which the application admits the node.
 const ANSWER_HOLDS: Duration = Duration::from_secs(10);
 
-/// The most names that are remembered of nodes that left without having been members here.
+/// The number of nodes that are remembered after they left without having been members here.
 const LEFT_MAX: usize = 64;
 
 impl Swim {
@@ -242,7 +242,7 @@ impl Swim {
         })
     }
 
-    /// An input comes `silence` after the last. If a timer is overdue, the datagrams that follow may be old.
+    /// `silence` is the time since the previous input. If a timer is overdue, the datagrams that follow may be old.
     pub(in crate::swim) fn note_silence(&mut self, now: Time, silence: Duration) {
         let patience = self.tuning.probe_timeout;
         if silence > patience

@@ -121,7 +121,7 @@ impl Swim {
         self.pings.remove_all(|ping| matches!(ping, PingFor::Application { task: of, .. } if *of == task));
     }
 
-    /// A new input begins, such as a datagram, `silence` after the last.
+    /// A new input begins, such as a datagram. `silence` is the time since the previous one.
     pub(crate) fn begin_input(&mut self, now: Time, silence: Duration) {
         self.note_silence(now, silence);
         self.probes.has_ping = false;

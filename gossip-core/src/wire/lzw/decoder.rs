@@ -15,6 +15,8 @@ const LITERALS: usize = 256;
 /// Bytes that are copied at once: a constant length takes two instructions, and most strings are shorter. The
 /// next string overwrites the rest.
 const CHUNK: usize = 16;
+
+/// The same for a full dictionary.
 const LONG_CHUNK: usize = 64;
 
 const SMALLEST_STEP: usize = 1024;

@@ -6,7 +6,7 @@
 //! eighth more.
 //!
 //! Go clears a dictionary as soon as it is full. This encoder keeps it while it compresses better than a new one, which
-//! makes a long member list a third shorter. Go's decoder accepts that.
+//! makes a long member list about a quarter shorter. Go's decoder accepts that.
 
 use super::codes::{CLEAR, END, FIRST, NARROWEST, STRINGS_MAX};
 
@@ -14,12 +14,13 @@ use super::codes::{CLEAR, END, FIRST, NARROWEST, STRINGS_MAX};
 const TABLE_MAX: usize = 2 * STRINGS_MAX;
 const TABLE_MIN: usize = 64;
 
-/// The strings that a new table has room for, if the input is long: those of any datagram of the usual size. A table
-/// doubles when it has room for fewer than `ROOM_MIN`.
+/// A new table has room for up to this many strings, which is enough for any datagram of the usual size.
 const ROOM_FIRST: usize = 1536;
+
+/// A table doubles when it has room for fewer strings than this.
 const ROOM_MIN: usize = 256;
 
-/// A full dictionary is judged after so many codes at a time.
+/// The codes in a trial. After each trial, the encoder decides whether to keep a full dictionary.
 const TRIAL: u32 = 256;
 
 /// A dictionary whose codes stand for fewer than about three bytes each is not worth a trial.

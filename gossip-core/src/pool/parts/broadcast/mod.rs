@@ -50,7 +50,8 @@ use seen_messages::SeenMessages;
 const STORED_LEAST: Duration = Duration::from_secs(60);
 const STORED_MOST: Duration = Duration::from_secs(600);
 
-/// A node that is cut off declares the other members dead after this many probe intervals.
+/// A node that is cut off declares the other members dead after this many probe intervals (`LOST_AFTER` in
+/// `swim/suspicions/contact.rs`).
 const PROBES_UNTIL_DEAD: u32 = 30;
 
 /// A node that is cut off suspects its first members within this many probe intervals.

@@ -30,8 +30,8 @@ const SLICE: usize = 512;
 /// Pause between two slices.
 const SLICE_PAUSE: Duration = Duration::from_millis(1);
 
-/// A slice waits up to so many more pauses while earlier newcomers are still to be pinged. In the state they take less
-/// memory than in the table of newcomers.
+/// The most additional pauses before a slice, while earlier newcomers are still to be pinged. Records need less memory
+/// in the received state than in the table of newcomers.
 const PAUSES_MAX: u32 = 16;
 
 /// Start numbers don't compress, so most periodic states have only those of new members and of the sender. A
