@@ -15,6 +15,7 @@ mod first_request;
 mod inbound;
 pub(crate) mod input;
 pub(crate) mod permits;
+mod publishing;
 mod seeds;
 mod sleep;
 pub(crate) mod stream;
@@ -76,15 +77,6 @@ const LONG_STALL: Duration = Duration::from_millis(500);
 
 /// How often running callbacks are looked at.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
-
-/// While nothing needs the view, changes are gathered for this long per member, because a new view lists all members.
-const VIEW_INTERVAL_EACH: Duration = Duration::from_micros(250);
-
-/// The bounds of that time.
-const VIEW_INTERVALS: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(100)];
-
-/// The capacity that the buffer of notices keeps when idle.
-const TOLD_KEPT: usize = 16;
 
 /// Notices are delivered before the end of the turn once they reach one of these limits.
 const TOLD_MAX: usize = 4096;
@@ -247,12 +239,6 @@ impl Driver {
         dues.into_iter().flatten().fold(self.address.due(), Time::min)
     }
 
-    /// When a changed view is published at the latest.
-    fn view_due(&self) -> Time {
-        let interval = VIEW_INTERVAL_EACH.saturating_mul(self.machine.members().len() as u32);
-        self.published.1 + interval.clamp(VIEW_INTERVALS[0], VIEW_INTERVALS[1])
-    }
-
     /// Handles what has come in, up to a bound, and says whether it came up to that.
     fn take(&mut self, bound: usize, next: impl Fn(&mut Self) -> Option<Input>) -> bool {
         for _ in 0..bound {
@@ -395,29 +381,6 @@ impl Driver {
         self.now()
     }
 
-    /// Shows readers what has changed.
-    fn publish(&mut self, now: Time) {
-        if self.published.0 != self.machine.version() || self.published.1 == Time::ZERO {
-            self.published = (self.machine.version(), now);
-            self.shared.publish(&self.machine);
-        }
-    }
-
-    /// Delivers notices first, and then the results of commands.
-    fn deliver(&mut self) {
-        self.shared.publish_map(&mut self.machine);
-        let told = self.told.len();
-        self.told_bytes = 0;
-        if told > 0 {
-            let Shared { subscribers, callbacks, .. } = &*self.shared;
-            subscribers.tell(self.shared.id(), &mut self.told, callbacks);
-        }
-        self.tasks.answer();
-        if self.told.capacity() > TOLD_KEPT && told < self.told.capacity() / 4 {
-            self.told.shrink_to(TOLD_KEPT);
-        }
-    }
-
     /// Performs the machine's pending sends and actions. Required after each input.
     fn drain(&mut self, now: Time) {
         loop {
@@ -518,17 +481,6 @@ impl Driver {
         let timeout = self.shared.config.tuning().stream_timeout;
         let wire = Arc::clone(self.machine.wire_of(id, to));
         self.streams.connect(id, Exchange::outbound(now, wire, nonces(), opening, deadline, timeout), to);
-    }
-
-    fn tell(&mut self, notice: Notice) {
-        if self.wants.want(&notice) {
-            self.keep(notice.into());
-        }
-    }
-
-    fn keep(&mut self, told: PendingNotice) {
-        self.told_bytes += told.notice.weight();
-        self.told.push(told);
     }
 
     fn now(&self) -> Time {

@@ -1,0 +1,60 @@
+//! The part of the driver that publishes the view, and then delivers notices and results.
+
+use std::time::Duration;
+
+use crate::base::time::Time;
+use crate::pool::api::action::Notice;
+use crate::runtime::driver::Driver;
+use crate::runtime::events::subscriber::PendingNotice;
+use crate::runtime::node::shared::Shared;
+
+/// While nothing needs the view, changes are gathered for this long per member, because a new view lists all members.
+const VIEW_INTERVAL_EACH: Duration = Duration::from_micros(250);
+
+/// The bounds of that time.
+const VIEW_INTERVALS: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(100)];
+
+/// The capacity that the buffer of notices keeps when idle.
+const TOLD_KEPT: usize = 16;
+
+impl Driver {
+    /// When a changed view is published at the latest.
+    pub(super) fn view_due(&self) -> Time {
+        let interval = VIEW_INTERVAL_EACH.saturating_mul(self.machine.members().len() as u32);
+        self.published.1 + interval.clamp(VIEW_INTERVALS[0], VIEW_INTERVALS[1])
+    }
+
+    /// Shows readers what has changed.
+    pub(super) fn publish(&mut self, now: Time) {
+        if self.published.0 != self.machine.version() || self.published.1 == Time::ZERO {
+            self.published = (self.machine.version(), now);
+            self.shared.publish(&self.machine);
+        }
+    }
+
+    /// Delivers notices first, and then the results of commands.
+    pub(super) fn deliver(&mut self) {
+        self.shared.publish_map(&mut self.machine);
+        let told = self.told.len();
+        self.told_bytes = 0;
+        if told > 0 {
+            let Shared { subscribers, callbacks, .. } = &*self.shared;
+            subscribers.tell(self.shared.id(), &mut self.told, callbacks);
+        }
+        self.tasks.answer();
+        if self.told.capacity() > TOLD_KEPT && told < self.told.capacity() / 4 {
+            self.told.shrink_to(TOLD_KEPT);
+        }
+    }
+
+    pub(super) fn tell(&mut self, notice: Notice) {
+        if self.wants.want(&notice) {
+            self.keep(notice.into());
+        }
+    }
+
+    pub(super) fn keep(&mut self, told: PendingNotice) {
+        self.told_bytes += told.notice.weight();
+        self.told.push(told);
+    }
+}
