@@ -21,6 +21,16 @@ fn restarts(world: &World, observer: HostId, subject: HostId) -> usize {
     world.app(observer).restarted.iter().filter(|(_, name)| *name == world.name(subject)).count()
 }
 
+/// A third node sends `alive` to `receiver`.
+fn pass_on(world: &mut World, receiver: HostId, alive: &Alive<'_>) {
+    let mut bytes = Vec::new();
+    encode_alive(alive, &mut bytes);
+    world.command(receiver, |machine, now| {
+        machine
+            .handle_packet(now, Received { from: ([10, 9, 9, 9], 7946).into(), at: now, bytes: &mut bytes });
+    });
+}
+
 #[test]
 fn a_quick_restart_is_reported_once_with_or_without_a_join() {
     for_each_seed(200, |world| {
@@ -144,14 +154,7 @@ fn a_broadcast_is_unwrapped_even_if_a_go_node_has_just_stripped_the_record_of_it
             port: member.addr().port(),
             ..Alive::default()
         };
-        let mut bytes = Vec::new();
-        encode_alive(&stripped, &mut bytes);
-        world.command(receiver, |machine, now| {
-            machine.handle_packet(
-                now,
-                Received { from: ([10, 9, 9, 9], 7946).into(), at: now, bytes: &mut bytes },
-            );
-        });
+        pass_on(world, receiver, &stripped);
 
         world.run_for(SECOND * 2);
 
@@ -208,14 +211,7 @@ fn a_stripped_record_is_completed_while_the_application_considers_its_node() {
             versions: Some(member.node.versions.to_bytes().to_vec().into()),
             ..Alive::default()
         };
-        let mut bytes = Vec::new();
-        encode_alive(&stripped, &mut bytes);
-        world.command(receiver, |machine, now| {
-            machine.handle_packet(
-                now,
-                Received { from: ([10, 9, 9, 9], 7946).into(), at: now, bytes: &mut bytes },
-            );
-        });
+        pass_on(world, receiver, &stripped);
         world.run_until(SECOND, |world| world.state(receiver, sender).is_some());
 
         world.broadcast(sender, b"plain words").unwrap();

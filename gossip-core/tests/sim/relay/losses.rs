@@ -1,0 +1,145 @@
+//! The event for broadcasts that can no longer be repaired.
+
+use super::*;
+
+#[test]
+fn lost_broadcasts_are_reported_after_a_long_pause() {
+    for_each_seed(200, |world| {
+        let nodes = pool(world, 3, 0.0, &PoolConfig::lan(1));
+        world.broadcast(nodes[0], b"first").unwrap();
+        world.run_for(SECOND);
+        // What reached the host meanwhile would wait for the process.
+        let guard = world.isolate(nodes[2]);
+        world.pause(nodes[2]);
+        for _ in 0..3 {
+            world.broadcast(nodes[0], b"lost").unwrap();
+        }
+        world.run_for(150 * SECOND);
+        drop(guard);
+        world.resume(nodes[2]);
+        world.run_until_agreed();
+
+        world.broadcast(nodes[0], b"last").unwrap();
+
+        world.run_for(2 * MINUTE);
+        let told: Vec<_> = nodes.iter().map(|&node| world.app(node).broadcasts_lost.len()).collect();
+        assert_eq!(told, [0, 0, 1], "the pause is reported, but not again as a gap");
+    });
+}
+
+#[test]
+fn lost_broadcasts_are_reported_after_a_long_isolation() {
+    for_each_seed(2, |world| {
+        let nodes = pool(world, 4, 0.0, &PoolConfig::lan(1));
+        let guard = world.isolate(nodes[3]);
+        world.run_for(150 * SECOND);
+        drop(guard);
+        world.run_until(2 * MINUTE, |world| world.agreed());
+        world.run_for(2 * MINUTE);
+
+        let told: Vec<_> = nodes.iter().map(|&node| world.app(node).broadcasts_lost.len()).collect();
+        assert_eq!(told, [0, 0, 0, 1]);
+
+        world.broadcast(nodes[0], b"much later").unwrap();
+        world.run_for(5 * SECOND);
+        assert_eq!(world.app(nodes[3]).broadcasts_lost.len(), 1, "nothing more was lost");
+    });
+}
+
+#[test]
+fn lost_broadcasts_of_an_isolated_sender_are_reported_after_an_earlier_report_too() {
+    for_each_seed(2, |world| {
+        let nodes = pool(world, 3, 0.0, &PoolConfig::lan(1));
+        let (sender, receiver) = (nodes[0], nodes[2]);
+        world.broadcast(sender, b"first").unwrap();
+        world.run_for(SECOND);
+        for (cut_off, message) in [(receiver, None), (sender, Some(b"lost"))] {
+            let guard = world.isolate(cut_off);
+            message.into_iter().for_each(|message| world.broadcast(sender, message).unwrap());
+            world.run_for(90 * SECOND);
+            drop(guard);
+            world.run_until(2 * MINUTE, |world| world.agreed());
+        }
+        let earlier = world.app(receiver).broadcasts_lost.len();
+
+        world.broadcast(sender, b"next").unwrap();
+
+        world.run_until(2 * MINUTE, |world| world.app(receiver).broadcasts_lost.len() > earlier);
+        assert!(earlier > 0 && !world.app(receiver).got(b"lost"));
+    });
+}
+
+#[test]
+fn lost_broadcasts_are_reported_although_members_were_declared_dead_late() {
+    for_each_seed(2, |world| {
+        let nodes = pool(world, 4, 0.0, &PoolConfig::wan(1));
+        let guard = world.isolate(nodes[3]);
+        world.broadcast(nodes[0], b"lost").unwrap();
+        world.run_for(3 * MINUTE);
+        drop(guard);
+
+        world.run_until(2 * MINUTE, |world| world.agreed());
+
+        assert!(!world.app(nodes[3]).got(b"lost"));
+        assert_eq!(world.app(nodes[3]).broadcasts_lost.len(), 1);
+    });
+}
+
+#[test]
+fn lost_broadcasts_are_reported_although_no_member_was_declared_dead() {
+    for_each_seed(3, |world| {
+        let nodes = pool(world, 4, 0.0, &PoolConfig::wan(1));
+        for (seconds, reports) in [(60, 0), (140, 1)] {
+            let guard = world.isolate(nodes[3]);
+            world.broadcast(nodes[0], seconds.to_string().as_bytes()).unwrap();
+            world.run_for(seconds * SECOND);
+            drop(guard);
+
+            world.run_until(2 * MINUTE, |world| world.agreed());
+
+            world.run_for(MINUTE);
+            assert_eq!(world.app(nodes[3]).broadcasts_lost.len(), reports, "after {seconds} s");
+        }
+        assert!(world.app(nodes[3]).got(b"60"));
+    });
+}
+
+#[test]
+fn lost_broadcasts_are_reported_in_a_small_part_that_only_suspects_the_others() {
+    for_each_seed(6, |world| {
+        let nodes = pool(world, 8, 0.0, &PoolConfig::wan(1));
+        let small = [nodes[6], nodes[7]];
+        let guard = world.partition(&[&nodes[..6], &small]);
+        world.broadcast(nodes[0], b"lost").unwrap();
+        world.run_for(130 * SECOND);
+        drop(guard);
+
+        world.run_until(3 * MINUTE, |world| {
+            small.iter().all(|&node| !world.app(node).broadcasts_lost.is_empty())
+        });
+
+        assert!(small.iter().all(|&node| !world.app(node).got(b"lost")));
+    });
+}
+
+#[test]
+fn a_loss_soon_after_a_repair_is_reported_although_no_broadcast_follows() {
+    for_each_seed(2, |world| {
+        let nodes = pool(world, 3, 0.0, &PoolConfig::lan(1));
+        world.broadcast(nodes[0], b"first").unwrap();
+        for missed in ["repaired", "lost"] {
+            world.run_for(10 * SECOND);
+            let guard = world.isolate(nodes[0]);
+            world.broadcast(nodes[0], missed.as_bytes()).unwrap();
+            drop(guard);
+            world.broadcast(nodes[0], b"next").unwrap();
+        }
+        world.crash(nodes[0]);
+
+        world.run_for(3 * MINUTE);
+
+        let app = world.app(nodes[1]);
+        assert!(app.got(b"repaired") && !app.got(b"lost") && app.messages.len() == 4);
+        assert_eq!(app.broadcasts_lost.len(), 1);
+    });
+}
