@@ -63,6 +63,33 @@ fn a_crowd_joins_through_one_member_whose_application_is_slow() {
     });
 }
 
+#[test]
+fn a_node_that_is_among_its_own_seeds_still_retries_a_busy_one() {
+    for_each_seed(1, |world| {
+        let slow = Some(Habit::Grants { least: SECOND / 20, most: SECOND / 5 });
+        let script = Script { local_state: slow, ..Script::default() };
+        let busy = world.spawn_with(1, &PoolConfig::lan(1), &script)[0];
+        let newcomers = world.spawn(150, &PoolConfig::lan(1));
+
+        let mut tasks = Vec::new();
+        for &node in &newcomers {
+            let seeds = vec![world.target(node), world.target(busy)];
+            tasks.push((node, world.task(node, |machine, now| machine.join(now, seeds, None))));
+        }
+        world.run_until(5 * SECOND, |world| {
+            tasks.iter().all(|&(node, task)| world.outcome(node, task).is_some())
+        });
+
+        assert!(world.machine(busy).stats().push_pulls_refused > 0);
+        for (node, task) in tasks {
+            let Some(Outcome::Join(report)) = world.outcome(node, task) else {
+                panic!("{node:?} did not join")
+            };
+            assert!(report.reached.contains(&world.addr(busy)), "{report:?}");
+        }
+    });
+}
+
 /// Gossip alone leaves a member out now and then; the periodic push/pulls, which mend that, are
 /// half a minute away.
 #[test]
