@@ -273,6 +273,8 @@ void what_a_delegate_throws_is_caught_and_is_never_a_yes()
             logged = true;
     });
     host.start();
+    // Only the first failure in a minute is logged, and the guest causes others.
+    EVENTUALLY(logged);
     guest.start();
 
     at_guest.join({host.local_addr().str()}, patience);
@@ -280,7 +282,7 @@ void what_a_delegate_throws_is_caught_and_is_never_a_yes()
     at_guest.send_reliable_to(host.local_addr().str(), "x", patience);
 
     // Joined itself, refused the guest, had no state, did not like the message.
-    EVENTUALLY(throws->thrown >= 4 && logged);
+    EVENTUALLY(throws->thrown >= 4);
     CHECK(at_host.num_members() == 1);
 }
 

@@ -12,6 +12,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import ClassVar
 
@@ -313,7 +314,12 @@ class Nginx(Host):
     def worker(self) -> int:
         """The process that has the node."""
         children = Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text().split()
-        return next((int(child) for child in children if len(list(Path(f"/proc/{child}/task").iterdir())) > 1), 0)
+        for child in children:
+            # An old worker may end meanwhile.
+            with suppress(FileNotFoundError, ProcessLookupError):
+                if len(list(Path(f"/proc/{child}/task").iterdir())) > 1:
+                    return int(child)
+        return 0
 
     def reload(self) -> str:
         before = self.worker()
