@@ -12,7 +12,6 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from pathlib import Path
 from typing import ClassVar
 
@@ -316,7 +315,7 @@ class Nginx(Host):
         children = Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text().split()
         for child in children:
             # An old worker may end meanwhile.
-            with suppress(FileNotFoundError, ProcessLookupError):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
                 if len(list(Path(f"/proc/{child}/task").iterdir())) > 1:
                     return int(child)
         return 0
