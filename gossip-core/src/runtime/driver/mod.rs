@@ -257,24 +257,27 @@ impl Driver {
     /// away, does not hide a stall.
     async fn fire_timers(&mut self, mut due: Time) {
         let mut now = self.now();
-        if now.since(due) > STALL {
-            // It may stall again meanwhile.
-            for _ in 0..CATCH_UPS {
-                self.note_stall(now, now.since(due));
-                due = now + CATCH_UP;
-                tokio::time::sleep(CATCH_UP).await;
-                self.take_packets(AFTER_STALL);
-                now = self.now();
-                if now.since(due) <= STALL {
-                    break;
-                }
+        if now.since(due) <= STALL {
+            if self.machine.poll_timeout().is_none_or(|due| due > now) {
+                return;
             }
-        } else if self.machine.poll_timeout().is_some_and(|due| due <= now) {
+            due = due.min(now);
             self.take_packets(BEFORE_TIMER);
-        } else {
-            return;
+            now = self.now();
         }
-        let (now, rounds) = (self.now(), self.machine.gossip_rounds());
+        // The process can stall at any point, so the timers get the same clock reading that is checked here.
+        let mut catch_ups = 0..CATCH_UPS;
+        while now.since(due) > STALL {
+            self.note_stall(now, now.since(due));
+            if catch_ups.next().is_none() {
+                break;
+            }
+            due = now + CATCH_UP;
+            tokio::time::sleep(CATCH_UP).await;
+            self.take_packets(AFTER_STALL);
+            now = self.now();
+        }
+        let rounds = self.machine.gossip_rounds();
         self.machine.handle_timeout(now);
         self.drain(now);
         if self.machine.gossip_rounds() > rounds {
