@@ -261,9 +261,14 @@ impl Driver {
             if self.machine.poll_timeout().is_none_or(|due| due > now) {
                 return;
             }
-            due = due.min(now);
-            self.take_packets(BEFORE_TIMER);
-            now = self.now();
+            // Only a gap between two packets is a stall; the work on all of them is not.
+            for _ in 0..BEFORE_TIMER {
+                let took_one = self.take_packets(1);
+                (due, now) = (now, self.now());
+                if !took_one || now.since(due) > STALL {
+                    break;
+                }
+            }
         }
         // The process can stall at any point, so the timers get the same clock reading that is checked here.
         let mut catch_ups = 0..CATCH_UPS;
