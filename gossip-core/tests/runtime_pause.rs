@@ -6,8 +6,8 @@
 #![cfg(unix)]
 
 use std::env;
-use std::io::{BufRead, Read, Write};
-use std::process::{Child, Command, Stdio};
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::mpsc;
 use std::thread::{self, sleep};
 use std::time::Duration;
@@ -52,44 +52,65 @@ fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
 const RUNS: Duration = Duration::from_millis(2);
 const RESTS: Duration = Duration::from_millis(100);
 
-/// The process that is paused: reports once it is asked, by the end of its input.
+/// The process that is paused: reports for each line of its input.
 fn paused(seed: &str) {
     let (_gossip, pool) = node("paused");
     pool.join(&[seed], PATIENCE).unwrap();
+    println!("joined");
 
-    let _ = std::io::stdin().lock().read_line(&mut String::new());
-
-    let stats = pool.stats().unwrap();
-    println!("stalls={} suspicions={}", stats.stalls, stats.machine.swim.suspicions);
+    for _ in std::io::stdin().lines() {
+        let stats = pool.stats().unwrap();
+        println!("stalls={} suspicions={}", stats.stalls, stats.machine.swim.suspicions);
+    }
 }
 
 /// The process that is paused; it does not outlive the test.
-struct Paused(Child);
+struct Paused {
+    process: Child,
+    output: BufReader<ChildStdout>,
+}
 
 impl Paused {
+    /// Returns once the process has joined `seed`. The seed lists it earlier, while it is alone and has no timer to miss.
+    fn start(seed: &Gossip) -> Self {
+        let mut process = Command::new(env::current_exe().unwrap())
+            .args(["--exact", TEST, "--nocapture"])
+            .env(SEED, seed.local_addr().to_string())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let output = BufReader::new(process.stdout.take().unwrap());
+        let mut paused = Self { process, output };
+        paused.read_after("joined");
+        paused
+    }
+
+    /// Reads up to the line with `word`, and returns the rest of that line.
+    fn read_after(&mut self, word: &str) -> String {
+        let mut lines = (&mut self.output).lines().map(Result::unwrap);
+        let rest = lines.find_map(|line| Some(line.split_once(word)?.1.to_owned()));
+        rest.unwrap_or_else(|| panic!("the process ended without printing {word:?}"))
+    }
+
+    /// The counts of stalls and suspicions. The node answers in a later turn than any that has sent something.
+    fn report(&mut self) -> (u64, u64) {
+        self.process.stdin.as_ref().unwrap().write_all(b"report\n").unwrap();
+        let report = self.read_after("stalls=");
+        let (stalls, suspicions) = report.split_once(" suspicions=").unwrap();
+        (stalls.parse().unwrap(), suspicions.parse().unwrap())
+    }
+
     fn signal(&self, signal: &str) {
-        let status = Command::new("kill").args([signal, &self.0.id().to_string()]).status().unwrap();
+        let status = Command::new("kill").args([signal, &self.process.id().to_string()]).status().unwrap();
         assert!(status.success());
     }
 }
 
 impl Drop for Paused {
     fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-impl Paused {
-    /// One that joins `seed`.
-    fn start(seed: &Gossip) -> Self {
-        let child = Command::new(env::current_exe().unwrap())
-            .args(["--exact", TEST, "--nocapture"])
-            .env(SEED, seed.local_addr().to_string())
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn();
-        Self(child.unwrap())
+        let _ = self.process.kill();
+        let _ = self.process.wait();
     }
 }
 
@@ -121,21 +142,23 @@ fn a_paused_node_does_not_suspect_its_peers() {
     let (gossip, pool) = node("watcher");
     let mut child = Paused::start(&gossip);
     let state = || pool.members().find(b"paused").map(|member| member.state);
+    let failed_probes = || pool.stats().unwrap().machine.swim.probes_failed;
 
     eventually("it joined", || state() == Some(State::Alive));
     for _ in 0..PAUSES {
+        let (stalls_before, _) = child.report();
         child.signal("-STOP");
         eventually("it is missed", || state() == Some(State::Suspect));
+        // One probe can fail before the other process's next timer is late.
+        let failed = failed_probes();
+        eventually("another probe has failed", || failed_probes() > failed);
         child.signal("-CONT");
         eventually("it has refuted", || state() == Some(State::Alive));
-    }
-    child.0.stdin.take().unwrap().write_all(b"report\n").unwrap();
 
-    let mut text = String::new();
-    child.0.stdout.take().unwrap().read_to_string(&mut text).unwrap();
-    assert!(child.0.wait().unwrap().success(), "{text}");
-    let report = text.lines().find_map(|line| line.split_once("stalls=")).unwrap().1;
-    let (stalls, suspicions) = report.split_once(" suspicions=").unwrap();
-    assert!(stalls.parse::<usize>().unwrap() >= PAUSES, "{report}");
-    assert_eq!(suspicions, "0", "{report}");
+        let (stalls, suspicions) = child.report();
+        assert!(stalls > stalls_before, "the pause was not counted");
+        assert_eq!(suspicions, 0);
+    }
+    // `wait` closes its input.
+    assert!(child.process.wait().unwrap().success());
 }
