@@ -22,7 +22,7 @@ const RHYTHM: Duration = Duration::from_secs(1);
 /// As in the other programs.
 const SINGLE_PATIENCE: f64 = 5.0;
 const SIZE: usize = 100;
-/// The size of the cluster in `cases/processes.py`. foca derives its settings from it.
+/// The size of the cluster in `cases/process.py`. foca derives its settings from it.
 const PROCESSES: usize = 50;
 
 fn main() {
