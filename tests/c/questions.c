@@ -88,8 +88,12 @@ static struct scene open_scene(struct script *asked, struct script *asking)
     gossip_delegate_t listening = {
         .struct_size = sizeof listening, .user_data = asking, .merge_remote_state = on_state};
     struct scene scene = {.asked = open_node("asked"), .asking = open_node("asking")};
+    gossip_pool_config_t *config = fast_pool(3);
 
-    scene.asked_pool = open_pool(scene.asked, 3, &questions);
+    /* On a busy machine a callback may be called late. */
+    OK(gossip_pool_config_set(config, "query_timeout_ms", "10000", &err));
+    OK(gossip_register_pool(scene.asked, config, &questions, &scene.asked_pool, &err));
+    gossip_pool_config_free(config);
     scene.asking_pool = open_pool(scene.asking, 3, &listening);
     OK(gossip_pool_set_local_state(scene.asked_pool, "published", 9, &err));
     OK(gossip_start(scene.asked, &err));

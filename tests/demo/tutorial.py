@@ -23,7 +23,8 @@ BLOCK = re.compile(r"<!-- tutorial: (\w+) -->\n```\w+\n(.*?)```", re.DOTALL)
 # A crash is noticed after 5 to 10 s.
 PATIENCE = 60
 
-# The page has two machines; here each program gets an address of its own. The port is one that nobody else uses.
+# The page has two machines; here each program gets an address of its own, where no other test takes the port.
+ADDRS = ("127.0.0.36", "127.0.0.37")
 PLACES = {
     "python": ("Config(name=name", 'Config(name=name, bind_addr="{addr}", bind_port={port}'),
     "c": (
@@ -91,7 +92,7 @@ def build(folder: Path, language: str, text: str, addr: str, port: int, compiler
 def free_port() -> int:
     """A port that is free on both addresses and for both protocols, most likely."""
     with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
+        probe.bind((ADDRS[0], 0))
         return int(probe.getsockname()[1])
 
 
@@ -145,9 +146,9 @@ def main(arguments: list[str]) -> None:
             port = free_port()
             commands = [
                 build(Path(folder), language, programs[language], addr, port, compiler)
-                for language, addr in ((first, "127.0.0.1"), (second, "127.0.0.2"))
+                for language, addr in zip((first, second), ADDRS, strict=True)
             ]
-            follow(*commands, f"127.0.0.1:{port}")
+            follow(*commands, f"{ADDRS[0]}:{port}")
             join_in_vain(commands[1])
             print(f"tutorial, {first} and {second}: as the page says")
 

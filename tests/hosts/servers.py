@@ -268,8 +268,9 @@ class Nginx(Host):
         super().__init__(work, seed)
         module = self.build(work.kept)
         with socket.socket() as free:
-            free.bind(("127.0.0.1", 0))
-            port = free.getsockname()[1]
+            # No other test takes the port on this address.
+            free.bind(("127.0.0.38", 0))
+            host, port = free.getsockname()
         folder = work.folder
         for page in ("body", "proxy", "fastcgi", "uwsgi", "scgi"):
             (folder / page).mkdir()
@@ -279,7 +280,7 @@ class Nginx(Host):
             f"pid {folder}/nginx.pid; lock_file {folder}/nginx.lock; error_log {folder}/nginx.log notice;"
             "events { worker_connections 64; } http { access_log off;"
             f"client_body_temp_path {folder}/body; {temporary}"
-            f"gossip_listen 127.0.0.1:{port}; gossip name {self.name}; gossip seeds {seed};"
+            f"gossip_listen {host}:{port}; gossip name {self.name}; gossip seeds {seed};"
             f"server {{ listen unix:{folder}/nginx.sock; location = /cluster {{ gossip_page; }} }} }}\n"
         )
         self.command: Words = ["nginx", "-p", folder, "-c", folder / "nginx.conf", "-e", "stderr"]

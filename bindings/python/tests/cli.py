@@ -95,6 +95,12 @@ class AgentProcess:
         assert self.process.stderr
         raise AssertionError(f"the agent ended without {kind}: {self.seen} {self.process.stderr.read()}")
 
+    def warning(self, part: str) -> str:
+        """The next warning that contains `part`. On a busy machine, the library logs others in between."""
+        while part not in (text := self.event("log", level="warning")["text"]):
+            pass
+        return str(text)
+
     def tell(self, *arguments: str, **more: Any) -> "subprocess.CompletedProcess[str]":
         """Runs a command about this agent, over its control socket."""
         return run_here(self.folder, *arguments, "--agent", self.ready["control"], **more)

@@ -2,6 +2,7 @@
 
 import importlib
 import os
+import socket
 import threading
 from collections.abc import Callable
 from typing import Any
@@ -45,6 +46,20 @@ def pool_config(id: int = 1, **changes: Any) -> gossip.PoolConfig:
 def seed(node: gossip.Gossip) -> tuple[str, int]:
     """Where to join a node."""
     return node.address
+
+
+def bound() -> tuple[socket.socket, socket.socket]:
+    """A TCP and a UDP socket of one free port."""
+    while True:
+        tcp = socket.create_server(("127.0.0.1", 0))
+        udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+        try:
+            udp.bind(tcp.getsockname())
+        except OSError:
+            tcp.close()
+            udp.close()
+            continue
+        return tcp, udp
 
 
 def eventually(condition: Callable[[], object], what: str = "") -> None:

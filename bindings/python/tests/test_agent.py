@@ -64,11 +64,13 @@ def test_signals_end_an_agent(agent: StartAgent, number: int) -> None:
 
 
 def test_a_second_signal_ends_it_at_once(agent: StartAgent, make_node: MakeNode) -> None:
-    # Saying goodbye takes a gossip interval, which is long here.
     node = make_node("b")
     node.register_pool(pool_config())
-    a = agent("a", "--seed", "{}:{}".format(*node.address), pool=FAST_POOL + ",gossip_interval=1h,probe_interval=1h")
+    pool = FAST_POOL + ",gossip_interval=1h,probe_interval=1h"
+    a = agent("a", "--seed", "{}:{}".format(*node.address), "--set", "leave_timeout=1h", pool=pool)
     a.event("join", name="b")
+    # The leave then waits for an ack that never comes.
+    node.shutdown()
     a.process.send_signal(signal.SIGTERM)
     a.event("leaving")
     assert a.stop(signal.SIGINT) == 130

@@ -61,7 +61,7 @@ def test_one_call_rotates_the_key_of_every_member_and_writes_it_to_the_key_files
         Path(files[0]).read_text().startswith("# keys of the pool\n") and Path(files[0]).stat().st_mode & 0o777 == 0o600
     )
     # A file that its owner made read-only is left as it is, which is said.
-    told = c.event("log", level="warning")["text"]
+    told = c.warning("cannot be written")
     assert f"{files[2]} cannot be written: its mode is 0400; put key {fingerprint(new)} there" in told
     assert read_keys(files[2]) == (OLD,)
 
@@ -70,7 +70,7 @@ def test_one_call_rotates_the_key_of_every_member_and_writes_it_to_the_key_files
         reload(each)
     key_file(tmp_path / "a", OLD)
     a.process.send_signal(signal.SIGHUP)
-    assert "replaced by a rotation" in a.event("log", level="warning")["text"]
+    a.warning("replaced by a rotation")
     a.event("reloaded")
     assert [ring(each) for each in (a, b, c)] == [[fingerprint(new)]] * 3
 
@@ -175,7 +175,7 @@ def test_a_file_that_cannot_be_written_is_told_of_as_soon_as_members_speak_the_n
 
     pool.migrate(key=NEW, until="speak", timeout=DEADLINE)
 
-    told = a.event("log", level="warning")["text"]
+    told = a.warning("cannot be written")
     assert f"{file} cannot be written" in told and f"put key {fingerprint(NEW)} there" in told
     pool.migrate(key=NEW, timeout=DEADLINE)
     a.event("migrated", step="require")
@@ -209,10 +209,10 @@ def test_pools_that_other_programs_rotate_apart_keep_their_keys_in_the_file(
     pool = make_node("b").register_pool(pool_config(keys=[OLD]))
     pool.join([a.endpoint], timeout=DEADLINE)
 
-    assert "pools 1, 2 have the same key" in a.event("log", level="warning")["text"]
+    a.warning("pools 1, 2 have the same key")
     pool.rotate_key(NEW, timeout=DEADLINE)
 
-    assert "also serves pool 2, which has a different key" in a.event("log", level="warning")["text"]
+    a.warning("also serves pool 2, which has a different key")
     assert set(read_keys(file)) == {OLD, NEW}
 
 
@@ -411,9 +411,9 @@ def test_a_reload_holds_back_a_first_key_whose_settings_need_a_restart(agent: St
 
     a.process.send_signal(signal.SIGHUP)
 
-    told = a.event("log", level="warning")["text"]
+    told = a.warning("restart the agent")
     assert ring(a) == []
-    assert "restart the agent" in told and "keys of pool 1" in told
+    assert "keys of pool 1" in told
     a.event("reloaded")
     file.write_text(keyed)
     reload(a)

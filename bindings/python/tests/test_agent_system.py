@@ -21,7 +21,7 @@ from conftest import MakeNode
 from gossip_agent.config import control_socket
 from gossip_agent.daemon.systemd import notify
 from gossip_agent.output.writer import Output
-from support import DEADLINE, eventually, pool_config
+from support import DEADLINE, bound, eventually, pool_config
 
 ROOT = os.geteuid() == 0
 
@@ -75,7 +75,7 @@ def test_a_credential_is_known_to_stay_as_it_is(agent: StartAgent, tmp_path: Pat
     assert told == f"pool 1: {file} is a systemd credential; restart the service to read it again"
     (tmp_path / "new").mkdir()
     assert a.tell("keys", "rotate", key_file(tmp_path / "new", KEYS[1])).returncode == 0
-    assert "where LoadCredential copies it from before the next start" in a.event("log", level="warning")["text"]
+    a.warning("where LoadCredential copies it from before the next start")
 
 
 def test_the_packaged_service_writes_its_keys_where_the_example_has_them() -> None:
@@ -105,9 +105,8 @@ os.execv(sys.argv[2], sys.argv[2:])
 
 
 def test_sockets_of_a_socket_unit_are_taken(tmp_path: Path, make_node: MakeNode) -> None:
-    tcp, udp = socket.create_server(("127.0.0.1", 0)), socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    tcp, udp = bound()
     with tcp, udp:
-        udp.bind(tcp.getsockname())
         address = "{}:{}".format(*tcp.getsockname())
         numbers = f"{tcp.fileno()},{udp.fileno()}"
         arguments = [*COMMAND, "agent", "--json", "--name", "a", "--pool", FAST_POOL]
@@ -144,7 +143,7 @@ def test_an_agent_runs_without_the_control_socket_that_it_cannot_have(agent: Sta
     a = agent("a", RUNTIME_DIRECTORY=str(tmp_path / "file" / "folder"))
     assert a.ready["control"] is None
     assert a.seen == [a.ready], "scripts read the address from the first line"
-    assert "running without a control socket" in a.event("log", level="warning")["text"]
+    a.warning("running without a control socket")
     assert a.stop() == 0
     asked = run(tmp_path, "agent", "--bind", "127.0.0.1:0", "--control", str(tmp_path / "file" / "c.sock"))
     assert asked.returncode == 1 and "cannot be opened" in asked.stderr

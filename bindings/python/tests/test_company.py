@@ -43,11 +43,16 @@ def names(pool: gossip.Pool) -> list[str]:
 @contextmanager
 def free_port() -> Iterator[int]:
     """A port on loopback that no other program is given meanwhile, for TCP and UDP."""
-    with socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
-        tcp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        tcp.bind(("127.0.0.1", 0))
-        udp.bind(tcp.getsockname())
-        yield tcp.getsockname()[1]
+    while True:
+        with socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
+            tcp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            tcp.bind(("127.0.0.1", 0))
+            try:
+                udp.bind(tcp.getsockname())
+            except OSError:
+                continue
+            yield tcp.getsockname()[1]
+            return
 
 
 def test_a_node_enters_the_pool_of_its_seeds_by_itself(make_node: MakeNode) -> None:

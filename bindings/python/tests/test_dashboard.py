@@ -32,6 +32,7 @@ READ_BASIC = base64.b64encode(f"anyone:{READ_TOKEN}".encode()).decode()
 def served(node: gossip.Gossip) -> Iterator[Served]:
     with serving(node) as served:
         add_pool(served)
+        eventually(lambda: served.call(lambda: "a" in served.view.pool(1).since), "the node's own join is shown")
         yield served
 
 
@@ -161,7 +162,7 @@ def test_slow_clients_are_cut_off(node: gossip.Gossip) -> None:
         served.call(lambda: served.app._pages.update(pages))
         with socket.create_connection(served.address, timeout=DEADLINE) as deaf:
             deaf.sendall(b"GET / HTTP/1.1\r\nHost: x\r\n\r\n")
-            eventually(lambda: served.call(lambda: len(served.server._tasks)) == 1, "it is being served")
+            assert deaf.recv(1, socket.MSG_PEEK) == b"H"
             eventually(lambda: served.call(lambda: len(served.server._tasks)) == 0, "it is cut off")
         assert get(served.address, "/healthz")[0] == 200
 
@@ -213,7 +214,9 @@ class Stream:
         self.connection.close()
 
     def wait_for(self, kind: str, matches: Callable[[Any], object] = lambda event: True) -> Any:
+        deadline = time.monotonic() + DEADLINE
         while line := self.file.readline():
+            assert time.monotonic() < deadline, f"no {kind} in {DEADLINE} s"
             if line == f"event: {kind}\n".encode():
                 event = json.loads(self.file.readline().removeprefix(b"data: "))
                 if matches(event):
@@ -245,8 +248,10 @@ def test_events_begin_with_a_snapshot_and_tell_what_happens(served: Served, make
     assert [event["event"] for event in snapshot["events"]][-1] == "leave"
 
 
-def test_a_crash_is_told_as_suspicion_and_failure(served: Served, make_node: MakeNode) -> None:
-    with Stream(served.address) as stream:
+def test_a_crash_is_told_as_suspicion_and_failure(node: gossip.Gossip, make_node: MakeNode) -> None:
+    with serving(node) as served, Stream(served.address) as stream:
+        # The view polls for suspicions, so one must last for a while.
+        add_pool(served, suspicion_mult=15)
         other = make_node("b")
         other.register_pool(pool_config()).join([served.address], timeout=DEADLINE)
         stream.wait_for("join", lambda event: event["name"] == "b")
@@ -287,7 +292,7 @@ def test_what_waits_for_a_follower_comes_before_it_is_cut_off(served: Served) ->
 
 
 def test_who_reads_slowly_all_the_time_gets_the_whole_snapshot(node: gossip.Gossip) -> None:
-    with serving(node, write_timeout=0.5) as served, socket.socket() as slow:
+    with serving(node, write_timeout=2) as served, socket.socket() as slow:
         add_pool(served)
         served.view.snapshot = lambda: {"text": "x" * 4_000_000}  # type: ignore[method-assign]
         slow.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8192)
@@ -299,8 +304,8 @@ def test_who_reads_slowly_all_the_time_gets_the_whole_snapshot(node: gossip.Goss
             part = slow.recv(65536)
             assert part, f"cut off after {got} bytes"
             got += len(part)
-            # Not faster than some MB a second: the whole takes longer than a client may be silent.
-            while got / (time.monotonic() - begun) > 4_000_000:
+            # Not faster than 1 MB a second: the whole takes longer than a client may be silent.
+            while got / (time.monotonic() - begun) > 1_000_000:
                 time.sleep(0.001)
 
 

@@ -171,11 +171,13 @@ def served(node: gossip.Gossip) -> Iterator[Served]:
 
 
 def test_a_node_joins_crashes_and_leaves(start: Any, watch: Any) -> None:
-    a = start("a")
+    # The agent polls for suspicions, so one must last for a while.
+    patient = f"{FAST_POOL},suspicion_mult=15"
+    a = start("a", pool=patient)
     page = watch(a)
-    b = start("b", "--seed", a.address, "--meta", "role=web")
+    b = start("b", "--seed", a.address, "--meta", "role=web", pool=patient)
     page.shows_soon(a.event("join", name="b"), "alive")
-    c = start("c", "--seed", a.address)
+    c = start("c", "--seed", a.address, pool=patient)
     page.shows_soon(a.event("join", name="c"), "alive")
     assert "role=web" in page.row("b", "alive").inner_text()
     page.page.locator("#rows tr", has_text="ms").first.wait_for()
@@ -255,7 +257,8 @@ def test_it_is_used_with_a_keyboard(served: Served, watch: Any) -> None:
 
 
 def test_it_is_stale_until_the_agent_answers_again(start: Any, watch: Any) -> None:
-    a = start("a")
+    # No other test can take the port on this address.
+    a = start("a", bind="127.0.0.35:0" if sys.platform == "linux" else "127.0.0.1:0")
     page = watch(a)
     assert page.page.title() == "a · gossip"
     stale = page.page.get_by_role("alert")

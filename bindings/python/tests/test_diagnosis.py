@@ -62,8 +62,15 @@ def test_a_member_is_explained_in_life_and_death(make_node: MakeNode) -> None:
         a.explain("nobody")
 
     b._node.shutdown()
-    eventually(lambda: a.explain("b").member.state is MemberState.DEAD)
-    dead = a.explain("b")
+    dead = alive
+
+    def is_settled() -> bool:
+        """One more probe can begin just before the death."""
+        nonlocal dead
+        dead = a.explain("b")
+        return dead.member.state is MemberState.DEAD and dead.silence is not None and dead.silence.end != "running"
+
+    eventually(is_settled)
     assert dead.path is PathState.CUT and dead.buried_by == "a" and dead.accusers == ("a",)
     assert dead.silence is not None
     assert (dead.silence.end, dead.silence.tcp, dead.silence.asked) == ("silent", "failed", ())

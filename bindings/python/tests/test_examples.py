@@ -90,10 +90,9 @@ def test_two_demonstration_nodes_use_everything(start: Any) -> None:
     a, b, c = (start(str(EXAMPLES / "demo_node.py"), name) for name in "abc")
     address = a.event(event="ready", name="a", lang="Python")["addr"]
 
-    for other in (b, c):
+    for name, other in (("b", b), ("c", c)):
         other.tell(f"join {address}")
-        for pool in (1, 2):
-            a.event(event="join", pool=pool, member="b" if other is b else "c")
+        assert {a.event(event="join", member=name)["pool"] for _ in range(2)} == {1, 2}
     a.tell("members")
     for pool in (1, 2):
         members = a.event(event="members", pool=pool)["members"]

@@ -9,23 +9,9 @@ from pathlib import Path
 
 import gossip
 import pytest
-from support import DEADLINE, pool_config
+from support import DEADLINE, bound, pool_config
 
 HERE = Path(__file__).parent
-
-
-def bound() -> tuple[socket.socket, socket.socket]:
-    """A TCP and a UDP socket of one free port."""
-    while True:
-        tcp = socket.create_server(("127.0.0.1", 0))
-        udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        try:
-            udp.bind(tcp.getsockname())
-        except OSError:
-            tcp.close()
-            udp.close()
-            continue
-        return tcp, udp
 
 
 def test_a_node_takes_over_bound_sockets() -> None:

@@ -18,8 +18,7 @@ import gossip
 import pytest
 from gossip import aio
 from loops import Main, until
-from support import DEADLINE, config, eventually
-from test_inherit import bound
+from support import DEADLINE, bound, config, eventually
 from test_servers import certificate
 
 __all__ = ["certificate"]

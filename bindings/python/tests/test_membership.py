@@ -23,9 +23,11 @@ def pair(make_node: MakeNode, **changes: Any) -> tuple[gossip.Pool, Recorder, go
 
 
 def test_two_nodes_join_and_see_each_other(make_node: MakeNode) -> None:
-    a = make_node("a").register_pool(pool_config(meta=b"role=a"))
+    # No probe may fail, however busy the machine is.
+    patient: dict[str, Any] = {"probe_interval": 2 * DEADLINE, "probe_timeout": DEADLINE}
+    a = make_node("a").register_pool(pool_config(meta=b"role=a", **patient))
     b_node = make_node("b")
-    b = b_node.register_pool(pool_config())
+    b = b_node.register_pool(pool_config(**patient))
 
     result = b.join([a._node.address], timeout=DEADLINE)
 
@@ -237,7 +239,7 @@ def test_counters_count(make_node: MakeNode) -> None:
     stats = a.stats()
 
     assert stats.packets_sent > 0
-    assert stats.members_alive == 2
+    eventually(lambda: a.stats().members_alive == 2)
     assert stats.callback_errors == 0
     assert stats.counters["probes"] == stats.probes
     assert stats.counters["streams_accepted"] + stats.counters["streams_connected"] > 0

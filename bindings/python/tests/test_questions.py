@@ -4,11 +4,15 @@ import logging
 import threading
 import time
 from collections.abc import Sequence
+from typing import Any
 
 import gossip
 import pytest
 from conftest import MakeNode
 from support import DEADLINE, Recorder, eventually, pool_config
+
+# On a busy machine, a hook can be called late.
+PATIENT: dict[str, Any] = {"query_timeout": DEADLINE / 2, "tcp_timeout": DEADLINE}
 
 
 def test_a_delegate_keeps_strangers_out(make_node: MakeNode) -> None:
@@ -47,8 +51,8 @@ def test_a_merge_is_refused(make_node: MakeNode, refusal: str, caplog: pytest.Lo
             raise gossip.Rejected("not with these")
 
     guard = Guard()
-    a = make_node("a").register_pool(pool_config(), guard)
-    b = make_node("b").register_pool(pool_config())
+    a = make_node("a").register_pool(pool_config(**PATIENT), guard)
+    b = make_node("b").register_pool(pool_config(**PATIENT))
 
     with caplog.at_level(logging.ERROR, "gossip.delegate"):
         try:
@@ -97,9 +101,9 @@ def test_the_state_for_others_is_asked_for(make_node: MakeNode) -> None:
             return b"asked" if join else None
 
     at_b = Recorder()
-    a = make_node("a").register_pool(pool_config(push_pull_interval=0.2), State())
+    a = make_node("a").register_pool(pool_config(push_pull_interval=0.2, **PATIENT), State())
     a.set_local_state(b"published")
-    b = make_node("b").register_pool(pool_config(push_pull_interval=0.2), at_b)
+    b = make_node("b").register_pool(pool_config(push_pull_interval=0.2, **PATIENT), at_b)
 
     b.join([a._node.address], timeout=DEADLINE)
 

@@ -219,7 +219,6 @@ fn answers_that_make_no_sense_are_errors_and_end_the_connection() {
         b"\x02\x82\xa7Payload\xc0\xa5SeqNo\x63",
         b"\x02\xff\xff\xff\xff",
         b"\x0d\x81\xa5Error\xa4what",
-        b"HTTP/1.1 400 Bad Request\r\n\r\n",
         // What answers late in another protocol is asked again, once.
         GREETING,
         b"\x02\x82\xa7Payload\xc4\x01\xc8\xa5SeqNo#",
@@ -228,7 +227,10 @@ fn answers_that_make_no_sense_are_errors_and_end_the_connection() {
     assert!(matches!(why(send(addr)), ExchangeError::WrongSeq { found: 0x63, .. }));
     assert!(matches!(why(send(addr)), ExchangeError::Refused(_)));
     assert!(matches!(why(send(addr)), ExchangeError::RemoteError(text) if text == "what"));
-    assert!(matches!(why(send(addr)), ExchangeError::Foreign(text) if text.starts_with("HTTP/1.1 400")));
+    // On a busy machine this answer can be late too.
+    const HTTP: &[u8] = b"HTTP/1.1 400 Bad Request\r\n\r\n";
+    let web = stranger(&[HTTP, HTTP]);
+    assert!(matches!(why(send(web)), ExchangeError::Foreign(text) if text.starts_with("HTTP/1.1 400")));
     let unknown = why(send(addr)).to_string();
     assert_eq!(unknown, "receiver did not accept the message: reason 200");
 

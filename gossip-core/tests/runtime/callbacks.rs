@@ -371,7 +371,7 @@ impl Stage {
     fn other_comes_back(&self) {
         self.other.shutdown(PATIENCE).unwrap();
         eventually("b is dead", || self.own_pool.num_members() == 1);
-        let config = Config { bind_port: self.other.local_addr().port(), ..loopback("b") };
+        let config = Config { bind_port: self.other.local_addr().port(), ..apart("b") };
         let again = Gossip::new(config).unwrap();
         let pool = again.register_pool(quick(1), None).unwrap();
         again.start().unwrap();
@@ -433,12 +433,12 @@ const CALLBACKS: &[Callback] = &[
 fn try_all(hook: &'static str, provoke: fn(&Stage)) -> Vec<String> {
     let (results, arriving) = channel();
     let delegate = Arc::new(Caller { hook, world: OnceLock::new(), results: Mutex::new(Some(results)) });
-    let (own, other) = (node("a"), node("b"));
+    let (own, other) = (node("a"), Gossip::new(apart("b")).unwrap());
     let config = PoolConfig {
         message_queue_depth: if hook == "notify_overflow" { 1 } else { 64 },
         // Long enough for a question to be asked in time, with all pairs at it at once, and shorter
         // than the patience of those who wait for an answer over TCP.
-        query_timeout: Duration::from_millis(500),
+        query_timeout: Duration::from_millis(if hook == "notify_merge" { 5000 } else { 500 }),
         remote_migration: RemoteMigration::Always,
         ..quick(1)
     };

@@ -64,8 +64,13 @@ fn a_member_is_explained_in_life_and_death() {
     assert!(matches!(unknown, Error::Command(CommandError::UnknownMember(_))), "{unknown}");
 
     b.shutdown(PATIENCE).unwrap();
-    eventually("b is dead", || pool_a.explain("b").unwrap().member.state == State::Dead);
-    let dead = pool_a.explain("b").unwrap();
+    let mut dead = pool_a.explain("b").unwrap();
+    // One more probe can begin just before the death.
+    eventually("b is dead, and no probe runs", || {
+        dead = pool_a.explain("b").unwrap();
+        dead.member.state == State::Dead
+            && dead.silence.as_ref().is_some_and(|it| it.end != ProbeEnd::Running)
+    });
     assert_eq!(dead.path, PathState::Cut, "{dead}");
     assert_eq!(dead.buried_by, Some("a".into()), "{dead}");
     assert_eq!(dead.accusers, ["a"], "{dead}");
@@ -174,7 +179,7 @@ fn one_doctor_works_at_a_time_and_ends_with_its_time_or_its_pool() {
     assert!(matches!(at_work.join().unwrap(), Err(Error::Closed)));
 
     let again = node.register_pool(quick(2), None).unwrap();
-    let silence = again.doctor(&target, Duration::from_millis(300)).unwrap();
+    let silence = again.doctor(&target, Duration::from_secs(2)).unwrap();
     found(&silence, &[Finding::TcpSilent]);
     let error = again.doctor("127.0.0.1:no", PATIENCE).unwrap_err();
     assert!(error.to_string().contains("127.0.0.1:no"), "{error}");

@@ -1,6 +1,5 @@
 //! Configured seeds, lost members and new addresses, over real sockets and without a call of `join`.
 
-use std::net::UdpSocket;
 use std::time::Duration;
 
 use gossip_core::runtime::config::Config;
@@ -23,11 +22,9 @@ fn seeded(seeds: &[String]) -> PoolConfig {
     PoolConfig { seeds: seeds.to_vec(), ..forgetful() }
 }
 
-/// A node on the same port as one before it.
+/// A node on the same port as one before it, which was `apart`.
 fn started_again(name: &str, before: &Gossip, config: PoolConfig) -> (Gossip, Pool) {
-    let node = Gossip::new(Config { bind_port: before.local_addr().port(), ..loopback(name) }).unwrap();
-    let pool = node.register_pool(config, None).unwrap();
-    node.start().unwrap();
+    let (node, pool, _) = started_on(Config { bind_port: before.local_addr().port(), ..apart(name) }, config);
     (node, pool)
 }
 
@@ -48,20 +45,15 @@ fn a_node_enters_the_pool_of_its_seeds_by_itself() {
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn a_node_starts_without_its_seeds_and_is_isolated_until_one_appears() {
-    // At an address of its own, where no other test is given the port meanwhile.
-    let addr = UdpSocket::bind("127.77.0.1:0").unwrap().local_addr().unwrap();
+    let addr = free_addr();
     let seeds = [addr.to_string(), "node.invalid:1".to_owned()];
 
     let (_b, pool_b, told_b) = started_with("b", seeded(&seeds));
     told_b.expect("isolated");
     eventually("a seed has no address", || pool_b.stats().unwrap().machine.seeds_unresolved == 1);
     assert_eq!(pool_b.stats().unwrap().machine.isolated, 1);
-    let there = Config { bind_addr: vec![addr.ip()], bind_port: addr.port(), ..loopback("a") };
-    let a = Gossip::new(there).unwrap();
-    a.register_pool(forgetful(), None).unwrap();
-    a.start().unwrap();
+    let _a = started_on(Config { bind_port: addr.port(), ..apart("a") }, forgetful());
 
     told_b.expect("healed 0 0");
     assert_eq!(names(&pool_b), ["a", "b"]);
@@ -71,7 +63,7 @@ fn a_node_starts_without_its_seeds_and_is_isolated_until_one_appears() {
 #[test]
 fn a_member_that_was_forgotten_is_found_where_it_was() {
     let (a, pool_a, told_a) = started_with("a", forgetful());
-    let (b, pool_b, _) = started_with("b", forgetful());
+    let (b, pool_b, _) = started_on(apart("b"), forgetful());
     join(&pool_b, &a);
 
     b.shutdown(PATIENCE).unwrap();
@@ -89,7 +81,7 @@ fn a_member_that_was_forgotten_is_found_where_it_was() {
 #[test]
 fn another_node_at_the_address_of_a_lost_member_is_left_alone() {
     let (a, pool_a, told_a) = started_with("a", forgetful());
-    let (b, pool_b, _) = started_with("b", forgetful());
+    let (b, pool_b, _) = started_on(apart("b"), forgetful());
     join(&pool_b, &a);
 
     b.shutdown(PATIENCE).unwrap();

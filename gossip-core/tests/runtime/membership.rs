@@ -1,7 +1,7 @@
 //! The member lists: joining, leaving, dying, coming back, changing.
 
 use std::sync::Mutex;
-use std::sync::mpsc::{Receiver, channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 use gossip_core::base::addr::Target;
@@ -40,7 +40,10 @@ fn two_nodes_that_join_in_two_pools_know_each_other_in_both() {
 }
 
 /// Admits a merge when it is told to.
-struct Slow(Mutex<Receiver<()>>);
+struct Slow {
+    asked: Sender<()>,
+    told: Mutex<Receiver<()>>,
+}
 
 impl Delegate for Slow {
     fn asks(&self) -> Asks {
@@ -48,19 +51,22 @@ impl Delegate for Slow {
     }
 
     fn notify_merge(&self, _: &[Member]) -> Result<(), String> {
-        self.0.lock().unwrap().recv().map_err(|error| error.to_string())
+        let _ = self.asked.send(());
+        self.told.lock().unwrap().recv().map_err(|error| error.to_string())
     }
 }
 
 #[test]
 fn a_node_whose_join_timed_out_does_not_become_a_member_later() {
-    let (a, (go_on, told)) = (node("a"), channel());
+    let (a, (asked, was_asked), (go_on, told)) = (node("a"), channel(), channel());
     let config = PoolConfig { query_timeout: PATIENCE, ..quick(1) };
-    let pool_a = a.register_pool(config, Some(std::sync::Arc::new(Slow(Mutex::new(told))))).unwrap();
+    let pool_a =
+        a.register_pool(config, Some(std::sync::Arc::new(Slow { asked, told: Mutex::new(told) }))).unwrap();
     a.start().unwrap();
     let (_b, pool_b, _) = started("b");
 
-    pool_b.join(&[a.local_addr().to_string()], Duration::from_millis(300)).unwrap_err();
+    pool_b.join(&[a.local_addr().to_string()], Duration::from_secs(2)).unwrap_err();
+    was_asked.recv_timeout(PATIENCE).unwrap();
     eventually("a notices it", || pool_a.stats().unwrap().machine.exchanges_inbound == 0);
     go_on.send(()).unwrap();
 

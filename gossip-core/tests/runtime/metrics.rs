@@ -68,6 +68,8 @@ fn datagrams_and_their_bytes_are_counted_at_both_ends() {
     }
 
     eventually("all came", || read(&a).value("gossip_pool_messages_received_total", &[ONE]) == 3.0);
+    // The sender counts after it has sent. It answers this call in a later turn.
+    pool_b.stats().unwrap();
     let (a, b) = (read(&a), read(&b));
     // Prefix, type byte, message.
     assert_eq!(b.value("memberlist_udp_sent", &[ONE]), 300.0);
@@ -213,16 +215,21 @@ fn a_full_inbox_is_counted_and_seen() {
 #[test]
 fn a_stuck_callback_holds_up_its_queue_and_not_the_metrics() {
     let (release, stuck) = channel::<()>();
-    let stuck = Mutex::new(stuck);
+    let (stuck, (begun, began)) = (Mutex::new(stuck), channel());
     let gossip = node("a");
     let config = PoolConfig { message_queue_depth: 4, ..mute(1) };
-    let delegate = on_message(move |_| _ = stuck.lock().unwrap().recv());
+    let delegate = on_message(move |_| {
+        let _ = begun.send(());
+        let _ = stuck.lock().unwrap().recv();
+    });
     let pool = gossip.register_pool(config, Some(delegate)).unwrap();
     gossip.start().unwrap();
     let depth = |name: &str| read(&gossip).value(name, &[ONE, ("queue", "delegate")]);
 
     let sender = stranger();
     let send = || sender.send_to(&for_pool(b"\x08ten bytes!"), gossip.local_addr()).unwrap();
+    send();
+    began.recv_timeout(PATIENCE).unwrap();
     eventually("the queue is full", || {
         send();
         depth("gossip_pool_queue_depth") == 4.0
@@ -393,8 +400,9 @@ fn metrics_work_in_every_state_and_counters_only_rise() {
 #[test]
 fn rows_have_names_of_their_own_and_the_values_of_the_fields() {
     let (a, ..) = started("a");
-    let (_b, pool_b, _) = started("b");
+    let (_b, pool_b, _) = started_with("b", without_push_pulls());
     join(&pool_b, &a);
+    eventually("the exchange has ended", || under_way(&pool_b) == 0);
     let stats = pool_b.stats().unwrap();
 
     let rows = stats.rows();

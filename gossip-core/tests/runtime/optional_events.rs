@@ -52,7 +52,7 @@ fn a_refused_broadcast_is_followed_by_one_event_and_then_fits() {
 
 #[test]
 fn senders_and_suspicions_go_only_to_those_who_ask_for_them() {
-    let ((_a, pool, delegate), (b, at_b, _)) = (started("a"), started("b"));
+    let ((_a, pool, delegate), (b, at_b, _)) = (started("a"), started_with("b", without_push_pulls()));
     let (states, suspicions) = (only(&pool, EventKind::RemoteStateFrom), only(&pool, EventKind::Suspected));
     let default = subscribe(&pool, EventKinds::default());
     at_b.set_local_state(b"x").unwrap();

@@ -1,6 +1,5 @@
 //! Seeds that are added to a running pool, events that are chosen, and a log that is taken from a queue.
 
-use std::net::TcpListener;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -62,13 +61,11 @@ fn added_seeds_undo_a_leave_even_if_none_has_an_address_yet() {
 fn a_seed_that_is_not_there_yet_is_joined_when_it_comes() {
     let events = Events::new(64);
     let (_b, at_b) = told_to(&events, "b", EventKinds::from_iter([EventKind::SeedsTried]));
-    let later = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let later = free_addr();
 
     at_b.add_seeds(&[later.to_string()]).unwrap();
     assert_eq!(tried(&events).failed[0].seed, later.to_string());
-    let a = Gossip::new(Config { bind_port: later.port(), ..loopback("a") }).unwrap();
-    a.register_pool(quick(1), None).unwrap();
-    a.start().unwrap();
+    let _a = started_on(Config { bind_port: later.port(), ..apart("a") }, quick(1));
 
     eventually("b has found a", || names(&at_b) == ["a", "b"]);
 }

@@ -1,6 +1,6 @@
 //! Nodes with short intervals, delegates that record their events, and waiting for conditions.
 
-use std::net::{TcpListener, UdpSocket};
+use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::sync::{Arc, Mutex};
 use std::thread::sleep;
 use std::time::Duration;
@@ -33,6 +33,17 @@ pub(crate) fn loopback(name: &str) -> Config {
         bind_port: 0,
         ..Config::default()
     }
+}
+
+/// The same for a node whose port is bound a second time. Few tests use this address, so none gets the port meanwhile.
+pub(crate) fn apart(name: &str) -> Config {
+    let ip = if cfg!(target_os = "linux") { [127, 77, 0, 1] } else { [127, 0, 0, 1] };
+    Config { bind_addr: vec![ip.into()], ..loopback(name) }
+}
+
+/// An address where no node listens yet, and where one that is `apart` can.
+pub(crate) fn free_addr() -> SocketAddr {
+    TcpListener::bind((apart("").bind_addr[0], 0)).unwrap().local_addr().unwrap()
 }
 
 /// Sockets as a parent process hands them on.
@@ -72,6 +83,11 @@ pub(crate) fn idle() -> PoolConfig {
     PoolConfig { probe_interval: off, gossip_interval: off, push_pull_interval: off, ..quick(1) }
 }
 
+/// A quick pool without periodic push/pulls, and without the one that follows a join after a few milliseconds.
+pub(crate) fn without_push_pulls() -> PoolConfig {
+    PoolConfig { push_pull_interval: Duration::ZERO, ..quick(1) }
+}
+
 /// The number of running commands and outbound connections.
 pub(crate) fn under_way(pool: &Pool) -> u64 {
     let stats = pool.stats().unwrap();
@@ -85,7 +101,12 @@ pub(crate) fn started(name: &str) -> (Gossip, Pool, Arc<Recorder>) {
 
 /// The same with another configuration of the pool.
 pub(crate) fn started_with(name: &str, config: PoolConfig) -> (Gossip, Pool, Arc<Recorder>) {
-    let (gossip, recorder) = (node(name), Recorder::new());
+    started_on(loopback(name), config)
+}
+
+/// The same with another configuration of the node, too.
+pub(crate) fn started_on(node: Config, config: PoolConfig) -> (Gossip, Pool, Arc<Recorder>) {
+    let (gossip, recorder) = (Gossip::new(node).unwrap(), Recorder::new());
     let pool = gossip.register_pool(config, Some(recorder.clone())).unwrap();
     gossip.start().unwrap();
     (gossip, pool, recorder)
@@ -117,8 +138,8 @@ pub(crate) fn is_pinged_over_tcp(
     prepare: impl FnOnce(&Pool),
 ) -> bool {
     // Nothing else is to connect.
-    let config = PoolConfig { push_pull_interval: Duration::ZERO, query_timeout, ..quick(1) };
-    let (a, (b, pool_b, _)) = (node("a"), started("b"));
+    let config = PoolConfig { query_timeout, ..without_push_pulls() };
+    let (a, (b, pool_b, _)) = (node("a"), started_on(apart("b"), quick(1)));
     let pool_a = a.register_pool(config, Some(delegate)).unwrap();
     prepare(&pool_a);
     a.start().unwrap();

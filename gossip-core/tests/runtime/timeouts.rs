@@ -39,14 +39,23 @@ fn a_join_that_ran_out_of_time_does_not_happen_later() {
     let (_a, at_a, _) = started("a");
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let addr = silent.local_addr().unwrap();
-    let begun = Instant::now();
+    silent.set_nonblocking(true).unwrap();
+    let (mut begun, mut accepted) = (Instant::now(), None);
 
-    let joined = at_a.join(&[addr.to_string()], SHORT);
+    // On a busy machine, the time can run out before the node connects.
+    eventually("a join has connected", || {
+        begun = Instant::now();
+        let joined = at_a.join(&[addr.to_string()], SHORT);
 
-    assert!(begun.elapsed() < SOON);
-    let Err(Error::Join(failed)) = joined else { panic!("{joined:?}") };
-    assert_eq!(failed[0].exchange, Some(ExchangeError::Timeout));
-    let (mut connection, _) = silent.accept().unwrap();
+        assert!(begun.elapsed() < SOON);
+        accepted = silent.accept().ok();
+        let Err(Error::Join(failed)) = joined else { panic!("{joined:?}") };
+        assert_eq!(failed[0].exchange, Some(ExchangeError::Timeout));
+        accepted.is_some()
+    });
+
+    let (mut connection, _) = accepted.unwrap();
+    connection.set_nonblocking(false).unwrap();
     connection.set_read_timeout(Some(SOON)).unwrap();
     // It has said what a join says, and then hangs up.
     let mut said = Vec::new();

@@ -350,8 +350,10 @@ fn a_node_that_is_dropped_in_its_own_sink_shuts_down() {
     let (held, keep) = (Arc::clone(&last), kept.sink());
     let sink = move |record: &Record| {
         keep(record);
-        let node = held.lock().unwrap().take();
-        drop(node);
+        if record.message == "keyring changed" {
+            let node = held.lock().unwrap().take();
+            drop(node);
+        }
     };
     gossip.set_log(LogLevel::Info, Some(Arc::new(sink))).unwrap();
     gossip.start().unwrap();

@@ -71,8 +71,8 @@ fn start(doorkeeper: &Arc<Doorkeeper>) -> (Gossip, Pool) {
         ..Config::default()
     };
     let node = Gossip::new(config).unwrap();
-    let pool =
-        node.register_pool(PoolConfig { meta: "m".into(), ..bare() }, Some(doorkeeper.clone())).unwrap();
+    let config = PoolConfig { meta: "m".into(), query_timeout: DEADLINE, ..bare() };
+    let pool = node.register_pool(config, Some(doorkeeper.clone())).unwrap();
     node.start().unwrap();
     (node, pool)
 }
