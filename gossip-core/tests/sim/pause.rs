@@ -42,6 +42,33 @@ fn a_paused_node_harms_no_member_when_it_resumes() {
     });
 }
 
+/// The same happens if the pause begins just before the ping is sent.
+#[test]
+fn a_probe_whose_ping_was_lost_just_before_a_pause_still_tries_other_ways() {
+    for count in [2, 10] {
+        for_each_seed(3, |world| {
+            let paused = cluster(world, count, &PoolConfig::lan(1))[1];
+            let counters = |world: &World| world.machine(paused).stats().swim;
+            let next_probe = |world: &mut World| {
+                let before = counters(world).probes;
+                world.run_until(2 * SECOND, |world| counters(world).probes > before);
+            };
+            next_probe(world);
+            world.run_for(SECOND / 2);
+
+            let cut = world.isolate(paused);
+            next_probe(world);
+            world.pause(paused);
+            drop(cut);
+            world.run_for(2 * SECOND);
+            world.resume(paused);
+            world.run_for(2 * SECOND);
+
+            assert_eq!((counters(world).probes_failed, counters(world).suspicions), (0, 0));
+        });
+    }
+}
+
 #[test]
 fn a_node_paused_beyond_its_death_refutes_and_comes_back() {
     for_each_seed(3, |world| {

@@ -102,6 +102,9 @@ impl Swim {
 
     /// The direct ack is late: other members are asked to ping the node, and a stream is tried.
     fn ack_due(&mut self, now: Time, mut probe: Probe) {
+        // After a pause of this node, little or nothing may be left of the round, and no answer could arrive in time.
+        let planned = probe.ends.since(probe.sent).saturating_sub(self.tuning.probe_timeout);
+        probe.ends = probe.ends.max(now + planned / 2);
         let seq = probe.seq;
         let (asked, nacks_expected) = self.ask_helpers(seq, &probe.node, true);
         let mut stream = StreamPing::NotTried;
@@ -110,7 +113,7 @@ impl Swim {
             stream = StreamPing::Unanswered;
             self.effects.push_back(Effect::StreamPing { seq, node, deadline });
         }
-        self.pings.insert(seq, PingFor::Probe, Some(probe.ends.max(now)));
+        self.pings.insert(seq, PingFor::Probe, Some(probe.ends));
         let others_asked = self.ask_for_contact(now, probe.node.name.as_bytes());
         let helpers = Helpers { asked, nacks: Vec::new(), stream };
         probe.indirect = Some(Indirect { helpers, nacks_expected, others_asked });
