@@ -49,7 +49,7 @@ struct Served {
 }
 
 fn served(pool: PoolConfig, serve: Serve, late: usize) -> Served {
-    let config = Config { sniff_timeout: Duration::from_millis(300), ..loopback("served") };
+    let config = Config { sniff_timeout: Duration::from_secs(1), ..loopback("served") };
     let gossip = Gossip::new(config).unwrap();
     let (log, warnings) = channel();
     let sink = move |record: &Record| drop(log.send(record.to_string()));

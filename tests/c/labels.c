@@ -42,7 +42,7 @@ static void they_understand_each_other(struct peer *here, struct peer *there)
 static void they_do_not(struct peer *here, struct peer *there)
 {
     const char *seed = addr_of(there->node);
-    gossip_status_t status = gossip_pool_join(here->pool, &seed, 1, 2000, NULL, NULL);
+    gossip_status_t status = gossip_pool_join(here->pool, &seed, 1, PATIENCE_MS, NULL, NULL);
     CHECK(status == GOSSIP_ERR_JOIN_FAILED || status == GOSSIP_ERR_CRYPTO);
     EXPECT(GOSSIP_ERR_NO_RESPONSE, gossip_pool_ping_to(here->pool, seed, 50, NULL, NULL));
 }

@@ -407,12 +407,10 @@ static void impossible_ids_are_refused(gossip_t *node)
 
 static void a_dial_that_fails_says_why(void)
 {
-    gossip_t *gone = open_node("gone");
-    const char *addr = addr_of(gone);
+    const char *addr = closed_addr();
     gossip_error_t *err;
     gossip_fd_t fd;
 
-    gossip_free(gone);
     EXPECT(GOSSIP_ERR_CONNECT, gossip_dial(addr, 1, PATIENCE_MS, 0, &fd, &err));
     CHECK(strstr(gossip_error_message(err), addr) != NULL && gossip_error_os_errno(err) != 0);
     gossip_error_free(err);

@@ -393,9 +393,11 @@ static void threads_of_the_library_have_names(void)
 {
     struct masks masks = {0};
     gossip_delegate_t delegate = {.struct_size = sizeof delegate, .user_data = &masks, .notify_join = on_join};
+
+    /* The kernel still lists a thread for a moment after it has been joined. */
+    EVENTUALLY(!has_thread("gossip-"));
     gossip_t *node = open_node("node");
     gossip_pool_t *pool = open_pool(node, 1, &delegate);
-
     CHECK(!has_thread("gossip-"));
     OK(gossip_start(node, &err));
     EVENTUALLY(has_thread("gossip-io-0") && has_thread("gossip-io-1") && has_thread("gossip-cb-"));

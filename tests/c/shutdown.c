@@ -464,8 +464,9 @@ static void joins_although(int stuck_in_the_question)
     OK(gossip_start(node, &err));
     OK(gossip_start(other, &err));
     EVENTUALLY(stuck_in_the_question || questions.told == 1);
-    join_two(other_pool, pool, node);
-    CHECK(questions.asked >= 1 && (stuck_in_the_question || questions.told == 1));
+    /* A question is skipped if its time is up before its thread runs. Then the other node joins again. */
+    EVENTUALLY((join_two(other_pool, pool, node), questions.asked >= 1));
+    CHECK(stuck_in_the_question || questions.told == 1);
     pthread_mutex_unlock(&questions.lock);
     gossip_free(node);
     gossip_free(other);

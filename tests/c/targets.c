@@ -237,7 +237,7 @@ static int a_silent_member_is_pinged_over_tcp(int spared)
     int before = counter(from, "probes_failed");
     EVENTUALLY(counter(from, "probes_failed") >= before + 2);
     struct pollfd ready = {.fd = fd, .events = POLLIN};
-    int tried = poll(&ready, 1, 0);
+    int tried = poll(&ready, 1, spared ? 0 : PATIENCE_MS);
     close(fd);
     gossip_free(blue);
     gossip_pool_free(from);

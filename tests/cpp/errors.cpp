@@ -74,7 +74,7 @@ void every_problem_is_listed()
 
     const gossip::pool pool = node.register_pool(gossip::pool_config(1));
     node.start();
-    const std::string gone = open_node("gone").local_addr().str();
+    const std::string gone = closed_addr();
     CHECK(!pool.join({gone}, patience, {ec, why}));
     CHECK(ec == gossip::errc::join_failed && why.problems().size() == 1 && why.problems()[0].value == gone);
     CHECK(!why.problems()[0].rule.empty() && why.os_errno() >= 0);

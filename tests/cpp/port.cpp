@@ -60,7 +60,7 @@ void listeners_are_told_apart_by_id_and_prefix()
     THROWS(gossip::errc::reserved, (void)node.listen(0xfe07));
     THROWS(gossip::errc::exists, (void)node.listen(0x0101));
     THROWS(gossip::errc::invalid_arg, (void)node.listen_prefix(""));
-    const std::string gone = gossip::node(loopback("gone")).local_addr().str();
+    const std::string gone = closed_addr();
     THROWS(gossip::errc::connect, (void)gossip::dial(gone, 1, patience));
 }
 

@@ -4,6 +4,7 @@ import ast
 import asyncio
 import contextlib
 import hashlib
+import io
 import logging
 import os
 import re
@@ -76,15 +77,16 @@ def test_interrupt(node: gossip.Gossip, silent: socket.socket) -> None:
         execute(fragment("Interrupt()"), names)
 
 
-def test_logging(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_logging(monkeypatch: pytest.MonkeyPatch) -> None:
     logger = logging.getLogger("gossip")
     with monkeypatch.context() as patch, contextlib.ExitStack() as stack:
         patch.setattr(logging.root, "handlers", [])
+        patch.setattr("sys.stderr", stderr := io.StringIO())
         stack.callback(logger.setLevel, logger.level)
         execute(fragment("setLevel"), scope())
         with gossip.Gossip(config("logged")) as node:
             node.register_pool(pool_config())
-            eventually(lambda: re.search(r" gossip\.\S+ logged: ", capsys.readouterr().err))
+            eventually(lambda: re.search(r" gossip\.\S+ logged: ", stderr.getvalue()))
 
 
 def test_keys_and_labels(node: gossip.Gossip, capsys: pytest.CaptureFixture[str]) -> None:

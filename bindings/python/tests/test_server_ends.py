@@ -172,10 +172,13 @@ def test_gunicorn_stops_its_workers_despite_a_default_timeout(
         finally:
             socket.setdefaulttimeout(None)
         monkeypatch.setattr(arbiter, "WORKERS", {1: None})
-        monkeypatch.setattr(os, "kill", lambda process, number: None)
+        signals: list[int] = []
+        monkeypatch.setattr(os, "kill", lambda process, number: signals.append(number))
         with arbiter._shared:
             try:
                 arbiter.stop()
+                # Another thread sends the signal, and must not find the real function.
+                eventually(lambda: signals)
             finally:
                 arbiter._ended.set()
 

@@ -252,13 +252,21 @@ def waitress_server(listener: gossip.Listener) -> Iterator[None]:
     waitress = need("waitress")
     sockets: dict[int, Any] = {}
     server = waitress.create_server(wsgi, map=sockets, sockets=[listener])
-    with thread(lambda: server.asyncore.loop(0.01, map=sockets)):
+    stop = threading.Event()
+
+    def loop() -> None:
+        while not stop.is_set():
+            server.asyncore.loop(0.01, map=sockets, count=1)
+
+    with thread(loop):
         try:
             yield
         finally:
-            # In waitress's own thread: it watches until nothing is left.
-            server.trigger.pull_trigger(lambda: [each.close() for each in list(sockets.values())])
+            stop.set()
+    # Its threads write to the trigger, so they end before it is closed.
     server.task_dispatcher.shutdown()
+    for each in list(sockets.values()):
+        each.close()
 
 
 SERVERS: list[Callable[[gossip.Listener], AbstractContextManager[None]]] = [

@@ -70,6 +70,8 @@ fn every_datagram_is_delivered_or_counted_while_pools_and_the_receiver_come_and_
     let host = Host::start();
     let over = AtomicBool::new(false);
     let (to_pools, to_receivers) = (AtomicU64::new(0), AtomicU64::new(0));
+    let are_served = || to_pools.load(SeqCst) > 0 && to_receivers.load(SeqCst) > 0;
+    let mut sent = 0;
 
     thread::scope(|scope| {
         scope.spawn(|| {
@@ -83,18 +85,16 @@ fn every_datagram_is_delivered_or_counted_while_pools_and_the_receiver_come_and_
             }
         });
         scope.spawn(|| {
-            let mut receivers = Vec::new();
             while !over.load(SeqCst) {
                 let packets = host.port.packets().unwrap();
                 let _ = packets.recv(Some(Duration::from_micros(100)));
                 packets.close();
-                receivers.push(packets);
+                to_receivers.fetch_add(packets.stats().accepted, SeqCst);
             }
-            let received = receivers.iter().map(|packets| packets.stats().accepted).sum();
-            to_receivers.store(received, SeqCst);
         });
         let client = host.udp();
-        for sent in 1..=EACH as u64 {
+        while sent < EACH as u64 || (!are_served() && sent < 100 * EACH as u64) {
+            sent += 1;
             for datagram in [&b"\xFE\x01ping"[..], b"hello"] {
                 client.send(datagram).unwrap();
             }
@@ -105,10 +105,10 @@ fn every_datagram_is_delivered_or_counted_while_pools_and_the_receiver_come_and_
 
     until("all are counted", || {
         let stats = host.port.stats();
-        stats.packets_unknown_pool + to_pools.load(SeqCst) == EACH as u64
-            && stats.packets_no_receiver + to_receivers.load(SeqCst) == EACH as u64
+        stats.packets_unknown_pool + to_pools.load(SeqCst) == sent
+            && stats.packets_no_receiver + to_receivers.load(SeqCst) == sent
     });
-    assert!(to_pools.load(SeqCst) > 0 && to_receivers.load(SeqCst) > 0);
+    assert!(are_served());
     assert_eq!(host.port.packet_stats(), None);
     assert_eq!(host.port.pool_stats(PoolId(1)), None);
 }

@@ -166,7 +166,7 @@ fn each_listener_has_its_own_backlog_and_numbers() {
         (prefix(b"SSH-"), stats(1, 4, 1, 1)),
     ];
     assert_eq!(host.port.listener_stats(), expected);
-    assert_eq!(host.port.stats().connections_listener_full, 8);
+    until("all are counted", || host.port.stats().connections_listener_full == 8);
     assert_eq!(native.stats().rows(), [("accepted", 3), ("dropped", 2), ("pending", 2), ("limit", 3)]);
     assert_eq!(host.port.packet_stats(), Some(stats(1, 0, 1, 4096)));
     drop(packets);

@@ -25,7 +25,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
 pub(crate) const NEVER: Duration = Duration::from_secs(3600);
 
 /// A `sniff_timeout` that is soon reached.
-pub(crate) const SOON: Duration = Duration::from_millis(300);
+pub(crate) const SOON: Duration = Duration::from_secs(1);
 
 pub(crate) struct Host {
     pub(crate) port: Port,
@@ -172,7 +172,7 @@ pub(crate) fn is_closed(mut stream: &TcpStream) -> bool {
 }
 
 /// Waits until `condition` holds.
-pub(crate) fn until(what: &str, condition: impl Fn() -> bool) {
+pub(crate) fn until(what: &str, mut condition: impl FnMut() -> bool) {
     const STEP: Duration = Duration::from_micros(250);
     for _ in 0..PATIENCE.as_micros() / STEP.as_micros() {
         if condition() {

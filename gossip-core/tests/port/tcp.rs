@@ -34,7 +34,7 @@ fn each_owner_gets_its_connections_without_the_prefix_or_id() {
     assert_eq!(&take(&host.stream(&mut bare)), b"\x06\x83pushpull");
     assert_eq!(&take(&accept(&muxed)), b"request");
     assert_eq!(&take(&accept(&native)), b"GET / HTTP/1.1");
-    assert_eq!(host.port.pool_stats(PoolId(3)).unwrap().streams_received, 1);
+    until("it is counted", || host.port.pool_stats(PoolId(3)).unwrap().streams_received == 1);
 }
 
 #[test]

@@ -188,8 +188,8 @@ fn the_longest_queues_can_be_full() {
     let _stalled = host.pool(1);
     send(b"\xFE\x01ping");
 
-    let stats = host.port.stats();
-    assert_eq!((stats.packets_pool_full, stats.packets_no_buffer), (10, 0));
+    until("ten are too many again", || host.port.stats().packets_pool_full == 10);
+    assert_eq!(host.port.stats().packets_no_buffer, 0);
 }
 
 #[test]
@@ -244,13 +244,15 @@ fn garbage_of_every_length_is_accounted_for() {
             *second = *random.choice([1, 0x82, *second].iter()).unwrap();
         }
         client.send(&datagram).unwrap();
-        until("it is read", || host.port.stats().packets_received == count as u64 + 1);
-        while pool.packets.try_recv().or_else(|| bare.packets.try_recv()).is_some() {
-            to_pools += 1;
-        }
-        while packets.recv(Some(Duration::ZERO)).is_ok() {
-            to_application += 1;
-        }
+        until("it is accounted for", || {
+            while pool.packets.try_recv().or_else(|| bare.packets.try_recv()).is_some() {
+                to_pools += 1;
+            }
+            while packets.recv(Some(Duration::ZERO)).is_ok() {
+                to_application += 1;
+            }
+            to_pools + to_application + host.port.stats().packets_unknown_pool == count as u64 + 1
+        });
     }
     until("all have come", || to_application == packets.stats().accepted);
 

@@ -35,7 +35,7 @@ pub(crate) fn loopback(name: &str) -> Config {
     }
 }
 
-/// The same for a node whose port is bound a second time. Few tests use this address, so none gets the port meanwhile.
+/// The same for a node whose port is bound a second time. Few other tests use this address and could take the port.
 pub(crate) fn apart(name: &str) -> Config {
     let ip = if cfg!(target_os = "linux") { [127, 77, 0, 1] } else { [127, 0, 0, 1] };
     Config { bind_addr: vec![ip.into()], ..loopback(name) }

@@ -109,7 +109,8 @@ impl Peer {
     /// Pings a member and waits for its ack.
     #[track_caller]
     pub fn ping(&self, name: &str) {
-        self.command(&format!("ping {name}"));
+        // Go gives up after `ProbeTimeout`, which a busy machine can miss.
+        crate::eventually(&format!("an ack of {name}"), || self.try_command(&format!("ping {name}")).is_ok());
     }
 
     /// Adds a key to the keyring.

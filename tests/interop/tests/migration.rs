@@ -8,7 +8,9 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use gossip_core::PoolConfig;
-use gossip_interop::{Launch, Ours, Peer, Program, Release, bare, eventually, key, meet, memberlist_or_skip};
+use gossip_interop::{
+    Launch, Ours, Peer, Program, Release, bare, eventually, key, meet, memberlist_or_skip, own_address,
+};
 
 const SOON: Duration = Duration::from_millis(200);
 const KEY: &[u8] = &[7; 32];
@@ -56,9 +58,11 @@ fn is_one(ours: &[Ours], go: &[Peer]) {
     }
 }
 
-fn two_and_two(program: &Program) -> ([Ours; 2], Vec<Peer>) {
+/// The Go nodes get an address of their own, where no other test takes their ports during a restart.
+fn two_and_two(program: &Program, home: u8) -> ([Ours; 2], Vec<Peer>) {
     let ours = ["ours-1", "ours-2"].map(|name| Ours::start(name, bare()));
-    let go: Vec<_> = ["go-1", "go-2"].map(|name| program.peer(name).start()).into();
+    let go: Vec<_> =
+        ["go-1", "go-2"].map(|name| program.peer(name).at((own_address(home), 0).into()).start()).into();
     meet(&ours[0], &ours[1]);
     go.iter().for_each(|peer| meet(&ours[0], peer));
     is_one(&ours, &go);
@@ -69,7 +73,7 @@ fn two_and_two(program: &Program) -> ([Ours; 2], Vec<Peer>) {
 fn a_mixed_cluster_moves_from_plain_to_encrypted() {
     for release in Release::ALL {
         let Some(program) = memberlist_or_skip(release) else { return };
-        let (ours, mut go) = two_and_two(&program);
+        let (ours, mut go) = two_and_two(&program, 30);
 
         // Install the key, then speak encrypted, then require it; each on all before the next.
         for (incoming, outgoing) in [(false, false), (false, true), (true, true)] {
@@ -94,7 +98,7 @@ fn a_mixed_cluster_moves_from_plain_to_encrypted() {
 fn a_mixed_cluster_moves_from_no_label_to_one() {
     for release in Release::WITH_LABELS {
         let Some(program) = memberlist_or_skip(release) else { return };
-        let (ours, mut go) = two_and_two(&program);
+        let (ours, mut go) = two_and_two(&program, 31);
 
         ours.iter().for_each(|node| node.pool().accept_label(b"blue").unwrap());
         is_one(&ours, &go);
