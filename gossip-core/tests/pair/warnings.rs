@@ -321,6 +321,22 @@ fn a_delegate_that_does_not_answer_is_told_with_the_question() {
 }
 
 #[test]
+fn a_question_that_the_end_of_a_probe_cuts_short_is_told_with_its_real_limit() {
+    let config = PoolConfig { query_timeout: 10 * SECOND, ..PoolConfig::local(1) };
+    let mut hosts = Hosts::new(&[config]);
+    hosts.replace(0, Asks { allow_stream_ping: true, ..Asks::default() });
+    let machine = &mut hosts.list[0].machine;
+    claim(machine, Time::ZERO, "silent");
+    capture::begin();
+
+    while let Some(now) = machine.poll_timeout().filter(|due| *due < Time::ZERO + 3 * SECOND) {
+        machine.handle_timeout(now);
+    }
+
+    assert_warned(&["did not answer in time", "allow_tcp_ping", "raise probe_interval", "waited=400ms"]);
+}
+
+#[test]
 fn the_life_of_a_pool_is_told_and_no_key_ever() {
     let mut hosts = Hosts::new(&[PoolConfig::local(1), PoolConfig::local(1)]);
     capture::begin();

@@ -63,8 +63,8 @@ pub(crate) struct Context {
     /// Exchanges in progress. Parts keep their own data about them, by id.
     pub(crate) streams: BTreeMap<ExchangeId, Stream>,
     pub(crate) tasks: Tasks,
-    /// Questions that the application has not answered yet.
-    pub(crate) questions: BTreeMap<AskId, Topic>,
+    /// Questions that the application has not answered yet, and how much time it was given for each.
+    pub(crate) questions: BTreeMap<AskId, (Topic, Duration)>,
     pub(crate) peers: PeerIndex,
     pub(crate) timers: Deadlines,
     /// The counters; the gauges are filled in when they are read.
@@ -248,13 +248,13 @@ impl Context {
     pub(crate) fn ask_until(&mut self, question: Question, deadline: Time) -> AskId {
         let id = AskId(self.next_id());
         self.timers.set(deadline, Timer::QuestionEnd(id));
-        self.questions.insert(id, Topic::of(&question));
+        self.questions.insert(id, (Topic::of(&question), deadline.since(self.now)));
         self.act(Action::Ask { id, question, deadline });
         id
     }
 
     /// Settles a question; `None` if it is settled already.
-    pub(crate) fn settle_question(&mut self, id: AskId) -> Option<Topic> {
+    pub(crate) fn settle_question(&mut self, id: AskId) -> Option<(Topic, Duration)> {
         self.timers.cancel(Timer::QuestionEnd(id));
         self.questions.remove(&id)
     }

@@ -317,20 +317,25 @@ impl Machine {
     fn answered(&mut self, now: Time, ask: AskId, reply: Reply, reason: &str) {
         self.at(now);
         match self.context.settle_question(ask) {
-            Some(topic) => self.resume(ask, topic, reply, reason),
+            Some((topic, _)) => self.resume(ask, topic, reply, reason),
             None => self.context.stats.replies_late += 1,
         }
     }
 
     pub(super) fn question_expired(&mut self, id: AskId) {
-        let Some(topic) = self.context.settle_question(id) else { return };
+        let Some((topic, waited)) = self.context.settle_question(id) else { return };
         self.context.stats.asks_expired += 1;
-        let (question, waited) = (topic.name(), self.context.config.query_timeout);
+        let question = topic.name();
+        let hint = if topic == Topic::TcpPing && waited < self.context.config.query_timeout {
+            "answer faster, or raise probe_interval"
+        } else {
+            "answer faster, or raise query_timeout"
+        };
         debug!(question, "question answered by default");
         warn_limited!(
             self.context.limiter, self.context.now(), reason: question,
             "the delegate did not answer in time, the default was used",
-            hint: "answer faster, or raise query_timeout", question, ?waited
+            hint: hint, question, ?waited
         );
         let reply = if topic == Topic::TcpPing { Reply::Admit } else { Reply::Refuse };
         self.resume(id, topic, reply, "it did not answer in time");
