@@ -137,8 +137,9 @@ pub(crate) fn is_pinged_over_tcp(
     query_timeout: Duration,
     prepare: impl FnOnce(&Pool),
 ) -> bool {
-    // Nothing else is to connect.
-    let config = PoolConfig { query_timeout, ..without_push_pulls() };
+    // The question gets at most half of what is left of a probe: 500 ms. Nothing else is to connect.
+    let probe_interval = Duration::from_millis(1200);
+    let config = PoolConfig { query_timeout, probe_interval, suspicion_mult: 1, ..without_push_pulls() };
     let (a, (b, pool_b, _)) = (node("a"), started_on(apart("b"), quick(1)));
     let pool_a = a.register_pool(config, Some(delegate)).unwrap();
     prepare(&pool_a);
