@@ -215,6 +215,17 @@ static inline const char *closed_addr(void)
     return text;
 }
 
+static inline uint64_t counted(const gossip_pool_t *pool, const char *name)
+{
+    gossip_stats_t *stats;
+    uint64_t count = 0;
+
+    EXPECT(GOSSIP_OK, gossip_pool_stats(pool, &stats));
+    EXPECT(GOSSIP_OK, gossip_stats_find(stats, name, &count));
+    gossip_stats_free(stats);
+    return count;
+}
+
 static inline size_t num_members(const gossip_pool_t *pool)
 {
     size_t count = 0;

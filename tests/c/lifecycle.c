@@ -230,17 +230,6 @@ static void on_destroy(void *user_data)
     ((struct slow *)user_data)->destroyed++;
 }
 
-static uint64_t counter(const gossip_pool_t *pool, const char *name)
-{
-    gossip_stats_t *stats;
-    uint64_t count = 0;
-
-    EXPECT(GOSSIP_OK, gossip_pool_stats(pool, &stats));
-    EXPECT(GOSSIP_OK, gossip_stats_find(stats, name, &count));
-    gossip_stats_free(stats);
-    return count;
-}
-
 static void a_delegate_hears_of_what_was_dropped_and_of_the_end(void)
 {
     enum { ROOM = 5, SENT = 30 };
@@ -266,7 +255,7 @@ static void a_delegate_hears_of_what_was_dropped_and_of_the_end(void)
     EVENTUALLY(slow.joins == 1);
     for (int i = 0; i < SENT; i++)
         OK(gossip_pool_send_to_address(from, &addr, "x", 1, &err));
-    EVENTUALLY(counter(pool, "messages_received") == SENT && counter(pool, "messages_dropped") == SENT - ROOM);
+    EVENTUALLY(counted(pool, "messages_received") == SENT && counted(pool, "messages_dropped") == SENT - ROOM);
     slow.may_go = 1;
     EVENTUALLY(slow.messages == ROOM && slow.dropped == SENT - ROOM);
     CHECK(slow.ended == 0);

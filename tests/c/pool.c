@@ -310,24 +310,13 @@ static void new_metadata_is_announced(struct pair *pair)
     EXPECT(GOSSIP_ERR_TOO_LARGE, gossip_pool_update_node(pair->blue_pool, long_meta, sizeof long_meta, 0, NULL));
 }
 
-static uint64_t members_alive(gossip_pool_t *pool)
-{
-    gossip_stats_t *stats;
-    uint64_t count = 0;
-
-    EXPECT(GOSSIP_OK, gossip_pool_stats(pool, &stats));
-    EXPECT(GOSSIP_OK, gossip_stats_find(stats, "members_alive", &count));
-    gossip_stats_free(stats);
-    return count;
-}
-
 static void counters_count(struct pair *pair)
 {
     gossip_stats_t *stats;
     uint64_t value = 0;
     int32_t health = -1;
 
-    EVENTUALLY(members_alive(pair->green_pool) == 2);
+    EVENTUALLY(counted(pair->green_pool, "members_alive") == 2);
     EXPECT(GOSSIP_OK, gossip_pool_stats(pair->green_pool, &stats));
     EXPECT(GOSSIP_OK, gossip_stats_find(stats, "messages_received", &value));
     CHECK(value >= 4);

@@ -170,17 +170,6 @@ static void only_a_clear_yes_admits(int verdict)
     close_scene(&scene);
 }
 
-static uint64_t merges_refused(const gossip_pool_t *pool)
-{
-    gossip_stats_t *stats;
-    uint64_t count = 0;
-
-    EXPECT(GOSSIP_OK, gossip_pool_stats(pool, &stats));
-    EXPECT(GOSSIP_OK, gossip_stats_find(stats, "merges_refused", &count));
-    gossip_stats_free(stats);
-    return count;
-}
-
 /* Whether the node becomes a member later, by gossip, is for notify_alive to decide. */
 static void only_a_clear_yes_merges(int verdict)
 {
@@ -189,7 +178,7 @@ static void only_a_clear_yes_merges(int verdict)
     struct scene scene = open_scene(&asked, &asking);
 
     try_to_join(&scene);
-    EVENTUALLY(merges_refused(scene.asked_pool) == 1);
+    EVENTUALLY(counted(scene.asked_pool, "merges_refused") == 1);
     CHECK(asked.asked_merge == 1);
     close_scene(&scene);
 }

@@ -37,17 +37,6 @@ static inline int is_member(const gossip_member_t *member, const char *name)
     return strcmp(gossip_member_name(member, NULL), name) == 0;
 }
 
-static inline uint64_t counted(const gossip_pool_t *pool, const char *name)
-{
-    gossip_stats_t *stats;
-    uint64_t count = 0;
-
-    EXPECT(GOSSIP_OK, gossip_pool_stats(pool, &stats));
-    EXPECT(GOSSIP_OK, gossip_stats_find(stats, name, &count));
-    gossip_stats_free(stats);
-    return count;
-}
-
 /* The next event of a type; others are freed. */
 static inline gossip_event_t *await(gossip_queue_t *queue, int32_t type)
 {

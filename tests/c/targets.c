@@ -182,17 +182,6 @@ static void a_pool_tells_how_it_was_configured(struct scene *scene)
     gossip_pool_config_free(config);
 }
 
-static int counter(gossip_pool_t *pool, const char *name)
-{
-    gossip_stats_t *stats;
-    uint64_t value = 0;
-
-    EXPECT(GOSSIP_OK, gossip_pool_stats(pool, &stats));
-    EXPECT(GOSSIP_OK, gossip_stats_find(stats, name, &value));
-    gossip_stats_free(stats);
-    return (int)value;
-}
-
 static void names_of_members_are_any_bytes(struct scene *scene)
 {
     static const char bytes[] = {'g', 'r', '\0', '\xff'};
@@ -234,8 +223,8 @@ static int a_silent_member_is_pinged_over_tcp(int spared)
     CHECK(bind(fd, (struct sockaddr *)&addr, sizeof addr) == 0 && listen(fd, 4) == 0);
 
     /* The first may have begun before. */
-    int before = counter(from, "probes_failed");
-    EVENTUALLY(counter(from, "probes_failed") >= before + 2);
+    uint64_t before = counted(from, "probes_failed");
+    EVENTUALLY(counted(from, "probes_failed") >= before + 2);
     struct pollfd ready = {.fd = fd, .events = POLLIN};
     int tried = poll(&ready, 1, spared ? 0 : PATIENCE_MS);
     close(fd);
