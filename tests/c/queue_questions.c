@@ -197,10 +197,31 @@ static void a_silent_member_is_pinged_over_tcp_only_with_leave(void)
     gossip_queue_free(questions);
 }
 
+static void a_silent_member_dies_although_no_question_is_answered(void)
+{
+    gossip_queue_t *questions = open_queue(ROOMY);
+    gossip_t *asked = open_node("asked"), *silent = open_node("silent");
+    gossip_pool_t *asked_pool = queue_pool(asked, fast_pool(BLUE), questions, 7, GOSSIP_ASK_TCP_PING);
+    gossip_pool_t *silent_pool = open_pool(silent, BLUE, NULL);
+
+    OK(gossip_start(asked, &err));
+    OK(gossip_start(silent, &err));
+    join_two(asked_pool, silent_pool, silent);
+    gossip_free(silent);
+    gossip_event_t *event = await(questions, GOSSIP_EVENT_LEAVE);
+    CHECK(is_member(gossip_event_member(event), "silent"));
+    gossip_event_free(event);
+    gossip_free(asked);
+    gossip_pool_free(asked_pool);
+    gossip_pool_free(silent_pool);
+    gossip_queue_free(questions);
+}
+
 int main(void)
 {
     start_watchdog();
     a_silent_member_is_pinged_over_tcp_only_with_leave();
+    a_silent_member_dies_although_no_question_is_answered();
     questions_are_answered_from_the_queue();
     a_question_that_is_freed_has_its_default_at_once();
     a_question_in_a_freed_queue_has_its_default_at_once();
