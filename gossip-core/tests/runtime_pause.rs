@@ -71,7 +71,8 @@ struct Paused {
 }
 
 impl Paused {
-    /// Returns once the process has joined `seed`. The seed lists it earlier, while it is alone and has no timer to miss.
+    /// Returns once the process has joined `seed`. The seed lists the process before that, but a node that knows no
+    /// other member has no probe timer and would not notice a pause.
     fn start(seed: &Gossip) -> Self {
         let mut process = Command::new(env::current_exe().unwrap())
             .args(["--exact", TEST, "--nocapture"])
@@ -93,7 +94,7 @@ impl Paused {
         rest.unwrap_or_else(|| panic!("the process ended without printing {word:?}"))
     }
 
-    /// The counts of stalls and suspicions. The node answers in a later turn than any that has sent something.
+    /// The counts of stalls and suspicions. The node answers only after it has finished its current turn.
     fn report(&mut self) -> (u64, u64) {
         self.process.stdin.as_ref().unwrap().write_all(b"report\n").unwrap();
         let report = self.read_after("stalls=");

@@ -22,7 +22,7 @@ fn seeded(seeds: &[String]) -> PoolConfig {
     PoolConfig { seeds: seeds.to_vec(), ..forgetful() }
 }
 
-/// A node on the same port as one before it, which was `apart`.
+/// A node on the port of an earlier node that was configured with `apart`.
 fn started_again(name: &str, before: &Gossip, config: PoolConfig) -> (Gossip, Pool) {
     let (node, pool, _) = started_on(Config { bind_port: before.local_addr().port(), ..apart(name) }, config);
     (node, pool)

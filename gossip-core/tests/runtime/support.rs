@@ -35,13 +35,13 @@ pub(crate) fn loopback(name: &str) -> Config {
     }
 }
 
-/// The same for a node whose port is bound a second time. Few other tests use this address and could take the port.
+/// A configuration for a node whose port is bound again later. Few tests use its address, so the port likely stays free.
 pub(crate) fn apart(name: &str) -> Config {
     let ip = if cfg!(target_os = "linux") { [127, 77, 0, 1] } else { [127, 0, 0, 1] };
     Config { bind_addr: vec![ip.into()], ..loopback(name) }
 }
 
-/// An address where no node listens yet, and where one that is `apart` can.
+/// A free port on the address that `apart` uses.
 pub(crate) fn free_addr() -> SocketAddr {
     TcpListener::bind((apart("").bind_addr[0], 0)).unwrap().local_addr().unwrap()
 }
@@ -104,7 +104,7 @@ pub(crate) fn started_with(name: &str, config: PoolConfig) -> (Gossip, Pool, Arc
     started_on(loopback(name), config)
 }
 
-/// The same with another configuration of the node, too.
+/// A started node and pool with these configurations, and the events that its delegate has received.
 pub(crate) fn started_on(node: Config, config: PoolConfig) -> (Gossip, Pool, Arc<Recorder>) {
     let (gossip, recorder) = (Gossip::new(node).unwrap(), Recorder::new());
     let pool = gossip.register_pool(config, Some(recorder.clone())).unwrap();
@@ -137,7 +137,7 @@ pub(crate) fn is_pinged_over_tcp(
     query_timeout: Duration,
     prepare: impl FnOnce(&Pool),
 ) -> bool {
-    // The question gets at most half of what is left of a probe: 500 ms. Nothing else is to connect.
+    // The question gets at most half of what is left of a probe: 500 ms. Only the ping may connect.
     let probe_interval = Duration::from_millis(1200);
     let config = PoolConfig { query_timeout, probe_interval, suspicion_mult: 1, ..without_push_pulls() };
     let (a, (b, pool_b, _)) = (node("a"), started_on(apart("b"), quick(1)));

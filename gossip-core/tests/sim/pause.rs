@@ -42,7 +42,7 @@ fn a_paused_node_harms_no_member_when_it_resumes() {
     });
 }
 
-/// The same happens if the pause begins just before the ping is sent.
+/// A lost ping also stands for a pause that begins just before the ping is sent.
 #[test]
 fn a_probe_whose_ping_was_lost_just_before_a_pause_still_tries_other_ways() {
     for count in [2, 10] {

@@ -102,7 +102,7 @@ impl Swim {
 
     /// The direct ack is late: other members are asked to ping the node, and a stream is tried.
     fn ack_due(&mut self, now: Time, mut probe: Probe) {
-        // After a pause of this node, little or nothing may be left of the round, and no answer could arrive in time.
+        // If this node was paused, the round may be nearly over. Extend it so that indirect acks can still arrive.
         let planned = probe.ends.since(probe.sent).saturating_sub(self.tuning.probe_timeout);
         probe.ends = probe.ends.max(now + planned / 2);
         let seq = probe.seq;
