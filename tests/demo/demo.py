@@ -214,7 +214,7 @@ def run(commands: dict[str, list[str]], nodes: list[Node]) -> None:
             seen(f"{node.name} declares {linus.name} dead in pool {pool} after {took:.1f} s")
     show_table(1, wait_members(ada, 1, {ada.name, grace.name}))
 
-    step(f"{grace.name} leaves gracefully, and is reported as left")
+    step(f"{grace.name} leaves gracefully and is reported as left; {ada.name} warns that no other member remains")
     grace.tell("quit")
     for pool in POOLS:
         gone = ada.expect(
