@@ -5,6 +5,7 @@ mod commands;
 mod exchanges;
 mod inbound;
 mod layers;
+mod leave;
 mod map;
 mod outbound;
 #[cfg(feature = "sim")]
