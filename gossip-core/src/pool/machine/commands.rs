@@ -37,7 +37,9 @@ impl Machine {
         timeout: Option<Duration>,
     ) -> Result<TaskId, CommandError> {
         let now = self.at(now);
-        seeds.iter().try_for_each(|seed| self.context.check_name(seed))?;
+        for seed in &seeds {
+            self.context.check_name(seed)?;
+        }
         if self.context.swim.has_left() {
             self.cancel_all(|kind| matches!(kind, TaskKind::Leave { .. }));
             self.broadcast.on_rejoin(now);
@@ -269,7 +271,9 @@ impl Machine {
         let now = self.at(now);
         let context = &mut self.context;
         let known = context.swim.roster().get(name.as_bytes());
-        if let Some(record) = known.filter(|record| record.state.is_live()) {
+        if let Some(record) = known
+            && record.state.is_live()
+        {
             let node = Cow::Borrowed(name.as_bytes());
             let dead = Dead { incarnation: record.incarnation, node: node.clone(), from: node };
             context.swim.hear_gone(now, None, &dead);
@@ -288,7 +292,9 @@ impl Machine {
     }
 
     pub(super) fn cancel_all(&mut self, is_meant: fn(TaskKind) -> bool) {
-        self.context.tasks.of(is_meant).into_iter().for_each(|id| self.cancel(id));
+        for id in self.context.tasks.of(is_meant) {
+            self.cancel(id);
+        }
     }
 
     fn cancel(&mut self, id: TaskId) {
@@ -297,7 +303,9 @@ impl Machine {
         match kind {
             Some(TaskKind::Join | TaskKind::Rejoin) => self.push_pull.forget_join(id),
             Some(TaskKind::Migration) => {
-                self.coordinator.take().into_iter().for_each(|begun| begun.stop(context))
+                if let Some(coordinator) = self.coordinator.take() {
+                    coordinator.stop(context);
+                }
             }
             Some(TaskKind::Doctor) => self.doctor.cancel(context),
             Some(TaskKind::Send) => self.sending.cancel(context, id),

@@ -77,7 +77,9 @@ impl Machine {
         stats.stream_bytes_sent += sent;
         stats.stream_bytes_received += received;
         stats.local_state_bytes = local_state.unwrap_or(stats.local_state_bytes);
-        remote_state.into_iter().for_each(|size| stats.remote_state_size.record(size));
+        if let Some(size) = remote_state {
+            stats.remote_state_size.record(size);
+        }
         self.context.swim.counters_mut().pings_misdirected += u64::from(misdirected);
     }
 
@@ -100,7 +102,7 @@ impl Machine {
     pub fn handle_relabelled(&mut self, now: Time, changed: bool) {
         self.at(now);
         let is_own = self.participant.on_relabelled(&mut self.context, changed);
-        if let Some(coordinator) = self.coordinator.as_mut().filter(|_| is_own) {
+        if is_own && let Some(coordinator) = &mut self.coordinator {
             coordinator.on_relabelled(changed);
             self.advance_migration();
         }
@@ -115,12 +117,12 @@ impl Machine {
         if context.streams.get(&id).is_some_and(|stream| stream.purpose == Purpose::Doctor) {
             return self.doctor.on_state(context, &state);
         }
-        let stream = self
-            .context
-            .streams
-            .get(&id)
-            .filter(|_| self.context.reports_details && !state.user_state.is_empty());
-        state.from = stream.map(|stream| (stream.peer, self.sender_of(stream, &state)));
+        if self.context.reports_details
+            && !state.user_state.is_empty()
+            && let Some(stream) = self.context.streams.get(&id)
+        {
+            state.from = Some((stream.peer, self.sender_of(stream, &state)));
+        }
         self.introduce_peer(id, &state);
         self.push_pull.on_state(&mut self.context, id, state);
     }
@@ -141,18 +143,29 @@ impl Machine {
         let Some(stream) = self.context.streams.get(&id) else { return };
         let peer = stream.peer;
         let addr = if stream.purpose.is_inbound() {
-            let only = state.node(0).filter(|_| state.len() == 1);
-            // A recorded join may be sent again.
-            let only = only.filter(|record| !self.context.swim.is_outdated(&alive_from(record)));
-            let member = only.and_then(|record| self.context.described_member(&record));
-            member.map(|member| member.addr()).filter(|addr| addr.ip() == peer.ip())
+            self.addr_of_newcomer(state).filter(|addr| addr.ip() == peer.ip())
         } else {
             Some(peer)
         };
-        if let Some(addr) = addr.filter(|addr| self.context.swim.roster().live_at(*addr).is_none()) {
+        if let Some(addr) = addr
+            && self.context.swim.roster().live_at(addr).is_none()
+        {
             let name = self.sender_of(stream, state);
             self.context.swim.introduce(self.context.now(), addr, name);
         }
+    }
+
+    /// The address of a node whose state lists only itself.
+    fn addr_of_newcomer(&self, state: &RemoteState) -> Option<SocketAddr> {
+        if state.len() != 1 {
+            return None;
+        }
+        let record = state.node(0)?;
+        // A recorded join may be sent again.
+        if self.context.swim.is_outdated(&alive_from(&record)) {
+            return None;
+        }
+        Some(self.context.described_member(&record)?.addr())
     }
 
     /// Does what push/pulls need other parts for.
@@ -184,13 +197,17 @@ impl Machine {
         self.merge_records(merge.slice());
         let news = known(&self.context.swim) - before;
         let Some(merge) = self.push_pull.on_slice(&mut self.context, merge, news) else { return };
-        let (state, join) = (merge.state, merge.join);
+        let state = merge.state;
+        let join = merge.join;
         let is_namesake = join.is_some_and(|(_, seed)| self.is_namesake(seed, &state));
         if !state.is_empty() {
-            let messages = self.broadcast.on_section(&mut self.context, &state, join.is_some());
-            messages.into_iter().for_each(|message| self.context.deliver(message));
+            for message in self.broadcast.on_section(&mut self.context, &state, join.is_some()) {
+                self.context.deliver(message);
+            }
         }
-        if let (Some(map), Some((task, _))) = (&mut self.map, join) {
+        if let Some(map) = &mut self.map
+            && let Some((task, _)) = join
+        {
             map.on_seed(&self.context, task, &state);
         }
         if !state.user_state.is_empty() {
@@ -200,10 +217,11 @@ impl Machine {
                 None => Notice::RemoteState { join, state },
             });
         }
-        if let Some((task, addr)) = join.filter(|_| is_namesake) {
+        let Some((task, addr)) = join else { return };
+        if is_namesake {
             let error = ExchangeError::NameInUse(self.context.swim.name().clone());
             self.push_pull.on_joined(&mut self.context, task, addr, Err(error));
-        } else if let Some((task, addr)) = join {
+        } else {
             self.admission.on_merged(&self.context, task, addr);
         }
     }
@@ -283,14 +301,15 @@ impl Machine {
 
     fn stream_failed(&mut self, purpose: Purpose, peer: SocketAddr, error: &ExchangeError) {
         let now = self.context.now();
-        let (stats, limiter) = (&mut self.context.stats, &mut self.context.limiter);
+        let stats = &mut self.context.stats;
+        let limiter = &mut self.context.limiter;
         stats.streams_failed += 1;
         if let Some(count) = stats.streams_failed_by.get_mut(error.index()) {
             *count += 1;
         }
         debug!(?purpose, %peer, %error, "stream failed");
         let is_join = purpose == Purpose::Join;
-        if let (true, ExchangeError::Foreign(_)) = (is_join, error) {
+        if is_join && matches!(error, ExchangeError::Foreign(_)) {
             warn_limited!(limiter, now, "another protocol answers at a seed's address", hint: "check its port", addr = %peer, %error);
         }
         let ExchangeError::Refused(why) = *error else { return };
@@ -355,9 +374,13 @@ impl Machine {
 /// The record of the node that sent `state`. Go nodes don't say which it is, so it must be the only live one that
 /// `is_there`.
 fn find_sender(state: &RemoteState, is_there: impl Fn(&NodeRecord<'_>) -> bool) -> Option<NodeRecord<'_>> {
-    state.sender().or_else(|| {
-        let mut there =
-            state.nodes().filter(|record| record.state == State::Alive as i64 && is_there(record));
-        there.next().filter(|_| there.next().is_none())
-    })
+    if let Some(sender) = state.sender() {
+        return Some(sender);
+    }
+    let mut there = state.nodes().filter(|record| record.state == State::Alive as i64 && is_there(record));
+    let first = there.next()?;
+    if there.next().is_some() {
+        return None;
+    }
+    Some(first)
 }

@@ -24,7 +24,8 @@ impl Machine {
         if !self.context.swim.allows(from.ip().into()) {
             return self.refuse_source(now, from);
         }
-        let (wire, before) = (self.context.layers.own().clone(), self.context.waiting());
+        let wire = self.context.layers.own().clone();
+        let before = self.context.waiting();
         let mut scratch = self.scratch.take().unwrap_or_default();
         let opened = packet::open(&wire, &mut scratch, bytes, &mut |message| match message {
             Ok(message) => self.on_message(now, at, from, message),
@@ -101,8 +102,9 @@ impl Machine {
                 None => context.stats.map_invalid += 1,
             },
             Message::User(payload) => {
-                let message = self.broadcast.on_message(context, received, from, payload);
-                message.into_iter().for_each(|message| context.deliver(message));
+                if let Some(message) = self.broadcast.on_message(context, received, from, payload) {
+                    context.deliver(message);
+                }
             }
         }
     }

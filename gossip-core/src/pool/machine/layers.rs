@@ -68,7 +68,8 @@ impl Machine {
     /// Sets whether a pool with keys refuses unencrypted traffic, and whether it encrypts.
     pub fn set_gossip_verify(&mut self, incoming: bool, outgoing: bool) -> Result<(), CommandError> {
         self.context.change_layers(|wire| {
-            (wire.verify_incoming, wire.verify_outgoing) = (incoming, outgoing);
+            wire.verify_incoming = incoming;
+            wire.verify_outgoing = outgoing;
             Ok(())
         })?;
         info!(incoming, outgoing, "verification of encryption changed");
@@ -83,12 +84,15 @@ impl Machine {
         }
         let accepts_next = next.is_some();
         self.context.change_layers(|wire| {
-            (wire.label, wire.other_label) = (own, next.or(former));
+            wire.label = own;
+            wire.other_label = next.or(former);
             Ok(())
         })?;
         self.context.layers.forget_speakers(accepts_next);
-        let (label, other) = (self.wire().label.escape_ascii(), &self.wire().other_label);
-        info!(%label, also = other.as_ref().map(|other| tracing::field::display(other.escape_ascii())), "label changed");
+        let label = self.wire().label.escape_ascii();
+        let also =
+            self.wire().other_label.as_ref().map(|other| tracing::field::display(other.escape_ascii()));
+        info!(%label, also, "label changed");
         Ok(())
     }
 

@@ -138,7 +138,9 @@ impl Machine {
             generation: 0,
             had_broadcasts: false,
         };
-        machine.map = (machine.context.config.map_size > 0).then(|| SharedMap::new(&machine.context).into());
+        if machine.context.config.map_size > 0 {
+            machine.map = Some(Box::new(SharedMap::new(&machine.context)));
+        }
         machine.rejoin.begin(&mut machine.context);
         Ok(machine)
     }
@@ -204,12 +206,15 @@ impl Machine {
         self.serve_map();
         self.settle();
         let generation = self.context.layers.generation();
-        if std::mem::replace(&mut self.generation, generation) != generation {
+        if self.generation != generation {
+            self.generation = generation;
             self.sending.close_idle(&mut self.context, None);
             self.receiving.close_idle(&mut self.context);
         }
         let has_broadcasts = self.broadcast.waiting() > 0;
-        if std::mem::replace(&mut self.had_broadcasts, has_broadcasts) && !has_broadcasts {
+        let are_all_sent = self.had_broadcasts && !has_broadcasts;
+        self.had_broadcasts = has_broadcasts;
+        if are_all_sent {
             self.end_leaves();
         }
         self.context.poll_action()
@@ -283,7 +288,8 @@ impl Machine {
     /// Samples the length of the update queue (Go: `checkBroadcastQueueDepth`). This needs no timer, because the queue
     /// hasn't changed since the last input.
     fn sample_queue(&mut self, now: Time) {
-        let (interval, due) = (self.context.config.queue_check_interval.as_nanos() as u64, self.sample_due);
+        let interval = self.context.config.queue_check_interval.as_nanos() as u64;
+        let due = self.sample_due;
         let more = now.since(due).as_nanos() as u64 / interval;
         self.context.stats.broadcast_queue.record_many(self.context.swim.queued() as u64, 1 + more);
         self.sample_due = due + Duration::from_nanos((1 + more).saturating_mul(interval));

@@ -33,7 +33,9 @@ impl Machine {
                 || !self.context.swim.is_checking(to) && self.context.peer_at(to).is_some();
             if body.takes_broadcasts() && is_for_members {
                 self.broadcast.add_digest(&mut self.context, packer, to, &body);
-                if let (Some(map), Body::Ping { node, .. }) = (&self.map, &body) {
+                if let Some(map) = &self.map
+                    && let Body::Ping { node, .. } = &body
+                {
                     map.add_total(&self.context, packer, node);
                 }
                 let has_added_plain = self.add_broadcasts(packer, matches!(body, Body::Gossip));
@@ -48,22 +50,26 @@ impl Machine {
                 let has_update = packer.parts() > 1 || matches!(body, Body::Alive);
                 let crc = crc
                     || has_update && self.context.peer_at(to).is_some_and(|(node, _)| node.understands(5));
-                self.close((to, crc), packer, out);
+                self.close(to, crc, packer, out);
                 return Some(to);
             }
         }
+        if let Some(map) = &mut self.map
+            && let Some(to) = map.take_packet(self.context.now(), packer)
+        {
+            // With a checksum in front, a port recognises the datagram as gossip even if the pool has no prefix.
+            self.close(to, true, packer, out);
+            return Some(to);
+        }
         let limit = self.context.packet_room().saturating_sub(COMPOUND_OVERHEAD);
         let room = Room { overhead: COMPOUND_PART_OVERHEAD, limit, parts: COMPOUND_PARTS_SAFE };
-        // With a checksum in front, a port recognises the datagram as gossip even if the pool has no prefix.
-        let of_map =
-            self.map.as_mut().and_then(|map| Some((map.take_packet(self.context.now(), packer)?, true)));
-        let (to, crc) = of_map.or_else(|| self.broadcast.take_packets(room, packer))?;
-        self.close((to, crc), packer, out);
+        let (to, crc) = self.broadcast.take_packets(room, packer)?;
+        self.close(to, crc, packer, out);
         Some(to)
     }
 
     /// Wraps the packed messages in the layers.
-    fn close(&mut self, (to, crc): (SocketAddr, bool), packer: &mut Packer, out: &mut Vec<u8>) {
+    fn close(&mut self, to: SocketAddr, crc: bool, packer: &mut Packer, out: &mut Vec<u8>) {
         self.packed += 1;
         let start = out.len();
         let mut scratch = self.scratch.take().unwrap_or_default();
@@ -76,7 +82,8 @@ impl Machine {
 
     /// Writes the main message of a packet.
     fn write_body(&self, body: &Body, packer: &mut Packer) {
-        let (source, local) = (self.context.swim.source(), self.context.swim.local());
+        let source = self.context.swim.source();
+        let local = self.context.swim.local();
         let own = || source.node.clone();
         let ping =
             |seq: u32, node| Message::Ping(Ping { seq, node, source: source.clone(), ..Ping::default() });
@@ -96,11 +103,15 @@ impl Machine {
                 source: source.clone(),
             })),
             Body::Greeting { seq, node } => packer.add(|out| {
-                let (start, mut alive) = (out.len(), Vec::new());
-                if let Some(local) = local.filter(|_| !self.context.swim.has_left()) {
+                let start = out.len();
+                let mut alive = Vec::new();
+                if let Some(local) = local
+                    && !self.context.swim.has_left()
+                {
                     encode_alive(&announcement(local), &mut alive);
                 }
-                let (seq, node) = (*seq, node.as_bytes());
+                let seq = *seq;
+                let node = node.as_bytes();
                 encode_ping(
                     &Ping { seq, node: node.into(), source: source.clone(), alive: alive.into() },
                     out,
@@ -120,11 +131,14 @@ impl Machine {
             }
             Body::Nack { seq } => say(Message::Nack(Nack { seq: *seq })),
             Body::Check { seq, node, full } => {
-                let (ping, room) = (ping(*seq, node.as_bytes().into()), self.context.packet_room());
+                let ping = ping(*seq, node.as_bytes().into());
+                let room = self.context.packet_room();
                 packer.add(|out| {
                     encode(&ping, out);
-                    // The padding follows the record, where every release ignores it.
-                    out.resize(if *full { room.max(out.len()) } else { out.len() }, 0);
+                    if *full && out.len() < room {
+                        // The padding follows the record, where every release ignores it.
+                        out.resize(room, 0);
+                    }
                 });
             }
             Body::PingSuspect { seq, node, incarnation } => {
@@ -132,10 +146,15 @@ impl Machine {
                 say(suspect(*incarnation, node.as_bytes().into()));
             }
             Body::Suspect { node, incarnation } => say(suspect(*incarnation, node.as_bytes().into())),
-            Body::Alive => local.into_iter().for_each(|local| say(Message::Alive(announcement(local)))),
+            Body::Alive => {
+                if let Some(local) = local {
+                    say(Message::Alive(announcement(local)));
+                }
+            }
             Body::Listed(name) => {
-                let listed = self.context.swim.roster().get(name.as_bytes());
-                listed.into_iter().for_each(|listed| say(Message::Alive(announcement(listed))));
+                if let Some(listed) = self.context.swim.roster().get(name.as_bytes()) {
+                    say(Message::Alive(announcement(listed)));
+                }
             }
             Body::Goodbye { seq, node } => {
                 say(ping(*seq, node.as_bytes().into()));
@@ -163,7 +182,8 @@ impl Machine {
             limit: self.context.packet_room().saturating_sub(COMPOUND_OVERHEAD + own),
             parts: COMPOUND_PARTS_SAFE - packer.parts(),
         };
-        let (user_first, mut has_added_plain) = (self.packed % 4 == 3, false);
+        let user_first = self.packed % 4 == 3;
+        let mut has_added_plain = false;
         for user in [user_first, !user_first] {
             let before = packer.parts();
             let used = if !user {

@@ -20,15 +20,20 @@ impl Machine {
     pub(crate) fn preload_members(&mut self, now: Time, others: &[Known], notifies: bool) {
         self.with_map(|map, _| map.skip_loading());
         let swim = &mut self.context.swim;
-        let others = others.iter().filter(|known| swim.roster().get(known.node.name.as_bytes()).is_none());
-        let record = |known: &Known| {
+        let mut records = Vec::new();
+        let mut names = Vec::new();
+        for known in others {
+            if swim.roster().get(known.node.name.as_bytes()).is_some() {
+                continue;
+            }
             let mut record = Record::alive(Arc::clone(&known.node), known.incarnation, now);
-            (record.relay, record.start) = (known.relay, known.start);
-            record
-        };
-        let records: Vec<_> = others.map(record).collect();
-        let names = records.iter().filter(|_| notifies).map(|record| record.node.name.clone());
-        let names: Vec<_> = names.collect();
+            record.relay = known.relay;
+            record.start = known.start;
+            records.push(record);
+            if notifies {
+                names.push(known.node.name.clone());
+            }
+        }
         swim.preload(now, records);
         for name in names {
             self.context.swim.tell(Effect::Joined, name.as_bytes());

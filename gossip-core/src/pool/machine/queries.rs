@@ -84,7 +84,9 @@ impl Machine {
             ..stats.clone()
         };
         self.broadcast.fill_gauges(&mut stats);
-        self.map.iter().for_each(|map| map.fill_gauges(&mut stats));
+        if let Some(map) = &self.map {
+            map.fill_gauges(&mut stats);
+        }
         self.rejoin.fill_gauges(&mut stats);
         for record in swim.roster().iter() {
             if let Some(count) = stats.members.get_mut(record.state as usize) {

@@ -60,7 +60,8 @@ impl Driver {
     /// Makes the port route traffic with these labels to the pool.
     fn route(&self, labels: &Labels) -> Result<(), Error> {
         let checked = self.shared.config.config().with_labels(labels).check()?;
-        let (framing, other) = (checked.config().framing.clone(), checked.other_framing());
+        let framing = checked.config().framing.clone();
+        let other = checked.other_framing();
         self.shared.site.port.set_framing(self.shared.id(), framing, other).map_err(from_net)
     }
 
@@ -71,7 +72,9 @@ impl Driver {
         let mut present = Vec::new();
         if subscriber.options.with_members {
             present.extend(self.shared.view.load().iter().cloned().map(Notice::Joined));
-            present.extend((self.machine.stats().isolated > 0).then_some(Notice::Isolated));
+            if self.machine.stats().isolated > 0 {
+                present.push(Notice::Isolated);
+            }
         }
         if self.machine.map().is_ok_and(MapView::is_complete) {
             present.push(Notice::Entry(MapChange::Reload));
@@ -80,7 +83,9 @@ impl Driver {
         if !present.is_empty() {
             let mut told: Vec<_> = present.into_iter().map(PendingNotice::from).collect();
             let (_, waker) = subscriber.tell(self.shared.id(), told.iter_mut(), true);
-            waker.into_iter().for_each(|waker| self.shared.callbacks.wake(waker));
+            if let Some(waker) = waker {
+                self.shared.callbacks.wake(waker);
+            }
         }
         self.shared.subscribers.add(subscriber);
         self.wants = self.shared.wants();
@@ -120,7 +125,8 @@ impl Driver {
     }
 
     fn begin(&mut self, now: Time, task: Task, timeout: Duration, reply: TaskReply) {
-        let (mut on_progress, is_leave) = (None, matches!(task, Task::Leave));
+        let mut on_progress = None;
+        let is_leave = matches!(task, Task::Leave);
         if is_leave {
             // Broadcasts that were already accepted must still be sent.
             self.waiting.retry(&mut self.machine, now, &self.shared.site.counters);

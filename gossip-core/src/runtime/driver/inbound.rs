@@ -25,8 +25,10 @@ const BEHIND_FOR: Duration = Duration::from_secs(10);
 impl Driver {
     /// The next inbound connection, unless one is already waiting for room.
     pub(super) fn next_stream(&mut self) -> Option<Input> {
-        let is_next = self.held.is_none();
-        is_next.then(|| self.inbound.try_recv().ok()).flatten().map(Input::Stream)
+        if self.held.is_some() {
+            return None;
+        }
+        self.inbound.try_recv().ok().map(Input::Stream)
     }
 
     /// Serves a connection that another node opened, or holds it until there is room. Not inlined, to keep

@@ -113,8 +113,9 @@ pub(crate) struct Driver {
     /// The kinds of events that the application wants.
     wants: EventKinds,
     datagram: Vec<u8>,
-    /// Version of the published view, and when it was published.
-    published: (u64, Time),
+    /// The machine's version in the published view.
+    published_version: u64,
+    published_at: Time,
     turns: TurnStats,
     /// When running callbacks were looked at.
     watched: Time,
@@ -133,7 +134,8 @@ impl Driver {
         let streams = Streams::new(Arc::clone(&shared.site));
         let sleep = Sleep::new(shared.site.clock);
         let told = machine.local().map_or(shared.site.identity.addr, |member| member.node.addr);
-        let (now, bound) = (shared.site.clock.now(), shared.site.port.local_addrs());
+        let now = shared.site.clock.now();
+        let bound = shared.site.port.local_addrs();
         let address = OwnAddress::new(
             now,
             told,
@@ -166,7 +168,8 @@ impl Driver {
             told_bytes: 0,
             wants,
             datagram: Vec::new(),
-            published: (0, Time::ZERO),
+            published_version: 0,
+            published_at: Time::ZERO,
             turns: TurnStats::default(),
             watched: Time::ZERO,
             limiter: Limiter::default(),
@@ -182,16 +185,17 @@ impl Driver {
         while !self.stopping {
             let due = self.due();
             let first = self.wait(due).await;
-            let (mut begun, waiting) = (self.now(), self.packets.len());
+            let mut begun = self.now();
+            let waiting = self.packets.len();
             if let Some(input) = first {
                 self.handle(input);
             }
             if let Some(held) = self.held.take() {
                 self.handle(Input::Stream(held));
             }
-            let full = self.take(PER_TURN, |driver| driver.control.try_recv().ok())
-                | self.take_packets(PER_TURN)
-                | self.take(PER_TURN, Self::next_stream);
+            let mut full = self.take(PER_TURN, |driver| driver.control.try_recv().ok());
+            full |= self.take_packets(PER_TURN);
+            full |= self.take(PER_TURN, Self::next_stream);
             let worked = self.now().since(begun);
             if worked >= LONG_TURN {
                 // Answers go out before the timers do more. What others do meanwhile does not count as this turn.
@@ -233,10 +237,20 @@ impl Driver {
 
     /// When something is to be done even if nothing comes in.
     fn due(&self) -> Time {
-        let view = (self.published.0 != self.machine.version()).then(|| self.view_due());
-        let room = self.held.as_ref().map(|_| self.now() + inbound::CROWDED_INTERVAL);
-        let dues = [self.machine.poll_timeout(), view, self.waiting.first_deadline(), room];
-        dues.into_iter().flatten().fold(self.address.due(), Time::min)
+        let mut due = self.address.due();
+        if let Some(timeout) = self.machine.poll_timeout() {
+            due = due.min(timeout);
+        }
+        if let Some(deadline) = self.waiting.first_deadline() {
+            due = due.min(deadline);
+        }
+        if self.published_version != self.machine.version() {
+            due = due.min(self.view_due());
+        }
+        if self.held.is_some() {
+            due = due.min(self.now() + inbound::CROWDED_INTERVAL);
+        }
+        due
     }
 
     /// Handles what has come in, up to a bound, and says whether it came up to that.
@@ -264,19 +278,21 @@ impl Driver {
             // Only a gap between two packets is a stall; the work on all of them is not.
             for _ in 0..BEFORE_TIMER {
                 let took_one = self.take_packets(1);
-                (due, now) = (now, self.now());
+                due = now;
+                now = self.now();
                 if !took_one || now.since(due) > STALL {
                     break;
                 }
             }
         }
         // The process can stall at any point, so the timers get the same clock reading that is checked here.
-        let mut catch_ups = 0..CATCH_UPS;
+        let mut catch_ups = 0;
         while now.since(due) > STALL {
             self.note_stall(now, now.since(due));
-            if catch_ups.next().is_none() {
+            if catch_ups == CATCH_UPS {
                 break;
             }
+            catch_ups += 1;
             due = now + CATCH_UP;
             tokio::time::sleep(CATCH_UP).await;
             self.take_packets(AFTER_STALL);
@@ -306,7 +322,8 @@ impl Driver {
         let now = self.now();
         match input {
             Input::Packet(mut packet) => {
-                let (from, at) = (packet.from, packet.received);
+                let from = packet.from;
+                let at = packet.received;
                 self.address.on_datagram(packet.asked());
                 self.asked = packet.asked().map(|asked| (from, asked));
                 self.machine.handle_packet(now, Received { from, at, bytes: packet.bytes_mut() });
@@ -373,7 +390,9 @@ impl Driver {
             self.drain(now);
         }
         if mem::take(&mut self.abandoned) {
-            self.tasks.unwanted().into_iter().for_each(|id| self.machine.abandon(id));
+            for id in self.tasks.unwanted() {
+                self.machine.abandon(id);
+            }
             self.waiting.abandon();
             self.drain(now);
         }

@@ -21,13 +21,14 @@ impl Driver {
     /// When a changed view is published at the latest.
     pub(super) fn view_due(&self) -> Time {
         let interval = VIEW_INTERVAL_EACH.saturating_mul(self.machine.members().len() as u32);
-        self.published.1 + interval.clamp(VIEW_INTERVALS[0], VIEW_INTERVALS[1])
+        self.published_at + interval.clamp(VIEW_INTERVALS[0], VIEW_INTERVALS[1])
     }
 
     /// Shows readers what has changed.
     pub(super) fn publish(&mut self, now: Time) {
-        if self.published.0 != self.machine.version() || self.published.1 == Time::ZERO {
-            self.published = (self.machine.version(), now);
+        if self.published_version != self.machine.version() || self.published_at == Time::ZERO {
+            self.published_version = self.machine.version();
+            self.published_at = now;
             self.shared.publish(&self.machine);
         }
     }

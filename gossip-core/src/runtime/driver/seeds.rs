@@ -12,7 +12,8 @@ use crate::runtime::node::lookup::Resolved;
 impl Driver {
     /// Resolves the seeds in another task. The results arrive as inputs.
     pub(super) fn look_up_seeds(&self) {
-        let (inputs, lookup) = (self.shared.site.inputs.clone(), self.shared.lookup());
+        let inputs = self.shared.site.inputs.clone();
+        let lookup = self.shared.lookup();
         let seeds = self.machine.config().seeds.clone();
         let timeout = self.machine.config().tcp_timeout;
         let is_alone = self.machine.members().filter(|member| member.state.is_live()).count() <= 1;

@@ -90,7 +90,9 @@ impl WaitingBroadcasts {
             self.queue = left;
             self.first_deadline = self.queue.iter().map(|left| left.deadline).min().unwrap_or(Time::FAR);
             // The last attempt replies to the caller.
-            late.into_iter().for_each(|late| _ = self.attempt(machine, now, late, counters));
+            for waiting in late {
+                self.attempt(machine, now, waiting, counters);
+            }
         }
     }
 
@@ -147,7 +149,9 @@ impl WaitingTasks {
     }
 
     pub(crate) fn end(&mut self, id: TaskId, outcome: Outcome) {
-        self.done.extend(self.open.remove(&id).map(|(reply, _)| (reply, outcome)));
+        if let Some((reply, _)) = self.open.remove(&id) {
+            self.done.push((reply, outcome));
+        }
     }
 
     /// Whether outcomes are held back.
@@ -157,7 +161,9 @@ impl WaitingTasks {
 
     /// Sends the outcomes that were held back.
     pub(crate) fn answer(&mut self) {
-        mem::take(&mut self.done).into_iter().for_each(|(reply, outcome)| _ = reply.send(Ok(outcome)));
+        for (reply, outcome) in mem::take(&mut self.done) {
+            let _ = reply.send(Ok(outcome));
+        }
     }
 
     /// The commands whose calls were cancelled.
