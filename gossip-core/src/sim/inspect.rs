@@ -22,7 +22,9 @@ impl Host {
         }
         let Some(local) = machine.local() else { return Err("does not know itself".to_owned()) };
         ledger.claim(local.name(), local.incarnation);
-        let believed = if machine.has_left() { State::Left } else { State::Alive };
+        // A node that leaves stays alive until it has delivered its data.
+        let has_announced = machine.has_left() && local.state != State::Alive;
+        let believed = if has_announced { State::Left } else { State::Alive };
         if local.state != believed {
             return Err(format!("holds itself {}, not {believed}", local.state));
         }

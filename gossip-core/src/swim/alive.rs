@@ -101,7 +101,7 @@ impl Swim {
     pub fn hear_alive(&mut self, now: Time, mut alive: Alive<'_>) {
         alive.port = self.port_or_own(alive.port);
         let is_self = *alive.node == *self.name.as_bytes();
-        if is_self && self.has_left() {
+        if is_self && self.has_announced_leave() {
             return;
         }
         let ip = WireIp::from_bytes(blob_bytes(&alive.addr));

@@ -176,7 +176,102 @@ fn a_leave_waits_for_broadcasts_no_longer_than_it_may() {
         let took = world.run_until(3 * SECOND, |world| world.outcome(nodes[2], task).is_some());
 
         assert!(took >= 2 * SECOND, "{took:?}");
-        assert!(matches!(world.outcome(nodes[2], task), Some(Outcome::Left)));
+        assert!(matches!(world.outcome(nodes[2], task), Some(Outcome::TimedOut)));
+        assert_reported_as_left(world, &nodes[..2], &nodes[2..]);
+    });
+}
+
+fn assert_all_arrived(world: &World, nodes: &[HostId], messages: &[Vec<u8>]) {
+    for &node in nodes {
+        assert_eq!(world.app(node).messages.len(), messages.len(), "at {}", world.name(node));
+    }
+}
+
+#[test]
+fn a_leave_repairs_lost_broadcasts_first() {
+    for (count, loss) in [(2, 0.02), (2, 0.3), (12, 0.1)] {
+        for_each_seed(4, |world| {
+            let nodes = cluster(world, count, &PoolConfig::lan(1));
+            world.set_quality(Quality::lan().with_loss(loss));
+
+            let messages = broadcast_many(world, nodes[0], 150);
+            leave_together(world, &nodes[..1], 10 * SECOND);
+
+            assert_all_arrived(world, &nodes[1..], &messages);
+            assert_reported_as_left(world, &nodes[1..], &nodes[..1]);
+        });
+    }
+}
+
+#[test]
+fn a_leave_delivers_broadcasts_after_an_outage_or_fails() {
+    for_each_seed(10, |world| {
+        let nodes = cluster(world, 2, &PoolConfig::lan(1));
+        let outage = world.isolate(nodes[1]);
+        let messages = broadcast_many(world, nodes[0], 3);
+
+        let first = world.task(nodes[0], |machine, now| machine.leave(now, Some(2 * SECOND)));
+        world.run_for(5 * SECOND / 2);
+        assert!(matches!(world.outcome(nodes[0], first), Some(Outcome::TimedOut)));
+        drop(outage);
+        leave_together(world, &nodes[..1], 5 * SECOND);
+
+        assert_all_arrived(world, &nodes[1..], &messages);
+    });
+}
+
+#[test]
+fn a_leave_delivers_broadcasts_to_a_member_that_only_tcp_reaches() {
+    for_each_seed(5, |world| {
+        let nodes = cluster(world, 2, &PoolConfig::lan(1));
+        let _blocked = world.rule(move |packet: &Packet<'_>| match packet.carrier {
+            Carrier::Datagram => Verdict::Drop,
+            _ => Verdict::Pass,
+        });
+
+        let messages = broadcast_many(world, nodes[0], 50);
+        leave_together(world, &nodes[..1], 5 * SECOND);
+
+        assert_all_arrived(world, &nodes[1..], &messages);
+    });
+}
+
+#[test]
+fn a_leave_with_broadcasts_does_not_wait_long_for_a_member_that_has_crashed() {
+    for_each_seed(5, |world| {
+        let nodes = cluster(world, 3, &PoolConfig::lan(1));
+        world.crash(nodes[2]);
+
+        let messages = broadcast_many(world, nodes[0], 3);
+        leave_together(world, &nodes[..1], 3 * SECOND);
+
+        assert_all_arrived(world, &nodes[1..2], &messages);
+    });
+}
+
+#[test]
+fn members_that_all_broadcast_and_leave_do_not_wait_for_each_other() {
+    for_each_seed(10, |world| {
+        let nodes = cluster(world, 5, &PoolConfig::lan(1));
+        for &node in &nodes {
+            world.broadcast(node, b"the last word").unwrap();
+        }
+
+        leave_together(world, &nodes, SECOND / 2);
+    });
+}
+
+#[test]
+fn a_leave_that_is_abandoned_is_announced() {
+    for_each_seed(2, |world| {
+        let nodes = cluster(world, 2, &PoolConfig::lan(1));
+        broadcast_many(world, nodes[0], 1000);
+
+        let task = world.leave(nodes[0]);
+        world.command(nodes[0], |machine, _| machine.abandon(task));
+        world.run_for(SECOND / 10);
+
+        assert_reported_as_left(world, &nodes[1..], &nodes[..1]);
     });
 }
 

@@ -1,5 +1,9 @@
 //! The steps of a leave, and the end of a command that waits for its announcement.
+//!
+//! A node first delivers its broadcasts and hands over the map, and only then announces its leave. Members neither
+//! request broadcasts from a node that has left nor show its own entries.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tracing::info;
@@ -8,71 +12,115 @@ use crate::base::ids::TaskId;
 use crate::base::time::Time;
 use crate::pool::api::action::Outcome;
 use crate::pool::api::error::CommandError;
-use crate::pool::context::TaskKind;
+use crate::pool::context::{TaskKind, Timer};
 use crate::pool::machine::Machine;
 
+/// The last quarter of a timeout, up to this long, is kept for the announcement. A program usually ends when `leave`
+/// has failed, and members that weren't notified would declare it dead.
+const ANNOUNCING_MAX: Duration = Duration::from_secs(1);
+
+/// The calls of `leave` that are in progress, and their deadlines.
+#[derive(Debug, Default)]
+pub(super) struct Leaves {
+    deadlines: BTreeMap<TaskId, Time>,
+}
+
 impl Machine {
-    /// Leaves the pool. Ends when every member has acknowledged it or doesn't respond and all earlier
-    /// broadcasts have been sent, or after `timeout`. The node keeps responding. Joins and updates in progress
-    /// are cancelled. Leaving twice is not an error.
+    /// Leaves the pool: delivers earlier broadcasts, hands over the map, and then notifies the members. Ends when each
+    /// of them has acknowledged that or doesn't respond.
+    ///
+    /// The members are notified before `timeout` in any case. The outcome is [`Outcome::TimedOut`] if broadcasts or the
+    /// map are still unconfirmed then. The node keeps responding. Joins and updates in progress are cancelled. Leaving
+    /// twice is not an error.
     pub fn leave(&mut self, now: Time, timeout: Option<Duration>) -> Result<TaskId, CommandError> {
         let now = self.at(now);
         self.cancel_all(|kind| {
             matches!(kind, TaskKind::Join | TaskKind::Rejoin | TaskKind::Update | TaskKind::Migration)
         });
-        let id = self.context.begin(TaskKind::Leave { gossiped: false }, timeout);
-        let again = self.context.swim.has_left();
-        if !again {
+        let until_announcement = timeout.map(|timeout| timeout - (timeout / 4).min(ANNOUNCING_MAX));
+        let gossiped = self.context.swim.has_announced_leave();
+        let id = self.context.begin(TaskKind::Leave { gossiped }, until_announcement);
+        self.leaves.deadlines.insert(id, timeout.map_or(Time::FAR, |timeout| now + timeout));
+        if !self.context.swim.has_left() {
             info!("leaving");
-            self.context.swim.leave(now, Some(id));
+            self.context.swim.begin_leave();
+            self.broadcast.on_leave(&mut self.context);
             self.with_map(|map, context| map.on_leave(context));
         }
-        if again || !self.context.swim.has_peers() {
-            self.context.finish(id, Outcome::Left);
-        }
+        self.end_leaves();
         Ok(id)
     }
 
-    /// A leave that has been gossiped succeeds, although some members have not acknowledged it.
-    pub(super) fn leave_expired(&mut self, id: TaskId) {
-        let is_handing_over = self.map.as_ref().is_some_and(|map| map.is_handing_over());
-        let is_gossiped = self.context.tasks.kind(id) == Some(TaskKind::Leave { gossiped: true });
-        let outcome = if is_gossiped && !is_handing_over { Outcome::Left } else { Outcome::TimedOut };
-        self.context.finish(id, outcome);
+    /// Takes the steps of a leave that have become possible, and ends its commands after the last one.
+    pub(super) fn end_leaves(&mut self) {
+        if !self.context.swim.has_left() {
+            return;
+        }
+        while let Some(node) = self.broadcast.poll_unreached() {
+            self.push_pull_with(&node);
+        }
+        let tasks = &self.context.tasks;
+        self.leaves.deadlines.retain(|id, _| tasks.kind(*id).is_some());
+        let is_delivered = self.has_delivered();
+        // If the caller has given up, no timeout is left that would notify the members.
+        if is_delivered || self.leaves.deadlines.is_empty() {
+            self.announce_leave();
+        }
+        if !is_delivered || self.leaves.deadlines.is_empty() {
+            return;
+        }
+        if self.context.swim.is_goodbye_heard() || !self.context.swim.has_peers() {
+            for id in std::mem::take(&mut self.leaves.deadlines).into_keys() {
+                self.context.finish(id, Outcome::Left);
+            }
+        }
     }
 
-    /// The last other member is gone, so leaves and updates have nothing left to wait for.
+    /// Whether nothing would be lost if the program ended now.
+    fn has_delivered(&self) -> bool {
+        let is_handing_over = self.map.as_ref().is_some_and(|map| map.is_handing_over());
+        !is_handing_over && !self.broadcast.is_delivering(&self.context)
+    }
+
+    fn announce_leave(&mut self) {
+        if !self.context.swim.has_announced_leave() {
+            let waiter = self.leaves.deadlines.keys().next().copied();
+            self.context.swim.leave(self.context.now(), waiter);
+        }
+    }
+
+    /// It is time for the announcement, or the timeout has expired. A leave that has been gossiped succeeds, although
+    /// some members have not acknowledged it.
+    pub(super) fn leave_expired(&mut self, id: TaskId) {
+        self.announce_leave();
+        let deadline = self.leaves.deadlines.get(&id).copied().unwrap_or_default();
+        if self.context.now() < deadline {
+            return self.context.timers.set(deadline, Timer::TaskEnd(id));
+        }
+        let is_gossiped = self.context.tasks.kind(id) == Some(TaskKind::Leave { gossiped: true });
+        let is_delivered = self.has_delivered();
+        if !is_delivered {
+            let broadcasts = self.broadcast.is_delivering(&self.context);
+            let map = self.map.as_ref().is_some_and(|map| map.is_handing_over());
+            info!(broadcasts, map, "the leave has timed out before members confirmed this node's data");
+        }
+        self.context.finish(id, if is_gossiped && is_delivered { Outcome::Left } else { Outcome::TimedOut });
+    }
+
+    /// The last other member is gone, so updates have nothing left to wait for.
     pub(super) fn end_announcements(&mut self) {
-        let context = &mut self.context;
-        let leaving = context.tasks.of(|kind| matches!(kind, TaskKind::Leave { .. }));
-        let updates = context.tasks.of(|kind| kind == TaskKind::Update);
-        leaving.into_iter().for_each(|id| context.finish(id, Outcome::Left));
-        updates.into_iter().for_each(|id| context.finish(id, Outcome::Updated));
+        for id in self.context.tasks.of(|kind| kind == TaskKind::Update) {
+            self.context.finish(id, Outcome::Updated);
+        }
     }
 
     /// What `task` announced has been gossiped often enough, or was replaced.
     pub(super) fn announcement_finished(&mut self, id: TaskId) {
         let context = &mut self.context;
         match context.tasks.kind(id) {
-            Some(TaskKind::Leave { .. }) => {
-                context.tasks.insert(id, TaskKind::Leave { gossiped: true });
-                self.end_leaves();
-            }
+            Some(TaskKind::Leave { .. }) => context.tasks.insert(id, TaskKind::Leave { gossiped: true }),
             Some(TaskKind::Update) => context.finish(id, Outcome::Updated),
             _ => {}
         }
-    }
-
-    /// Ends a leave once all members have acknowledged it, the map is handed over and all broadcasts are sent. The last
-    /// broadcasts are gossiped for as long as the leave message is.
-    pub(super) fn end_leaves(&mut self) {
-        let is_handing_over = self.map.as_ref().is_some_and(|map| map.is_handing_over());
-        if !self.context.swim.is_goodbye_heard() || is_handing_over || self.broadcast.waiting() > 0 {
-            return;
-        }
-        let is_quiet = !self.broadcast.has_news();
-        let is_over = |kind| matches!(kind, TaskKind::Leave { gossiped } if gossiped || is_quiet);
-        let over = self.context.tasks.of(is_over);
-        over.into_iter().for_each(|id| self.context.finish(id, Outcome::Left));
     }
 }

@@ -97,8 +97,7 @@ pub struct Machine {
     sample_due: Time,
     /// The generation of the layers that idle connections use.
     generation: u64,
-    /// Broadcasts of the application were queued when the host last polled for an action.
-    had_broadcasts: bool,
+    leaves: leave::Leaves,
 }
 
 impl Machine {
@@ -136,7 +135,7 @@ impl Machine {
             ack_payload: None,
             sample_due: if interval.is_zero() { Time::FAR } else { now + interval },
             generation: 0,
-            had_broadcasts: false,
+            leaves: leave::Leaves::default(),
         };
         if machine.context.config.map_size > 0 {
             machine.map = Some(Box::new(SharedMap::new(&machine.context)));
@@ -204,18 +203,13 @@ impl Machine {
     pub fn poll_action(&mut self) -> Option<Action> {
         self.settle();
         self.serve_map();
+        self.end_leaves();
         self.settle();
         let generation = self.context.layers.generation();
         if self.generation != generation {
             self.generation = generation;
             self.sending.close_idle(&mut self.context, None);
             self.receiving.close_idle(&mut self.context);
-        }
-        let has_broadcasts = self.broadcast.waiting() > 0;
-        let are_all_sent = self.had_broadcasts && !has_broadcasts;
-        self.had_broadcasts = has_broadcasts;
-        if are_all_sent {
-            self.end_leaves();
         }
         self.context.poll_action()
     }
@@ -255,7 +249,8 @@ impl Machine {
                 self.sending.close_idle(context, Some(member.addr()));
                 self.rejoin.on_gone(context, &member);
                 if !context.swim.has_peers() {
-                    self.broadcast.on_isolated(context.now(), member.state == State::Dead);
+                    let has_lost_members = !self.rejoin.lost_names().is_empty();
+                    self.broadcast.on_isolated(context, member.state == State::Dead, has_lost_members);
                     self.end_announcements();
                 }
             }
@@ -276,6 +271,7 @@ impl Machine {
             }
             Effect::Finished(task) => self.announcement_finished(task),
             Effect::PingDone { task, rtt } => {
+                self.broadcast.on_ping_end(context, task, rtt.is_some());
                 context.finish(task, rtt.map_or(Outcome::TimedOut, Outcome::Pinged));
             }
         }

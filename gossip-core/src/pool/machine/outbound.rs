@@ -106,7 +106,7 @@ impl Machine {
                 let start = out.len();
                 let mut alive = Vec::new();
                 if let Some(local) = local
-                    && !self.context.swim.has_left()
+                    && !self.context.swim.has_announced_leave()
                 {
                     encode_alive(&announcement(local), &mut alive);
                 }
@@ -122,7 +122,7 @@ impl Machine {
                 }
             }),
             Body::Ack { seq, start, .. } | Body::Welcome { seq, start } => {
-                if self.context.swim.has_left() {
+                if self.context.swim.has_announced_leave() {
                     // The ack must not be taken as proof that this node is still a member.
                     say(left());
                 }

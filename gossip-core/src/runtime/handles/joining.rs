@@ -35,8 +35,9 @@ interruptible!(
         self.join_after(self.0.leaves(), seeds, timeout).await
     }
 
-    /// Notifies the other members that this node leaves, and waits for that. After [`Error::Timeout`] the node has left
-    /// anyway and keeps announcing it. The pool can join again later.
+    /// Delivers this node's broadcasts, hands over the map, notifies the other members, and waits for that. After
+    /// [`Error::Timeout`] the node has left anyway, but its last broadcasts or writes may be lost. The pool can join
+    /// again later.
     pub async fn leave(&self, timeout: Duration) -> Result<(), Error> {
         self.0.run(Task::Leave, timeout).await.map(drop)
     }

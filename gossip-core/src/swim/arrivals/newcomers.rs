@@ -234,7 +234,11 @@ impl Swim {
         // Only a node with a running timer notices that it was suspended.
         let is_watchful = self.roster.len() > 1 && !self.tuning.probe_interval.is_zero();
         let is_fresh = is_watchful && now >= self.arrivals.newcomers.stale_until;
-        if ping.alive.is_empty() || !is_fresh || *ping.node != *self.name.as_bytes() || self.has_left() {
+        if ping.alive.is_empty()
+            || !is_fresh
+            || *ping.node != *self.name.as_bytes()
+            || self.has_announced_leave()
+        {
             return None;
         }
         decoded(&ping.alive).filter(|alive| {
@@ -255,7 +259,7 @@ impl Swim {
 
     /// The ack of the inquiry `seq` has a start number, which a node only sends to nodes that it doesn't know.
     pub(in crate::swim) fn announce_to_newcomer(&mut self, seq: u32) {
-        if !self.has_left()
+        if !self.has_announced_leave()
             && let Some(Inquiry { node, about: About::Newcomer(..), .. }) = self.pings.inquiry(seq)
         {
             let node = Arc::clone(node);

@@ -186,7 +186,7 @@ impl Swim {
         self.arrivals.claims.contested.remove(&asked.name);
         if asked.name == self.name {
             // It was the address of a former process of this node.
-            if claim.incarnation >= self.incarnation() && !self.has_left() {
+            if claim.incarnation >= self.incarnation() && !self.has_announced_leave() {
                 debug!(addr = %asked.addr, "other members list this node at its former address");
                 self.raise_incarnation(claim.incarnation);
             }

@@ -35,7 +35,17 @@ const STREAMS_MAX: u32 = 8;
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 
 impl Swim {
-    /// Leaves the pool. `waiter` finishes when the leave message has been gossiped often enough.
+    /// From now on the node [has left](Self::has_left), but other members still list it until [`leave`](Self::leave).
+    pub(crate) fn begin_leave(&mut self) {
+        self.own.has_left = true;
+    }
+
+    /// Whether the node tells other members that it has left. Until then it refutes that like any member.
+    pub(crate) fn has_announced_leave(&self) -> bool {
+        self.own.has_left && self.local().is_none_or(|record| !record.state.is_live())
+    }
+
+    /// Announces the leave. `waiter` finishes when the leave message has been gossiped often enough.
     pub fn leave(&mut self, now: Time, waiter: Option<TaskId>) {
         self.own.has_left = true;
         let Some(incarnation) = self.local().map(|record| record.incarnation) else { return };
@@ -75,7 +85,7 @@ impl Swim {
 
     /// Repeats the message to silent nodes, and notifies more nodes.
     pub(crate) fn leave_due(&mut self, now: Time) {
-        if !self.own.has_left {
+        if !self.has_announced_leave() {
             return;
         }
         let (pause, mut room, mut streams) = (self.leave_pause(), AT_ONCE, 0);

@@ -133,7 +133,7 @@ impl Swim {
         if !is_live {
             return;
         }
-        if is_self && !self.has_left() {
+        if is_self && !self.has_announced_leave() {
             self.refuted_to(now, &dead.from);
             return self.refute(now, dead.incarnation);
         }

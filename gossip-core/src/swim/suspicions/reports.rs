@@ -118,7 +118,7 @@ impl Swim {
     pub fn hear_accused(&mut self, now: Time, from: SocketAddr, suspect: &Suspect<'_>) {
         let is_refuted = self.tuning.guards.doubt
             && self.name.as_bytes() == &*suspect.node
-            && !self.has_left()
+            && !self.has_announced_leave()
             && suspect.incarnation < self.local().map_or(0, |record| record.incarnation);
         let is_announcement =
             |packet: &OutgoingPacket| packet.to == from && matches!(packet.body, Body::Alive);

@@ -58,6 +58,12 @@ impl Catalogue {
         later.chain(self.blocks.range(..=last)).map(|(block, bits)| (*block, entry(*block, bits)))
     }
 
+    /// The entries of one instance, from the block of `first` on.
+    pub(crate) fn entries_from(&self, first: Id) -> impl Iterator<Item = DigestEntry> {
+        let (block, ..) = place(first);
+        self.blocks.range(block..=(first.instance, u64::MAX)).map(|(block, bits)| entry(*block, bits))
+    }
+
     /// The entries of one instance, the latest first.
     pub(crate) fn latest_of(&self, instance: u64) -> impl Iterator<Item = DigestEntry> {
         self.blocks_of(instance).rev().map(|(block, bits)| entry(*block, bits))

@@ -6,6 +6,7 @@
 //!          2 digest   any number of: instance 8   first sequence 8   length 1 · bitmap
 //!          3 request  the same
 //!          4 message  start of the receiver 4, then as 1
+//!          5 receipt  as 2
 //! ```
 //!
 //! Numbers are big-endian. Bit 0 of a bitmap's first byte stands for the first sequence number.
@@ -14,6 +15,8 @@
 //! microseconds for which the sender has been a member; the response omits earlier messages. With another instance, in
 //! the response, the first sequence number is the first that the receiver may have. With instance 0, in the response,
 //! it is the age of the youngest omitted message: a receiver that has been a member for longer asks again.
+//!
+//! Older releases don't know kind 5. It is only sent in response to an entry that they skip: [`DigestEntry::asking`].
 
 use std::time::Duration;
 
@@ -53,6 +56,8 @@ pub(crate) enum Envelope<'a> {
     Digest(Vec<DigestEntry>),
     /// What the sender lacks.
     Request(Vec<DigestEntry>),
+    /// The response to the digest of a leaving node: how far the digest went, and which of its messages the sender lacks.
+    Receipt(Vec<DigestEntry>),
 }
 
 impl<'a> Envelope<'a> {
@@ -70,6 +75,7 @@ impl<'a> Envelope<'a> {
             }
             2 => entries(rest).map(Self::Digest),
             3 => entries(rest).map(Self::Request),
+            5 => entries(rest).map(Self::Receipt),
             _ => None,
         }
     }
@@ -86,6 +92,7 @@ impl<'a> Envelope<'a> {
             }
             Self::Digest(entries) => (2, entries),
             Self::Request(entries) => (3, entries),
+            Self::Receipt(entries) => (5, entries),
         };
         out.push(kind);
         entries.iter().for_each(|entry| entry.write(out));
@@ -155,6 +162,18 @@ impl DigestEntry {
     /// Says that the messages of a push/pull are for the process with this start number.
     pub(crate) fn addressed_to(start: u64) -> Self {
         Self { instance: start, first: 0, bitmap: vec![0] }
+    }
+
+    /// Asks for a response about the messages of `instance` that older releases don't give. Only in datagrams.
+    pub(crate) fn asking(instance: u64) -> Self {
+        Self { instance, first: 0, bitmap: vec![0] }
+    }
+
+    /// The instance that a datagram is [`asking`](Self::asking) about.
+    pub(crate) fn asked(entries: &[Self]) -> Option<u64> {
+        let asking =
+            entries.last().filter(|entry| entry.instance != 0 && entry.first == 0 && entry.is_empty());
+        asking.map(|entry| entry.instance)
     }
 
     /// How long the sender has been a member, if it says so.

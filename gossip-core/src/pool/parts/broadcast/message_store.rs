@@ -90,6 +90,22 @@ impl MessageStore {
         self.messages.get(&id).map(|message| &message.body)
     }
 
+    /// The stored messages of an instance that follow `last`, ascending.
+    pub(crate) fn ids_after(&self, last: Id) -> impl DoubleEndedIterator<Item = Id> {
+        let end = Id { sequence: u64::MAX, ..last };
+        self.messages.range((Bound::Excluded(last), Bound::Included(end))).map(|(id, _)| *id)
+    }
+
+    /// The same as entries of a digest. The first one may also list earlier messages.
+    pub(crate) fn entries_after(&self, last: Id) -> impl Iterator<Item = DigestEntry> {
+        self.ids_after(last).next().into_iter().flat_map(|first| self.catalogue.entries_from(first))
+    }
+
+    /// The highest stored sequence number of an instance.
+    pub(crate) fn last_of(&self, instance: u64) -> Option<u64> {
+        self.ids_after(Id { instance, sequence: 0 }).next_back().map(|id| id.sequence)
+    }
+
     /// How long ago a message came.
     pub(crate) fn age(&self, now: Time, id: Id) -> Option<Duration> {
         self.messages.get(&id).map(|message| now.since(message.came))

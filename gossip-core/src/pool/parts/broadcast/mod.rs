@@ -7,11 +7,13 @@
 //!
 //! Lost datagrams are repaired. Members store messages for a while ([`message_store`]) and list them in digests, which
 //! travel with gossip, pings and push/pulls. A member requests the messages that it lacks ([`missing_messages`]). It
-//! remembers which it has seen ([`seen_messages`]), and delivers none twice.
+//! remembers which it has seen ([`seen_messages`]), and delivers none twice. A node that leaves first completes the
+//! [`delivery`] of its own messages.
 //!
 //! [`envelope`] has the bytes, which `gossip-core/WIRE.md` describes.
 
 mod catalogue;
+mod delivery;
 pub(crate) mod envelope;
 pub(crate) mod message_store;
 pub(crate) mod missing_messages;
@@ -35,10 +37,11 @@ use crate::pool::api::error::{CommandError, fits};
 use crate::pool::api::stats::Stats;
 use crate::pool::context::{Context, HashRange, Pace, Packer, Share, Timer};
 use crate::swim::broadcast::{BroadcastQueue, Room, Subject};
-use crate::swim::node::Node;
+use crate::swim::node::{Node, State};
 use crate::swim::scale::push_pull_period;
 use crate::wire::limits::{COMPOUND_OVERHEAD, COMPOUND_PART_OVERHEAD};
 use crate::wire::message::MessageType;
+use delivery::FinalDelivery;
 use envelope::{Envelope, Id, MESSAGE_OVERHEAD, RelayedBody, TEXT_MAX};
 use message_store::MessageStore;
 use missing_messages::MissingMessages;
@@ -80,11 +83,19 @@ pub(crate) struct Broadcast {
     member_since: Time,
     /// Since when all other members are listed as dead, or one was suspected for long: perhaps this node is cut off.
     isolated_since: Option<Time>,
+    /// When the last other member went, some had not left but fallen silent. They may return.
+    expects_members: bool,
     /// Messages were lost, and the earliest time for the next event about that.
     has_lost: bool,
     next_lost_report: Time,
     instance: u64,
     sequence: u64,
+    /// When the latest message of this node was sent.
+    last_sent: Time,
+    /// The highest sequence number of this node that another member is known to have.
+    held_up_to: u64,
+    /// Set while this node has left.
+    delivery: Option<Box<FinalDelivery>>,
 }
 
 impl Broadcast {
@@ -106,10 +117,14 @@ impl Broadcast {
             is_newcomer: true,
             member_since: now,
             isolated_since: None,
+            expects_members: false,
             has_lost: false,
             next_lost_report: now,
             instance,
             sequence: 0,
+            last_sent: now,
+            held_up_to: 0,
+            delivery: None,
         }
     }
 
@@ -149,6 +164,8 @@ impl Broadcast {
     /// This node has left, and joins again as a newcomer.
     pub(crate) fn on_rejoin(&mut self, now: Time) {
         (self.is_newcomer, self.member_since, self.isolated_since) = (true, now, None);
+        self.expects_members = false;
+        self.delivery = None;
         self.seen.forget_gaps(Time::FAR);
     }
 
@@ -161,8 +178,11 @@ impl Broadcast {
     }
 
     /// The last other member is gone.
-    pub(crate) fn on_isolated(&mut self, now: Time, has_died: bool) {
-        self.isolated_since = has_died.then_some(now);
+    pub(crate) fn on_isolated(&mut self, context: &Context, has_died: bool, has_lost_members: bool) {
+        self.isolated_since = has_died.then_some(context.now());
+        // A pool that doesn't reconnect keeps no list of lost members.
+        self.expects_members =
+            has_lost_members || context.swim.roster().iter().any(|record| record.state == State::Dead);
     }
 
     /// A member has joined. If it was lost, it may have broadcast on the other side of a network partition.
@@ -232,7 +252,7 @@ impl Broadcast {
             context.stats.broadcasts_unheard += 1;
             // Members that were only cut off request relayed messages when they return. Plain ones would never leave
             // the queue, so the caller must not wait for room either.
-            let is_stored = self.isolated_since.is_some()
+            let is_stored = self.expects_members
                 && context.config.broadcast_mode != BroadcastMode::Plain
                 && self.plain.len() < context.config.broadcast_queue_depth;
             if !is_stored {
@@ -256,18 +276,23 @@ impl Broadcast {
     /// Requests missing messages, and begins pending ones.
     pub(crate) fn tick(&mut self, context: &mut Context) {
         self.begin_pending(context);
-        // For the answer to a request.
-        let patience = (self.pace.period() / 2).max(Duration::from_millis(50));
-        for (to, ids) in self.missing.take_due(context.now(), patience) {
+        for (to, ids) in self.missing.take_due(context.now(), self.patience()) {
             self.request(context, to, &ids);
         }
+        self.advance_delivery(context);
         self.schedule(context);
+    }
+
+    /// How long to wait for a response.
+    fn patience(&self) -> Duration {
+        (self.pace.period() / 2).max(Duration::from_millis(50))
     }
 
     /// Sets the timer for what is due next.
     fn schedule(&self, context: &mut Context) {
         let pending = (!self.pending.is_empty()).then(|| self.pace.next());
-        if let Some(due) = [pending, self.missing.first_due()].into_iter().flatten().min()
+        let round = self.delivery.as_ref().and_then(|delivery| delivery.next_round());
+        if let Some(due) = [pending, round, self.missing.first_due()].into_iter().flatten().min()
             && context.timers.get(Timer::Relay).is_none_or(|set| set > due)
         {
             context.timers.set(due, Timer::Relay);
@@ -326,6 +351,7 @@ impl Broadcast {
 
     fn begin_message(&mut self, context: &mut Context, name: &[u8], payload: &[u8]) {
         self.sequence += 1;
+        self.last_sent = context.now();
         let id = Id { instance: self.instance, sequence: self.sequence };
         let body = RelayedBody { id, origin: context.swim.name().as_bytes(), name, payload }.encode();
         self.store(context, id, name, body.clone());

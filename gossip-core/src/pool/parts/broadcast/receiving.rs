@@ -26,7 +26,7 @@ use crate::wire::message::{MessageType, feature};
 use crate::wire::push_pull::RemoteState;
 
 /// The most entries that are read from a digest or request in a datagram. This library sends fewer.
-const ENTRIES_MAX: usize = 128;
+pub(super) const ENTRIES_MAX: usize = 128;
 
 /// Bytes of messages that answer one request.
 const ANSWER_MAX: usize = 32 << 10;
@@ -36,7 +36,7 @@ const ANSWER_MAX: usize = 32 << 10;
 const MEMORY: Duration = Duration::from_secs(1200);
 
 /// Most bytes of a digest in a push/pull, and of the messages that go with it.
-const SECTION_PART: usize = 24 << 10;
+pub(super) const SECTION_PART: usize = 24 << 10;
 
 /// How a message arrived.
 #[derive(Debug, Clone, Copy)]
@@ -76,6 +76,12 @@ impl Broadcast {
             }
             Some(Envelope::Message(_, range, body)) => {
                 return self.on_relayed(context, Transport { from, at, in_state: None, range }, body);
+            }
+            Some(Envelope::Digest(entries)) if DigestEntry::asked(&entries).is_some() => {
+                self.send_receipt(context, from, entries.get(..ENTRIES_MAX).unwrap_or(&entries));
+            }
+            Some(Envelope::Receipt(entries)) => {
+                self.on_receipt(context, from, entries.get(..ENTRIES_MAX).unwrap_or(&entries));
             }
             Some(Envelope::Digest(entries)) if is_known => {
                 self.on_digest(context, from, entries.get(..ENTRIES_MAX).unwrap_or(&entries));
@@ -158,7 +164,8 @@ impl Broadcast {
 
     /// Reads a digest. Missing messages will be requested from the member at `from`, unless this node has left.
     fn on_digest(&mut self, context: &mut Context, from: SocketAddr, entries: &[DigestEntry]) {
-        if context.swim.has_left() {
+        self.on_listed(context, from, entries);
+        if context.swim.has_announced_leave() {
             return;
         }
         let now = context.now();
@@ -196,15 +203,27 @@ impl Broadcast {
         }
     }
 
-    /// Sends the messages that another member lacks, and says which it may not have, because they were
-    /// sent before it joined.
     fn on_request(&mut self, context: &mut Context, from: SocketAddr, entries: &[DigestEntry]) {
         // A member puts one request into a datagram.
         let asked = Some((from, context.now()));
         if std::mem::replace(&mut self.asked, asked) == asked {
             return on_invalid(context, from);
         }
-        let Some((node, _)) = context.peer_at(from) else { return };
+        if let Some(delivery) = &mut self.delivery {
+            delivery.on_request(from);
+        }
+        self.answer(context, from, entries);
+    }
+
+    /// Sends the messages that the member at `from` lacks, and says which it may not have, because they were sent
+    /// before it joined. Returns the first message that it sent.
+    pub(super) fn answer(
+        &mut self,
+        context: &mut Context,
+        from: SocketAddr,
+        entries: &[DigestEntry],
+    ) -> Option<Id> {
+        let (node, _) = context.peer_at(from)?;
         let (crc, node) = (node.understands(5), node.clone());
         let ids = || entries.iter().flat_map(DigestEntry::ids).take(MISSING_MAX);
         let age = DigestEntry::membership(entries).unwrap_or(Duration::MAX);
@@ -218,13 +237,16 @@ impl Broadcast {
             self.push(context, from, crc, RelayPacket::of(&digest));
         }
         let mut fits = within(ANSWER_MAX);
+        let mut first = None;
         for id in ids().filter(|id| before.get(&id.instance).is_none_or(|last| id.sequence > *last)) {
             let Some(body) = self.store.body(id).cloned() else { continue };
             if !fits(body.len()) {
-                return;
+                break;
             }
+            first.get_or_insert(id);
             self.push(context, from, crc, message_for(context, &node, HashRange::NONE, body));
         }
+        first
     }
 
     /// Requests messages from the member at `to`, as many as a datagram takes.
@@ -279,11 +301,17 @@ impl Broadcast {
         let record = to.name.as_ref().and_then(|name| context.swim.roster().get(name.as_bytes()));
         let understands = record.is_some_and(|record| record.relays());
         // The response would contain messages that this node must not receive.
-        let is_pointless = join || !understands || context.swim.has_left();
+        let is_pointless = join || !understands || context.swim.has_announced_leave();
         if is_pointless || context.config.broadcast_mode == BroadcastMode::Plain {
             return Bytes::new();
         }
-        self.section(context, None).encode()
+        let start = record.map_or(0, |record| record.start);
+        let mut section = self.section(context, None);
+        section.bodies = self.bodies_for_stream(to.addr);
+        if !section.bodies.is_empty() {
+            section.entries.extend((start != 0).then(|| DigestEntry::addressed_to(start)));
+        }
+        section.encode()
     }
 
     /// The relay part of this node's response. Go nodes don't pass on feature bits, so a peer that sends any runs this
@@ -360,6 +388,7 @@ impl Broadcast {
         let bodies = section.bodies.iter();
         let messages = bodies.filter_map(|body| self.on_relayed(context, transport, body)).collect();
         self.on_digest(context, from, &section.entries);
+        self.on_stream_response(context, from, &section.entries);
         messages
     }
 }

@@ -1,0 +1,312 @@
+//! A leaving node makes sure that the members have its relayed messages, because it can't repair losses afterwards.
+//!
+//! It sends each member a digest that asks for a receipt. The receipt lists the messages that the member lacks, and they
+//! are sent again. Older releases send no receipts, but request what the digest lists; so they have everything once
+//! they acknowledge several pings in a row and request nothing. A member that stays silent is left to the others, as
+//! soon as any member has the last message.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::Broadcast;
+use super::catalogue::Catalogue;
+use super::envelope::{DigestEntry, ENTRY_OVERHEAD, Envelope, Id, MARK};
+use super::message_store::within;
+use super::outbox::RelayPacket;
+use super::receiving::{ENTRIES_MAX, SECTION_PART};
+use crate::base::ids::TaskId;
+use crate::base::time::Time;
+use crate::pool::context::Context;
+use crate::swim::node::Node;
+
+/// Members that are asked at a time. Each that is done makes room for one more.
+const AT_ONCE: usize = 128;
+
+/// Rounds without a response after which a member is left to the others.
+const SILENT_ROUNDS: u32 = 10;
+
+/// After so many silent rounds, a member is also tried by a push/pull.
+const ROUNDS_BEFORE_STREAM: u32 = 4;
+
+/// Such push/pulls begun in a round.
+const STREAMS_MAX: usize = 4;
+
+/// Pings in a row that a node of an older release must acknowledge without requesting a message.
+const QUIET_ACKS: u32 = 4;
+
+/// Entries that a receipt has besides those of the digest: the membership, and how far the digest went.
+const RECEIPT_ENTRIES: usize = 2;
+
+#[derive(Debug, Default)]
+pub(super) struct FinalDelivery {
+    /// The next round. The first one begins when no message is pending any more.
+    due: Time,
+    has_begun: bool,
+    unasked: Vec<Arc<Node>>,
+    asked: BTreeMap<SocketAddr, Addressed>,
+    pings: BTreeMap<TaskId, SocketAddr>,
+    /// Members that are to be tried by a push/pull.
+    unreached: Vec<Arc<Node>>,
+}
+
+/// A member that has not confirmed all messages yet.
+#[derive(Debug)]
+struct Addressed {
+    node: Arc<Node>,
+    /// It has confirmed the messages up to this sequence number.
+    confirmed: u64,
+    /// The last sequence number in the latest digest.
+    listed: u64,
+    silent_rounds: u32,
+    quiet_acks: u32,
+    sends_receipts: bool,
+    responds_on_streams: bool,
+}
+
+impl FinalDelivery {
+    fn is_over(&self) -> bool {
+        self.has_begun && self.asked.is_empty() && self.unasked.is_empty()
+    }
+
+    pub(super) fn next_round(&self) -> Option<Time> {
+        (!self.is_over()).then_some(self.due)
+    }
+
+    /// The member at `from` has requested messages.
+    pub(super) fn on_request(&mut self, from: SocketAddr) {
+        if let Some(member) = self.asked.get_mut(&from) {
+            member.silent_rounds = 0;
+            member.quiet_acks = 0;
+        }
+    }
+}
+
+impl Broadcast {
+    /// This node begins to leave.
+    pub(crate) fn on_leave(&mut self, context: &mut Context) {
+        self.delivery = Some(Box::default());
+        self.advance_delivery(context);
+        self.schedule(context);
+    }
+
+    /// Whether a leaving node has broadcasts that are unsent or unconfirmed, and members that could receive them.
+    pub(crate) fn is_delivering(&self, context: &Context) -> bool {
+        let is_unconfirmed = self.delivery.as_ref().is_some_and(|delivery| !delivery.is_over());
+        (is_unconfirmed || self.waiting() > 0) && context.swim.has_peers()
+    }
+
+    /// A member that datagrams don't seem to reach.
+    pub(crate) fn poll_unreached(&mut self) -> Option<Arc<Node>> {
+        self.delivery.as_mut()?.unreached.pop()
+    }
+
+    /// Runs a round if one is due.
+    pub(super) fn advance_delivery(&mut self, context: &mut Context) {
+        let now = context.now();
+        let Some(mut delivery) = self.delivery.take() else { return };
+        if delivery.next_round().is_some_and(|due| due <= now) {
+            self.expire(context);
+            // Messages that are on their way must not be sent twice.
+            let arrived = self.last_sent + self.pace.period() / 4;
+            if !self.pending.is_empty() {
+                delivery.due = self.pace.next().max(now + Duration::from_millis(1));
+            } else if self.store.last_of(self.instance).is_some() && now < arrived {
+                delivery.due = arrived;
+            } else {
+                self.run_round(context, &mut delivery);
+                delivery.due = now + self.patience();
+            }
+        }
+        self.delivery = Some(delivery);
+    }
+
+    fn run_round(&mut self, context: &mut Context, delivery: &mut FinalDelivery) {
+        let Some(last) = self.store.last_of(self.instance) else {
+            *delivery = FinalDelivery { has_begun: true, ..FinalDelivery::default() };
+            return;
+        };
+        if !std::mem::replace(&mut delivery.has_begun, true) {
+            let members = context.swim.roster().iter().filter(|record| record.relays());
+            delivery.unasked = members.map(|record| Arc::clone(&record.node)).collect();
+        }
+        let has_holder = self.held_up_to >= last;
+        delivery.asked.retain(|addr, member| {
+            context.record_at(*addr).is_some() && !(has_holder && member.silent_rounds >= SILENT_ROUNDS)
+        });
+        for (addr, member) in &mut delivery.asked {
+            member.silent_rounds += 1;
+            self.ask_for_receipt(context, member);
+            // After the announcement, an older release still acknowledges pings but ignores digests.
+            if !member.sends_receipts && !context.swim.has_announced_leave() {
+                let task = TaskId(context.next_id());
+                let timeout = context.config.probe_timeout;
+                context.swim.ping(context.now(), task, *addr, member.node.name.clone(), timeout);
+                delivery.pings.insert(task, *addr);
+            }
+            // Fewer and fewer, because each one to a crashed host lasts until its timeout.
+            let is_stream_due =
+                member.silent_rounds >= ROUNDS_BEFORE_STREAM && member.silent_rounds.is_power_of_two();
+            if is_stream_due && delivery.unreached.len() < STREAMS_MAX {
+                delivery.unreached.push(Arc::clone(&member.node));
+            }
+        }
+        self.ask_more(context, delivery);
+    }
+
+    fn ask_more(&mut self, context: &mut Context, delivery: &mut FinalDelivery) {
+        while delivery.asked.len() < AT_ONCE {
+            let Some(node) = delivery.unasked.pop() else { return };
+            let addr = node.addr.socket_addr();
+            if context.record_at(addr).is_some() {
+                let mut member = Addressed {
+                    node,
+                    confirmed: 0,
+                    listed: 0,
+                    silent_rounds: 0,
+                    quiet_acks: 0,
+                    sends_receipts: false,
+                    responds_on_streams: false,
+                };
+                self.ask_for_receipt(context, &mut member);
+                delivery.asked.insert(addr, member);
+            }
+        }
+    }
+
+    /// Lists the first messages that `member` has not confirmed, as many as fit a datagram.
+    fn ask_for_receipt(&mut self, context: &mut Context, member: &mut Addressed) {
+        let framing = MARK.len() + 1 + RECEIPT_ENTRIES * (ENTRY_OVERHEAD + 1);
+        let mut fits = within(context.message_limit().saturating_sub(framing));
+        let unconfirmed = self.store.entries_after(self.own_id(member.confirmed));
+        let mut entries: Vec<_> =
+            unconfirmed.take(ENTRIES_MAX - RECEIPT_ENTRIES).take_while(|entry| fits(entry.len())).collect();
+        member.listed = entries.last().and_then(|entry| entry.ids().last()).map_or(0, |id| id.sequence);
+        entries.push(DigestEntry::asking(self.instance));
+        let packet = RelayPacket::of(&Envelope::Digest(entries));
+        self.push(context, member.node.addr.socket_addr(), member.node.understands(5), packet);
+    }
+
+    /// Responds to the digest of a leaving node. That node may already have announced its leave.
+    pub(super) fn send_receipt(&mut self, context: &mut Context, to: SocketAddr, entries: &[DigestEntry]) {
+        let Some(last) = entries.iter().flat_map(DigestEntry::ids).last() else { return };
+        if context.swim.has_announced_leave() {
+            return;
+        }
+        let mut lacking = Catalogue::default();
+        for id in entries.iter().flat_map(|entry| self.seen.unseen(entry)) {
+            lacking.insert(id);
+        }
+        let mut receipt = vec![DigestEntry::member_for(context.now().since(self.member_since))];
+        receipt.push(DigestEntry::before(last));
+        receipt.extend(lacking.entries());
+        // An entry that isn't aligned as this library aligns them may have become two.
+        let mut fits = within(context.message_limit().saturating_sub(MARK.len() + 1));
+        if receipt.iter().all(|entry| fits(entry.len())) {
+            self.push(context, to, true, RelayPacket::of(&Envelope::Receipt(receipt)));
+        }
+    }
+
+    pub(super) fn on_receipt(&mut self, context: &mut Context, from: SocketAddr, entries: &[DigestEntry]) {
+        let Some(member) = self.delivery.as_mut().and_then(|delivery| delivery.asked.get_mut(&from)) else {
+            return;
+        };
+        let last = entries.iter().find_map(DigestEntry::last_before);
+        let Some(last) = last.filter(|last| last.instance == self.instance) else { return };
+        member.sends_receipts = true;
+        member.silent_rounds = 0;
+        let first_sent = self.answer(context, from, entries);
+        self.confirm(context, from, first_sent.map_or(last.sequence, |id| id.sequence - 1));
+    }
+
+    /// A ping has ended, which may be one of those that accompany the digests.
+    pub(crate) fn on_ping_end(&mut self, context: &mut Context, task: TaskId, is_acked: bool) {
+        let Some(delivery) = &mut self.delivery else { return };
+        let Some(addr) = delivery.pings.remove(&task).filter(|_| is_acked) else { return };
+        let Some(member) = delivery.asked.get_mut(&addr).filter(|member| !member.sends_receipts) else {
+            return;
+        };
+        member.silent_rounds = 0;
+        member.quiet_acks += 1;
+        if member.quiet_acks >= QUIET_ACKS {
+            let listed = member.listed;
+            self.confirm(context, addr, listed);
+        }
+    }
+
+    /// The member at `from` stores the messages in `entries`.
+    pub(super) fn on_listed(&mut self, context: &mut Context, from: SocketAddr, entries: &[DigestEntry]) {
+        let instance = self.instance;
+        let own = || entries.iter().filter(|entry| entry.instance == instance);
+        if self.held_up_to < self.sequence {
+            let highest = own().filter_map(|entry| entry.ids().last()).map(|id| id.sequence).max();
+            self.held_up_to = self.held_up_to.max(highest.unwrap_or(0).min(self.sequence));
+        }
+        let Some(member) = self.delivery.as_ref().and_then(|delivery| delivery.asked.get(&from)) else {
+            return;
+        };
+        let mut stored = Catalogue::default();
+        for id in own().flat_map(DigestEntry::ids) {
+            stored.insert(id);
+        }
+        let unconfirmed = self.store.ids_after(self.own_id(member.confirmed));
+        if let Some(last) = unconfirmed.take_while(|id| stored.contains(*id)).last() {
+            self.confirm(context, from, last.sequence);
+        }
+    }
+
+    /// A push/pull has shown what the member at `from` stores and when it joined. If datagrams don't reach it, the next
+    /// push/pull brings it more messages.
+    pub(super) fn on_stream_response(
+        &mut self,
+        context: &mut Context,
+        from: SocketAddr,
+        entries: &[DigestEntry],
+    ) {
+        let Some(delivery) = &mut self.delivery else { return };
+        let Some(member) = delivery.asked.get_mut(&from) else { return };
+        member.responds_on_streams = true;
+        if member.silent_rounds >= ROUNDS_BEFORE_STREAM && !context.swim.has_announced_leave() {
+            member.silent_rounds = ROUNDS_BEFORE_STREAM - 1;
+        }
+        let age = DigestEntry::membership(entries).unwrap_or(Duration::MAX);
+        let before = self.store.before(context.now(), age, self.store.ids_after(self.own_id(0)));
+        if let Some(&sequence) = before.get(&self.instance) {
+            self.confirm(context, from, sequence);
+        }
+    }
+
+    /// The first messages that the member at `to` has not confirmed, for a push/pull. There are none until an earlier
+    /// push/pull has shown which were sent before it joined.
+    pub(super) fn bodies_for_stream(&self, to: SocketAddr) -> Vec<Bytes> {
+        let member = self.delivery.as_ref().and_then(|delivery| delivery.asked.get(&to));
+        let Some(member) = member.filter(|member| member.responds_on_streams) else { return Vec::new() };
+        let mut fits = within(SECTION_PART);
+        let bodies = self.store.ids_after(self.own_id(member.confirmed)).filter_map(|id| self.store.body(id));
+        bodies.take_while(|body| fits(body.len() + 4)).cloned().collect()
+    }
+
+    /// The member at `addr` needs no message up to `sequence`.
+    fn confirm(&mut self, context: &mut Context, addr: SocketAddr, sequence: u64) {
+        let Some(mut delivery) = self.delivery.take() else { return };
+        if let Some(member) = delivery.asked.get_mut(&addr).filter(|member| member.confirmed < sequence) {
+            member.confirmed = sequence;
+            member.quiet_acks = 0;
+            if self.store.last_of(self.instance).is_some_and(|last| sequence < last) {
+                self.ask_for_receipt(context, member);
+            } else {
+                self.held_up_to = self.sequence;
+                delivery.asked.remove(&addr);
+                self.ask_more(context, &mut delivery);
+            }
+        }
+        self.delivery = Some(delivery);
+    }
+
+    fn own_id(&self, sequence: u64) -> Id {
+        Id { instance: self.instance, sequence }
+    }
+}
