@@ -1,5 +1,7 @@
 //! Joining; updates and messages between members.
 
+mod silent_seeds;
+
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -235,7 +237,7 @@ fn a_join_says_who_was_reached_and_who_was_not() {
         reached.sort();
         assert_eq!(reached, [world.addr(nodes[3]), world.addr(nodes[4])]);
         assert!(
-            matches!(&report.failed[..], [(first, ExchangeError::Connect(_)), (second, ExchangeError::ConnectTimeout)]
+            matches!(&report.failed[..], [(first, ExchangeError::Connect(_)), (second, ExchangeError::Timeout)]
             if *first == world.addr(crashed) && *second == world.addr(lost))
         );
     });

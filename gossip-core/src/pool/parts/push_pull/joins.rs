@@ -6,15 +6,19 @@ use std::time::Duration;
 
 use tracing::debug;
 
-use super::{Join, PushPull, PushPullNeed};
+use super::{Join, OwnPushPull, PushPull, PushPullNeed};
 use crate::base::addr::Target;
 use crate::base::ids::TaskId;
 use crate::pool::api::action::Outcome;
 use crate::pool::context::{Context, TaskKind, Timer};
 use crate::pool::exchange::ExchangeError;
 
-/// Addresses of one join that are tried at a time.
+/// Addresses of one join that are tried at a time, not counting those that are overdue.
 const PARALLEL: usize = 8;
+
+/// After this time a seed is overdue. If another member has responded, the join gives it up. Otherwise the join keeps
+/// waiting for it, and tries further addresses meanwhile.
+const PATIENCE: Duration = Duration::from_secs(2);
 
 /// How often a join retries the seeds that closed the connection, if no seed has responded. A seed that many nodes
 /// join at once refuses some of them, as Go does (`maxPushPullRequests`).
@@ -40,7 +44,9 @@ impl PushPull {
 
     /// Tries the next addresses of a join, or ends it.
     fn join_on(&mut self, context: &mut Context, id: TaskId) {
-        while let Some(join) = self.joins.get_mut(&id).filter(|join| join.running.len() < PARALLEL) {
+        while let Some(join) = self.joins.get_mut(&id)
+            && join.running.len() < PARALLEL + join.overdue
+        {
             let Some(target) = join.waiting.pop_front() else {
                 if join.running.is_empty() && !join.pause(context, id) {
                     self.end_join(context, id);
@@ -48,17 +54,53 @@ impl PushPull {
                 return;
             };
             join.running.push(target.clone());
+            if join.has_member || !join.waiting.is_empty() {
+                context.timers.set(context.now() + PATIENCE, Timer::JoinAgain(id));
+            }
             self.begin(context, target, Some(id));
         }
     }
 
-    /// The pause of a join is over.
+    /// The join has merged the state of another node, so the remaining seeds get only a little more time.
+    pub(super) fn on_member_responded(&mut self, context: &mut Context, id: TaskId) {
+        if let Some(join) = self.joins.get_mut(&id)
+            && !join.has_member
+        {
+            join.has_member = true;
+            context.timers.set(context.now() + PATIENCE, Timer::JoinAgain(id));
+        }
+    }
+
+    /// A join has waited long enough: in its pause, or for the seeds that it is trying.
     pub(crate) fn join_again(&mut self, context: &mut Context, id: TaskId) {
-        if let Some(join) = self.joins.get_mut(&id) {
+        let Some(join) = self.joins.get_mut(&id) else { return };
+        if join.running.is_empty() {
             join.waiting.extend(join.silent.drain(..));
+            join.overdue = 0;
             let again: BTreeSet<_> = join.waiting.iter().map(|target| target.addr).collect();
             join.report.failed.retain(|(addr, _)| !again.contains(addr));
-            self.join_on(context, id);
+        } else if join.has_member {
+            self.give_up_overdue(context, id);
+        } else {
+            join.overdue = join.running.len();
+        }
+        self.join_on(context, id);
+    }
+
+    /// Closes the connections to seeds that haven't responded. A seed that has responded may take longer, because the
+    /// application or the map delays the join.
+    fn give_up_overdue(&mut self, context: &mut Context, id: TaskId) {
+        let Some(join) = self.joins.get_mut(&id) else { return };
+        let overdue = self.running.extract_if(.., |_, own| own.join == Some(id) && !own.has_response);
+        for (exchange, OwnPushPull { peer, .. }) in overdue {
+            debug!(addr = %peer, "seed not joined: it is silent, and another one has responded");
+            context.close(exchange);
+            join.take(peer);
+            join.report.failed.push((peer, ExchangeError::Timeout));
+            // Addresses that are queued behind silent ones would each delay the join again.
+            for target in join.waiting.drain(..) {
+                join.report.failed.push((target.addr, ExchangeError::Timeout));
+            }
         }
     }
 
@@ -102,14 +144,16 @@ impl PushPull {
             return self.on_joined(context, id, addr, Err(error));
         }
         debug!(%addr, %error, "seed closed the connection without a response; trying the next label");
-        let again = join.take(addr);
-        again.into_iter().for_each(|target| join.waiting.push_front(target));
+        if let Some(target) = join.take(addr) {
+            join.waiting.push_front(target);
+        }
         self.join_on(context, id);
     }
 
     /// Ends a join. The addresses that are still open have timed out.
     pub(crate) fn end_join(&mut self, context: &mut Context, id: TaskId) {
         let Some(Join { waiting, running, mut report, .. }) = self.joins.remove(&id) else { return };
+        context.timers.cancel(Timer::JoinAgain(id));
         let open = running.into_iter().chain(waiting).map(|target| target.addr);
         report.failed.extend(open.map(|addr| (addr, ExchangeError::Timeout)));
         if context.tasks.kind(id) == Some(TaskKind::Rejoin) {
@@ -122,7 +166,9 @@ impl PushPull {
 
     /// A join must fail although it has reached some seeds, such as this node itself.
     pub(crate) fn disregard_reached(&mut self, id: TaskId) {
-        self.joins.get_mut(&id).into_iter().for_each(|join| join.report.reached.clear());
+        if let Some(join) = self.joins.get_mut(&id) {
+            join.report.reached.clear();
+        }
     }
 
     /// A join is cancelled. Its exchanges go on.
@@ -131,8 +177,9 @@ impl PushPull {
     }
 
     pub(crate) fn close_join(&mut self, context: &mut Context, id: TaskId) {
-        let own = self.running.extract_if(.., |_, running| running.join == Some(id));
-        own.for_each(|(exchange, _)| context.close(exchange));
+        for (exchange, _) in self.running.extract_if(.., |_, running| running.join == Some(id)) {
+            context.close(exchange);
+        }
     }
 }
 
@@ -152,7 +199,7 @@ impl Join {
         }
         let wait = context.random_wait(FIRST_PAUSE * (1 << self.pauses));
         self.pauses += 1;
-        context.timers.add(context.now() + wait, Timer::JoinAgain(id));
+        context.timers.set(context.now() + wait, Timer::JoinAgain(id));
         true
     }
 }

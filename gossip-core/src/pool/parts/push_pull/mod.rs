@@ -57,7 +57,9 @@ pub(crate) struct PushPull {
 #[derive(Debug)]
 struct OwnPushPull {
     join: Option<TaskId>,
+    peer: SocketAddr,
     begun: Time,
+    has_response: bool,
 }
 
 #[derive(Debug, Default)]
@@ -67,6 +69,10 @@ struct Join {
     /// Closed the connection silently. They are in the report, too.
     silent: Vec<Target>,
     pauses: u32,
+    /// How many seeds were overdue when the join last went on to further addresses.
+    overdue: usize,
+    /// The state of another node has been merged.
+    has_member: bool,
     report: JoinReport,
 }
 
@@ -128,7 +134,8 @@ impl PushPull {
     pub(crate) fn begin(&mut self, context: &mut Context, to: Target, join: Option<TaskId>) {
         let purpose = if join.is_some() { Purpose::Join } else { Purpose::PushPull };
         let id = context.add_stream(purpose, to.addr);
-        self.running.insert(id, OwnPushPull { join, begun: context.now() });
+        self.running
+            .insert(id, OwnPushPull { join, peer: to.addr, begun: context.now(), has_response: false });
         let join = join.is_some();
         if context.asks.local_state {
             let ask = context.ask(Question::LocalState { join }, Time::FAR);
@@ -172,16 +179,20 @@ impl PushPull {
             );
             context.close(id);
         } else if let Some(stream) = context.inbound(id) {
-            (stream.purpose, stream.idle_since) = (Purpose::InboundPushPull, None);
+            stream.purpose = Purpose::InboundPushPull;
+            stream.idle_since = None;
         }
     }
 
     pub(crate) fn on_state(&mut self, context: &mut Context, id: ExchangeId, state: RemoteState) {
         let Some(stream) = context.streams.get(&id) else { return };
-        let (peer, is_inbound) = (stream.peer, stream.purpose.is_inbound());
-        if !is_inbound {
-            let join = self.running.get(&id).and_then(|running| running.join);
-            let join = join.map(|task| (task, peer));
+        let peer = stream.peer;
+        if !stream.purpose.is_inbound() {
+            let mut join = None;
+            if let Some(running) = self.running.get_mut(&id) {
+                running.has_response = true;
+                join = running.join.map(|task| (task, peer));
+            }
             if let Some(question) = merge_question(context, &state) {
                 let ask = context.ask(question, Time::FAR);
                 self.waiting.insert(ask, ParkedPushPull::Merge { state, join });
@@ -310,6 +321,11 @@ impl PushPull {
             context.stats.push_pulls += 1;
             let by_join = merge.join.is_some() || merge.state.join;
             context.swim.state_merged(context.now(), by_join, merge.changes);
+            if let Some((task, _)) = merge.join
+                && !has_own_name(context, &merge.state)
+            {
+                self.on_member_responded(context, task);
+            }
             Some(merge)
         };
         if !self.merges.is_empty() {
@@ -326,7 +342,7 @@ impl PushPull {
         peer: SocketAddr,
         error: Option<ExchangeError>,
     ) {
-        let Some(OwnPushPull { join, begun }) = self.running.remove(&id) else { return };
+        let Some(OwnPushPull { join, begun, .. }) = self.running.remove(&id) else { return };
         context.stats.push_pull_duration.time(context.now().since(begun));
         match (join, error) {
             (None, _) => context.swim.push_pull_ended(),
@@ -346,25 +362,33 @@ impl Merge {
 /// This node's member list, with the state of the application and of the relay.
 pub(crate) fn own_state(context: &Context, join: bool, user_state: Bytes, relay: Bytes) -> OwnState {
     let has_all_starts = join || context.stats.push_pulls.is_multiple_of(ALL_STARTS_EVERY);
-    let (roster, local) = (context.swim.roster(), context.swim.local());
-    let (mut known, mut own) = (Vec::with_capacity(roster.len()), None);
-    roster.iter_prefetched().for_each(|record| {
-        let Some(state) = context.swim.state_to_send(record) else { return };
+    let roster = context.swim.roster();
+    let local = context.swim.local();
+    let mut known = Vec::with_capacity(roster.len());
+    let mut own = None;
+    for record in roster.iter_prefetched() {
+        let Some(state) = context.swim.state_to_send(record) else { continue };
         let is_own = local.is_some_and(|local| ptr::eq(local, record));
-        own = if is_own { Some(known.len()) } else { own };
+        if is_own {
+            own = Some(known.len());
+        }
         let has_start = has_all_starts || is_own || context.now().since(record.since) < NEW_FOR;
         known.push(Known { state, start: if has_start { record.start } else { 0 }, ..Known::from(record) });
-    });
-    own.into_iter().for_each(|own| known.swap(0, own));
+    }
+    if let Some(own) = own {
+        known.swap(0, own);
+    }
     OwnState { known, user_state, relay }
 }
 
 /// Whether this node has sent the state to itself, as one of its seeds. That doesn't show that others are reachable.
 fn is_own_state(context: &Context, state: &RemoteState) -> bool {
-    let swim = &context.swim;
-    state
-        .sender()
-        .is_some_and(|sender| sender.start == swim.start() && *sender.name == *swim.name().as_bytes())
+    has_own_name(context, state) && state.sender().is_some_and(|sender| sender.start == context.swim.start())
+}
+
+/// Whether the sender of the state is this node, or another node of its name.
+fn has_own_name(context: &Context, state: &RemoteState) -> bool {
+    state.sender().is_some_and(|sender| *sender.name == *context.swim.name().as_bytes())
 }
 
 /// What the application is to be asked before the merge, if anything.
