@@ -1,6 +1,6 @@
 //! The results of calls in an event queue. Each call reserves a slot, so that its result is never dropped.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::net::TcpStream;
 use std::sync::Arc;
 
@@ -33,6 +33,8 @@ pub struct CallResult {
 pub(crate) struct OpenCalls {
     last: u64,
     calls: HashMap<u64, OpenCall>,
+    /// The tag and the number of each call, so that cancelling one doesn't visit all.
+    tags: BTreeSet<(u64, u64)>,
     /// One for each running call and each result that has not been dropped.
     slots: Arc<Semaphore>,
     limit: usize,
@@ -57,7 +59,13 @@ impl OpenCalls {
     /// For a queue of `capacity` events.
     pub(crate) fn new(capacity: usize) -> Self {
         let limit = capacity.min(Semaphore::MAX_PERMITS);
-        Self { last: 0, calls: HashMap::new(), slots: Arc::new(Semaphore::new(limit)), limit }
+        Self {
+            last: 0,
+            calls: HashMap::new(),
+            tags: BTreeSet::new(),
+            slots: Arc::new(Semaphore::new(limit)),
+            limit,
+        }
     }
 
     /// Reserves a slot for a call, and returns the call's number.
@@ -65,6 +73,7 @@ impl OpenCalls {
         let slot = Arc::clone(&self.slots).try_acquire_owned().map_err(|_| Error::QueueFull(self.limit))?;
         self.last += 1;
         self.calls.insert(self.last, OpenCall { tag, pool, slot, call: None });
+        self.tags.insert((tag, self.last));
         Ok(self.last)
     }
 
@@ -77,18 +86,29 @@ impl OpenCalls {
 
     /// Removes a call that could not begin. Returns false if it already has a result.
     pub(crate) fn forget(&mut self, number: u64) -> bool {
-        self.calls.remove(&number).is_some()
+        self.remove(number).is_some()
     }
 
     /// Ends a call. Returns `None` if it has already ended.
     pub(crate) fn end(&mut self, number: u64, outcome: CallOutcome, is_late: bool) -> Option<Ended> {
-        Some(self.calls.remove(&number)?.end(outcome, is_late))
+        Some(self.remove(number)?.end(outcome, is_late))
     }
 
     /// Cancels the calls with this tag, or all.
     pub(crate) fn cancel(&mut self, tag: Option<u64>) -> Vec<Ended> {
-        let cancelled = self.calls.extract_if(|_, call| tag.is_none_or(|tag| call.tag == tag));
-        cancelled.map(|(_, call)| call.end(Err(Error::Cancelled), false)).collect()
+        let range = (tag.unwrap_or(0), 0)..=(tag.unwrap_or(u64::MAX), u64::MAX);
+        let numbers: Vec<u64> = self.tags.range(range).map(|(_, number)| *number).collect();
+        let mut ended = Vec::new();
+        for number in numbers {
+            ended.extend(self.end(number, Err(Error::Cancelled), false));
+        }
+        ended
+    }
+
+    fn remove(&mut self, number: u64) -> Option<OpenCall> {
+        let call = self.calls.remove(&number)?;
+        self.tags.remove(&(call.tag, number));
+        Some(call)
     }
 }
 
