@@ -50,3 +50,4 @@ pub mod view;
 
 pub use events::delegate;
 pub use handles::{dial, gossip, pool};
+pub use node::outcome::OutcomeReader;

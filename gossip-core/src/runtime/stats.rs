@@ -113,7 +113,6 @@ pub(crate) struct RuntimeCounters {
     pub(crate) messages_dropped: Counter,
     pub(crate) notices_abandoned: Counter,
     pub(crate) packets_abandoned: Counter,
-    pub(crate) broadcasts_refused: Counter,
     pub(crate) callback_panics: Counter,
     pub(crate) questions_defaulted: Counter,
     pub(crate) stalls: Counter,
@@ -132,6 +131,7 @@ pub(crate) struct DriverStats {
     pub(crate) streams_open: usize,
     /// Calls that wait for room for a broadcast.
     pub(crate) broadcasts_waiting: usize,
+    pub(crate) broadcasts_refused: u64,
 }
 
 /// How long the turns of a driver took.

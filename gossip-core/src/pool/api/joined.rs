@@ -26,6 +26,23 @@ pub struct SeedError {
 }
 
 impl Joined {
+    /// The result for the addresses that a machine has tried.
+    #[cfg(any(feature = "net", feature = "sim"))]
+    pub(crate) fn of(reached: &[SocketAddr], failed: &[(SocketAddr, ExchangeError)]) -> Self {
+        let mut joined = Self { reached: reached.to_vec(), ..Self::default() };
+        for (addr, error) in failed {
+            let reason = match error {
+                // This is all that a node does with a connection for an unknown pool.
+                ExchangeError::Closed | ExchangeError::Reset(_) => {
+                    format!("{error}; is there a pool of this id, framing and label?")
+                }
+                _ => error.to_string(),
+            };
+            joined.failed.push(SeedError { seed: addr.to_string(), reason, exchange: Some(error.clone()) });
+        }
+        joined
+    }
+
     /// Combines two results. For a seed that is in both, `later` wins.
     #[must_use]
     pub fn and(&self, later: Self) -> Self {

@@ -29,7 +29,7 @@ const ACK_PAYLOAD_MAX: usize = 512;
 impl Machine {
     /// Runs a push/pull with each of the `seeds`, several at a time. A node that has left rejoins with a new
     /// incarnation. Ends with [`Outcome::Join`], in which addresses that are still pending at the timeout count as
-    /// timed out.
+    /// timed out, and their connections are closed.
     pub fn join(
         &mut self,
         now: Time,
@@ -287,8 +287,20 @@ impl Machine {
     /// Cancels a command and its exchanges, with [`Outcome::Cancelled`]. Anything that it has already sent
     /// stays in effect.
     pub fn abandon(&mut self, id: TaskId) {
-        self.push_pull.close_join(&mut self.context, id);
+        // The search takes time for each exchange. A join that a leave has cancelled has no kind any more.
+        if matches!(self.context.tasks.kind(id), Some(TaskKind::Join) | None) {
+            self.push_pull.close_join(&mut self.context, id);
+        }
         self.cancel(id);
+    }
+
+    /// Ends a command that doesn't need to begin.
+    #[cfg(any(feature = "net", feature = "sim"))]
+    pub(crate) fn end_at_once(&mut self, outcome: Outcome) -> TaskId {
+        // An update has no state besides its task.
+        let id = self.context.begin(TaskKind::Update, None);
+        self.context.finish(id, outcome);
+        id
     }
 
     pub(super) fn cancel_all(&mut self, is_meant: fn(TaskKind) -> bool) {
@@ -324,8 +336,9 @@ impl Machine {
             Some(TaskKind::Migration) => self.end_migration(),
             Some(TaskKind::Join | TaskKind::Rejoin) => {
                 self.end_arrivals(Some(id));
+                // A state that arrives after the timeout must not be merged.
+                self.push_pull.close_join(&mut self.context, id);
                 if self.map.as_ref().is_some_and(|map| map.delays(id)) {
-                    self.push_pull.close_join(&mut self.context, id);
                     self.push_pull.forget_join(id);
                     return self.context.finish(id, Outcome::TimedOut);
                 }

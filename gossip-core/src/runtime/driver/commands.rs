@@ -3,29 +3,33 @@
 use std::time::Duration;
 
 use crate::base::time::Time;
-use crate::pool::api::action::{Notice, Outcome};
 use crate::pool::api::labels::Labels;
-use crate::pool::api::map::{MapChange, MapView};
+use crate::pool::hosted::Task;
 use crate::runtime::driver::Driver;
-use crate::runtime::driver::input::{Command, Task};
-use crate::runtime::driver::waiting::{TaskReply, WaitingBroadcast};
+use crate::runtime::driver::input::{CallId, Command};
+use crate::runtime::driver::waiting::TaskCaller;
 use crate::runtime::error::{Error, from_net};
 use crate::runtime::events::subscriber::{PendingNotice, Subscriber};
 use crate::runtime::stats::DriverStats;
 
 impl Driver {
-    pub(super) fn command(&mut self, now: Time, command: Command) {
+    pub(super) fn command(&mut self, now: Time, call: CallId, command: Command) {
         match command {
-            Command::Task { task, timeout, reply } => self.begin(now, task, timeout, reply),
-            Command::Broadcast { name, message, timeout, reply } => {
-                let waiting = WaitingBroadcast { name, message, deadline: now + timeout, reply: Some(reply) };
-                let limit = self.shared.config.config().broadcast_queue_depth;
-                self.broadcast(now, waiting, limit);
+            Command::Task { task, timeout, progress, reply } => {
+                self.begin(now, task, timeout, TaskCaller { call, reply, progress })
             }
-            Command::Abandon => self.abandoned = true,
-            Command::Machine(command) => command(&mut self.machine, now),
+            Command::Broadcast { name, message, timeout, reply } => {
+                let sent = self.hosted.broadcast(now, name, message, timeout);
+                self.note_queued();
+                match sent {
+                    Ok(Some(id)) => self.calls.add_broadcast(id, call, reply),
+                    Ok(None) => _ = reply.send(Ok(())),
+                    Err(error) => _ = reply.send(Err(error)),
+                }
+            }
+            Command::Machine(command) => command(&mut self.hosted.machine, now),
             Command::Relabel { step, label, reply } => {
-                let labels = self.labels.clone().after(step, label);
+                let labels = self.hosted.labels().clone().after(step, label);
                 let _ = reply.send(self.relabel(labels));
             }
             Command::Subscribe(subscriber, reply) => {
@@ -33,7 +37,7 @@ impl Driver {
                 let _ = reply.send(());
             }
             Command::Stats(reply) => {
-                self.machine.note_time(now);
+                self.hosted.machine.note_time(now);
                 let driver_stats = self.driver_stats();
                 *self.shared.remembered.lock() = driver_stats.clone();
                 let _ = reply.send(driver_stats);
@@ -41,44 +45,25 @@ impl Driver {
         }
     }
 
-    /// Changes the labels, first at the port and then in the machine. If either refuses, nothing changes.
     pub(super) fn relabel(&mut self, labels: Labels) -> Result<(), Error> {
-        if labels == self.labels {
-            return Ok(());
-        }
-        self.route(&labels)?;
-        if let Err(error) = self.machine.set_labels(labels.clone()) {
-            self.route(&self.labels)?;
-            return Err(error.into());
-        }
-        self.labels = labels;
+        self.hosted.set_labels(labels, |pool| {
+            let framing = pool.config().framing.clone();
+            self.shared
+                .site
+                .port
+                .set_framing(self.shared.id(), framing, pool.other_framing())
+                .map_err(from_net)
+        })?;
         // Labels reduce the size of broadcasts.
-        self.shared.publish_limit(&self.machine);
+        self.shared.publish_limit(&self.hosted.machine);
         Ok(())
-    }
-
-    /// Makes the port route traffic with these labels to the pool.
-    fn route(&self, labels: &Labels) -> Result<(), Error> {
-        let checked = self.shared.config.config().with_labels(labels).check()?;
-        let framing = checked.config().framing.clone();
-        let other = checked.other_framing();
-        self.shared.site.port.set_framing(self.shared.id(), framing, other).map_err(from_net)
     }
 
     /// Adds an event queue, after delivering earlier notices to the others.
     fn subscribe(&mut self, now: Time, subscriber: Subscriber) {
         self.publish(now);
         self.deliver();
-        let mut present = Vec::new();
-        if subscriber.options.with_members {
-            present.extend(self.shared.view.load().iter().cloned().map(Notice::Joined));
-            if self.machine.stats().isolated > 0 {
-                present.push(Notice::Isolated);
-            }
-        }
-        if self.machine.map().is_ok_and(MapView::is_complete) {
-            present.push(Notice::Entry(MapChange::Reload));
-        }
+        let mut present = self.hosted.first_events(subscriber.options.with_members);
         present.retain(|notice| subscriber.wants(notice));
         if !present.is_empty() {
             let mut told: Vec<_> = present.into_iter().map(PendingNotice::from).collect();
@@ -91,73 +76,48 @@ impl Driver {
         self.wants = self.shared.wants();
     }
 
-    pub(super) fn broadcast(&mut self, now: Time, waiting: WaitingBroadcast, limit: usize) {
-        self.waiting.put(&mut self.machine, now, waiting, limit, &self.shared.site.counters);
-        self.note_queued();
-    }
-
-    /// Publishes the length of the broadcast queue, and reports when there is room again.
+    /// Publishes the length of the broadcast queue.
     pub(super) fn note_queued(&mut self) {
         // After a leave the queue counts as full, so that each call reaches the machine and gets its error.
-        let queued = if self.machine.has_left() {
+        let queued = if self.hosted.machine.has_left() {
             usize::MAX / 2
         } else {
-            self.machine.broadcasts_waiting() + self.waiting.len()
+            self.hosted.machine.broadcasts_waiting() + self.hosted.broadcasters_waiting()
         };
         self.shared.permits.note(queued);
-        if queued < self.machine.config().broadcast_queue_depth && self.waiting.take_refused() {
-            self.tell(Notice::BroadcastRoom);
-        }
     }
 
     /// The counters of the machine and the driver.
     pub(super) fn driver_stats(&self) -> DriverStats {
         let (streams_inbound, streams_open) = self.streams.count();
         DriverStats {
-            machine: self.machine.stats(),
+            machine: self.hosted.machine.stats(),
             turns: self.turns,
             packets_waiting: self.packets.len(),
             streams_waiting: self.inbound.len(),
             streams_inbound,
             streams_open,
-            broadcasts_waiting: self.waiting.len(),
+            broadcasts_waiting: self.hosted.broadcasters_waiting(),
+            broadcasts_refused: self.hosted.broadcasts_refused(),
         }
     }
 
-    fn begin(&mut self, now: Time, task: Task, timeout: Duration, reply: TaskReply) {
-        let mut on_progress = None;
-        let is_leave = matches!(task, Task::Leave);
-        if is_leave {
-            // Broadcasts that were already accepted must still be sent.
-            self.waiting.retry(&mut self.machine, now, &self.shared.site.counters);
+    fn begin(&mut self, now: Time, task: Task, timeout: Duration, caller: TaskCaller) {
+        if let Task::Join { seeds, leaves } = &task
+            && *leaves == self.hosted.leaves()
+        {
+            self.address.meet(now, &mut self.hosted.machine, seeds.iter().map(|seed| seed.addr));
         }
-        let begun = match task {
-            Task::Join(_, leaves) if leaves != self.shared.leaves() => {
-                let _ = reply.send(Ok(Outcome::Cancelled));
-                return;
-            }
-            Task::Join(seeds, _) => {
-                self.address.meet(now, &mut self.machine, seeds.iter().map(|seed| seed.addr));
-                self.machine.join(now, seeds, Some(timeout))
-            }
-            Task::Leave => self.machine.leave(now, Some(timeout)),
-            Task::Update(meta) => self.machine.update(now, meta, Some(timeout)),
-            Task::Send(to, message) => self.machine.send_reliable(now, to, message, Some(timeout)),
-            Task::Doctor(to) => self.machine.doctor(now, to, timeout),
-            Task::Ping(to) => self.machine.ping(now, to, Some(timeout)),
-            Task::Migrate(to, options, progress) => {
-                on_progress = progress;
-                self.machine.migrate(now, to, options, Some(timeout))
-            }
-        };
+        let is_leave = matches!(task, Task::Leave);
+        let begun = self.hosted.begin(now, task, Some(timeout));
         // This must happen before `leave` returns.
         self.note_queued();
         if is_leave {
             self.shared.permits.leave_seen();
         }
         match begun {
-            Ok(id) => self.tasks.begin(id, reply, on_progress),
-            Err(error) => _ = reply.send(Err(error)),
+            Ok(id) => self.calls.add_task(id, caller),
+            Err(error) => _ = caller.reply.send(Err(error)),
         }
     }
 }

@@ -42,13 +42,13 @@ impl Driver {
             self.held = Some(inbound);
             return;
         }
-        if self.streams.has_room() || self.machine.make_room(now, false) {
+        if self.streams.has_room() || self.hosted.machine.make_room(now, false) {
             self.crowded = None;
         } else if now.since(*self.crowded.get_or_insert(now)) < CROWDED_FOR {
             self.held = Some(inbound);
             return;
         } else {
-            self.machine.make_room(now, true);
+            self.hosted.machine.make_room(now, true);
         }
         self.drain(now);
         if !self.streams.has_room() {
@@ -60,10 +60,11 @@ impl Driver {
             );
             return;
         }
-        let Some(id) = self.machine.accept(now, inbound.peer) else { return };
+        let Some(id) = self.hosted.machine.accept(now, inbound.peer) else { return };
         let name = self.shared.site.identity.name.clone();
         let timeout = self.shared.config.tuning().stream_timeout;
-        let exchange = Exchange::inbound(now, Arc::clone(self.machine.wire()), nonces(), name, timeout);
+        let exchange =
+            Exchange::inbound(now, Arc::clone(self.hosted.machine.wire()), nonces(), name, timeout);
         self.streams.serve(id, exchange, inbound.stream);
     }
 }

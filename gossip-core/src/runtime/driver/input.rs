@@ -13,9 +13,10 @@ use crate::net::inbound::{Datagram, InboundStream};
 use crate::pool::api::action::{Outcome, Reply};
 use crate::pool::api::error::CommandError;
 use crate::pool::api::joined::Joined;
-use crate::pool::api::migration::{Migration, MigrationOptions, MigrationProgress, Step};
+use crate::pool::api::migration::{MigrationProgress, Step};
 use crate::pool::exchange::traffic::Traffic;
 use crate::pool::exchange::{ExchangeNews, Verdict};
+use crate::pool::hosted::Task;
 use crate::pool::machine::Machine;
 use crate::runtime::error::Error;
 use crate::runtime::events::subscriber::Subscriber;
@@ -47,7 +48,9 @@ pub(crate) enum Input {
     /// A datagram of the application, for which room was reserved in `Shared::datagrams`.
     Send { to: Target, message: Bytes },
     /// A call of the application.
-    Command(Command),
+    Command(CallId, Command),
+    /// The caller has stopped waiting.
+    Abandon(CallId),
     /// Ends the driver.
     Stop,
 }
@@ -55,11 +58,14 @@ pub(crate) enum Input {
 /// A call of the application. The caller waits for the reply channel, which is closed if the driver ends first.
 pub(crate) enum Command {
     /// A command that takes time.
-    Task { task: Task, timeout: Duration, reply: Sender<Result<Outcome, CommandError>> },
+    Task {
+        task: Task,
+        timeout: Duration,
+        progress: Option<Progress>,
+        reply: Sender<Result<Outcome, CommandError>>,
+    },
     /// A broadcast that waits up to `timeout` for room.
     Broadcast { name: Bytes, message: Bytes, timeout: Duration, reply: Sender<Result<(), CommandError>> },
-    /// A caller has stopped waiting for its command.
-    Abandon,
     /// A function to run on the machine. It sends its own reply.
     Machine(AtOnce),
     /// A step towards another label, done at once.
@@ -70,17 +76,9 @@ pub(crate) enum Command {
     Stats(Sender<DriverStats>),
 }
 
-/// A command that completes later.
-pub(crate) enum Task {
-    /// With the number of leaves before the call. A later leave cancels it, even while its seeds are being resolved.
-    Join(Vec<Target>, usize),
-    Leave,
-    Update(Bytes),
-    Send(Target, Bytes),
-    Ping(Target),
-    Doctor(Target),
-    Migrate(Migration, MigrationOptions, Option<Progress>),
-}
+/// The number of a call, with which its caller can cancel it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct CallId(pub(crate) u64);
 
 /// A command that completes at once.
 pub(crate) type AtOnce = Box<dyn FnOnce(&mut Machine, Time) + Send>;

@@ -38,18 +38,17 @@ use crate::net::pool_inbox::InboxReceiver;
 use crate::net::port::PoolPort;
 use crate::net::udp::UdpSender;
 use crate::pool::api::action::kinds::{EventKind, EventKinds};
-use crate::pool::api::action::{Action, Notice, Outcome};
-use crate::pool::api::labels::Labels;
-use crate::pool::exchange::{Broken, Exchange, ExchangeError, ExchangeNews, Opening, Refusal};
+use crate::pool::api::action::{Action, Notice};
+use crate::pool::exchange::{Broken, Exchange, ExchangeNews, Opening, Refusal};
+use crate::pool::hosted::HostedPool;
 use crate::pool::machine::{Machine, Received};
-use crate::runtime::driver::input::Input;
+use crate::runtime::driver::input::{CallId, Input};
 use crate::runtime::driver::sleep::Sleep;
 use crate::runtime::driver::stream::{LONG_TURN, Streams};
-use crate::runtime::driver::waiting::{WaitingBroadcast, WaitingBroadcasts, WaitingTasks};
+use crate::runtime::driver::waiting::WaitingCalls;
 use crate::runtime::entropy;
 use crate::runtime::events::subscriber::PendingNotice;
 use crate::runtime::node::address::OwnAddress;
-use crate::runtime::node::lookup::Added;
 use crate::runtime::node::shared::Shared;
 use crate::runtime::stats::TurnStats;
 use crate::wire::nonce::Nonces;
@@ -83,7 +82,7 @@ const TOLD_MAX: usize = 4096;
 const TOLD_BYTES_MAX: usize = 4 << 20;
 
 pub(crate) struct Driver {
-    machine: Box<Machine>,
+    hosted: HostedPool,
     shared: Arc<Shared>,
     control: UnboundedReceiver<Input>,
     packets: InboxReceiver,
@@ -98,14 +97,11 @@ pub(crate) struct Driver {
     /// Who sent the packet that is being handled, and the address of this host that it asked.
     asked: Option<(SocketAddr, IpAddr)>,
     address: OwnAddress,
-    labels: Labels,
     sleep: Sleep,
     streams: Streams,
-    tasks: WaitingTasks,
-    waiting: WaitingBroadcasts,
-    /// A call was cancelled. One scan at the end of the turn handles all cancellations.
-    abandoned: bool,
-    added: Added,
+    calls: WaitingCalls,
+    /// They are cancelled together at the end of the turn, so that one doesn't make room for the next to begin.
+    abandoned: Vec<CallId>,
     /// Notices, held back until the view includes their changes.
     told: Vec<PendingNotice>,
     /// Bytes of messages and states in them.
@@ -143,10 +139,9 @@ impl Driver {
             bound,
             Arc::clone(&shared.site.latest_check),
         );
-        let labels = shared.config.config().labels();
         let wants = shared.wants();
         Self {
-            machine,
+            hosted: HostedPool::new(machine),
             shared,
             control,
             packets: port.packets,
@@ -157,13 +152,10 @@ impl Driver {
             sender,
             asked: None,
             address,
-            labels,
             sleep,
             streams,
-            tasks: WaitingTasks::default(),
-            waiting: WaitingBroadcasts::default(),
-            abandoned: false,
-            added: Added::default(),
+            calls: WaitingCalls::default(),
+            abandoned: Vec::new(),
             told: Vec::new(),
             told_bytes: 0,
             wants,
@@ -238,13 +230,10 @@ impl Driver {
     /// When something is to be done even if nothing comes in.
     fn due(&self) -> Time {
         let mut due = self.address.due();
-        if let Some(timeout) = self.machine.poll_timeout() {
+        if let Some(timeout) = self.hosted.poll_timeout() {
             due = due.min(timeout);
         }
-        if let Some(deadline) = self.waiting.first_deadline() {
-            due = due.min(deadline);
-        }
-        if self.published_version != self.machine.version() {
+        if self.published_version != self.hosted.machine.version() {
             due = due.min(self.view_due());
         }
         if self.held.is_some() {
@@ -272,7 +261,7 @@ impl Driver {
     async fn fire_timers(&mut self, mut due: Time) {
         let mut now = self.now();
         if now.since(due) <= STALL {
-            if self.machine.poll_timeout().is_none_or(|due| due > now) {
+            if self.hosted.machine.poll_timeout().is_none_or(|due| due > now) {
                 return;
             }
             // Only a gap between two packets is a stall; the work on all of them is not.
@@ -298,10 +287,10 @@ impl Driver {
             self.take_packets(AFTER_STALL);
             now = self.now();
         }
-        let rounds = self.machine.gossip_rounds();
-        self.machine.handle_timeout(now);
+        let rounds = self.hosted.machine.gossip_rounds();
+        self.hosted.machine.handle_timeout(now);
         self.drain(now);
-        if self.machine.gossip_rounds() > rounds {
+        if self.hosted.machine.gossip_rounds() > rounds {
             self.turns.gossip.time(self.now().since(now));
         }
     }
@@ -326,7 +315,7 @@ impl Driver {
                 let at = packet.received;
                 self.address.on_datagram(packet.asked());
                 self.asked = packet.asked().map(|asked| (from, asked));
-                self.machine.handle_packet(now, Received { from, at, bytes: packet.bytes_mut() });
+                self.hosted.machine.handle_packet(now, Received { from, at, bytes: packet.bytes_mut() });
             }
             Input::Stream(stream) => self.serve(now, stream),
             Input::News(id, news) => {
@@ -336,39 +325,33 @@ impl Driver {
                 if matches!(news, ExchangeNews::Finished | ExchangeNews::Failed(_)) {
                     self.streams.close(id);
                 }
-                self.machine.handle_exchange(now, id, news);
+                self.hosted.machine.handle_exchange(now, id, news);
             }
-            Input::Traffic(traffic) => return self.machine.handle_traffic(traffic),
-            Input::Reply(id, reply) => self.machine.handle_reply(now, id, reply),
-            Input::Refusal(id, reason) => self.machine.handle_refusal(now, id, &reason),
+            Input::Traffic(traffic) => return self.hosted.machine.handle_traffic(traffic),
+            Input::Reply(id, reply) => self.hosted.machine.handle_reply(now, id, reply),
+            Input::Refusal(id, reason) => self.hosted.machine.handle_refusal(now, id, &reason),
             Input::Seeds(resolved) => self.take_seeds(now, resolved),
             Input::SeedsTried { seeds, leaves, tried } => {
-                // If no seed had an address, no join has undone an earlier leave.
-                if self.machine.has_left() && leaves == self.shared.leaves() && !seeds.is_empty() {
-                    let _ = self.machine.join(now, Vec::new(), None);
-                }
-                let standing = self.added.add(seeds, &self.shared.config.config().seeds);
-                self.machine.change_seeds(now, standing);
-                self.tell(Notice::SeedsTried(tried));
+                self.hosted.handle_seeds_tried(now, seeds, leaves, tried)
             }
-            Input::Verdict(id, verdict) => self.machine.handle_verdict(now, id, verdict),
+            Input::Verdict(id, verdict) => self.hosted.machine.handle_verdict(now, id, verdict),
             Input::Broadcast { name, message } => {
-                // What was accepted is not refused for want of room any more.
-                let waiting = WaitingBroadcast { name, message, deadline: Time::FAR, reply: None };
-                self.broadcast(now, waiting, usize::MAX);
+                self.hosted.broadcast_accepted(now, name, message);
+                self.note_queued();
                 self.shared.permits.arrived();
             }
             Input::Send { to, message } => {
-                if let Err(error) = self.machine.send(&to, &message) {
+                if let Err(error) = self.hosted.machine.send(&to, &message) {
                     debug!(%error, "a datagram of the application does not fit any more");
                 }
                 self.shared.datagrams.add_permits(1);
             }
             // Enter the scope again: the caller may have changed the log sink since this task was polled.
-            Input::Command(command) => {
+            Input::Command(call, command) => {
                 let shared = Arc::clone(&self.shared);
-                shared.site.scope.enter(|| self.command(now, command));
+                shared.site.scope.enter(|| self.command(now, call, command));
             }
+            Input::Abandon(call) => self.abandoned.push(call),
             Input::Stop => self.stopping = true,
         }
         self.drain(now);
@@ -386,22 +369,23 @@ impl Driver {
             self.watched = now;
             self.shared.callbacks.watch(now);
         }
-        if self.address.look(now, &mut self.machine) {
+        if self.address.look(now, &mut self.hosted.machine) {
             self.drain(now);
         }
-        if mem::take(&mut self.abandoned) {
-            for id in self.tasks.unwanted() {
-                self.machine.abandon(id);
+        if !self.abandoned.is_empty() {
+            for call in mem::take(&mut self.abandoned) {
+                self.calls.cancel(call, &mut self.hosted);
             }
-            self.waiting.abandon();
             self.drain(now);
         }
-        if !self.waiting.is_empty() {
-            self.waiting.retry(&mut self.machine, now, &self.shared.site.counters);
+        if self.hosted.retry_broadcasts(now) {
             self.drain(now);
         }
         self.note_queued();
-        if !self.told.is_empty() || self.tasks.are_done() || now >= self.view_due() {
+        while let Some((id, result)) = self.hosted.poll_broadcast() {
+            self.calls.end_broadcast(id, result);
+        }
+        if !self.told.is_empty() || self.calls.are_done() || now >= self.view_due() {
             self.publish(now);
         }
         self.deliver();
@@ -411,11 +395,11 @@ impl Driver {
     /// Performs the machine's pending sends and actions. Required after each input.
     fn drain(&mut self, now: Time) {
         loop {
-            while let Some(to) = self.machine.poll_transmit(now, &mut self.datagram) {
+            while let Some(to) = self.hosted.machine.poll_transmit(now, &mut self.datagram) {
                 self.transmit(now, to);
                 self.datagram.clear();
             }
-            let Some(action) = self.machine.poll_action() else { return };
+            let Some(action) = self.hosted.poll_action() else { return };
             self.act(now, action);
         }
     }
@@ -430,7 +414,7 @@ impl Driver {
             return trace!(%to, bytes = self.datagram.len(), "datagram sent");
         };
         trace!(%to, %error, "datagram not sent");
-        self.machine.handle_unsent(to, || {
+        self.hosted.machine.handle_unsent(to, || {
             let os_error = error.io_error().and_then(std::io::Error::raw_os_error);
             Broken { text: error.to_string(), os_error }
         });
@@ -467,14 +451,14 @@ impl Driver {
                 if let Err(error) = &changed {
                     debug!(%error, "the label of a migration was refused");
                 }
-                self.machine.handle_relabelled(now, changed.is_ok());
+                self.hosted.machine.handle_relabelled(now, changed.is_ok());
             }
-            Action::Progress { id, progress } => self.tasks.progress(id, progress),
+            Action::Progress { id, progress } => self.calls.progress(id, progress),
             Action::Drop { id } => self.streams.close(id),
             Action::Resolve => self.look_up_seeds(),
             Action::Tell(notice) => {
                 if let Notice::Migrated(_) = notice {
-                    self.shared.publish_limit(&self.machine);
+                    self.shared.publish_limit(&self.hosted.machine);
                 }
                 self.tell(notice);
             }
@@ -483,7 +467,7 @@ impl Driver {
                     let verdict = Some((id, Err(Refusal::Unheard)));
                     self.keep(PendingNotice { notice: Notice::Message(message), verdict });
                 } else {
-                    self.machine.handle_verdict(now, id, Err(Refusal::Unheard));
+                    self.hosted.machine.handle_verdict(now, id, Err(Refusal::Unheard));
                 }
             }
             Action::Ask { id, question, deadline } => {
@@ -491,14 +475,7 @@ impl Driver {
                 let answer = callbacks.answer_to(id, &question, deadline);
                 subscribers.ask(self.shared.id(), question, answer, callbacks);
             }
-            Action::Done { id, outcome } => {
-                let is_late = |(_, error): &(SocketAddr, ExchangeError)| *error == ExchangeError::Timeout;
-                if matches!(&outcome, Outcome::Join(report) if report.failed.iter().any(is_late)) {
-                    // What was not done in time is not to be done later.
-                    self.machine.abandon(id);
-                }
-                self.tasks.end(id, outcome);
-            }
+            Action::Done { id, outcome } => self.calls.end_task(id, outcome),
         }
     }
 
@@ -506,7 +483,7 @@ impl Driver {
     #[inline(never)]
     fn open(&mut self, now: Time, id: ExchangeId, to: SocketAddr, opening: Opening, deadline: Time) {
         let timeout = self.shared.config.tuning().stream_timeout;
-        let wire = Arc::clone(self.machine.wire_of(id, to));
+        let wire = Arc::clone(self.hosted.machine.wire_of(id, to));
         self.streams.connect(id, Exchange::outbound(now, wire, nonces(), opening, deadline, timeout), to);
     }
 

@@ -20,29 +20,29 @@ const TOLD_KEPT: usize = 16;
 impl Driver {
     /// When a changed view is published at the latest.
     pub(super) fn view_due(&self) -> Time {
-        let interval = VIEW_INTERVAL_EACH.saturating_mul(self.machine.members().len() as u32);
+        let interval = VIEW_INTERVAL_EACH.saturating_mul(self.hosted.machine.members().len() as u32);
         self.published_at + interval.clamp(VIEW_INTERVALS[0], VIEW_INTERVALS[1])
     }
 
     /// Shows readers what has changed.
     pub(super) fn publish(&mut self, now: Time) {
-        if self.published_version != self.machine.version() || self.published_at == Time::ZERO {
-            self.published_version = self.machine.version();
+        if self.published_version != self.hosted.machine.version() || self.published_at == Time::ZERO {
+            self.published_version = self.hosted.machine.version();
             self.published_at = now;
-            self.shared.publish(&self.machine);
+            self.shared.publish(&self.hosted.machine);
         }
     }
 
     /// Delivers notices first, and then the results of commands.
     pub(super) fn deliver(&mut self) {
-        self.shared.publish_map(&mut self.machine);
+        self.shared.publish_map(&mut self.hosted.machine);
         let told = self.told.len();
         self.told_bytes = 0;
         if told > 0 {
             let Shared { subscribers, callbacks, .. } = &*self.shared;
             subscribers.tell(self.shared.id(), &mut self.told, callbacks);
         }
-        self.tasks.answer();
+        self.calls.answer();
         if self.told.capacity() > TOLD_KEPT && told < self.told.capacity() / 4 {
             self.told.shrink_to(TOLD_KEPT);
         }

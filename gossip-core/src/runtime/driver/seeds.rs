@@ -14,9 +14,9 @@ impl Driver {
     pub(super) fn look_up_seeds(&self) {
         let inputs = self.shared.site.inputs.clone();
         let lookup = self.shared.lookup();
-        let seeds = self.machine.config().seeds.clone();
-        let timeout = self.machine.config().tcp_timeout;
-        let is_alone = self.machine.members().filter(|member| member.state.is_live()).count() <= 1;
+        let seeds = self.hosted.machine.config().seeds.clone();
+        let timeout = self.hosted.machine.config().tcp_timeout;
+        let is_alone = self.hosted.machine.members().filter(|member| member.state.is_live()).count() <= 1;
         tokio::spawn(self.shared.site.scope.clone().run(async move {
             let mut lookups = lookup.seeds(seeds, timeout, false);
             let found = loop {
@@ -40,9 +40,9 @@ impl Driver {
     }
 
     pub(super) fn take_seeds(&mut self, now: Time, resolved: Resolved) {
-        self.address.meet(now, &mut self.machine, resolved.targets.iter().map(|seed| seed.addr));
+        self.address.meet(now, &mut self.hosted.machine, resolved.targets.iter().map(|seed| seed.addr));
         if resolved.is_partial {
-            return self.machine.try_seeds(now, resolved.targets);
+            return self.hosted.machine.try_seeds(now, resolved.targets);
         }
         for SeedError { seed, reason, .. } in &resolved.failed {
             debug!(seed, reason, "seed has no address");
@@ -54,6 +54,6 @@ impl Driver {
                 hint: "check the names and the name servers; they are looked up again", seed, reason, unresolved
             );
         }
-        self.machine.set_seeds(now, resolved.targets, unresolved);
+        self.hosted.machine.set_seeds(now, resolved.targets, unresolved);
     }
 }

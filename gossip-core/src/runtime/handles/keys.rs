@@ -7,9 +7,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::mpsc::unbounded_channel;
 
-use crate::pool::api::action::Outcome;
 use crate::pool::api::migration::{Migration, MigrationOptions, MigrationProgress, MigrationReport, Step};
-use crate::runtime::driver::input::{Command, Progress, Task};
+use crate::pool::hosted::Task;
+use crate::runtime::call::Response;
+use crate::runtime::driver::input::{Command, Progress};
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
 use crate::runtime::threads::interrupt::block_on;
@@ -134,9 +135,9 @@ impl AsyncPool {
         timeout: Duration,
         progress: Option<Progress>,
     ) -> Result<MigrationReport, Error> {
-        match self.0.run(Task::Migrate(to, options, progress), timeout).await? {
-            Outcome::Migrated(report) if report.is_complete() => Ok(*report),
-            Outcome::Migrated(report) => Err(Error::Migration(report)),
+        match self.0.run_with_progress(Task::Migrate(to, options), timeout, progress).await? {
+            Response::Migrated(report) if report.is_complete() => Ok(report),
+            Response::Migrated(report) => Err(Error::Migration(Box::new(report))),
             other => Err(unexpected(&other)),
         }
     }

@@ -10,11 +10,13 @@ use bytes::Bytes;
 use crate::base::addr::Target;
 use crate::base::endpoint::Endpoint;
 use crate::net::error::NetError;
-use crate::pool::api::action::{Delivery, Outcome};
+use crate::pool::api::action::Delivery;
 use crate::pool::api::diagnosis::Diagnosis;
 use crate::pool::api::error::CommandError;
+use crate::pool::hosted::Task;
 use crate::pool::machine::relay_limits::{Envelope, TEXT_MAX};
-use crate::runtime::driver::input::{Command, Input, Task};
+use crate::runtime::call::Response;
+use crate::runtime::driver::input::{Command, Input};
 use crate::runtime::error::Error;
 use crate::runtime::handles::dial::dial_async;
 use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
@@ -93,13 +95,9 @@ interruptible!(
     /// Pings a member or an address and returns the round-trip time. A node ignores pings for another name.
     pub async fn ping(&self, to: impl Into<Recipient>, timeout: Duration) -> Result<Duration, Error> {
         let (to, timeout) = self.resolve(to.into(), timeout).await?;
-        match self.0.run(Task::Ping(to.clone()), timeout).await {
-            Ok(Outcome::Pinged(rtt)) => Ok(rtt),
-            Ok(Outcome::Failed(_)) | Err(Error::Timeout(_)) => {
-                Err(Error::NoResponse(to.name.map_or_else(|| to.addr.to_string(), |name| name.to_string())))
-            }
-            Ok(other) => Err(unexpected(&other)),
-            Err(error) => Err(error),
+        match self.0.run(Task::Ping(to), timeout).await? {
+            Response::Pinged(rtt) => Ok(rtt),
+            other => Err(unexpected(&other)),
         }
     }
 
@@ -120,12 +118,8 @@ interruptible!(
             Err(error) => return Err(error),
         };
         let left = self.0.site.clock.until(begun + timeout);
-        if left.is_zero() {
-            // Without time every check would fail, and the peer would look unreachable.
-            return Err(Error::Timeout(timeout));
-        }
         match self.0.run(Task::Doctor(target), left).await? {
-            Outcome::Examined(mut diagnosis) => {
+            Response::Examined(mut diagnosis) => {
                 if let Some(took) = looked_up {
                     diagnosis.looked_up(took);
                 }
@@ -231,15 +225,8 @@ impl AsyncPool {
         timeout: Duration,
     ) -> Result<Delivery, Error> {
         let (to, timeout) = self.resolve(to, timeout).await?;
-        if timeout.is_zero() {
-            // On a connection that is already open, the message might arrive anyway.
-            self.0.runtime()?;
-            return Err(Error::Timeout(timeout));
-        }
-        let addr = to.addr;
         match self.0.run(Task::Send(to, message), timeout).await? {
-            Outcome::Sent(delivery) => Ok(delivery),
-            Outcome::Failed(error) => Err(Error::Send { to: addr, error }),
+            Response::Sent(delivery) => Ok(delivery),
             other => Err(unexpected(&other)),
         }
     }

@@ -11,12 +11,14 @@ use tokio::sync::oneshot;
 use crate::base::ids::PoolId;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::pool::api::action::{Asks, Outcome};
+use crate::pool::api::action::Asks;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::api::error::CommandError;
 pub use crate::pool::api::joined::Joined;
+use crate::pool::hosted::Task;
 use crate::pool::machine::Machine;
-use crate::runtime::driver::input::{Change, Command, Task};
+use crate::runtime::call::Response;
+use crate::runtime::driver::input::{Change, Command};
 use crate::runtime::error::Error;
 use crate::runtime::events::queue::Events;
 use crate::runtime::events::subscriber::{SubscribeOptions, Subscriber};
@@ -247,7 +249,7 @@ pub(super) async fn shut_down_aside(
     result.await.map_err(|_| Error::Internal("the shutdown panicked".to_owned()))?
 }
 
-/// The error for an outcome that the command cannot have.
-pub(super) fn unexpected(outcome: &Outcome) -> Error {
-    Error::Internal(format!("a command ended with an unexpected outcome: {outcome:?}"))
+/// The error for a response that the command cannot have.
+pub(super) fn unexpected(response: &Response) -> Error {
+    Error::Internal(format!("a command ended with an unexpected response: {response:?}"))
 }

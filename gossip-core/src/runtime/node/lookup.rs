@@ -1,6 +1,6 @@
 //! Resolves the names of seeds and members.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::mem;
 use std::net::SocketAddr;
@@ -16,7 +16,6 @@ use crate::base::endpoint::Endpoint;
 use crate::base::rng::Rng;
 use crate::net::error::NetError;
 use crate::net::resolve::resolve;
-use crate::pool::api::action::JoinReport;
 use crate::pool::api::joined::Joined;
 use crate::pool::exchange::ExchangeError;
 use crate::runtime::entropy;
@@ -193,61 +192,12 @@ impl Resolved {
     }
 
     /// The outcome of a join of these addresses: an error if none was reached.
-    pub(crate) fn outcome(self, report: JoinReport) -> Result<Joined, Error> {
+    pub(crate) fn outcome(self, tried: Joined) -> Result<Joined, Error> {
         let Self { mut failed, untried, .. } = self;
-        let unreached = |(addr, error): (SocketAddr, ExchangeError)| SeedError {
-            seed: addr.to_string(),
-            reason: match &error {
-                // This is all that a node does with a connection for an unknown pool.
-                ExchangeError::Closed | ExchangeError::Reset(_) => {
-                    format!("{error}; is there a pool of this id, framing and label?")
-                }
-                error => error.to_string(),
-            },
-            exchange: Some(error),
-        };
-        failed.extend(report.failed.into_iter().map(unreached));
-        if report.reached.is_empty() && !failed.is_empty() {
+        failed.extend(tried.failed);
+        if tried.reached.is_empty() && !failed.is_empty() {
             return Err(Error::Join(failed));
         }
-        Ok(Joined { reached: report.reached, failed, untried })
-    }
-}
-
-/// The limit on added seeds. A program may add seeds from service discovery for years, so the oldest are dropped.
-const ADDED_MAX: usize = 64;
-
-/// The seeds that were added to a pool, the latest last.
-#[derive(Debug, Default)]
-pub(crate) struct Added(VecDeque<String>);
-
-impl Added {
-    /// Adds `seeds` and returns all seeds, the configured ones first.
-    pub(crate) fn add(&mut self, seeds: Vec<String>, configured: &[String]) -> Vec<String> {
-        for seed in seeds {
-            self.0.retain(|known| *known != seed);
-            if !configured.contains(&seed) {
-                self.0.push_back(seed);
-            }
-        }
-        self.0.drain(..self.0.len().saturating_sub(ADDED_MAX));
-        configured.iter().chain(&self.0).cloned().collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_latest_seeds_are_kept_after_the_configured_ones() {
-        let (mut added, configured) = (Added::default(), ["c".to_owned()]);
-        let numbers = |from: usize, to: usize| (from..to).map(|number| number.to_string());
-
-        assert_eq!(added.add(vec!["a".into(), "c".into(), "b".into()], &configured), ["c", "a", "b"]);
-        assert_eq!(added.add(vec!["a".into()], &configured), ["c", "b", "a"]);
-        let all = added.add(numbers(0, ADDED_MAX + 3).collect(), &configured);
-
-        assert!(all.into_iter().eq(configured.into_iter().chain(numbers(3, ADDED_MAX + 3))));
+        Ok(Joined { reached: tried.reached, failed, untried })
     }
 }

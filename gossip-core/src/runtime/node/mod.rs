@@ -11,6 +11,7 @@
 pub(crate) mod address;
 mod launch;
 pub(crate) mod lookup;
+pub(crate) mod outcome;
 pub(crate) mod shared;
 pub(crate) mod site;
 

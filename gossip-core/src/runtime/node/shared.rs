@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::mem;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -24,15 +24,17 @@ use crate::base::ids::PoolId;
 use crate::base::time::Time;
 use crate::net::port::{POOL_STREAMS, PoolPort};
 use crate::net::stats::PoolCounters;
+use crate::pool::api::action::Asks;
 use crate::pool::api::action::kinds::EventKinds;
-use crate::pool::api::action::{Asks, Outcome};
 use crate::pool::api::check::CheckedPool;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::map::MapView;
+use crate::pool::hosted::Task;
 use crate::pool::machine::Machine;
+use crate::runtime::call::Response;
 use crate::runtime::clock::Clock;
-use crate::runtime::driver::input::{Change, Command, Input, Task};
+use crate::runtime::driver::input::{CallId, Change, Command, Input, Progress};
 use crate::runtime::driver::permits::BroadcastPermits;
 use crate::runtime::driver::stream::INBOUND_MAX;
 use crate::runtime::error::{Error, from_net};
@@ -41,6 +43,7 @@ use crate::runtime::events::delegate::Delegate;
 use crate::runtime::events::subscriber::Subscriber;
 use crate::runtime::events::subscribers::Subscribers;
 use crate::runtime::node::lookup::Lookup;
+use crate::runtime::node::outcome::OutcomeReader;
 use crate::runtime::node::site::Site;
 use crate::runtime::stats::{DriverStats, Level, PoolStats};
 use crate::runtime::threads::callers::ShutdownWait;
@@ -66,6 +69,8 @@ pub(crate) struct Shared {
     pub(crate) datagrams: Semaphore,
     pub(crate) asks: Asks,
     leaves: AtomicUsize,
+    /// The number of the next call.
+    calls: AtomicU64,
     life: Mutex<Life>,
     /// The message of the driver's panic.
     bug: OnceLock<String>,
@@ -127,6 +132,7 @@ impl Shared {
             datagrams: Semaphore::new(DATAGRAMS_MAX),
             asks,
             leaves: AtomicUsize::new(0),
+            calls: AtomicU64::new(0),
             life: Mutex::new(Life::Registered(Box::new(parked))),
             bug: OnceLock::new(),
             ended: Semaphore::new(0),
@@ -201,7 +207,7 @@ impl Shared {
 
     pub(crate) fn send(&self, input: Input) -> Result<(), Error> {
         let send = |_: &Handle| {
-            if let Input::Command(Command::Task { task: Task::Leave, .. }) = &input {
+            if let Input::Command(_, Command::Task { task: Task::Leave, .. }) = &input {
                 self.permits.leave_sent();
                 self.leaves.fetch_add(1, Relaxed);
             }
@@ -257,15 +263,19 @@ impl Shared {
         self: &Arc<Self>,
         task: Task,
         timeout: Duration,
-    ) -> impl Future<Output = Result<Outcome, Error>> {
-        let pending = PendingReply::begin(self, |reply| Command::Task { task, timeout, reply });
-        async move {
-            match pending?.answer().await?? {
-                Outcome::Cancelled => Err(Error::Cancelled),
-                Outcome::TimedOut => Err(Error::Timeout(timeout)),
-                outcome => Ok(outcome),
-            }
-        }
+    ) -> impl Future<Output = Result<Response, Error>> {
+        self.run_with_progress(task, timeout, None)
+    }
+
+    pub(crate) fn run_with_progress(
+        self: &Arc<Self>,
+        task: Task,
+        timeout: Duration,
+        progress: Option<Progress>,
+    ) -> impl Future<Output = Result<Response, Error>> {
+        let reader = OutcomeReader::new(&task, timeout);
+        let pending = PendingReply::begin(self, |reply| Command::Task { task, timeout, progress, reply });
+        async move { reader.read(&pending?.answer().await??) }
     }
 
     /// Runs `work`, which needs tokio, on the node's threads. It stops when this future is dropped or the pool ends.
@@ -336,7 +346,7 @@ impl Shared {
             streams_refused: counters.streams_refused.get(),
             messages_dropped: counters.messages_dropped.get(),
             notices_abandoned: counters.notices_abandoned.get(),
-            broadcasts_refused: counters.broadcasts_refused.get(),
+            broadcasts_refused: driver_stats.broadcasts_refused,
             callback_panics: counters.callback_panics.get(),
             questions_defaulted: counters.questions_defaulted.get(),
             stalls: counters.stalls.get(),
@@ -408,6 +418,7 @@ impl Shared {
 /// The future reply to a command. If it is dropped early, the driver cancels the command.
 pub(crate) struct PendingReply<T> {
     shared: Arc<Shared>,
+    call: CallId,
     answer: oneshot::Receiver<T>,
 }
 
@@ -418,8 +429,9 @@ impl<T> PendingReply<T> {
         command: impl FnOnce(oneshot::Sender<T>) -> Command,
     ) -> Result<Self, Error> {
         let (reply, answer) = oneshot::channel();
-        shared.send(Input::Command(command(reply)))?;
-        Ok(Self { shared: Arc::clone(shared), answer })
+        let call = CallId(shared.calls.fetch_add(1, Relaxed));
+        shared.send(Input::Command(call, command(reply)))?;
+        Ok(Self { shared: Arc::clone(shared), call, answer })
     }
 
     pub(crate) async fn answer(mut self) -> Result<T, Error> {
@@ -435,7 +447,7 @@ impl<T> Drop for PendingReply<T> {
         if !self.answer.is_terminated() {
             self.answer.close();
             // A driver that has ended has nothing to abandon.
-            let _ = self.shared.send(Input::Command(Command::Abandon));
+            let _ = self.shared.send(Input::Abandon(self.call));
         }
     }
 }
