@@ -4,6 +4,7 @@ use crate::base::addr::Target;
 use crate::base::ids::ExchangeId;
 use crate::base::time::Time;
 use crate::pool::exchange::{Exchange, ExchangeError, ExchangeInput, ExchangeNews, Opening};
+use crate::pool::hosted::HostedPool;
 use crate::sim::fabric::Fabric;
 use crate::sim::host::{Host, SimConversation};
 use crate::sim::queue::HostInput;
@@ -19,16 +20,20 @@ impl Host {
         opening: Opening,
         deadline: Time,
     ) {
-        let Some(machine) = &self.machine else { return };
-        let (wire, timeout) = (machine.wire_of(id, to.addr).clone(), self.pool.tuning().stream_timeout);
+        let Some(machine) = self.machine() else { return };
+        let wire = machine.wire_of(id, to.addr).clone();
+        let timeout = self.pool.tuning().stream_timeout;
         let exchange = Exchange::outbound(fabric.now, wire, self.next_nonces(), opening, deadline, timeout);
         let stream = fabric.dial(self.id, self.life, id, self.addr(), to.addr);
-        self.begin_conversation(fabric, id, exchange, stream, Side::Dialer);
+        self.begin_conversation(fabric, id, exchange, stream, Side::Dialer, deadline);
     }
 
     /// Passes on what the machine has for an exchange.
     pub(super) fn instruct(&mut self, fabric: &mut Fabric, id: ExchangeId, input: ExchangeInput) {
         if let Some(talk) = self.conversations.get_mut(&id) {
+            if let ExchangeInput::Message { deadline, .. } = input {
+                talk.deadline = deadline;
+            }
             talk.exchange.handle_input(fabric.now, input);
             self.converse(fabric, id);
         }
@@ -69,7 +74,7 @@ impl Host {
 
     /// Does what an exchange wants done, and sets its timer.
     pub(super) fn converse(&mut self, fabric: &mut Fabric, id: ExchangeId) {
-        let Some(machine) = &mut self.machine else { return };
+        let Some(HostedPool { machine, .. }) = &mut self.hosted else { return };
         let Some(talk) = self.conversations.get_mut(&id) else { return };
         let mut failed = false;
         loop {
@@ -91,7 +96,8 @@ impl Host {
             }
         }
         if talk.exchange.is_over() {
-            let (stream, side) = (talk.stream, talk.side);
+            let stream = talk.stream;
+            let side = talk.side;
             machine.handle_traffic(talk.exchange.traffic());
             self.conversations.remove(&id);
             return if failed { fabric.abort(stream, side) } else { fabric.close(stream, side) };
@@ -115,24 +121,26 @@ impl Host {
         exchange: Exchange,
         stream: StreamId,
         side: Side,
+        deadline: Time,
     ) {
-        let talk = SimConversation { exchange, stream, side, begun: fabric.now, timer: None };
+        let talk = SimConversation { exchange, stream, side, begun: fabric.now, deadline, timer: None };
         self.conversations.insert(id, talk);
         self.converse(fabric, id);
     }
 
     /// Runs an inbound exchange on an accepted stream that belongs to the pool.
     fn welcome(&mut self, fabric: &mut Fabric, stream: StreamId, first: &[u8]) {
-        let Some(machine) = &mut self.machine else { return };
+        let Some(HostedPool { machine, .. }) = &mut self.hosted else { return };
         let Some(from) = fabric.streams.get(&stream).map(|stream| stream.dialer) else { return };
         let Some(id) = machine.accept(fabric.now, from) else {
             return fabric.abort(stream, Side::Acceptor);
         };
-        let (wire, timeout) = (machine.wire().clone(), self.pool.tuning().stream_timeout);
+        let wire = machine.wire().clone();
+        let timeout = self.pool.tuning().stream_timeout;
         let name = self.identity.name.clone();
         let mut exchange = Exchange::inbound(fabric.now, wire, self.next_nonces(), name, timeout);
         exchange.handle_bytes(fabric.now, first);
         fabric.adopt(stream, id);
-        self.begin_conversation(fabric, id, exchange, stream, Side::Acceptor);
+        self.begin_conversation(fabric, id, exchange, stream, Side::Acceptor, fabric.now);
     }
 }

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use crate::base::ids::TaskId;
 use crate::sim::fabric::{Carrier, Packet, RuleGuard, Verdict};
 use crate::sim::ports::HostId;
 use crate::sim::report::Detection;
@@ -53,7 +52,7 @@ impl World {
         let now = self.fabric.now;
         for id in self.process(host) {
             let host = &mut self.hosts[id.index()];
-            if host.machine.is_some() {
+            if host.is_up() {
                 self.report.uptime += now.since(host.started);
             }
             host.crash(&mut self.fabric);
@@ -112,7 +111,9 @@ impl World {
     /// Freezes a host: what reaches it waits, its timers stand still. Its kernel still
     /// accepts connections.
     pub fn pause(&mut self, host: HostId) {
-        self.process(host).into_iter().for_each(|host| self.hosts[host.index()].pause());
+        for host in self.process(host) {
+            self.hosts[host.index()].pause(self.fabric.now);
+        }
     }
 
     /// Lets a frozen host go on: it handles what has waited, then timers that are due.
@@ -142,11 +143,6 @@ impl World {
                 _ => Verdict::Pass,
             }
         })
-    }
-
-    /// Says goodbye; the process goes on until it is crashed.
-    pub fn leave(&mut self, host: HostId) -> TaskId {
-        self.task(host, |machine, now| machine.leave(now, None))
     }
 }
 

@@ -67,6 +67,12 @@ impl World {
         self.fabric.schedule_at(self.fabric.now, host, HostInput::Answer { life, answer });
     }
 
+    /// Answers a question with a refusal. A node whose join is refused gets the `reason`.
+    pub fn refuse(&mut self, host: HostId, life: u32, ask: AskId, reason: &str) {
+        let answer = HostReply::Refusal(ask, reason.to_owned());
+        self.fabric.schedule_at(self.fabric.now, host, HostInput::Answer { life, answer });
+    }
+
     /// Lets [`GuestEvent::Alarm`] with this number be heard after `delay`.
     pub fn alarm(&mut self, delay: Duration, number: u64) {
         self.after(delay, move |world| world.fabric.heard.push_back(GuestEvent::Alarm(number)));
@@ -78,7 +84,8 @@ impl World {
         host: HostId,
         run: impl FnOnce(&mut Machine, Time) -> Result<TaskId, CommandError>,
     ) -> Result<TaskId, CommandError> {
-        let result = self.hosts[host.index()].begin(&mut self.fabric, run);
+        let result = self.hosts[host.index()]
+            .begin(&mut self.fabric, None, |hosted, now| run(&mut hosted.machine, now));
         self.inspect(host);
         result
     }

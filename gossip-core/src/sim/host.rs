@@ -1,4 +1,4 @@
-//! A simulated host: one machine, its exchanges, its application.
+//! A simulated host: one pool, its exchanges, its application.
 //!
 //! It does for the machines what the runtime's tasks do, by the same law: after each
 //! input everything is drained, then the timers are set. A host can crash (machine
@@ -7,28 +7,31 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::addr::Target;
-use crate::base::endpoint::Endpoint;
 use crate::base::ids::{AskId, ExchangeId, PoolId, TaskId};
 use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::api::action::kinds::EventKinds;
-use crate::pool::api::action::{Action, Notice, Question};
+use crate::pool::api::action::{Action, JoinReport, Notice, Outcome, Question};
 use crate::pool::api::check::CheckedPool;
+use crate::pool::api::error::CommandError;
+use crate::pool::api::joined::Joined;
 use crate::pool::api::labels::Labels;
 use crate::pool::exchange::Exchange;
-use crate::pool::exchange::traffic::Traffic;
+use crate::pool::hosted::{BroadcastId, HostedPool, Task};
 use crate::pool::machine::{Identity, Machine, Received};
 use crate::sim::app::{App, GuestEvent, Program, Script};
 use crate::sim::checks::Observer;
+use crate::sim::dns::{self, LOOKUP};
 use crate::sim::fabric::Fabric;
 use crate::sim::map_observer::MapObserver;
 pub use crate::sim::ports::HostId;
-use crate::sim::queue::{HostInput, HostReply};
+use crate::sim::queue::{HostInput, HostReply, SeedAttempt};
 use crate::sim::random::{self, SeedPurpose};
 use crate::sim::stream::{Piece, Side, StreamId};
 use crate::sim::summary::Summary;
@@ -43,13 +46,11 @@ pub(super) struct Host {
     pub(super) script: Script,
     /// The events that its guest receives.
     pub(super) wants: EventKinds,
-    /// A broadcast was refused, and [`Notice::BroadcastRoom`] has not followed yet.
-    pub(super) awaits_room: bool,
     /// An application that is called directly. It replaces the script.
     pub(super) program: Option<Box<dyn Program>>,
-    pub(super) labels: Labels,
     /// `None` while it is down.
-    pub(super) machine: Option<Machine>,
+    pub(super) hosted: Option<HostedPool>,
+    pub(super) calls: HostCalls,
     pub(super) life: u32,
     /// When this life began.
     pub(super) started: Time,
@@ -70,6 +71,7 @@ pub(super) struct Host {
     seed: u64,
     pub(super) conversations: BTreeMap<ExchangeId, SimConversation>,
     exchanges: u64,
+    /// Commands that have not ended, and the time from which the wait for them counts.
     pub(super) tasks: BTreeMap<TaskId, Time>,
     /// Questions that may still be answered, and until when.
     pub(super) asks: BTreeMap<AskId, Time>,
@@ -81,6 +83,17 @@ pub(super) struct Host {
     rng: Rng,
     /// What reached it while it is paused.
     held: Option<Vec<HostInput>>,
+    paused_at: Time,
+}
+
+/// The calls of one life that are not commands of the machine.
+#[derive(Debug, Default)]
+pub(super) struct HostCalls {
+    /// The results of broadcasts that have waited for room.
+    pub(super) broadcasts: BTreeMap<BroadcastId, Result<(), CommandError>>,
+    pub(super) seeds_tried: Vec<Joined>,
+    /// By the task of their join.
+    attempts: BTreeMap<TaskId, SeedAttempt>,
 }
 
 /// An exchange and the stream it runs on.
@@ -89,7 +102,10 @@ pub(super) struct SimConversation {
     pub(super) exchange: Exchange,
     pub(super) stream: StreamId,
     pub(super) side: Side,
+    /// The time from which the wait for its end counts.
     pub(super) begun: Time,
+    /// The machine allows it to take until then, for example because of the timeout of a reliable message.
+    pub(super) deadline: Time,
     pub(super) timer: Option<Time>,
 }
 
@@ -99,14 +115,13 @@ impl Host {
         Self {
             id,
             identity,
-            labels: pool.config().labels(),
             program: None,
             pool,
             app: App::default(),
             script,
             wants: EventKinds::ALL,
-            awaits_room: false,
-            machine: None,
+            hosted: None,
+            calls: HostCalls::default(),
             life: 0,
             started: Time::ZERO,
             observer: Some(Observer::default()),
@@ -126,6 +141,7 @@ impl Host {
             lateness: Rng::from_seed(0),
             rng: Rng::from_seed(0),
             held: None,
+            paused_at: Time::ZERO,
         }
     }
 
@@ -143,7 +159,7 @@ impl Host {
         self.looked_at = None;
         self.summary.take();
         self.lateness = Rng::from_seed(self.child(SeedPurpose::Lateness, 0));
-        self.labels = self.pool.config().labels();
+        self.calls = HostCalls::default();
         let asks =
             self.program.as_mut().map_or_else(|| self.script.asks(), |program| program.start(self.life));
         let machine = Machine::new(
@@ -155,7 +171,10 @@ impl Host {
             fabric.now,
         );
         match machine {
-            Ok(machine) => self.machine.insert(machine).report_details(),
+            Ok(mut machine) => {
+                machine.report_details();
+                self.hosted = Some(HostedPool::new(Box::new(machine)));
+            }
             Err(error) => self.break_promise(format!("the machine was not made: {error}")),
         }
         self.drain(fabric);
@@ -163,10 +182,11 @@ impl Host {
 
     /// Ends this life without a word; peers of its streams see a reset.
     pub(super) fn crash(&mut self, fabric: &mut Fabric) {
-        self.machine = None;
-        self.program.iter_mut().for_each(|program| program.crash());
+        self.hosted = None;
+        if let Some(program) = &mut self.program {
+            program.crash();
+        }
         self.held = None;
-        self.awaits_room = false;
         self.conversations.clear();
         self.tasks.clear();
         self.asks.clear();
@@ -176,15 +196,26 @@ impl Host {
     }
 
     /// Freezes inbox and timers.
-    pub(super) fn pause(&mut self) {
-        self.held.get_or_insert_default();
+    pub(super) fn pause(&mut self, now: Time) {
+        if self.held.is_none() {
+            self.held = Some(Vec::new());
+            self.paused_at = now;
+        }
     }
 
     /// Handles what was held back, then lets timers that are due fire.
     pub(super) fn resume(&mut self, fabric: &mut Fabric) {
         let Some(mut held) = self.held.take() else { return };
         self.timer = None;
-        self.conversations.values_mut().for_each(|talk| talk.timer = None);
+        // The pause doesn't count as the time of an exchange or a command.
+        let pause = fabric.now.since(self.paused_at);
+        for talk in self.conversations.values_mut() {
+            talk.timer = None;
+            talk.begun += pause;
+        }
+        for begun in self.tasks.values_mut() {
+            *begun += pause;
+        }
         held.sort_by_key(HostInput::is_packet);
         for input in held {
             self.take(fabric, input);
@@ -195,38 +226,41 @@ impl Host {
         self.drain(fabric);
     }
 
-    /// Hands the machine to a command, then does what it wants done.
-    pub(super) fn command<T>(&mut self, fabric: &mut Fabric, run: impl FnOnce(&mut Machine, Time) -> T) -> T {
-        let Some(machine) = &mut self.machine else { panic!("{} is down", self.identity.name) };
-        let result = run(machine, fabric.now);
+    /// Hands the pool to a command, then does what it wants done.
+    pub(super) fn command<T>(
+        &mut self,
+        fabric: &mut Fabric,
+        run: impl FnOnce(&mut HostedPool, Time) -> T,
+    ) -> T {
+        let Some(hosted) = &mut self.hosted else { panic!("{} is down", self.identity.name) };
+        let result = run(hosted, fabric.now);
         self.drain(fabric);
         result
     }
 
-    /// Begins a command that completes later.
+    /// Begins a command that completes later, and may take `timeout`.
     pub(super) fn begin<E>(
         &mut self,
         fabric: &mut Fabric,
-        run: impl FnOnce(&mut Machine, Time) -> Result<TaskId, E>,
+        timeout: Option<Duration>,
+        run: impl FnOnce(&mut HostedPool, Time) -> Result<TaskId, E>,
     ) -> Result<TaskId, E> {
-        let Some(machine) = &mut self.machine else { panic!("{} is down", self.identity.name) };
-        let task = run(machine, fabric.now)?;
-        if self.tasks.insert(task, fabric.now).is_some() {
+        let Some(hosted) = &mut self.hosted else { panic!("{} is down", self.identity.name) };
+        let begun = run(hosted, fabric.now);
+        if let Ok(task) = begun
+            && self.tasks.insert(task, fabric.now + timeout.unwrap_or_default()).is_some()
+        {
             self.break_promise(format!("{task:?} was given twice"));
         }
         self.drain(fabric);
-        Ok(task)
+        begun
     }
 
     /// Takes something that has arrived.
     pub(super) fn handle(&mut self, fabric: &mut Fabric, input: HostInput) {
         if let HostInput::Piece { stream, piece: Piece::Open, .. } = input {
             // The kernel answers, whether the process is awake or not.
-            return if self.machine.is_some() {
-                fabric.accept(stream, self.life)
-            } else {
-                fabric.refuse(stream)
-            };
+            return if self.is_up() { fabric.accept(stream, self.life) } else { fabric.refuse(stream) };
         }
         let depth = self.pool.config().handoff_queue_depth;
         let Some(held) = &mut self.held else { return self.take(fabric, input) };
@@ -254,6 +288,18 @@ impl Host {
         summary
     }
 
+    pub(super) fn is_up(&self) -> bool {
+        self.hosted.is_some()
+    }
+
+    pub(super) fn machine(&self) -> Option<&Machine> {
+        self.hosted.as_ref().map(HostedPool::machine)
+    }
+
+    pub(super) fn machine_mut(&mut self) -> Option<&mut Machine> {
+        self.hosted.as_mut().map(|hosted| &mut *hosted.machine)
+    }
+
     pub(super) fn pool_id(&self) -> PoolId {
         self.pool.config().id
     }
@@ -269,7 +315,7 @@ impl Host {
     fn take(&mut self, fabric: &mut Fabric, input: HostInput) {
         match input {
             HostInput::Packet { from, mut bytes, .. } => {
-                if let Some(machine) = &mut self.machine {
+                if let Some(machine) = self.machine_mut() {
                     machine.handle_packet(fabric.now, Received { from, at: fabric.now, bytes: &mut bytes });
                 }
             }
@@ -277,56 +323,62 @@ impl Host {
             HostInput::Timer => self.take_timer(fabric),
             HostInput::ExchangeTimer(id) => self.take_exchange_timer(fabric, id),
             HostInput::Answer { life, answer } => {
-                if let Some(machine) = self.machine.as_mut().filter(|_| life == self.life) {
-                    let now = fabric.now;
-                    match answer {
-                        HostReply::Seeds { targets, unresolved } => {
-                            machine.set_seeds(now, targets, unresolved)
-                        }
-                        HostReply::Verdict(id, verdict) => machine.handle_verdict(now, id, verdict),
-                        HostReply::Reply(id, reply) => {
-                            self.asks.remove(&id);
-                            machine.handle_reply(now, id, reply);
-                        }
-                    }
+                if life == self.life {
+                    self.take_answer(fabric.now, answer);
                 }
             }
         }
         self.drain(fabric);
     }
 
+    fn take_answer(&mut self, now: Time, answer: HostReply) {
+        let Some(HostedPool { machine, .. }) = &mut self.hosted else { return };
+        match answer {
+            HostReply::Seeds { targets, unresolved } => machine.set_seeds(now, targets, unresolved),
+            HostReply::AddedSeeds(attempt, targets) => self.begin_attempt(now, *attempt, targets),
+            HostReply::Verdict(id, verdict) => machine.handle_verdict(now, id, verdict),
+            HostReply::Reply(id, reply) => {
+                self.asks.remove(&id);
+                machine.handle_reply(now, id, reply);
+            }
+            HostReply::Refusal(id, reason) => {
+                self.asks.remove(&id);
+                machine.handle_refusal(now, id, &reason);
+            }
+        }
+    }
+
     fn take_timer(&mut self, fabric: &mut Fabric) {
-        let Some(machine) = &mut self.machine else { return };
+        let Some(hosted) = &mut self.hosted else { return };
         if self.timer.take_if(|(_, fires)| *fires == fabric.now).is_none() {
             return;
         }
-        machine.handle_timeout(fabric.now);
+        hosted.machine.handle_timeout(fabric.now);
         self.drain(fabric);
-        let due = self.machine.as_ref().and_then(Machine::poll_timeout);
-        if let Some(due) = due.filter(|&due| due <= fabric.now) {
+        let due = self.hosted.as_ref().and_then(HostedPool::poll_timeout);
+        if let Some(due) = due
+            && due <= fabric.now
+        {
             self.break_promise(format!(
                 "after handle_timeout and a drain, poll_timeout is {due:?}, not later"
             ));
         }
     }
 
-    /// Drains the machine by its law, then sets the timer.
+    /// Drains the pool by its contract, then sets the timer.
     fn drain(&mut self, fabric: &mut Fabric) {
         loop {
             self.transmit(fabric);
-            match self.machine.as_mut().and_then(Machine::poll_action) {
-                Some(action) => self.act(fabric, action),
-                None => break,
+            let Some(hosted) = &mut self.hosted else { return };
+            if let Some(action) = hosted.poll_action() {
+                self.act(fabric, action);
+            } else if let Some((id, result)) = hosted.poll_broadcast() {
+                self.calls.broadcasts.insert(id, result);
+            } else if !hosted.retry_broadcasts(fabric.now) {
+                break;
             }
         }
-        let has_room = |machine: &Machine| {
-            !machine.has_left() && machine.broadcasts_waiting() < machine.config().broadcast_queue_depth
-        };
-        if self.awaits_room && self.machine.as_ref().is_some_and(has_room) {
-            self.awaits_room = false;
-            self.act(fabric, Action::Tell(Notice::BroadcastRoom));
-        }
-        let due = self.machine.as_ref().and_then(Machine::poll_timeout);
+        let due = self.hosted.as_ref().and_then(HostedPool::poll_timeout);
         if due != self.timer.map(|(due, _)| due) && !self.is_paused() {
             self.timer = due.map(|due| (due, fabric.now.max(due + self.lateness.up_to(LATENESS))));
             if let Some((_, fires)) = self.timer {
@@ -336,7 +388,7 @@ impl Host {
     }
 
     fn transmit(&mut self, fabric: &mut Fabric) {
-        let Some(machine) = &mut self.machine else { return };
+        let Some(HostedPool { machine, .. }) = &mut self.hosted else { return };
         let limit = self.pool.config().udp_buffer_size + PREFIX_MAX;
         let from = self.identity.addr.socket_addr();
         let mut bytes = Vec::new();
@@ -362,19 +414,23 @@ impl Host {
                 }
             }
             Action::Drop { id } => {
-                let talk = self.conversations.remove(&id);
-                let traffic = talk.map_or_else(Traffic::default, |talk| {
-                    fabric.abort(talk.stream, talk.side);
-                    talk.exchange.traffic()
-                });
-                self.machine.iter_mut().for_each(|machine| machine.handle_traffic(traffic));
+                let Some(talk) = self.conversations.remove(&id) else { return };
+                fabric.abort(talk.stream, talk.side);
+                if let Some(machine) = self.machine_mut() {
+                    machine.handle_traffic(talk.exchange.traffic());
+                }
             }
             Action::Resolve => self.look_up_seeds(fabric),
             Action::Tell(notice) => {
                 if let (Notice::Entry(change), Some(_)) = (&notice, &self.observer) {
                     self.map_observer.hear(change);
                 }
-                self.program.iter().for_each(|program| program.tell(&notice));
+                if let Notice::SeedsTried(tried) = &notice {
+                    self.calls.seeds_tried.push(tried.clone());
+                }
+                if let Some(program) = &self.program {
+                    program.tell(&notice);
+                }
                 self.record(fabric, notice);
             }
             Action::Deliver { id, message } => {
@@ -389,7 +445,9 @@ impl Host {
             }
             Action::Relabel { labels } => {
                 let changed = self.set_labels(fabric, labels).is_ok();
-                self.machine.iter_mut().for_each(|machine| machine.handle_relabelled(fabric.now, changed));
+                if let Some(machine) = self.machine_mut() {
+                    machine.handle_relabelled(fabric.now, changed);
+                }
             }
             Action::Progress { progress, .. } => self.app.progress.push(progress),
             Action::Ask { id, question, deadline } => self.ask(fabric, id, question, deadline),
@@ -397,7 +455,10 @@ impl Host {
                 if self.tasks.remove(&id).is_none() {
                     self.break_promise(format!("{id:?} is done ({outcome:?}), but was not under way"));
                 }
-                _ = self.app.outcomes.insert(id, outcome);
+                match self.calls.attempts.remove(&id) {
+                    Some(attempt) => self.end_attempt(fabric.now, attempt, &outcome),
+                    None => _ = self.app.outcomes.insert(id, outcome),
+                }
             }
         }
     }
@@ -420,29 +481,26 @@ impl Host {
         self.app.hear(fabric.now, notice);
     }
 
-    /// Changes the labels as the runtime does: the port learns first what it must accept.
-    pub(super) fn set_labels(&mut self, fabric: &mut Fabric, labels: Labels) -> Result<(), String> {
-        if self.machine.is_none() {
-            return Err("it is down".to_owned());
-        }
-        self.accept_labels(fabric, &labels)?;
-        if let Err(error) = self.command(fabric, |machine, _| machine.set_labels(labels.clone())) {
-            self.accept_labels(fabric, &self.labels)?;
-            return Err(error.to_string());
-        }
-        self.labels = labels;
-        Ok(())
+    /// Changes the labels. The caller drains the pool afterwards.
+    fn set_labels(&mut self, fabric: &mut Fabric, labels: Labels) -> Result<(), String> {
+        let addr = self.addr();
+        let Some(hosted) = &mut self.hosted else { return Err("it is down".to_owned()) };
+        let route = |pool: &CheckedPool| Ok(fabric.ports.open(addr, self.id, pool)?);
+        hosted.set_labels(labels, route).map_err(|error: Box<dyn Error>| error.to_string())
     }
 
-    fn accept_labels(&self, fabric: &mut Fabric, labels: &Labels) -> Result<(), String> {
-        let pool = self.pool.config().with_labels(labels).check().map_err(|error| error.to_string())?;
-        fabric.ports.open(self.addr(), self.id, &pool).map_err(|error| error.to_string())
+    /// Changes the labels for the application. The error is the reason for a refusal.
+    pub(super) fn relabel(&mut self, fabric: &mut Fabric, labels: Labels) -> Result<(), String> {
+        let result = self.set_labels(fabric, labels);
+        self.drain(fabric);
+        result
     }
 
     /// Lets the machine hold members as those of the rest of the crowd do, in the same memory. Whether the
     /// notice is of a member.
     fn share(&mut self, fabric: &mut Fabric, notice: &Notice) -> bool {
-        if let (Notice::Joined(member) | Notice::Updated(member), Some(machine)) = (notice, &mut self.machine)
+        if let (Notice::Joined(member) | Notice::Updated(member), Some(machine)) =
+            (notice, self.machine_mut())
         {
             let shared = fabric.shared(&member.node);
             if !Arc::ptr_eq(shared, &member.node) {
@@ -461,22 +519,46 @@ impl Host {
 
     /// Asks the name servers for the seeds; the answer takes a moment.
     fn look_up_seeds(&mut self, fabric: &mut Fabric) {
-        let (mut targets, mut unresolved) = (Vec::new(), 0);
-        // Those of the start, unless they were changed since.
-        for seed in self.machine.iter().flat_map(|machine| &machine.config().seeds) {
-            let Ok(Endpoint { name, host, port }) = Endpoint::read(seed, self.identity.addr.port) else {
-                unresolved += 1;
-                continue;
-            };
-            let literal = host.parse().ok().map(|ip| vec![SocketAddr::new(ip, port)]);
-            match literal.as_ref().or_else(|| fabric.dns.get(&host)) {
-                Some(addrs) if !addrs.is_empty() => {
-                    targets.extend(addrs.iter().map(|&addr| Target { name: name.clone(), addr }));
-                }
-                _ => unresolved += 1,
-            }
+        let Some(machine) = self.machine() else { return };
+        let (targets, unresolved) = dns::resolve(fabric, &machine.config().seeds, self.identity.addr.port);
+        self.answer(fabric, LOOKUP, HostReply::Seeds { targets, unresolved: unresolved.len() });
+    }
+
+    pub(super) fn look_up_added_seeds(&mut self, fabric: &mut Fabric, seeds: Vec<String>, leaves: usize) {
+        let (targets, unresolved) = dns::resolve(fabric, &seeds, self.identity.addr.port);
+        let attempt = Box::new(SeedAttempt { seeds, leaves, unresolved });
+        self.answer(fabric, LOOKUP, HostReply::AddedSeeds(attempt, targets));
+    }
+
+    /// Joins added seeds, now that they are resolved.
+    fn begin_attempt(&mut self, now: Time, attempt: SeedAttempt, targets: Vec<Target>) {
+        let Some(hosted) = &mut self.hosted else { return };
+        if targets.is_empty() {
+            return self.end_attempt(now, attempt, &Outcome::Join(JoinReport::default()));
         }
-        self.answer(fabric, LOOKUP, HostReply::Seeds { targets, unresolved });
+        let timeout = HostedPool::added_seeds_timeout(hosted.machine.config().tcp_timeout);
+        match hosted.begin(now, Task::Join { seeds: targets, leaves: attempt.leaves }, Some(timeout)) {
+            Ok(task) => {
+                self.tasks.insert(task, now);
+                self.calls.attempts.insert(task, attempt);
+            }
+            Err(error) => self.break_promise(format!("the join of checked seeds was refused: {error}")),
+        }
+    }
+
+    fn end_attempt(&mut self, now: Time, attempt: SeedAttempt, outcome: &Outcome) {
+        let Some(hosted) = &mut self.hosted else { return };
+        let SeedAttempt { seeds, leaves, mut unresolved } = attempt;
+        let tried = match outcome {
+            Outcome::Join(report) => {
+                let mut joined = Joined::of(&report.reached, &report.failed);
+                unresolved.append(&mut joined.failed);
+                Joined { failed: unresolved, ..joined }
+            }
+            Outcome::Cancelled => Joined::untried(&seeds, "cancelled by a later leave"),
+            _ => Joined::untried(&seeds, "timed out"),
+        };
+        hosted.handle_seeds_tried(now, seeds, leaves, tried);
     }
 
     fn ask(&mut self, fabric: &mut Fabric, id: AskId, question: Question, deadline: Time) {
@@ -519,8 +601,6 @@ impl Host {
     }
 }
 
-/// How long the name servers take to answer.
-const LOOKUP: Duration = Duration::from_millis(10);
 /// Timers fire up to this late, as those of a runtime do.
 pub(super) const LATENESS: Duration = Duration::from_millis(1);
 /// What label, encryption and message types can add to a datagram of the application.

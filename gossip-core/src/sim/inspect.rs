@@ -1,10 +1,11 @@
 //! What a host is inspected for: beliefs and gauges after every event, endings now and then.
 
 use crate::base::time::Time;
+use crate::pool::hosted::HostedPool;
 use crate::pool::machine::Machine;
 use crate::pool::machine::relay_limits::{MISSING_MAX, OUTBOX_MAX, STORE_MAX, origins_max};
 use crate::sim::checks::Ledger;
-use crate::sim::host::{Host, LATENESS, SimConversation};
+use crate::sim::host::{Host, LATENESS};
 use crate::swim::node::State;
 
 impl Host {
@@ -13,7 +14,7 @@ impl Host {
         if let Some(what) = self.broken.take() {
             return Err(what);
         }
-        let Some(machine) = &self.machine else { return Ok(()) };
+        let Some(HostedPool { machine, .. }) = &self.hosted else { return Ok(()) };
         if self.observer.is_some() {
             self.map_observer.look(now, machine).map_err(|what| format!("in its map, {what}"))?;
         }
@@ -64,7 +65,10 @@ impl Host {
 
     /// What should have ended by now and has not, in words.
     pub(super) fn overdue(&mut self, now: Time) -> Option<String> {
-        let machine = self.machine.as_ref().filter(|_| !self.is_paused())?;
+        if self.is_paused() {
+            return None;
+        }
+        let machine = self.hosted.as_ref()?.machine();
         // An exchange that waits for the application's state is not open yet.
         self.asks.retain(|_, deadline| *deadline + LATENESS >= now);
         let known = self.tasks.len() + self.conversations.len() + 2 * self.asks.len();
@@ -76,15 +80,20 @@ impl Host {
         // A ping over a stream lasts as long as the round of its probe.
         let round = tuning.probe_interval * tuning.awareness_max;
         let patience = (timeout * 3 + self.pool.config().query_timeout * 2).max(round + LATENESS);
-        let task = self.tasks.iter().find(|&(_, &begun)| now.since(begun) > timeout * 30);
-        let late = |(id, begun)| format!("{id:?}, begun at {begun:?}, has not been done");
-        // An exchange that rests waits for the next message, and takes no time.
-        let is_late = |talk: &SimConversation| !talk.exchange.rests() && now.since(talk.begun) > patience;
-        let talk = self.conversations.iter().find(|(_, talk)| is_late(talk));
-        let unended = |(id, talk): (_, &SimConversation)| {
-            format!("{id:?} ({:?}), begun at {:?}, has not ended", talk.side, talk.begun)
-        };
-        talk.map(unended).or_else(|| task.map(late))
+        for (id, talk) in &self.conversations {
+            // An exchange that rests waits for the next message, and takes no time.
+            let limit = (talk.begun + patience).max(talk.deadline + timeout);
+            if !talk.exchange.rests() && now > limit {
+                return Some(format!("{id:?} ({:?}) should have ended by {limit:?}", talk.side));
+            }
+        }
+        for (id, &begun) in &self.tasks {
+            let limit = begun + timeout * 30;
+            if now > limit {
+                return Some(format!("{id:?} should have been done by {limit:?}"));
+            }
+        }
+        None
     }
 }
 

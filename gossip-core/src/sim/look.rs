@@ -40,7 +40,7 @@ impl World {
     }
 
     pub fn is_up(&self, host: HostId) -> bool {
-        self.hosts[host.index()].machine.is_some()
+        self.hosts[host.index()].is_up()
     }
 
     /// Whether a host is paused.
@@ -55,7 +55,7 @@ impl World {
 
     /// The machine of a host that runs.
     pub fn machine(&self, host: HostId) -> &Machine {
-        match &self.hosts[host.index()].machine {
+        match self.hosts[host.index()].machine() {
             Some(machine) => machine,
             None => self.fail(&format!("{} is down", self.name(host))),
         }
@@ -72,7 +72,7 @@ impl World {
 
     /// The record of `subject` in the member list of `observer`.
     pub fn belief(&self, observer: HostId, subject: HostId) -> Option<Member> {
-        let machine = self.hosts[observer.index()].machine.as_ref()?;
+        let machine = self.hosts[observer.index()].machine()?;
         machine.member(self.hosts[subject.index()].identity.name.as_bytes())
     }
 
@@ -129,7 +129,7 @@ impl World {
     /// The run so far, summed up.
     pub fn report(&self) -> Report {
         let now = self.fabric.now;
-        let running = self.hosts.iter().filter(|host| host.machine.is_some());
+        let running = self.hosts.iter().filter(|host| host.is_up());
         Report {
             seed: self.seed,
             hosts: self.hosts.len(),
@@ -173,13 +173,13 @@ impl World {
     /// The hosts that run and share a pool with `subject`.
     fn others(&self, subject: HostId) -> impl Iterator<Item = &Host> {
         let pool = self.hosts[subject.index()].pool_id();
-        let running = self.hosts.iter().filter(|host| host.machine.is_some());
+        let running = self.hosts.iter().filter(|host| host.is_up());
         running.filter(move |host| host.id != subject && host.pool_id() == pool)
     }
 
     /// Hosts that run and have not left.
     fn staying(&self) -> impl Iterator<Item = (&Host, &Machine)> {
-        let running = self.hosts.iter().filter_map(|host| Some((host, host.machine.as_ref()?)));
+        let running = self.hosts.iter().filter_map(|host| Some((host, host.machine()?)));
         running.filter(|(_, machine)| !machine.has_left())
     }
 }

@@ -23,8 +23,8 @@
 //! - **the scene**: `spawn`, `spawn_with` (an [`app::Script`] for the application), `set_dns`, `set_quality`
 //!   of links ([`link::Quality`]), `rule` ([`fabric::Rule`], in force until its guard is dropped),
 //!   `after` for what is planned, `spawn_beside` for several pools on one port, `spawn_crowd` for thousands;
-//! - **commands**: `join`, `leave`, `update`, `send`, `broadcast` and any other through
-//!   `command` and `task`;
+//! - **commands**: `join`, `add_seeds`, `leave`, `update`, `send`, `broadcast`, `broadcast_within` (which waits for
+//!   room), and any other of the machine through `command` and `task`;
 //! - **faults** (`faults.rs`): `partition`, `cut`, `isolate`, `crash`, `restart`,
 //!   `restart_elsewhere`, `pause`, `resume`;
 //! - **time**: `run_for`, `run_until` a condition holds, `run_until_agreed`;
@@ -57,9 +57,9 @@
 //! # How it is built
 //!
 //! ```text
-//!   world ---- faults, guest, look          scenarios talk to it
+//!   world ---- calls, faults, guest, look   scenarios talk to it
 //!     |
-//!   host ---- exchanging, app, inspect      one Machine, its Exchanges, its application
+//!   host ---- exchanging, app, inspect      one HostedPool, its Exchanges, its application
 //!     |
 //!   fabric ---- tcp, ports                  datagrams, virtual TCP, who shares a port
 //!     |
@@ -71,9 +71,11 @@
 
 pub mod app;
 pub mod bounds;
+mod calls;
 mod checks;
 #[cfg(feature = "net")]
 mod delegate;
+mod dns;
 mod exchanging;
 pub mod fabric;
 mod faults;
@@ -95,6 +97,7 @@ mod summary;
 mod tcp;
 pub mod world;
 
+pub use crate::pool::hosted::BroadcastId;
 #[cfg(feature = "net")]
 pub use delegate::HostHandle;
 pub use ports::HostId;

@@ -7,6 +7,7 @@ use crate::base::addr::Target;
 use crate::base::ids::{AskId, ExchangeId};
 use crate::base::time::Time;
 use crate::pool::api::action::Reply;
+use crate::pool::api::joined::SeedError;
 use crate::pool::exchange::Verdict;
 use crate::sim::ports::HostId;
 use crate::sim::random::Fingerprint;
@@ -46,9 +47,22 @@ pub(super) enum HostReply {
         targets: Vec<Target>,
         unresolved: usize,
     },
+    /// The addresses of added seeds.
+    AddedSeeds(Box<SeedAttempt>, Vec<Target>),
     Reply(AskId, Reply),
+    /// The application refuses, for this reason.
+    Refusal(AskId, String),
     /// The application is done with a reliable message.
     Verdict(ExchangeId, Verdict),
+}
+
+/// The first attempt to join added seeds.
+#[derive(Debug)]
+pub(super) struct SeedAttempt {
+    pub(super) seeds: Vec<String>,
+    /// The number of leaves before they were added.
+    pub(super) leaves: usize,
+    pub(super) unresolved: Vec<SeedError>,
 }
 
 /// The events to come: by time, then in the order of planning.

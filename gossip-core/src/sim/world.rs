@@ -23,6 +23,7 @@ use crate::pool::api::config::PoolConfig;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::labels::Labels;
 use crate::pool::api::migration::Step;
+use crate::pool::hosted::HostedPool;
 use crate::pool::machine::{Identity, Machine};
 use crate::sim::app::Script;
 use crate::sim::bounds;
@@ -179,7 +180,7 @@ impl World {
     /// Lets hosts that have just been spawned know each other at once, without the traffic of
     /// joining: for scenarios that begin with a pool of thousands.
     pub fn acquaint(&mut self, hosts: &[HostId]) {
-        let machines = hosts.iter().filter_map(|host| self.hosts[host.index()].machine.as_ref());
+        let machines = hosts.iter().filter_map(|host| self.hosts[host.index()].machine());
         let all: Vec<_> = machines.filter_map(Machine::introduction).collect();
         for &host in hosts {
             let tells = self.hosts[host.index()].observer.is_some();
@@ -189,14 +190,15 @@ impl World {
 
     /// Changes the labels of a host's pool. The error is the reason for a refusal.
     pub fn set_labels(&mut self, host: HostId, labels: Labels) -> Result<(), String> {
-        let result = self.hosts[host.index()].set_labels(&mut self.fabric, labels);
+        let result = self.hosts[host.index()].relabel(&mut self.fabric, labels);
         self.inspect(host);
         result
     }
 
     /// Takes one step of a label change on one host, like `accept_label` and its siblings of a real pool.
     pub fn relabel(&mut self, host: HostId, step: Step, label: Bytes) -> Result<(), String> {
-        self.set_labels(host, self.hosts[host.index()].labels.clone().after(step, label))
+        let Some(hosted) = &self.hosts[host.index()].hosted else { return Err("it is down".to_owned()) };
+        self.set_labels(host, hosted.labels().clone().after(step, label))
     }
 
     /// Announces new metadata.
@@ -207,7 +209,8 @@ impl World {
 
     /// Sends a message on a stream.
     pub fn send_reliable(&mut self, from: HostId, to: HostId, message: impl Into<Bytes>) -> TaskId {
-        let (to, message) = (self.target(to), message.into());
+        let to = self.target(to);
+        let message = message.into();
         self.task(from, |machine, now| machine.send_reliable(now, to, message, None))
     }
 
@@ -224,9 +227,9 @@ impl World {
 
     /// Broadcasts a message that replaces older ones with this name.
     pub fn broadcast_named(&mut self, from: HostId, name: &[u8], message: &[u8]) -> Result<(), CommandError> {
-        let result = self.command(from, |machine, now| machine.broadcast_named(now, name, message));
-        self.hosts[from.index()].awaits_room |= matches!(result, Err(CommandError::QueueFull { .. }));
-        result
+        let name = Bytes::copy_from_slice(name);
+        let message = Bytes::copy_from_slice(message);
+        self.with_hosted(from, |hosted, now| hosted.broadcast(now, name, message, Duration::ZERO)).map(drop)
     }
 
     /// Pings a host as the application would.
@@ -237,6 +240,12 @@ impl World {
 
     /// Runs any command that is complete when it returns.
     pub fn command<T>(&mut self, host: HostId, run: impl FnOnce(&mut Machine, Time) -> T) -> T {
+        self.with_hosted(host, |hosted, now| run(&mut hosted.machine, now))
+    }
+
+    /// Runs any call of the host's pool that is complete when it returns.
+    #[doc(hidden)]
+    pub fn with_hosted<T>(&mut self, host: HostId, run: impl FnOnce(&mut HostedPool, Time) -> T) -> T {
         let result = self.hosts[host.index()].command(&mut self.fabric, run);
         self.inspect(host);
         result
@@ -319,7 +328,7 @@ impl World {
         for (name, state) in changes.into_iter().flatten() {
             let Some(&subject) = self.names.get(&name) else { continue };
             let subject = &self.hosts[subject.index()];
-            let is_up = subject.machine.is_some();
+            let is_up = subject.is_up();
             match state {
                 State::Alive | State::Left => {}
                 _ if subject.is_paused() => {}
@@ -327,7 +336,9 @@ impl World {
                 State::Dead if is_up => self.report.false_alarms += 1,
                 State::Dead => {
                     let crash = self.report.detections.iter_mut().rfind(|crash| crash.host == subject.id);
-                    crash.into_iter().for_each(|crash| crash.after.push(now.since(crash.at)));
+                    if let Some(crash) = crash {
+                        crash.after.push(now.since(crash.at));
+                    }
                 }
             }
         }
@@ -378,7 +389,9 @@ impl World {
         #[cfg(feature = "net")]
         if let Some(deferred) = &self.deferred {
             let cues = std::mem::take(&mut lock(deferred).cues);
-            cues.into_iter().for_each(|cue| self.after(Duration::ZERO, cue));
+            for cue in cues {
+                self.after(Duration::ZERO, cue);
+            }
         }
         let event = self.fabric.next(end);
         #[cfg(feature = "net")]

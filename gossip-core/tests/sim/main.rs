@@ -1,5 +1,6 @@
 //! Scenarios in the simulator. One program for all: to link one for each file takes longer than to run them.
 
+mod calls;
 mod chaos;
 mod come_back;
 mod commands;

@@ -43,6 +43,14 @@ impl Joined {
         joined
     }
 
+    /// The result if none of `seeds` was tried, for this `reason`.
+    #[cfg(any(feature = "net", feature = "sim"))]
+    pub(crate) fn untried(seeds: &[String], reason: &str) -> Self {
+        let failed =
+            |seed: &String| SeedError { seed: seed.clone(), reason: reason.to_owned(), exchange: None };
+        Self { failed: seeds.iter().map(failed).collect(), ..Self::default() }
+    }
+
     /// Combines two results. For a seed that is in both, `later` wins.
     #[must_use]
     pub fn and(&self, later: Self) -> Self {

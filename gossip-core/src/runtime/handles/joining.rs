@@ -8,11 +8,12 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::base::time::Time;
-use crate::pool::api::action::{JoinReport, Outcome};
 use crate::pool::api::config::PoolConfig;
-use crate::pool::api::joined::{Joined, SeedError};
+use crate::pool::api::joined::Joined;
 use crate::pool::exchange::ExchangeError;
-use crate::runtime::driver::input::{Input, Task};
+use crate::pool::hosted::{HostedPool, Task};
+use crate::runtime::call::Response;
+use crate::runtime::driver::input::Input;
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
 use crate::runtime::node::lookup::{LOOKUP_GRACE, Lookups};
@@ -55,13 +56,13 @@ immediate!(
         PoolConfig { seeds: seeds.clone(), ..self.config().clone() }.check()?;
         let (pool, leaves) = (self.clone(), self.0.leaves());
         self.0.runtime()?.spawn(self.0.site.scope.clone().run(async move {
-            let timeout = pool.config().tcp_timeout.saturating_mul(3);
+            let timeout = HostedPool::added_seeds_timeout(pool.config().tcp_timeout);
             let tried = match pool.join_after(leaves, seeds.clone(), timeout).await {
                 Ok(joined) => joined,
                 Err(Error::Join(failed)) => Joined { failed, ..Joined::default() },
                 // `Notice::Ended` reports this.
                 Err(Error::Closed | Error::Fatal(_)) => return,
-                Err(error) => untried(&seeds, &error),
+                Err(error) => Joined::untried(&seeds, &error.to_string()),
             };
             let _ = pool.0.send(Input::SeedsTried { seeds, leaves, tried });
         }));
@@ -100,7 +101,8 @@ impl AsyncPool {
 
     /// Joins seeds as soon as their addresses are found.
     async fn join_found(&self, leaves: usize, mut lookups: Lookups, deadline: Time) -> Result<Joined, Error> {
-        let (mut report, mut joins) = (JoinReport::default(), JoinSet::new());
+        let mut report = Joined::default();
+        let mut joins = JoinSet::new();
         let mut lookup_timer = pin!(sleep(LOOKUP_GRACE));
         loop {
             let (outcome, found) = tokio::select! {
@@ -119,16 +121,18 @@ impl AsyncPool {
             let left = self.0.site.clock.until(deadline);
             match found {
                 Some(targets) if left.is_zero() => {
-                    report.failed.extend(targets.into_iter().map(|it| (it.addr, ExchangeError::Timeout)));
+                    let late: Vec<_> =
+                        targets.iter().map(|seed| (seed.addr, ExchangeError::Timeout)).collect();
+                    report.failed.extend(Joined::of(&[], &late).failed);
                 }
                 Some(targets) if !targets.is_empty() => {
                     let pool = self.clone();
-                    joins.spawn(async move { pool.0.run(Task::Join(targets, leaves), left).await });
+                    joins.spawn(async move { pool.0.run(Task::Join { seeds: targets, leaves }, left).await });
                 }
                 _ => {}
             }
             match outcome.transpose().map_err(|_| self.0.closed())?.transpose()? {
-                Some(Outcome::Join(JoinReport { reached, failed })) => {
+                Some(Response::Joined(Joined { reached, failed, .. })) => {
                     report.reached.extend(reached);
                     report.failed.extend(failed);
                 }
@@ -137,17 +141,11 @@ impl AsyncPool {
             }
         }
         let is_name_in_use =
-            report.failed.iter().any(|(_, error)| matches!(error, ExchangeError::NameInUse(_)));
+            report.failed.iter().any(|seed| matches!(seed.exchange, Some(ExchangeError::NameInUse(_))));
         if is_name_in_use && self.num_members() <= 1 {
             // The node has reached only itself, which must not hide the error.
             report.reached.clear();
         }
         lookups.resolved.outcome(report)
     }
-}
-
-/// The result if none of `seeds` was tried because of `error`.
-fn untried(seeds: &[String], error: &Error) -> Joined {
-    let failed = |seed: &String| SeedError { seed: seed.clone(), reason: error.to_string(), exchange: None };
-    Joined { failed: seeds.iter().map(failed).collect(), ..Joined::default() }
 }

@@ -19,24 +19,24 @@ use crate::wire::keyring::Key;
 brief!(
     /// The keys, primary first.
     pub async fn keys(&self) -> Result<Vec<Key>, Error> {
-        self.0.ask(|machine, _| Ok(machine.keyring().keys().to_vec())).await
+        self.0.with_machine(|machine, _| Ok(machine.keyring().keys().to_vec())).await
     }
 
     /// Accepts messages encrypted with `key`, too.
     pub async fn add_key(&self, key: Key) -> Result<(), Error> {
-        self.0.ask(move |machine, _| machine.add_key(key)).await
+        self.0.with_machine(move |machine, _| machine.add_key(key)).await
     }
 
     /// Encrypts with `key`, which must have been added.
     pub async fn use_key(&self, key: &Key) -> Result<(), Error> {
         let key = key.clone();
-        self.0.ask(move |machine, _| machine.use_key(&key)).await
+        self.0.with_machine(move |machine, _| machine.use_key(&key)).await
     }
 
     /// Removes `key`, which must not be the primary key.
     pub async fn remove_key(&self, key: &Key) -> Result<(), Error> {
         let key = key.clone();
-        self.0.ask(move |machine, _| machine.remove_key(&key)).await
+        self.0.with_machine(move |machine, _| machine.remove_key(&key)).await
     }
 
     /// Sets whether a pool with keys refuses unencrypted messages (`incoming`) and encrypts its own (`outgoing`).
@@ -44,7 +44,7 @@ brief!(
     /// To encrypt a running cluster, finish each step on every node before the next: turn both off and call
     /// [`add_key`](Self::add_key); turn on `outgoing`; turn on `incoming`.
     pub async fn set_gossip_verify(&self, incoming: bool, outgoing: bool) -> Result<(), Error> {
-        self.0.ask(move |machine, _| machine.set_gossip_verify(incoming, outgoing)).await
+        self.0.with_machine(move |machine, _| machine.set_gossip_verify(incoming, outgoing)).await
     }
 
     /// Also accepts `label` (at most 255 bytes, empty for none), and uses it towards nodes that use it.

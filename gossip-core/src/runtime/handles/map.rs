@@ -53,6 +53,6 @@ impl AsyncPool {
             pool.upgrade().inspect(|pool| pool.publish_map(machine));
             Ok(existed)
         };
-        self.0.ask(write).await
+        self.0.with_machine(write).await
     }
 }

@@ -235,7 +235,7 @@ impl AsyncPool {
         if self.send_at_once(&to, &message)? {
             return Ok(());
         }
-        self.0.ask(move |machine, _| machine.send(&to, &message)).await
+        self.0.with_machine(move |machine, _| machine.send(&to, &message)).await
     }
 
     /// Sends a datagram if that needs no reply from the driver. Otherwise it sends nothing and returns false.

@@ -157,7 +157,7 @@ brief!(
     /// Fails with `UnknownMember` if this node neither lists the member nor tries to reconnect to it.
     pub async fn forget(&self, name: impl AsRef<[u8]>) -> Result<(), Error> {
         let name = NodeName::from(name.as_ref());
-        self.0.ask(move |machine, now| machine.forget(now, &name)).await
+        self.0.with_machine(move |machine, now| machine.forget(now, &name)).await
     }
 
     /// Explains why a member is alive, suspect or dead: the results of probes, who suspects it, and what that says
@@ -165,7 +165,7 @@ brief!(
     /// get a short report. Fails with `UnknownMember` for any other name.
     pub async fn explain(&self, name: impl AsRef<[u8]>) -> Result<Explanation, Error> {
         let name = NodeName::from(name.as_ref());
-        self.0.ask(move |machine, now| machine.explain(now, &name)).await
+        self.0.with_machine(move |machine, now| machine.explain(now, &name)).await
     }
 
     /// The pool's counters. Fails with [`Error::NotStarted`] before the start and with [`Error::Closed`] after the
@@ -221,7 +221,11 @@ impl AsyncPool {
         change: impl Fn(&mut Machine) -> Result<(), CommandError> + Send + Sync + 'static,
     ) -> Result<(), Error> {
         let change: Change = Arc::new(change);
-        if self.0.park(name, &change) { Ok(()) } else { self.0.ask(move |machine, _| change(machine)).await }
+        if self.0.park(name, &change) {
+            Ok(())
+        } else {
+            self.0.with_machine(move |machine, _| change(machine)).await
+        }
     }
 }
 

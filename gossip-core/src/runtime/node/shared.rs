@@ -234,7 +234,7 @@ impl Shared {
     }
 
     /// Runs `command` on the machine, in the pool's task.
-    pub(crate) async fn ask<T: Send + 'static>(
+    pub(crate) async fn with_machine<T: Send + 'static>(
         self: &Arc<Self>,
         command: impl FnOnce(&mut Machine, Time) -> Result<T, CommandError> + Send + 'static,
     ) -> Result<T, Error> {
@@ -498,7 +498,7 @@ mod tests {
         let (joined, asked) = std::thread::scope(|scope| {
             let joining = scope.spawn(|| pool.join(&[seed], PATIENCE).map(drop));
             let _connection = silent.accept().unwrap();
-            let asked = block_briefly(pool.shared().ask::<()>(|_, _| panic!("as a test")));
+            let asked = block_briefly(pool.shared().with_machine::<()>(|_, _| panic!("as a test")));
             (joining.join().unwrap(), asked)
         });
 

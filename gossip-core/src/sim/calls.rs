@@ -1,0 +1,92 @@
+//! Calls that a scenario makes like a real application: commands with a timeout, broadcasts that wait for room, and
+//! added seeds. They follow the rules of [`HostedPool`](crate::pool::hosted::HostedPool), as in the runtime.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::base::config_error::ConfigError;
+use crate::base::ids::TaskId;
+use crate::pool::api::config::PoolConfig;
+use crate::pool::api::error::CommandError;
+use crate::pool::api::joined::Joined;
+use crate::pool::hosted::{BroadcastId, HostedPool, Task};
+use crate::sim::ports::HostId;
+use crate::sim::world::World;
+
+impl World {
+    /// Broadcasts a message like `Pool::broadcast_named`, and returns `None` if it is queued. If it has to wait for room,
+    /// it gets a number instead, and has a [result](Self::broadcast_result) within `timeout`.
+    pub fn broadcast_within(
+        &mut self,
+        from: HostId,
+        name: &[u8],
+        message: &[u8],
+        timeout: Duration,
+    ) -> Result<Option<BroadcastId>, CommandError> {
+        let name = Bytes::copy_from_slice(name);
+        let message = Bytes::copy_from_slice(message);
+        self.with_hosted(from, |hosted, now| hosted.broadcast(now, name, message, timeout))
+    }
+
+    /// The result of a broadcast of the host's current life, once it has stopped waiting for room.
+    pub fn broadcast_result(&self, from: HostId, id: BroadcastId) -> Option<&Result<(), CommandError>> {
+        self.hosts[from.index()].calls.broadcasts.get(&id)
+    }
+
+    /// Drops a broadcast if it is still waiting for room. It then has no result.
+    pub fn cancel_broadcast(&mut self, from: HostId, id: BroadcastId) {
+        self.with_hosted(from, |hosted, _| hosted.cancel_broadcast(id));
+    }
+
+    /// Adds seeds like `Pool::add_seeds`: addresses, or names from [`set_dns`](Self::set_dns). The host tries to join
+    /// them, reports that in [`seeds_tried`](Self::seeds_tried), and keeps trying.
+    pub fn add_seeds<S: AsRef<str>>(&mut self, host: HostId, seeds: &[S]) -> Result<(), ConfigError> {
+        let seeds: Vec<_> = seeds.iter().map(|seed| seed.as_ref().to_owned()).collect();
+        PoolConfig { seeds: seeds.clone(), ..self.machine(host).config().clone() }.check()?;
+        let leaves = self.hosted(host).leaves();
+        self.hosts[host.index()].look_up_added_seeds(&mut self.fabric, seeds, leaves);
+        Ok(())
+    }
+
+    /// The result of each `Notice::SeedsTried` in the host's current life.
+    pub fn seeds_tried(&self, host: HostId) -> &[Joined] {
+        &self.hosts[host.index()].calls.seeds_tried
+    }
+
+    /// Begins a command as a real pool does. It ends with an [`outcome`](Self::outcome).
+    #[doc(hidden)]
+    pub fn begin_task(
+        &mut self,
+        host: HostId,
+        task: Task,
+        timeout: Option<Duration>,
+    ) -> Result<TaskId, CommandError> {
+        let begun = self.hosts[host.index()]
+            .begin(&mut self.fabric, timeout, |hosted, now| hosted.begin(now, task, timeout));
+        self.inspect(host);
+        begun
+    }
+
+    /// The pool of a host that runs.
+    #[doc(hidden)]
+    pub fn hosted(&self, host: HostId) -> &HostedPool {
+        match &self.hosts[host.index()].hosted {
+            Some(hosted) => hosted,
+            None => self.fail(&format!("{} is down", self.name(host))),
+        }
+    }
+
+    /// Leaves the pool. The process goes on until it is crashed.
+    pub fn leave(&mut self, host: HostId) -> TaskId {
+        self.leave_within(host, None)
+    }
+
+    /// Leaves the pool, with a timeout.
+    pub fn leave_within(&mut self, host: HostId, timeout: impl Into<Option<Duration>>) -> TaskId {
+        match self.begin_task(host, Task::Leave, timeout.into()) {
+            Ok(task) => task,
+            Err(error) => self.fail(&format!("{} refused to leave: {error}", self.name(host))),
+        }
+    }
+}
