@@ -122,6 +122,7 @@
 #include <vector>
 
 #include <fcntl.h>
+#include <pthread.h>
 #include <unistd.h>
 
 // A program may mix files that are compiled with and without exceptions, or with an older version of this
@@ -287,8 +288,13 @@ public:
     void reset(gossip_fd_t fd = -1) noexcept
     {
         const gossip_fd_t old = std::exchange(fd_, fd);
-        if (old >= 0)
-            ::close(old);
+        if (old < 0)
+            return;
+        // close(2) is a cancellation point, and unwinding from a noexcept function ends the process.
+        int before = PTHREAD_CANCEL_ENABLE;
+        ::pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &before);
+        ::close(old);
+        ::pthread_setcancelstate(before, &before);
     }
 
     explicit operator bool() const noexcept { return fd_ >= 0; }

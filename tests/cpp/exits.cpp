@@ -1,4 +1,4 @@
-// A callback calls std::exit while a static object owns the node: the process ends, with the status given.
+// Processes and threads that end abruptly: std::exit in a callback, and pthread_cancel.
 // Its macros are those that Qt's headers define.
 #define emit
 #define foreach(variable, container) for (variable : container)
@@ -41,11 +41,30 @@ void a_static_node_does_not_keep_the_process()
     CHECK(WIFEXITED(status) && WEXITSTATUS(status) == status_given);
 }
 
+void a_cancelled_thread_can_drop_a_connection()
+{
+    const auto drop = [](void *connection) -> void * {
+        ::pthread_cancel(::pthread_self());
+        static_cast<gossip::unique_fd *>(connection)->reset();
+        ::pthread_testcancel();
+        return nullptr;
+    };
+    gossip::unique_fd connection(::socket(AF_INET, SOCK_STREAM, 0));
+    const int fd = connection.get();
+    pthread_t thread;
+    void *result = nullptr;
+
+    CHECK(fd >= 0 && ::pthread_create(&thread, nullptr, drop, &connection) == 0);
+    CHECK(::pthread_join(thread, &result) == 0 && result == PTHREAD_CANCELED);
+    CHECK(::fcntl(fd, F_GETFD) == -1);
+}
+
 } // namespace
 
 int main()
 {
     start_watchdog();
     a_static_node_does_not_keep_the_process();
+    a_cancelled_thread_can_drop_a_connection();
     return 0;
 }
