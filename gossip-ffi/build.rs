@@ -1,4 +1,5 @@
-//! Gives the shared library its name for the dynamic linker and its unwinder, and keeps it loaded.
+//! Gives the shared library its name for the dynamic linker and its unwinder, keeps it loaded, and keeps its
+//! threads away from the loader's lock.
 
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");
@@ -14,6 +15,10 @@ fn main() {
             println!("cargo:rustc-cdylib-link-arg=-Wl,-soname,libgossip.so.{version}");
             // The library's threads and atfork handlers must not outlive its code.
             println!("cargo:rustc-cdylib-link-arg=-Wl,-z,nodelete");
+            // Rust registers thread-local destructors with this function of glibc, which takes the loader's lock. So any
+            // thread of the library could stop for as long as the program is in `dlopen` or `dlclose`. The reference is
+            // weak and no wrapper exists, so Rust uses a pthread key instead. cmake/hide.cmake does the same.
+            println!("cargo:rustc-cdylib-link-arg=-Wl,--wrap=__cxa_thread_atexit_impl");
         }
         // Without an install name, programs look for the library in the build folder.
         Ok("macos") => {

@@ -104,6 +104,28 @@ fn the_process() {
 }
 
 #[test]
+fn signals_that_the_program_waits_for() {
+    passes("sigwait");
+}
+
+#[test]
+fn nothing_waits_for_the_loader() {
+    if !has("cc", "calls in a plugin's constructor") {
+        return;
+    }
+    let sources = root().join("tests/c/plugins");
+    let plugin = Path::new(env!("CARGO_TARGET_TMPDIR")).join("plugin.so");
+    let host = plugin.with_file_name("plugin_host");
+    run(Command::new("cc").args(["-shared", "-fPIC"]).arg(sources.join("plugin.c")).arg("-o").arg(&plugin));
+    let mut cc = Command::new("cc");
+    cc.args(["-std=c11", "-Wall", "-Wextra", "-Werror", "-rdynamic", "-I"]).arg(include_dir());
+    cc.arg(sources.join("host.c")).arg("-o").arg(&host).arg("-L").arg(library_dir());
+    run(cc.args(["-lgossip", "-ldl"]).arg(format!("-Wl,-rpath,{}", library_dir().display())));
+
+    run(Command::new(host).arg(plugin));
+}
+
+#[test]
 fn what_does_not_wait() {
     passes("waiting");
 }

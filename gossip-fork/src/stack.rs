@@ -2,6 +2,7 @@
 
 use std::io;
 use std::panic::resume_unwind;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::thread;
 
 /// For the library and the program's callbacks; the same as Rust's default.
@@ -19,6 +20,16 @@ pub fn thread(name: impl Into<String>) -> thread::Builder {
 /// The stack for a thread of the library, in bytes. glibc takes the thread-local data of the program and of its libraries
 /// out of the stack of each thread, however much that is.
 pub fn stack_size() -> usize {
+    // `dlsym` waits while the program loads a library, so only the first call, which a thread of the program makes, uses
+    // it. Not a `OnceLock`: a thread that holds the loader's lock must not wait for one that needs it.
+    static KNOWN: AtomicUsize = AtomicUsize::new(0);
+    if KNOWN.load(Relaxed) == 0 {
+        KNOWN.store(look_up_stack_size(), Relaxed);
+    }
+    KNOWN.load(Relaxed)
+}
+
+fn look_up_stack_size() -> usize {
     #[cfg(target_os = "linux")]
     {
         // SAFETY: glibc has had this function, with this type, since 2.15. Other C libraries don't have it, and add the

@@ -4,6 +4,8 @@ pub(crate) mod cancel;
 pub(crate) mod entry;
 pub mod failure;
 pub(crate) mod handle;
+pub(crate) mod loader;
+pub(crate) mod main_thread;
 pub(crate) mod pointers;
 pub(crate) mod poison;
 pub(crate) mod signals;

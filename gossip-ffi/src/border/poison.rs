@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use crate::border::cancel::Uncancelled;
 use crate::border::failure::Failure;
+use crate::border::loader::stay_loaded;
 use crate::border::status::Status::GOSSIP_ERR_FATAL;
 
 /// Whether a call on a node or queue has panicked. All of its handles share it.
@@ -41,6 +42,7 @@ impl Poison {
 /// Runs `body`. If it panics, poisons the handles that it used and returns `None`.
 pub(crate) fn survive<T>(body: impl FnOnce() -> T) -> Option<T> {
     let _uncancelled = Uncancelled::new();
+    stay_loaded();
     let outer = with(|in_use| in_use.len()).unwrap_or(0);
     // Inconsistent data stays behind locks, and behind handles that return FATAL.
     let result = caught(body);

@@ -13,8 +13,9 @@ use std::panic::resume_unwind;
 use std::sync::Once;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::SeqCst};
 use std::time::{Duration, Instant};
-use std::{fs, io, ptr, thread};
+use std::{io, ptr, thread};
 
+use crate::border::main_thread::{self, Signals};
 use crate::border::timeout::now;
 
 /// Runs slow work that creates threads on a temporary thread, so that the caller's signals stay unblocked.
@@ -150,9 +151,6 @@ impl Drop for Masked {
     }
 }
 
-/// A set of signals. The lowest bit is signal 1.
-type Signals = u64;
-
 const SIGNALS: RangeInclusive<i32> = 1..=if cfg!(target_os = "linux") { 64 } else { 31 };
 
 /// The signals that a thread causes itself. If one is blocked, the kernel kills the process instead of calling its
@@ -188,9 +186,9 @@ thread_local! {
 
 /// Runs a callback with a mask that lets signals terminate the programs that it starts.
 ///
-/// Those programs inherit this thread's mask. A signal that has no handler, and that the main thread doesn't block,
-/// has the same effect on any thread, so it is unblocked here. All others stay blocked, and so does SIGPIPE. A
-/// forked child gets the mask of the main thread.
+/// Those programs inherit this thread's mask. A signal that has no handler, and that the main thread doesn't block or
+/// wait for, has the same effect on any thread, so it is unblocked here. All others stay blocked, and so does SIGPIPE.
+/// A forked child gets the mask of the main thread.
 pub(crate) fn with_callback_mask<T>(work: impl FnOnce() -> T) -> T {
     let masks = MASKS.get().filter(|masks| now() < masks.until).or_else(Masks::now);
     MASKS.set(masks);
@@ -215,34 +213,40 @@ impl Masks {
         let (blocked, caught) = if gossip_fork::use_linux() {
             signals_from_proc()?
         } else {
-            (STARTER_MASK.load(SeqCst), caught_signals())
+            (LAST_MASK.load(SeqCst), caught_signals())
         };
         let pipe = 1 << (libc::SIGPIPE - 1);
-        let running = set_of((blocked | caught | pipe) & !FAULTS);
+        let running = set_of((blocked | LAST_MASK.load(SeqCst) | caught | pipe) & !FAULTS);
         Some(Self { running, forked: set_of(blocked), until: now() + FRESH })
     }
 }
 
-/// The signals that the main thread blocks, and those that have a handler.
+/// The signals that the main thread blocks, and those that have a handler. It also updates [`LAST_MASK`].
 fn signals_from_proc() -> Option<(Signals, Signals)> {
     loop {
         let changes = MAIN.changes.load(SeqCst);
-        // The file contains the name of the process, which may not be UTF-8.
-        let (blocked, caught) = signals_of(&String::from_utf8_lossy(&fs::read("/proc/self/status").ok()?))?;
-        let blocked = if changes.is_multiple_of(2) { blocked } else { MAIN.mask.load(SeqCst) };
-        if changes == MAIN.changes.load(SeqCst) {
-            return Some((blocked, caught));
+        let mut sample = main_thread::sample()?;
+        if !changes.is_multiple_of(2) {
+            sample.shown = MAIN.mask.load(SeqCst);
+            sample.awaited = Some(0);
         }
+        if changes != MAIN.changes.load(SeqCst) {
+            continue;
+        }
+        if let Some(awaited) = sample.awaited {
+            LAST_MASK.store(sample.shown | awaited, SeqCst);
+        }
+        return Some((sample.shown, sample.caught));
     }
 }
 
-/// Only Linux shows the mask of another thread. Elsewhere, the mask of the thread that last started a node stands in for
-/// that of the main thread.
-static STARTER_MASK: AtomicU64 = AtomicU64::new(!FAULTS);
+/// The main thread's mask when it was last known for certain, with the signals that it waits for in `sigwait`. Until
+/// then, and on systems other than Linux, the mask of the thread that last started a node stands in for it.
+static LAST_MASK: AtomicU64 = AtomicU64::new(!FAULTS);
 
 /// Called by the thread that starts a node.
 pub(crate) fn remember_mask() {
-    STARTER_MASK.store(own_mask(), SeqCst);
+    LAST_MASK.store(own_mask(), SeqCst);
 }
 
 fn caught_signals() -> Signals {
@@ -266,15 +270,6 @@ extern "C" fn open_signals() {
     }
 }
 
-/// Which signals the main thread blocks, and for which there is a handler (proc(5)).
-fn signals_of(status: &str) -> Option<(Signals, Signals)> {
-    let field = |name| {
-        let value = status.lines().find_map(|line| line.strip_prefix(name))?;
-        Signals::from_str_radix(value.trim(), 16).ok()
-    };
-    Some((field("SigBlk:")?, field("SigCgt:")?))
-}
-
 fn set_of(signals: Signals) -> libc::sigset_t {
     let mut set = MaybeUninit::uninit();
     // SAFETY: `sigemptyset` initialises the set, and `sigaddset` refuses numbers that aren't signals.
@@ -284,19 +279,5 @@ fn set_of(signals: Signals) -> libc::sigset_t {
             libc::sigaddset(set.as_mut_ptr(), signal);
         }
         set.assume_init()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_system_tells_what_is_blocked_and_what_is_caught() {
-        let status =
-            "Name:\tcat\nSigBlk:\t0000000000004000\nSigIgn:\t0000000000001000\nSigCgt:\t0000000000000002\n";
-
-        assert_eq!(signals_of(status), Some((0x4000, 2)));
-        assert_eq!(signals_of("Name:\tcat\n"), None);
     }
 }
