@@ -31,6 +31,7 @@
 //! | --- | --- |
 //! | open a port | [`Gossip`], [`Config`], [`Sockets`] |
 //! | list members | [`Pool`], [`PoolConfig`], [`Framing`], [`View`], [`Member`], [`State`] |
+//! | distribute work between members | [`owners`] |
 //! | receive events | [`Delegate`], or [`Events`] and [`Event`]; [`Pool::subscribe`] |
 //! | encrypt and restrict access | [`Key`], [`Keyring`], [`parse_cidrs`] |
 //! | serve and call | [`Listener`], [`ListenerName`], [`ListenerId`], [`dial`](fn@dial), [`Packets`] |
@@ -101,6 +102,7 @@ pub use pool::action::kinds::{EventKind, EventKinds};
 pub use pool::action::{Asks, Delivery, Notice, Origin, Outcome, PeerState, Question, Reply, UserMessage};
 pub use pool::api::map::{MapChange, MapView, Put};
 pub use pool::api::map_entry::{MAP_KEY_MAX, MAP_VALUE_MAX, MapEntry};
+pub use pool::api::rendezvous::owners;
 pub use pool::config::{BroadcastMode, PoolConfig};
 pub use pool::diagnosis::{Check, CheckKind, CheckResult, Diagnosis, Finding};
 pub use pool::error::CommandError;

@@ -94,6 +94,11 @@ fn pools() {
 }
 
 #[test]
+fn owners_of_keys() {
+    passes("owners");
+}
+
+#[test]
 fn the_port() {
     passes("port");
 }

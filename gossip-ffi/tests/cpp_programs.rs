@@ -180,6 +180,7 @@ fn mistakes_are_found_by_the_compiler() {
     }
     let mistakes = [
         ("(void)pool.members().find(\"ada\");", "deleted", true),
+        ("(void)gossip::owners(\"key\", pool.members());", "deleted", true),
         ("gossip::node two = std::move(node), three = two;", "deleted", true),
         (
             "struct d : gossip::delegate { gossip::verdict allow_tcp_ping(std::string_view) override { return {}; } };\

@@ -496,6 +496,12 @@ uint32_t gossip_member_incarnation(const gossip_member_t *member);
 gossip_status_t gossip_member_versions(const gossip_member_t *member,
                                        uint8_t versions[6]);
 const char *gossip_state_name(int32_t state);
+size_t gossip_owners(const void *key,
+                     size_t key_len,
+                     const gossip_member_t *const *members,
+                     size_t count,
+                     size_t *order,
+                     size_t cap);
 gossip_status_t gossip_pool_broadcast(const gossip_pool_t *pool,
                                       const void *data,
                                       size_t len,

@@ -1587,6 +1587,23 @@ gossip_status_t gossip_member_versions(const gossip_member_t *member,
 /// Memory: the string is static. Threads: any. Blocks: no.
 GOSSIP_API const char *gossip_state_name(int32_t state);
 
+/// Orders `count` members for a key, by rendezvous hashing. The first owns the key, and the next ones
+/// are its replicas or successors. The order depends only on the key and the names, and is the same in
+/// every language and version.
+///
+/// Writes the indices in `members` of the first `cap` owners to `order`, and returns their number: the
+/// smaller of `count` and `cap`. Returns 0 if a pointer or one of the members is NULL, if the key is
+/// larger than 20 MiB, or if there are more than 1,048,576 members.
+///
+/// Memory: borrows `key` and `members` for the call, and allocates nothing. Threads: any. Blocks: no.
+GOSSIP_API
+size_t gossip_owners(const void *key,
+                     size_t key_len,
+                     const gossip_member_t *const *members,
+                     size_t count,
+                     size_t *order,
+                     size_t cap);
+
 // =================================================================================================
 // Sending messages and pings
 // =================================================================================================

@@ -1251,6 +1251,33 @@ inline kept_member member::keep(on_error fail) const
     return kept_member(members(made));
 }
 
+/// Orders members for a key, and returns the first `count`. The first owns the key, and the next ones are its
+/// replicas or successors. `candidates` is a snapshot or a container of members; empty members are left out.
+///
+/// Memory: the results are valid as long as the members that they were copied from. Threads: any.
+template <class Members>
+std::vector<member> owners(bytes key, const Members &candidates, std::size_t count = std::numeric_limits<std::size_t>::max())
+{
+    std::vector<member> all;
+    std::vector<const gossip_member_t *> handles;
+    for (const member &candidate : candidates) {
+        if (candidate) {
+            all.push_back(candidate);
+            handles.push_back(candidate.c_handle());
+        }
+    }
+    std::vector<std::size_t> order(std::min(count, all.size()));
+    order.resize(gossip_owners(key.data(), key.size(), handles.data(), handles.size(), order.data(), order.size()));
+    std::vector<member> first;
+    first.reserve(order.size());
+    for (const std::size_t index : order)
+        first.push_back(std::move(all[index]));
+    return first;
+}
+
+// With a temporary snapshot, it would return dangling views.
+void owners(bytes, const members &&, std::size_t = 0) = delete;
+
 // ---------------------------------------------------------------------------------------------
 // The shared map
 // ---------------------------------------------------------------------------------------------

@@ -89,6 +89,23 @@ static void looking_allocates_nothing(const gossip_t *node, const gossip_pool_t 
     CHECK(allocations == before);
 }
 
+static void finding_owners_allocates_nothing(const gossip_pool_t *pool)
+{
+    enum { MANY = 2000 };
+    static const gossip_member_t *members[MANY];
+    static size_t order[MANY];
+    gossip_members_t *snapshot;
+
+    EXPECT(GOSSIP_OK, gossip_pool_members(pool, &snapshot));
+    for (size_t i = 0; i < MANY; i++)
+        members[i] = gossip_members_get(snapshot, 0);
+    const long before = allocations;
+    CHECK(gossip_owners("key", 3, members, MANY, order, 1) == 1);
+    CHECK(gossip_owners("key", 3, members, MANY, order, MANY) == MANY);
+    CHECK(allocations == before);
+    gossip_members_free(snapshot);
+}
+
 int main(void)
 {
     gossip_listener_t *listener;
@@ -110,6 +127,7 @@ int main(void)
     accepting_allocates_nothing(node, listener);
     a_snapshot_of_what_has_not_changed_is_one_handle(pool);
     looking_allocates_nothing(node, pool, queue, listener);
+    finding_owners_allocates_nothing(pool);
 
     OK(gossip_shutdown(node, PATIENCE_MS, &err));
     gossip_listener_free(listener);

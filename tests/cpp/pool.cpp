@@ -370,6 +370,26 @@ void a_whole_pool_moves_in_one_call()
     CHECK(other.keyring().list().size() == 1 && other.keyring().list()[0].get() == third_key);
 }
 
+void keys_have_owners()
+{
+    std::vector<gossip::member> members(1); // an empty one is left out
+    for (const char *name : {"ada", "bob", "cy"}) {
+        const gossip::node node = open_node(name);
+        const gossip::pool pool = node.register_pool(fast_pool(1));
+        node.start();
+        members.push_back(pool.local_node());
+        const gossip::members snapshot = pool.members();
+        CHECK(gossip::owners("user:42", snapshot).at(0).name() == name);
+    }
+
+    const std::vector<gossip::member> all = gossip::owners("user:42", members);
+    const std::vector<gossip::member> first = gossip::owners(std::string("a\0b", 3), members, 1);
+    members.clear();
+    CHECK(all.size() == 3 && all[0].name() == "bob" && all[1].name() == "cy" && all[2].name() == "ada");
+    CHECK(first.size() == 1 && first[0].name() == "cy");
+    CHECK(gossip::owners("user:42", members).empty() && gossip::owners("user:42", all, 0).empty());
+}
+
 } // namespace
 
 int main()
@@ -383,4 +403,5 @@ int main()
     lost_broadcasts_are_told();
     the_way_to_a_member_is_explained_and_examined();
     a_whole_pool_moves_in_one_call();
+    keys_have_owners();
 }

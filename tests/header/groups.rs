@@ -13,7 +13,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Nodes", &["calls/node", "calls/sockets"]),
     ("Pools", &["calls/pool"]),
     ("Joining", &["calls/join", "values/joined"]),
-    ("Members", &["values/members"]),
+    ("Members", &["values/members", "values/owners"]),
     ("Sending messages and pings", &["calls/send"]),
     ("Received messages", &["values/message"]),
     ("The shared map", &["calls/map", "values/entries"]),

@@ -113,6 +113,7 @@ LEDGER = {
     "member_incarnation": "Member.incarnation",
     "member_versions": "Member.protocol",
     "member_clone": VALUES,
+    "owners": "owners",
     "state_name": "MemberState.__str__",
     # Why, and what is wrong.
     "pool_explain": "Pool.explain",

@@ -14,6 +14,7 @@ pub mod joined;
 pub mod members;
 pub mod message;
 pub mod migration;
+pub mod owners;
 pub mod record;
 pub mod reply;
 pub mod result;

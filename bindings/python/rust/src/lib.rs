@@ -25,6 +25,7 @@ mod map;
 mod migration;
 mod node;
 mod notice;
+mod owners;
 mod packets;
 mod pool;
 mod queue;
@@ -68,6 +69,8 @@ mod _core {
     use crate::migration::migration_words;
     #[pymodule_export]
     use crate::node::Gossip;
+    #[pymodule_export]
+    use crate::owners::owners;
     #[pymodule_export]
     use crate::packets::Packets;
     #[pymodule_export]

@@ -40,6 +40,7 @@ from ._events import (
 from ._keyring import Keyring
 from ._migration import MigrationKind, MigrationProgress, MigrationReport, Missing, Step, Trouble
 from ._node import Gossip
+from ._owners import owners
 from ._pool import Pool
 from ._subscription import Subscription
 from ._types import (
@@ -189,6 +190,7 @@ __all__ = [
     "UnknownPoolError",
     "dial",
     "exit_on_signals",
+    "owners",
     "sockets_from_systemd",
 ]
 

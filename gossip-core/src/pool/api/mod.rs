@@ -12,4 +12,6 @@ pub mod map;
 pub mod map_entry;
 pub mod metric_label;
 pub mod migration;
+#[doc(hidden)]
+pub mod rendezvous;
 pub mod stats;

@@ -1,0 +1,35 @@
+"""Assigns keys to members."""
+
+from collections.abc import Iterable
+
+from . import _core
+from ._address import name_of
+from ._types import Buffer, Member
+
+__all__ = ["owners"]
+
+
+def owners(key: str | Buffer, members: Iterable[Member], count: int | None = None) -> list[Member]:
+    """Orders `members` for `key`, by rendezvous hashing. With `count`, it finds only that many.
+
+    The first owns the key, and the next ones are its replicas or successors. The order depends only on the key and the
+    names, and is the same in every language and version. A `str` is encoded as UTF-8.
+
+    >>> members = [Member(name=name, host="192.0.2.1", port=7946) for name in ("ada", "bob", "cy")]
+    >>> [member.name for member in owners("user:42", members, 2)]
+    ['bob', 'cy']
+    """
+    if isinstance(key, str):
+        key = key.encode("utf-8", "surrogateescape")
+    elif not isinstance(key, bytes | bytearray | memoryview):
+        raise TypeError(f"a key must be str or bytes, not {type(key).__name__}")
+    if count is not None and count < 0:
+        raise ValueError(f"count must not be negative, but is {count}")
+    candidates = list(members)
+    names = []
+    for member in candidates:
+        if not isinstance(member, Member):
+            raise TypeError(f"members must contain Member objects, not {type(member).__name__}")
+        names.append(name_of(member.name))
+    wanted = len(names) if count is None else min(count, len(names))
+    return [candidates[index] for index in _core.owners(bytes(key), names, wanted)]
