@@ -18,11 +18,15 @@ string(REGEX REPLACE "([a-z0-9_]+)\\(;?" "-u \\1\n" roots "${functions}")
 file(WRITE "${TO}.roots" "${roots}")
 file(REMOVE "${TO}")
 
-# Debug information would be nine tenths of the archive, and would end up in every program.
+# Debug information would be nine tenths of the archive, and would end up in every program. gossip-ffi/build.rs
+# explains --wrap.
 set(error "")
-run("${LD}" -r --gc-sections --strip-debug "@${TO}.roots" -o "${TO}.o" "${FROM}")
+run("${LD}" -r --gc-sections --strip-debug --wrap=__cxa_thread_atexit_impl "@${TO}.roots" -o "${TO}.o" "${FROM}")
 if(NOT error)
-    run("${OBJCOPY}" --wildcard "--keep-global-symbol=gossip_*" --strip-unneeded "--remove-section=.llvm*" "${TO}.o")
+    # Every Rust library has a section group with the same name. The linker would keep only one, although ours has
+    # become local.
+    run("${OBJCOPY}" --wildcard "--keep-global-symbol=gossip_*" --strip-unneeded "--remove-section=.llvm*"
+        --remove-section=.group "${TO}.o")
 endif()
 if(NOT error)
     run("${AR}" rcsD "${TO}" "${TO}.o")

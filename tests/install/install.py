@@ -20,6 +20,7 @@ import examples
 
 ROOT = Path(__file__).resolve().parents[2]
 CONSUMER = ROOT / "tests/install/consumer"
+STATIC = ROOT / "tests/install/static"
 BUILD = Path()
 WORK = Path()
 TREE = Path()
@@ -170,19 +171,24 @@ class Symbols(unittest.TestCase):
 
     def test_another_rust_library_can_stand_beside_the_static_one(self) -> None:
         rustc = need(os.environ.get("RUSTC", "rustc"))
-        (WORK / "other.rs").write_text(
-            '#[unsafe(no_mangle)]\npub extern "C" fn other() -> i32 { std::thread::spawn(|| 7).join().unwrap_or(0) }\n'
-        )
-        run(rustc, "--edition=2024", "--crate-type=staticlib", "other.rs", cwd=WORK)
-        (WORK / "both.c").write_text(
-            "#include <gossip/gossip.h>\n#include <stdint.h>\nint32_t other(void);\n"
-            "int main(void) { return !(other() == 7 && gossip_abi_check(GOSSIP_ABI_VERSION) == GOSSIP_OK); }\n"
-        )
-        # The second library is taken whole, so that every symbol that both have would meet.
-        whole = ["-Wl,--whole-archive", "libother.a", "-Wl,--no-whole-archive"]
-        flags = [word.replace("\\", "") for word in self.static_words()]
-        run(need("cc"), "both.c", *whole, *flags, "-o", "both", cwd=WORK)
-        run(WORK / "both")
+        run(rustc, "--edition=2024", "--crate-type=staticlib", STATIC / "other.rs", cwd=WORK)
+        ours = [word.replace("\\", "") for word in self.static_words()]
+        # The other library is taken whole, so that every symbol that both have would meet.
+        other = ["-Wl,--whole-archive", "libother.a", "-Wl,--no-whole-archive"]
+        linkers = [["-fuse-ld=bfd"]]
+        for lld in Path(run(rustc, "--print", "sysroot").strip()).glob("lib/rustlib/*/bin/gcc-ld"):
+            linkers.append(["-fuse-ld=lld", f"-B{lld}"])
+        for linker in linkers:
+            for libraries in (ours + other, other + ours):
+                with self.subTest(linker=linker, libraries=libraries):
+                    run(need("cc"), "-Wl,-S", *linker, STATIC / "both.c", *libraries, "-o", "both", cwd=WORK)
+                    run(WORK / "both")
+
+    def test_a_plugin_with_the_static_library_starts_while_it_is_loaded_and_may_be_closed(self) -> None:
+        plugin = WORK / "static-plugin.so"
+        run(need("cc"), "-shared", "-fPIC", STATIC / "plugin.c", *self.static_words(), "-o", plugin)
+        run("cc", STATIC / "host.c", "-pthread", "-ldl", "-o", WORK / "host")
+        run(WORK / "host", plugin)
 
     @staticmethod
     def static_words() -> list[str]:
