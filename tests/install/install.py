@@ -320,7 +320,15 @@ class CMake(unittest.TestCase):
         cache = (BUILD / "CMakeCache.txt").read_text()
         same = re.findall(r"^(GOSSIP_(?:PROFILE|TARGET_DIR|OFFLINE|CARGO|CARGO_FLAGS)):\w+=(.*)$", cache, re.MULTILINE)
         flags = [f"-D{name}={value}" for name, value in same]
-        self.all_work(self.consumers("embed", f"-DGOSSIP_SOURCE={ROOT}", *flags))
+        flags += ["-DCMAKE_INSTALL_LIBDIR=lib", "-DCMAKE_INSTALL_RPATH=$ORIGIN/../lib"]
+        build = self.consumers("embed", f"-DGOSSIP_SOURCE={ROOT}", *flags)
+        self.all_work(build)
+
+        prefix = WORK / "embed-installed"
+        run("cmake", "--install", build, "--prefix", prefix)
+        shutil.rmtree(build)
+        self.assertIn("works", run(prefix / "bin/c-gossip"))
+        self.assertEqual({"bin", "lib"}, {path.name for path in prefix.iterdir()})
 
     def test_what_the_manual_says_about_cmake_and_pkg_config(self) -> None:
         page = (ROOT / "docs/install.md").read_text(encoding="utf-8")
