@@ -15,7 +15,7 @@ use std::sync::OnceLock;
 
 use support::chatter::{Chatter, standing_seeds_hold, the_registry_works};
 use support::compile::compile_stale;
-use support::{has, include_dir, library_dir, root, run};
+use support::{has, has_header, include_dir, library_dir, root, run};
 
 /// Where programs are put: apart from those in C.
 fn program_dir() -> &'static Path {
@@ -255,7 +255,9 @@ fn the_fragments_in_the_manual_compile() {
     let manual = fs::read_to_string(root().join("docs/cpp.md")).expect("docs/cpp.md is there");
     let blocks = manual.split("```cpp\n").skip(1).filter_map(|rest| rest.split("```").next());
     // tests/demo runs the program, and loops.rs checks the fragment for asio.
-    let fragments = blocks.filter(|block| !block.contains("int main") && !block.contains("async_wait"));
+    // The one for gRPC is part of its example.
+    let elsewhere = ["int main", "async_wait", "grpc::"];
+    let fragments = blocks.filter(|block| !elsewhere.iter().any(|word| block.contains(word)));
     let scopes: Vec<_> = fragments.map(|fragment| format!("{{\n{fragment}}}\n")).collect();
     assert!(scopes.len() > 2, "only {} fragments found", scopes.len());
     let text = format!(
@@ -318,4 +320,30 @@ fn one_port_serves_pools_http_and_a_service() {
 
     assert!(page.contains("200 OK") && page.contains(&format!("blue at {addr}\n")), "{page}");
     green.hears("news: blue was asked by 127.0.0.1:");
+}
+
+#[test]
+fn grpc_calls_of_any_size_share_the_port_with_gossip() {
+    if !has_header("g++", "grpcpp/support/config.h", "gRPC") || !has("pkg-config", "gRPC") {
+        return;
+    }
+    let grpc = run(Command::new("pkg-config").args(["--cflags", "--libs", "grpc++"]));
+    // The libraries come before the source, where some linkers would drop them.
+    let mut flags = vec!["-std=c++17", "-g0", "-Wl,--no-as-needed"];
+    flags.extend(grpc.split_whitespace());
+    let program = compile("g++", "examples/cpp/grpc/echo.cpp", "example-grpc", &flags);
+    let mut ada = Chatter::start(&program, &["ada", "0"]);
+    let addr = ada.hears("+ ada at ").replace("+ ada at ", "");
+    let mut bob = Chatter::start(&program, &["bob", "0", &addr]);
+    ada.hears("+ bob at ");
+    bob.hears("+ ada at ");
+
+    for size in [0, 1, 100_000, 1 << 20, 5 << 20, 16 << 20].repeat(2) {
+        ada.says(&format!("bob {size}\n"));
+        bob.says(&format!("ada {size}\n"));
+        assert_eq!(ada.hears("bob "), format!("bob echoed {size} bytes"));
+        assert_eq!(bob.hears("ada "), format!("ada echoed {size} bytes"));
+    }
+    ada.ends();
+    bob.ends();
 }
