@@ -255,9 +255,13 @@ fn questions_by_a_queue() {
 /// Compiles a program of `tests/c` and runs it under valgrind, one at a time: it is slow, and
 /// the programs mind. With the file that is installed for them, correct programs have no leak of any kind.
 fn passes_under_valgrind(name: &str) {
-    const KNOWN: &str =
-        concat!("--suppressions=", env!("CARGO_MANIFEST_DIR"), "/../cmake/checkers/valgrind.supp");
-    runs_under_valgrind(name, &["--leak-check=full", KNOWN]);
+    // Only the release build needs the entries that aren't about leaks. Here they could hide a bug.
+    let installed = fs::read_to_string(root().join("cmake/checkers/valgrind.supp")).expect("it is there");
+    let leaks: String =
+        installed.split_inclusive("}\n").filter(|entry| entry.contains("Memcheck:Leak")).collect();
+    let known = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}.supp"));
+    fs::write(&known, leaks).expect("the folder takes a file");
+    runs_under_valgrind(name, &["--leak-check=full", &format!("--suppressions={}", known.display())]);
 }
 
 fn runs_under_valgrind(name: &str, flags: &[&str]) {
