@@ -245,3 +245,15 @@ fn a_failure_says_which_file_and_server_it_was() {
 
     assert!(failed[0].reason.contains("/nowhere/resolv.conf: "), "{failed:?}");
 }
+
+#[test]
+fn a_pool_dials_the_names_of_its_name_servers() {
+    let Some(server) = NameServer::start(Ipv4Addr::new(127, 0, 53, 41), "") else { return };
+    let service = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = service.local_addr().unwrap();
+    let (_ours, pool) = node("ours", server.pool());
+
+    let connection = pool.dial(&format!("alias.test:{}", address.port()), None, PATIENCE).unwrap();
+
+    assert_eq!(connection.peer_addr().unwrap(), address);
+}

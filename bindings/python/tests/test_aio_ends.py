@@ -366,9 +366,9 @@ def test_a_hook_that_hangs_is_cancelled_at_the_timeout_of_its_pools_shutdown(mon
             # The core has ended already, so even a timeout of zero is enough for it.
             await asyncio.to_thread(pool.sync.shutdown)
             monkeypatch.setattr(pool.sync, "shutdown", lambda timeout: None)
-            with mock.patch("asyncio.wait", wraps=asyncio.wait) as wait:
+            with mock.patch("asyncio.timeout", wraps=asyncio.timeout) as timeout:
                 await pool.shutdown(timeout=0)
-            assert wait.call_args.kwargs["timeout"] == 0
+            timeout.assert_called_once_with(0)
 
     asyncio.run(main())
 

@@ -45,6 +45,8 @@ NO_DELEGATES = [
     (type("Own", (gossip.Delegate,), {"notify_join": 5})(), "must be a function, not int"),
     (with_method("notify_joined"), "did you mean notify_join"),
     (with_method("notify_member_joined"), "did you mean notify_join"),
+    (with_method("notify_message_received"), "did you mean notify_msg"),
+    (with_method("notify_ping_completed"), "did you mean notify_ping_complete"),
     (with_method("notify_left"), "did you mean notify_leave"),
     (with_method("notify_message"), "did you mean notify_msg"),
     (with_method("notify_mesage"), "did you mean notify_msg"),

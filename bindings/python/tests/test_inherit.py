@@ -106,7 +106,7 @@ def test_systemd_passes_sockets() -> None:
         ended = subprocess.run(
             [sys.executable, "-c", textwrap.dedent(ACTIVATED)],
             env={**os.environ, "PYTHONPATH": str(HERE.parent / "src"), "LISTEN_FDS": "3",
-                 "LISTEN_FDNAMES": "gossip:gossip"},
+                 "LISTEN_FDNAMES": "gossip:gossip", "LISTEN_PIDFDID": "1"},
             preexec_fn=pass_on, close_fds=False, capture_output=True, text=True, timeout=60, check=False,
         )  # fmt: skip
         for fd in given:

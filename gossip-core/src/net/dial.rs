@@ -44,15 +44,17 @@ pub fn dial(
     Err(attempts.failure(timeout))
 }
 
-/// The same in a task of tokio, whose runtime drives the connection.
+/// The same in a task of tokio, whose runtime drives the connection. The name servers in the file `dns_config` are
+/// asked first.
 pub(crate) async fn dial_in_task(
     to: &str,
     id: Option<ListenerId>,
+    dns_config: Option<&str>,
     timeout: Duration,
     clock: &TimeSource,
 ) -> Result<tokio::net::TcpStream, NetError> {
     let deadline = clock.now() + timeout;
-    let addrs = endpoint(to)?.lookup(None, timeout).await?;
+    let addrs = endpoint(to)?.lookup(dns_config, timeout).await?;
     let mut attempts = Attempts::new(to, addrs, deadline);
     while let Some((addr, share)) = attempts.next(clock.now()) {
         let attempt = async {

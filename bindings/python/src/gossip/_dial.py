@@ -3,10 +3,10 @@
 import socket
 
 from . import _core
-from ._address import Seconds, Target, check_id, joined, limit
+from ._address import Endpoint, Seconds, Target, check_id, joined, limit
 from ._types import Member
 
-__all__ = ["dial"]
+__all__ = ["dial", "dial_in_pool"]
 
 
 def dial(target: Target, id: int | None = None, *, timeout: Seconds | None = None) -> socket.socket:
@@ -16,7 +16,15 @@ def dial(target: Target, id: int | None = None, *, timeout: Seconds | None = Non
     The result is an ordinary socket, whose timeout is `socket.getdefaulttimeout()`.
     """
     to = target.endpoint if isinstance(target, Member) else joined(target)
-    descriptor = _core.dial(to, None if id is None else check_id(id), limit(timeout))
+    return _socket(_core.dial(to, None if id is None else check_id(id), limit(timeout)))
+
+
+def dial_in_pool(pool: _core.Pool, to: Endpoint, id: int | None, timeout: Seconds | None) -> socket.socket:
+    """Like `dial`, but asks the name servers in the pool's `dns_config_path` first."""
+    return _socket(_core.dial(joined(to), None if id is None else check_id(id), limit(timeout), pool))
+
+
+def _socket(descriptor: int) -> socket.socket:
     connection = socket.socket(fileno=descriptor)
     connection.settimeout(socket.getdefaulttimeout())
     return connection

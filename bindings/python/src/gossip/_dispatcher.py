@@ -5,14 +5,13 @@ import weakref
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from time import monotonic
 from typing import Protocol, TypeVar
 
 from . import _core
 from ._caller import HookCaller
 from ._events import Call
 from ._undisturbed import undisturbed
-from ._wait import SLICE
+from ._wait import SLICE, monotonic
 
 __all__ = ["HOOKS_END", "Dispatcher", "Serving", "serving", "waiting_for"]
 

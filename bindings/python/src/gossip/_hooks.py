@@ -1,7 +1,11 @@
 """Inspects and validates a delegate when its pool is registered."""
 
 import inspect
+import sys
 import warnings
+from contextlib import suppress
+from functools import cached_property, partialmethod
+from types import CodeType, FunctionType
 from typing import Any
 
 from ._delegate import HOOKS, Delegate
@@ -57,7 +61,7 @@ def _check_call(what: str, name: str, hook: Any) -> None:
     if not callable(hook):
         raise TypeError(f"{what} must be a function, not {type(hook).__name__}")
     try:
-        signature = inspect.signature(hook)
+        signature = _signature(hook)
     except (TypeError, ValueError):
         # Some built-in functions have no signature.
         return
@@ -68,12 +72,21 @@ def _check_call(what: str, name: str, hook: Any) -> None:
         raise TypeError(f"{what} must take ({', '.join(['self', *arguments])})") from None
 
 
+def _signature(hook: Any) -> inspect.Signature:
+    """Returns a signature without evaluating its annotations, whose names may exist only for type checkers."""
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format
+
+        return inspect.signature(hook, annotation_format=Format.STRING)
+    return inspect.signature(hook)
+
+
 def _check_spelling(delegate: object, own: dict[str, Any]) -> None:
     """Raises `TypeError` for a method whose name looks like a misspelt hook."""
     cls = type(delegate)
     methods = [name for name in dir(cls) if name not in HOOKS and callable(getattr(cls, name, None))]
     # A method that the class itself calls is a helper, whatever its name.
-    used = {name for base in cls.__mro__ for value in vars(base).values() for name in _names(value)}
+    used = _mentioned(cls)
     for name in methods:
         if name in used:
             continue
@@ -85,9 +98,36 @@ def _check_spelling(delegate: object, own: dict[str, Any]) -> None:
             warnings.warn(text, UserWarning, stacklevel=5)
 
 
-def _names(value: Any) -> tuple[str, ...]:
-    code = getattr(getattr(value, "__func__", value), "__code__", None)
-    return getattr(code, "co_names", ())
+def _mentioned(cls: type) -> set[str]:
+    """Returns the names and texts in the code of a class, including nested and decorated functions."""
+    names: set[str] = set()
+    pending = [value for base in cls.__mro__ for value in vars(base).values()]
+    # By id, because values need not be hashable. The dictionary keeps them alive, so no id is used again.
+    seen: dict[int, object] = {}
+    while pending:
+        value = pending.pop()
+        if id(value) in seen:
+            continue
+        seen[id(value)] = value
+        if isinstance(value, CodeType):
+            names.update(value.co_names)
+            # For `getattr(self, "name")`.
+            names.update(constant for constant in value.co_consts if isinstance(constant, str))
+            pending += value.co_consts
+        elif isinstance(value, FunctionType):
+            pending += [value.__code__, vars(value).get("__wrapped__")]
+            for cell in value.__closure__ or ():
+                with suppress(ValueError):  # the cell is empty
+                    pending.append(cell.cell_contents)
+        elif isinstance(value, staticmethod | classmethod):
+            pending.append(value.__func__)
+        elif isinstance(value, property):
+            pending += [value.fget, value.fset, value.fdel]
+        elif isinstance(value, cached_property | partialmethod):
+            pending.append(value.func)
+        else:
+            pending.append(inspect.getattr_static(value, "__wrapped__", None))
+    return names
 
 
 def _meant(name: str, own: dict[str, Any]) -> str | None:
@@ -101,11 +141,11 @@ def _meant(name: str, own: dict[str, Any]) -> str | None:
         return next(iter(get_close_matches(name, missing, 1, 0.9)), None)
     words = {hook.removeprefix("notify_"): hook for hook in missing}
     words |= {word: hook for word, hook in _SYNONYMS.items() if hook in missing}
-    # Also `notify_member_joined`.
-    said = name.removeprefix("notify_")
-    for part in (said, *said.split("_")):
-        if close := get_close_matches(part, words, 1, 0.75):
-            return words[close[0]]
+    said = [word for word in name.split("_")[1:] if word not in _FILLERS]
+    for close in get_close_matches("_".join(said), words, 1, 0.75):
+        # With further words, such as `notify_update_to_clients`, the name means something else.
+        if len(said) <= len(close.split("_")):
+            return words[close]
     return None
 
 
@@ -118,6 +158,9 @@ _LATER = (
     "merge_remote_state_from",
 )
 """Hooks that the first release did not have: older programs may have methods of their own with such names."""
+
+_FILLERS = ("member", "node", "peer", "user", "on", "new", "received", "event")
+"""Words that people add to the name of a hook, as in `notify_member_joined`."""
 
 _SYNONYMS = {"left": "notify_leave", "message": "notify_msg"}
 """Names that people who don't know memberlist tend to use."""

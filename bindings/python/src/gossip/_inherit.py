@@ -19,9 +19,9 @@ def sockets_from_systemd(*, unset: bool = True) -> list[socket.socket]:
     """Returns the sockets that systemd has passed to this process, for `Gossip(config, sockets=...)`.
 
     Like `sd_listen_fds(3)`, it reads `LISTEN_PID` and `LISTEN_FDS`, and sets close-on-exec. With `unset` it removes
-    them and `LISTEN_FDNAMES`, so that child processes don't see them. File descriptors that aren't sockets are left
-    alone. The list is empty if nothing was passed; add `or None` to make the node bind its port in that case. An
-    invalid variable raises `ConfigError`, and nothing is changed.
+    them, `LISTEN_FDNAMES` and `LISTEN_PIDFDID`, so that child processes don't see them. File descriptors that aren't
+    sockets are left alone. The list is empty if nothing was passed; add `or None` to make the node bind its port in
+    that case. An invalid variable raises `ConfigError`, and nothing is changed.
     """
     if "LISTEN_PID" not in os.environ or "LISTEN_FDS" not in os.environ:
         return []
@@ -42,7 +42,7 @@ def sockets_from_systemd(*, unset: bool = True) -> list[socket.socket]:
     for opened in passed:
         opened.set_inheritable(False)
     if unset:
-        for name in ("LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES"):
+        for name in ("LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES", "LISTEN_PIDFDID"):
             os.environ.pop(name, None)
     return passed
 

@@ -9,11 +9,11 @@ import contextlib
 import os
 import sys
 import threading
-from time import monotonic
 from typing import Any, Protocol
 
 from . import _core
 from ._living import Living
+from ._wait import monotonic
 
 __all__ = ["opened"]
 

@@ -1,7 +1,6 @@
 """The synchronous API of a pool."""
 
 from collections.abc import Callable, Iterable
-from time import monotonic
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
 from . import _core
@@ -17,7 +16,7 @@ from ._requests import complete, recheck_in, seed_of, seeds_of, unmet, wanted, w
 from ._source import EventSource
 from ._subscription import Subscription
 from ._types import Buffer, Delivery, JoinResult, Member, Message, host_port
-from ._wait import deadline_of, left
+from ._wait import deadline_of, left, monotonic
 from .errors import ClosedError
 
 if TYPE_CHECKING:
@@ -127,9 +126,12 @@ class Pool(BasePool, EventSource):
 
     def dial(self, target: Target, id: int | None = None, *, timeout: Seconds | None = None) -> "socket.socket":
         """Connects to the listener `id` of a member, like `gossip.dial`, but also accepts the member's name."""
-        from ._dial import dial
+        from ._dial import dial, dial_in_pool
 
-        return dial(self._named(target), id, timeout=timeout)
+        found = self._named(target)
+        if self._config.dns_config_path and not isinstance(found, Member):
+            return dial_in_pool(self._core, found, id, timeout)
+        return dial(found, id, timeout=timeout)
 
     def ping(self, target: Target, *, timeout: Seconds | None = None) -> float:
         """Returns the round-trip time to a node in seconds, or raises `TimeoutError`.

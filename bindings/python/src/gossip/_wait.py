@@ -1,14 +1,19 @@
 """Waits that have a timeout, and that signals can interrupt."""
 
 import threading
-from time import monotonic
+from time import CLOCK_MONOTONIC, clock_gettime
 
 from . import _core
 
-__all__ = ["SLICE", "deadline_of", "left", "readable", "serves_signals"]
+__all__ = ["SLICE", "deadline_of", "left", "monotonic", "readable", "serves_signals"]
 
 SLICE = 0.2
 """The longest delay, in seconds, for a signal that arrives just before the system call."""
+
+
+def monotonic() -> float:
+    """Like `time.monotonic`, which freezegun and mocks replace with a clock that stands still."""
+    return clock_gettime(CLOCK_MONOTONIC)
 
 
 def deadline_of(timeout: float | None) -> float | None:

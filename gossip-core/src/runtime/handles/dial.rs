@@ -28,9 +28,19 @@ pub async fn dial_async(
     id: Option<u16>,
     timeout: Duration,
 ) -> Result<tokio::net::TcpStream, Error> {
+    dial_with_dns_config(to, id, None, timeout).await
+}
+
+/// Like [`dial_async`], with a pool's `dns_config_path`.
+pub(super) async fn dial_with_dns_config(
+    to: &str,
+    id: Option<u16>,
+    dns_config: Option<&str>,
+    timeout: Duration,
+) -> Result<tokio::net::TcpStream, Error> {
     let id = id.map(listener_id).transpose().map_err(NetError::from)?;
     Handle::try_current().map_err(|error| NetError::Register(io::Error::other(error)))?;
-    Ok(net::dial::dial_in_task(to, id, timeout, &clock()).await?)
+    Ok(net::dial::dial_in_task(to, id, dns_config, timeout, &clock()).await?)
 }
 
 fn clock() -> net::clock::TimeSource {

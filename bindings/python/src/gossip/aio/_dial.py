@@ -3,12 +3,15 @@
 import asyncio
 import socket
 import ssl as tls
+from collections.abc import Callable
 
 from .._address import Target, check_id, split
+from .._interrupt import Interrupt
 from .._types import Member, host_port
 from ._address import addresses
+from ._thread import threaded
 
-__all__ = ["dial", "open_connection"]
+__all__ = ["dial", "dial_in_thread", "open_connection"]
 
 
 async def dial(target: Target, id: int | None = None) -> socket.socket:
@@ -38,6 +41,30 @@ async def dial(target: Target, id: int | None = None) -> socket.socket:
             connection.close()
             raise
     raise failed or OSError(f"resolve {target!r}: no address was found")
+
+
+async def dial_in_thread(connect: Callable[[], socket.socket]) -> socket.socket:
+    """Runs a blocking dial in a thread, and returns a non-blocking socket. A cancellation interrupts it."""
+    interrupt = Interrupt()
+
+    def run() -> socket.socket:
+        with interrupt:
+            return connect()
+
+    def discard(dialled: asyncio.Future[socket.socket]) -> None:
+        if dialled.exception() is None:
+            dialled.result().close()
+
+    dialling = threaded(run)
+    try:
+        await asyncio.wait([dialling])
+    except asyncio.CancelledError:
+        interrupt.set()
+        dialling.add_done_callback(discard)
+        raise
+    connection = dialling.result()
+    connection.setblocking(False)
+    return connection
 
 
 async def open_connection(

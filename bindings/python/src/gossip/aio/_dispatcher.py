@@ -2,26 +2,60 @@
 
 import asyncio
 import inspect
+from collections import deque
+from collections.abc import Coroutine
 from contextlib import suppress
+from typing import Any
 
 from .. import _core
 from .._caller import HookCaller
 from .._dispatcher import serving, waiting_for
 from .._events import Call
+from .._logging import delegates, safely
+from ._time_limit import time_limit
 from ._watch import Watch
 
 __all__ = ["Dispatcher", "await_hook"]
 
 
 async def await_hook(caller: HookCaller, call: Call) -> None:
-    """Calls a hook, and awaits it if it is a coroutine. A question is cancelled when its time is up."""
-    hook, _, _, answer = call
+    """Calls one hook in a task of its own. Raises `CancelledError` only if the calling task is cancelled."""
+    if (cancelled := await _apart(_call(caller, call))) is not None:
+        _report_cancellation(caller, call, cancelled)
+
+
+async def _apart(work: Coroutine[Any, Any, None]) -> asyncio.CancelledError | None:
+    """Runs hooks in another task. Returns the cancellation that ended it, unless that was meant for the calling task.
+
+    A hook can cancel its own task, and a failed `TaskGroup` can leave it marked as cancelled. So only a task that hooks
+    never see can tell whether it should end.
+    """
+    try:
+        await asyncio.get_running_loop().create_task(work)
+    except asyncio.CancelledError as error:
+        if _is_cancelling():
+            raise
+        return error
+    if _is_cancelling():
+        # The hook has swallowed the cancellation.
+        raise asyncio.CancelledError
+    return None
+
+
+def _is_cancelling() -> bool:
     task = asyncio.current_task()
-    if task is not None and task.cancelling():
-        # A real cancellation is raised here. A failed `TaskGroup` of an earlier hook can leave a false one behind.
-        await asyncio.sleep(0)
-        while task.uncancel():
-            pass
+    return task is not None and task.cancelling() > 0
+
+
+def _report_cancellation(caller: HookCaller, call: Call, error: asyncio.CancelledError) -> None:
+    failure = RuntimeError(f"{call[0]} was cancelled")
+    failure.__cause__ = error
+    caller.fail(call, failure)
+
+
+async def _call(caller: HookCaller, call: Call) -> None:
+    """Calls a hook, and awaits it if it is a coroutine. A question is cancelled when its time is up."""
+    answer = call[3]
     if caller.is_late(call):
         return
     try:
@@ -33,14 +67,7 @@ async def await_hook(caller: HookCaller, call: Call) -> None:
                 async with asyncio.timeout(answer.time_left()):
                     reply = await reply
         caller.finish(call, reply)
-    except asyncio.CancelledError as error:
-        if task is None or task.cancelling():
-            raise
-        # The hook awaited something that was cancelled. That must not stop the hooks after it.
-        failure = RuntimeError(f"{hook} was cancelled")
-        failure.__cause__ = error
-        caller.fail(call, failure)
-    except (GeneratorExit, KeyboardInterrupt, SystemExit):
+    except (asyncio.CancelledError, GeneratorExit, KeyboardInterrupt, SystemExit):
         raise
     # Not only `Exception`: `pytest.fail`, for example, would silently end the task, and with it all hooks.
     except BaseException as error:
@@ -74,7 +101,7 @@ class Dispatcher:
             return
         states = self._told.states()
         with suppress(TimeoutError):
-            async with asyncio.timeout(timeout):
+            async with time_limit(timeout):
                 while self._merged < states and not self._tasks[0].done():
                     self._progress.clear()
                     await self._progress.wait()
@@ -91,22 +118,65 @@ class Dispatcher:
         """Waits for the tasks to empty their queues, then cancels them. Skips the calling hook's own task."""
         with waiting_for(self._tasks) as tasks:
             if tasks:
-                _, late = await asyncio.wait(tasks, timeout=timeout)
-                for task in late:
+                with suppress(TimeoutError):
+                    async with time_limit(timeout):
+                        await asyncio.wait(tasks)
+                for task in tasks:
                     task.cancel()
         # Each queue has a file descriptor.
         self._queues, self._told = [], None
 
     async def _run(self, queue: _core.Events) -> None:
+        """Serves a queue until it ends. Whenever a hook ends the task in which it runs, a new task continues."""
         serving.set(asyncio.current_task())
-        watch = Watch(queue.fileno, "the delegate's queue")
-        while (batch := queue.take(64)) is not None:
-            if not batch:
-                await watch.ready()
-            for call in batch:
-                await await_hook(self._caller, call)
-                if call[0] == "merge_remote_state":
-                    self._merged += 1
-                    self._progress.set()
-            # Hooks that never wait must not starve other tasks.
-            await asyncio.sleep(0)
+        lane = _Lane(queue)
+        while not lane.has_ended:
+            try:
+                cancelled = await _apart(self._serve(lane))
+            except (KeyboardInterrupt, SystemExit):
+                # The loop has raised it to the program, which has decided to continue.
+                cancelled = None
+            except asyncio.CancelledError:
+                if not queue.is_closed():
+                    text = "pool %d: the task that calls the hooks was cancelled; close the node before cancelling it"
+                    safely(delegates.warning, text, self._caller.pool_id)
+                raise
+            if (call := lane.running) is not None:
+                self._finish(lane, call)
+                if cancelled is not None:
+                    _report_cancellation(self._caller, call, cancelled)
+
+    async def _serve(self, lane: "_Lane") -> None:
+        """Calls hooks until the queue ends, or until one leaves this task marked as cancelled."""
+        while not _is_cancelling():
+            if lane.calls:
+                call = lane.running = lane.calls.popleft()
+                await _call(self._caller, call)
+                self._finish(lane, call)
+                if not lane.calls:
+                    # Hooks that never wait must not starve other tasks.
+                    await asyncio.sleep(0)
+            elif (batch := lane.queue.take(64)) is None:
+                lane.has_ended = True
+                return
+            elif batch:
+                lane.calls.extend(batch)
+            else:
+                await lane.watch.ready()
+
+    def _finish(self, lane: "_Lane", call: Call) -> None:
+        lane.running = None
+        if call[0] == "merge_remote_state":
+            self._merged += 1
+            self._progress.set()
+
+
+class _Lane:
+    """A queue, and how far its calls have been served."""
+
+    def __init__(self, queue: _core.Events) -> None:
+        self.queue = queue
+        self.watch = Watch(queue.fileno, "the delegate's queue")
+        self.calls: deque[Call] = deque()
+        self.running: Call | None = None
+        self.has_ended = False

@@ -21,6 +21,7 @@ from .._logging import nodes, safely
 from .._node import Gossip as SyncGossip
 from .._pool import Pool as SyncPool
 from .._types import Buffer
+from .._wait import monotonic
 from ..errors import GossipError, NotJoinedError, UnknownPoolError
 from ._calls import Calls
 from ._delegate import Delegate, overridden
@@ -196,11 +197,11 @@ class Gossip(BaseNode, EventSource):
         await self.shutdown()
 
     async def _shutdown(self, timeout: Seconds | None) -> None:
-        loop, wait = self._calls.bind(), limit(timeout)
-        begun = loop.time()
+        self._calls.bind()
+        wait, begun = limit(timeout), monotonic()
         # In a thread, because it waits for hooks that may be waiting for the loop.
         await threaded(self._sync.shutdown, wait)
-        left = HOOKS_END if wait is None else max(0.0, min(HOOKS_END, begun + wait - loop.time()))
+        left = HOOKS_END if wait is None else max(0.0, min(HOOKS_END, begun + wait - monotonic()))
         dispatchers = {pool._dispatcher for pool in self._pools.values() if pool._dispatcher}
         # Another pool may have taken the id of one that has been shut down.
         dispatchers.update(ending for ending in self._sync._ending if isinstance(ending, Dispatcher))

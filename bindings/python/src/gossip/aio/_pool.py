@@ -1,10 +1,8 @@
 """The asyncio API of a pool."""
 
-import asyncio
 import socket
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from time import monotonic
 from typing import Literal, overload
 
 from .._address import Endpoint, Peer, Seconds, Target, as_bytes, is_address, limit, seconds
@@ -16,13 +14,14 @@ from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._pool import Pool as SyncPool
 from .._requests import complete, recheck_in, seed_of, seeds_of, unmet, wanted, wanted_of
 from .._types import Buffer, Delivery, JoinResult, Member, Message, host_port
-from .._wait import deadline_of, left
+from .._wait import deadline_of, left, monotonic
 from ._calls import Calls
-from ._dial import dial
+from ._dial import dial, dial_in_thread
 from ._dispatcher import Dispatcher
 from ._source import EventSource
 from ._subscription import Subscription
 from ._thread import threaded
+from ._time_limit import time_limit
 
 __all__ = ["Pool"]
 
@@ -151,8 +150,10 @@ class Pool(BasePool, EventSource):
 
     async def dial(self, target: Target, id: int | None = None, *, timeout: Seconds | None = None) -> socket.socket:
         """Connects to the listener `id` of a member, like `gossip.aio.dial`, but also accepts the member's name."""
-        async with asyncio.timeout(limit(timeout)):
+        async with time_limit(limit(timeout)):
             found = await threaded(self._named, target) if self._may_be_dead(target) else self._named(target)
+            if self.config.dns_config_path and not isinstance(found, Member):
+                return await dial_in_thread(lambda: self._sync.dial(found, id))
             return await dial(found, id)
 
     async def ping(self, target: Target, *, timeout: Seconds | None = None) -> float:
@@ -253,19 +254,19 @@ class Pool(BasePool, EventSource):
         `TimeoutError`, or `ClosedError` if the pool is shut down.
         """
         wanted = wanted_of(condition)
-        scope = asyncio.timeout(limit(timeout))
+        wait, scope = limit(timeout), None
         try:
-            async with scope, self.events(*CHANGES, maxsize=1, snapshot=False) as changes:
+            async with time_limit(wait) as scope, self.events(*CHANGES, maxsize=1, snapshot=False) as changes:
                 while True:
                     pause = recheck_in(condition, self)
                     if wanted(self):
                         return
                     with suppress(TimeoutError):
-                        async with asyncio.timeout(pause):
+                        async with time_limit(pause):
                             await changes.get()
                     changes.drain()
         except TimeoutError:
-            if scope.expired():
+            if scope is not None and scope.expired():
                 raise TimeoutError(unmet(condition, len(self), timeout)) from None
             raise
 
