@@ -10,6 +10,7 @@ is configured: owners follow from the members, and change when members come and 
 import asyncio
 import hashlib
 import sys
+import threading
 from collections import Counter
 from collections.abc import AsyncIterator
 
@@ -55,11 +56,19 @@ async def ask(node: aio.Gossip, owner: gossip.Member, key: str) -> int:
 
 
 async def typed() -> AsyncIterator[str]:
-    """Lines of the standard input."""
-    reader = asyncio.StreamReader()
-    await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), sys.stdin)
-    while line := await reader.readline():
-        yield line.decode().strip()
+    """Lines of the standard input. A thread reads them, because an event loop can't watch a file."""
+    loop, lines = asyncio.get_running_loop(), asyncio.Queue[bytes]()
+
+    def read() -> None:
+        # Unbuffered, because Python can't exit while a thread holds the lock of a buffer.
+        with open(0, "rb", buffering=0, closefd=False) as stdin:
+            for line in stdin:
+                loop.call_soon_threadsafe(lines.put_nowait, line)
+        loop.call_soon_threadsafe(lines.put_nowait, b"")
+
+    threading.Thread(target=read, daemon=True).start()
+    while line := await lines.get():
+        yield line.decode(errors="replace").strip()
 
 
 async def main(name: str, *seeds: str) -> None:

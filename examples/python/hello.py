@@ -10,7 +10,7 @@ class Hello(gossip.Delegate):
         print(member.name, "is here")
 
     def notify_msg(self, message: gossip.Message) -> None:
-        print(message.data.decode())
+        print(message.data.decode(errors="replace"))
 
 
 name, *seeds = sys.argv[1:]
@@ -19,4 +19,7 @@ with gossip.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0 i
     if seeds:
         pool.join(seeds, timeout=10)
     for line in sys.stdin:
-        pool.broadcast(f"{name}: {line.strip()}".encode())
+        try:
+            pool.broadcast(f"{name}: {line.strip()}".encode(errors="replace"), timeout=10)
+        except (gossip.MessageTooLargeError, gossip.QueueFullError) as error:
+            print("not sent:", error)

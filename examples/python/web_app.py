@@ -24,7 +24,10 @@ def application(node: aio.Gossip, pool: aio.Pool, heard: deque[str]) -> Starlett
 
     async def members(request: Request) -> JSONResponse:
         return JSONResponse(
-            [{"name": m.name, "address": m.endpoint, "state": str(m.state), "meta": m.meta.decode()} for m in pool]
+            [
+                {"name": m.name, "address": m.endpoint, "state": str(m.state), "meta": m.meta.decode(errors="replace")}
+                for m in pool
+            ]
         )
 
     async def messages(request: Request) -> JSONResponse:
@@ -35,6 +38,9 @@ def application(node: aio.Gossip, pool: aio.Pool, heard: deque[str]) -> Starlett
             await pool.broadcast(await request.body(), timeout=1)
         except (gossip.MessageTooLargeError, gossip.QueueFullError) as error:
             return PlainTextResponse(f"{error}\n", 413 if isinstance(error, ValueError) else 503)
+        except ValueError as error:
+            # The body starts with the four bytes that the library reserves.
+            return PlainTextResponse(f"{error}\n", 400)
         return PlainTextResponse("on its way\n", 202)
 
     async def metrics(request: Request) -> PlainTextResponse:

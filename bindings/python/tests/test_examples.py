@@ -123,6 +123,10 @@ def test_hello_greets_and_is_heard(start: Any, make_node: MakeNode) -> None:
     bob = start(str(EXAMPLES / "hello.py"), "bob", "{}:{}".format(*alice.address))
 
     assert {bob.lines.get(timeout=DEADLINE) for _ in range(2)} == {"alice is here", "bob is here"}
+    bob.tell("long" * 10_000)
+    bob.says("not sent: ")
+    alice.pool(1).broadcast(b"not UTF-8: \xff")
+    bob.says("not UTF-8: ")
     bob.tell("good morning")
     assert at_alice.wait_for("notify_msg")[0].data == b"bob: good morning"
     assert bob.end() == 0

@@ -4,6 +4,8 @@ import asyncio
 import json
 import signal
 import socket
+import subprocess
+import sys
 import threading
 import urllib.request
 from collections import Counter
@@ -15,7 +17,7 @@ from typing import Any
 import gossip
 import pytest
 from support import DEADLINE, eventually, need
-from test_examples import EXAMPLES, Process
+from test_examples import ENVIRONMENT, EXAMPLES, Process
 from test_servers import asgi
 
 HERE = Path(__file__).parent
@@ -88,6 +90,15 @@ def test_every_key_has_one_owner_whoever_is_asked(start: Any) -> None:
     assert ada.end() == 0
 
 
+def test_keys_may_come_from_a_file(tmp_path: Path) -> None:
+    (tmp_path / "keys").write_text("apple\napple")
+    with (tmp_path / "keys").open() as keys:
+        command = [sys.executable, str(EXAMPLES / "aio_service.py"), "ada"]
+        output = subprocess.check_output(command, stdin=keys, text=True, env=ENVIRONMENT, timeout=DEADLINE)
+
+    assert "apple: ada was asked 2 times" in output
+
+
 @pytest.mark.parametrize("ending", [signal.SIGTERM, signal.SIGINT])
 def test_http_of_the_standard_library(start: Any, ending: signal.Signals) -> None:
     one = start("http_service.py", "one")
@@ -121,6 +132,9 @@ def test_a_web_application(start: Any) -> None:
     assert "hello, everyone" in until(f"http://{other}/messages", lambda messages: messages)
     with pytest.raises(urllib.request.HTTPError, match="413") as refused:
         get(f"http://{url}/broadcast", bytes(100_000))
+    refused.value.close()
+    with pytest.raises(urllib.request.HTTPError, match="400") as refused:
+        get(f"http://{url}/broadcast", b"\xf7rly")
     refused.value.close()
     assert b"memberlist" in get(f"http://{other}/metrics")
     two.process.send_signal(signal.SIGTERM)
