@@ -13,7 +13,6 @@ import socket
 import ssl
 from functools import partial
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import gossip
@@ -23,7 +22,8 @@ from gossip.testing import Simulation
 from loops import until
 from simulated import LOCAL, joined
 from support import DEADLINE, config, eventually, need, pool_config
-from test_servers import BODY, asgi, certificate, get
+from test_grpc import CHANNEL, METHOD, echo_server
+from test_servers import BODY, asgi, certificate, get, thread
 
 __all__ = ["certificate"]
 
@@ -98,14 +98,25 @@ def test_keys_and_labels(node: gossip.Gossip, capsys: pytest.CaptureFixture[str]
     assert "require: a is done" in capsys.readouterr().out
 
 
-def test_sigterm() -> None:
+def test_sigterm(node: gossip.Gossip) -> None:
+    pool = node.register_pool(gossip.PoolConfig.lan(1))
+
     async def main() -> None:
-        names = scope(config=config("a"), handler=greet)
+        names = scope(config=config("service"), handler=greet)
         program = asyncio.create_task(execute(fragment("add_signal_handler"), names))
         await until(lambda: "server" in names or program.done())
         assert await is_echoed(*await asyncio.open_connection(*names["node"].address))
+        await names["node"].register_pool(gossip.PoolConfig.lan(1)).join([node.address])
+        await until(lambda: "service" in pool)
+        idle = await names["node"].open_connection(names["node"].address)
+        idle[1].write(b"an unfinished ")
+        await until(lambda: names["server"]._tasks)
         assert signal.getsignal(signal.SIGTERM) is not signal.SIG_DFL
         signal.raise_signal(signal.SIGTERM)
+        await until(lambda: pool.stats().members_left == 1)
+        idle[1].write(b"request\n")
+        assert await idle[0].read() == b"an unfinished request\n"
+        idle[1].close()
         await program
         assert names["node"].closed
 
@@ -135,21 +146,27 @@ def test_tls(certificate: Path) -> None:
     trusting = ssl.create_default_context(cafile=certificate)
     # The certificate only names an IP address.
     trusting.check_hostname = False
-    synchronous, rest = fragment("wrap_tls").split("\n", 1)
 
     async def main() -> None:
         async with aio.Gossip(config("ada")) as node:
-            httpd = SimpleNamespace()
-            execute(synchronous, scope(node=node.sync, httpd=httpd, context=context))
-            with httpd.socket:
-                assert httpd.socket.context is context
             names = scope(node=node, member=node.address, handler=greet, context=context, trusting=trusting)
-            await execute(rest, names)
+            await execute(fragment("server_hostname"), names)
             async with names["server"]:
                 assert names["writer"].get_extra_info("ssl_object").server_hostname == "ada.example"
                 assert await is_echoed(names["reader"], names["writer"])
 
     asyncio.run(asyncio.wait_for(main(), DEADLINE))
+
+
+def test_grpcio(node: gossip.Gossip) -> None:
+    server = echo_server()
+    with thread(lambda: execute(fragment("Relay("), scope(node=node, server=server))):
+        eventually(node.listener_stats)
+        try:
+            with need("grpc").insecure_channel("{}:{}".format(*node.address), CHANNEL) as channel:
+                assert channel.unary_unary(METHOD)(b"hello", timeout=DEADLINE) == b"hello"
+        finally:
+            node.stop_accepting()
 
 
 def test_rendezvous_hashing() -> None:

@@ -3,8 +3,10 @@
 import asyncio
 import os
 import socket
+import ssl
 import subprocess
 import sys
+import threading
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -14,10 +16,13 @@ import gossip
 import pytest
 from conftest import MakeNode
 from gossip import aio
-from loops import until
+from loops import Main, until
+from loops import run as run_loop
 from support import DEADLINE, config, eventually, need, pool_config
 from test_lifecycle import ENVIRONMENT, run
-from test_servers import asgi, get, wsgi
+from test_servers import asgi, certificate, get, thread, wsgi
+
+__all__ = ["certificate", "run_loop"]
 
 
 async def began(node: gossip.Gossip) -> None:
@@ -218,3 +223,108 @@ def test_sigterm_ends_an_application_that_hangs_at_its_start() -> None:
     """)
 
     assert ended.returncode == 0, ended.stderr
+
+
+TWO_SERVERS = """
+import asyncio, signal, gossip
+from gossip.contrib.uvicorn import serve
+
+async def app(scope, receive, send):
+    signal.raise_signal(signal.SIGTERM)
+    # The idle server ends first.
+    while idle.fileno() >= 0:
+        await asyncio.sleep(0.01)
+    await asyncio.sleep(0.3)
+    await send({{"type": "http.response.start", "status": 200, "headers": []}})
+    await send({{"type": "http.response.body", "body": b"done"}})
+
+async def main():
+    global idle
+    async with gossip.aio.Gossip(gossip.Config(name="web", bind_addr="127.0.0.1", bind_port=0)) as node:
+        idle, busy = node.listen(0x0101).sync, node.listen_tcp()
+        node.register_pool(gossip.PoolConfig.local(1, seeds=[{seed!r}]))
+        first, second = (serve(app, each, lifespan="off", log_config=None) for each in (idle, busy))
+        {serving}
+    raise AssertionError("the program continues")
+
+asyncio.run(main())
+"""
+
+
+@pytest.mark.parametrize(
+    "serving",
+    [
+        "await asyncio.gather(first, second)",
+        "task = asyncio.create_task(second); await first",
+        "task = asyncio.create_task(first); await second",
+    ],
+)
+def test_uvicorn_servers_wait_for_each_other_at_sigterm(node: gossip.Gossip, serving: str) -> None:
+    need("uvicorn")
+    pool = node.register_pool(gossip.PoolConfig.lan(1))
+    program = TWO_SERVERS.format(seed=pool.local_node.endpoint, serving=serving)
+    with subprocess.Popen([sys.executable, "-c", program], env=ENVIRONMENT) as service:
+        try:
+            pool.wait_for(2, timeout=DEADLINE)
+            assert get(pool.member("web").address) == b"done"
+            assert service.wait(DEADLINE) == 0
+        finally:
+            service.kill()
+    eventually(lambda: pool.stats().members_left == 1)
+
+
+@pytest.mark.parametrize("uses_tls", [False, True])
+@pytest.mark.parametrize("waits", [False, True])
+def test_the_end_of_a_server_aborts_a_client_that_does_not_read(
+    run_loop: Callable[[Main], None], certificate: Path, monkeypatch: pytest.MonkeyPatch, uses_tls: bool, waits: bool
+) -> None:
+    monkeypatch.setattr("gossip.aio._server.LINGER", 0.05)
+    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    context.load_cert_chain(certificate)
+
+    def connect(address: tuple[str, int]) -> socket.socket:
+        client = gossip.dial(address, 0x0101, timeout=DEADLINE)
+        trusting = ssl.create_default_context(cafile=certificate)
+        return trusting.wrap_socket(client, server_hostname=address[0]) if uses_tls else client
+
+    async def main() -> None:
+        written: asyncio.Queue[asyncio.StreamWriter] = asyncio.Queue()
+
+        async def flood(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            # More than the kernel buffers.
+            writer.write(bytes(16 << 20))
+            written.put_nowait(writer)
+            while waits:
+                await writer.drain()
+                writer.write(bytes(1 << 20))
+
+        async with aio.Gossip(config("a")) as node:
+            async with await aio.start_server(flood, node.listen(0x0101), ssl=context if uses_tls else None) as server:
+                client = await asyncio.to_thread(connect, node.address)
+                writer = await written.get()
+                server.close()
+                assert not await server.drain(0.01)
+            with client:
+                assert await server.drain(DEADLINE)
+            assert writer.is_closing()
+
+    run_loop(main)
+
+
+def test_the_end_of_a_server_sends_what_its_handlers_have_written(node: gossip.Gossip) -> None:
+    size, written = 16 << 20, threading.Event()
+
+    def reply(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.write(bytes(size))
+        writer.close()
+        written.set()
+
+    async def main() -> None:
+        async with await aio.start_server(reply, listener):
+            await until(written.is_set)
+
+    with node.listen(0x0101) as listener, gossip.dial(node.address, 0x0101) as client:
+        with thread(lambda: asyncio.run(main())), client.makefile("rb") as response:
+            client.settimeout(DEADLINE)
+            eventually(lambda: listener.fileno() < 0)
+            assert len(response.read()) == size

@@ -211,7 +211,7 @@ def contrib_uvicorn_on_uvloop(listener: gossip.Listener) -> AbstractContextManag
 
 
 @contextmanager
-def aiohttp_server(listener: gossip.Listener) -> Iterator[None]:
+def aiohttp_server(listener: gossip.Listener, tls: ssl.SSLContext | None = None) -> Iterator[None]:
     web = need("aiohttp.web")
 
     async def hello(request: Any) -> Any:
@@ -222,7 +222,7 @@ def aiohttp_server(listener: gossip.Listener) -> Iterator[None]:
         app.router.add_get("/", hello)
         runner = web.AppRunner(app)
         await runner.setup()
-        await web.SockSite(runner, listener).start()
+        await web.SockSite(runner, listener, ssl_context=tls).start()
         await ending.wait()
         await runner.cleanup()
 
@@ -232,26 +232,25 @@ def aiohttp_server(listener: gossip.Listener) -> Iterator[None]:
 
 @contextmanager
 def hypercorn_server(listener: gossip.Listener) -> Iterator[None]:
-    serve, configs = need("hypercorn.asyncio").serve, need("hypercorn.config")
-
-    class OnListener(configs.Config):  # type: ignore[misc,name-defined]
-        def create_sockets(self) -> Any:
-            return configs.Sockets([], [listener], [])
+    serve = need("hypercorn.asyncio").serve
+    from gossip.contrib import hypercorn
 
     async def main(ending: asyncio.Event) -> None:
-        config = OnListener()
-        config.errorlog = None
-        await serve(asgi, config, shutdown_trigger=ending.wait)
+        await serve(asgi, hypercorn.Config(listener, errorlog=None), shutdown_trigger=ending.wait)
 
     with in_loop(main):
         yield
 
 
+def waitress_server(listener: gossip.Listener) -> AbstractContextManager[None]:
+    return waitress_with(sockets=[listener])
+
+
 @contextmanager
-def waitress_server(listener: gossip.Listener) -> Iterator[None]:
+def waitress_with(**options: Any) -> Iterator[None]:
     waitress = need("waitress")
     sockets: dict[int, Any] = {}
-    server = waitress.create_server(wsgi, map=sockets, sockets=[listener])
+    server = waitress.create_server(wsgi, map=sockets, **options)
     stop = threading.Event()
 
     def loop() -> None:

@@ -11,7 +11,7 @@ import sys
 import warnings
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -186,3 +186,39 @@ def test_competing_workers_get_each_connection_with_its_address(
                 assert int(response.read()) == client.getsockname()[1]
 
     assert [worker.exception() for worker in running] == [None] * 3
+
+
+def test_connections_stay_queued_while_the_workers_are_replaced(node: gossip.Gossip) -> None:
+    with node.listen(0x0101) as listener, ExitStack() as stack:
+
+        def connect() -> Any:
+            return stack.enter_context(gossip.dial(node.address, 0x0101, timeout=DEADLINE)).getsockname()
+
+        with listener.share() as old:
+            clients = [connect()]
+            assert select.select([old], [], [], DEADLINE)[0]
+        clients.append(connect())
+        with listener.share() as new:
+            clients.append(connect())
+            new.settimeout(DEADLINE)
+            accepted = [new.accept() for _ in clients]
+        clients.append(connect())
+        listener.settimeout(DEADLINE)
+        accepted.append(listener.accept())
+        for connection, _ in accepted:
+            connection.close()
+
+    assert sorted(peer for _, peer in accepted) == sorted(clients)
+
+
+@pytest.mark.parametrize("end", ["node", "listener"])
+def test_a_share_without_workers_ends_though_its_queue_is_full(node: gossip.Gossip, end: str) -> None:
+    with node.listen(0x0101) as listener:
+        listener.share().close()
+        assert listener._channel
+        for _ in range(400):
+            gossip.dial(node.address, 0x0101, timeout=DEADLINE).close()
+        (node if end == "node" else listener).close()
+        listener._channel._feeder.join(DEADLINE)
+
+        assert not listener._channel._feeder.is_alive()

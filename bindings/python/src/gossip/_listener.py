@@ -2,21 +2,24 @@
 
 import errno
 import socket
+import threading
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, NoReturn, final
 
 from . import _core
 from ._late import Late
-from ._share import SharedListener, share
-from ._socket import QueueSocket
+from ._proxy import Proxies
+from ._share import Channel, SharedListener
+from ._socket import NO_DESCRIPTOR, QueueSocket, calling_package
 from ._types import HostPort
+from ._wait import deadline_of, left
 
 if TYPE_CHECKING:
     import ssl
 else:
     ssl = Late("ssl")
 
-__all__ = ["Listener", "TLSListener"]
+__all__ = ["Listener", "TLSListener", "check_plain"]
 
 
 class Listener(QueueSocket[tuple[int, Any]]):
@@ -24,7 +27,7 @@ class Listener(QueueSocket[tuple[int, Any]]):
 
     It is a `socket.socket`, so it works with `http.server`, `socketserver` and `asyncio.start_server(sock=...)`.
     Accepted connections are plain sockets, from which the two bytes of an id have been read. With uvloop, use
-    `gossip.aio.start_server`.
+    `gossip.aio.start_server`. Its `fileno()` only signals that a connection is queued, so servers need the object.
     """
 
     def __init__(
@@ -40,6 +43,9 @@ class Listener(QueueSocket[tuple[int, Any]]):
         self._id = id
         self._prefix = prefix
         self._stop_accepting: Callable[[], Callable[[], None] | None] = lambda: None
+        self._channel: Channel | None = None
+        self._sharing = threading.RLock()
+        self._proxies: Proxies | None = None
 
     @property
     def id(self) -> int | None:
@@ -66,6 +72,21 @@ class Listener(QueueSocket[tuple[int, Any]]):
         """The number of connections closed because the backlog was full."""
         return self.stats().dropped
 
+    @property
+    def invalid_proxy_headers(self) -> int:
+        """The number of connections from trusted proxies that were closed because they had no valid header."""
+        return 0 if self._proxies is None else self._proxies.refused
+
+    def trust_proxies(self, *networks: str) -> None:
+        """Expects the PROXY protocol, version 1 or 2, from load balancers in these networks, such as `10.0.1.0/24`.
+
+        `accept` removes the header, and reports the client's address as the peer's. It closes connections from these
+        networks that have no header, or send it in pieces. Connections from other addresses are unchanged.
+        """
+        if not all(isinstance(network, str) for network in networks):
+            raise TypeError("each network must be a str, such as '10.0.1.0/24'; unpack a list with *")
+        self._proxies = Proxies(networks)
+
     def set_backlog(self, backlog: int) -> None:
         """Changes the backlog, from 1 to 65536. Connections that are already queued are kept."""
         if isinstance(source := self._source, _core.Listener):
@@ -76,9 +97,23 @@ class Listener(QueueSocket[tuple[int, Any]]):
 
     def accept(self) -> tuple[socket.socket, Any]:
         """Waits for a connection, within this socket's timeout."""
+        if self._channel is not None and self.fileno() >= 0:
+            # The channel's thread takes every connection, so this process accepts like a worker.
+            with self._share() as shared:
+                shared.settimeout(self.gettimeout())
+                return shared.accept()
         return self._accept(self.gettimeout())
 
     def _accept(self, timeout: float | None) -> tuple[socket.socket, Any]:
+        if self._proxies is None:
+            return self._take(timeout)
+        deadline = deadline_of(timeout)
+        while (admitted := self._proxies.admit(*self._take(timeout))) is None:
+            if timeout and (timeout := left(deadline)) == 0:
+                raise TimeoutError("timed out")
+        return admitted
+
+    def _take(self, timeout: float | None) -> tuple[socket.socket, Any]:
         descriptor, address = self._next(timeout)
         family = socket.AF_INET if len(address) == 2 else socket.AF_INET6
         connection = socket.socket(family, socket.SOCK_STREAM, 0, fileno=descriptor)
@@ -90,17 +125,44 @@ class Listener(QueueSocket[tuple[int, Any]]):
     def wrap_tls(self, context: "ssl.SSLContext") -> "TLSListener":
         """Returns a listener whose connections use TLS, and closes this object.
 
-        Use it instead of `SSLContext.wrap_socket` for servers such as `http.server`. If a server has an argument for an
-        SSL context, as asyncio's do, use that.
+        Use it instead of `SSLContext.wrap_socket` for servers with blocking sockets, such as `http.server`. Give other
+        servers the plain listener and their own TLS settings.
         """
+        if self._channel is not None:
+            raise TypeError("a shared listener cannot use TLS; wrap connections in each worker")
         return TLSListener(self, context)
 
     def share(self) -> SharedListener:
         """Returns a `SharedListener`, from which any number of processes can accept this listener's connections.
 
-        Keep this object open, but don't accept from it any more.
+        Keep this object open, but don't give it to a server any more. You can call `share` again, for example for new
+        workers: all shares have one queue, which keeps its connections while there is no worker.
         """
-        return share(self)
+        return self._share()
+
+    def _share(self, at_end: Callable[[], object] | None = None) -> SharedListener:
+        """All sharing goes through this method, so that `TLSListener` can refuse it."""
+        with self._sharing:
+            while self._channel is None or (shared := self._channel.share(at_end)) is None:
+                self._channel = Channel(self)
+            return shared
+
+    def getsockopt(self, *arguments: Any) -> Any:
+        """Reads an option of the file descriptor. Raises `TypeError` in `SSLContext.wrap_socket`, which would fail."""
+        if calling_package() == "ssl":
+            raise TypeError(f"SSLContext.wrap_socket cannot use {self!r}; call listener.wrap_tls(context)")
+        return super().getsockopt(*arguments)
+
+    def close(self) -> None:
+        """Unregisters from the port, drops everything that is queued, and wakes all waiting threads."""
+        super().close()
+        if self._channel is not None:
+            self._channel.close()
+
+    def _end(self) -> None:
+        super()._end()
+        if self._channel is not None:
+            self._channel.close()
 
     def __iter__(self) -> Iterator[tuple[socket.socket, Any]]:
         """Accepts connections until the listener is closed."""
@@ -154,6 +216,35 @@ class TLSListener(Listener):
             else:
                 return secure, address
 
+    def setblocking(self, flag: bool, /) -> None:
+        """Sets the blocking mode. Raises `TypeError` for servers that are known to fail with an `SSLSocket`."""
+        if not flag and (advice := _INSTEAD.get(calling_package())):
+            raise TypeError(f"{_BLOCKING_ONLY}; {advice}")
+        super().setblocking(flag)
+
     def share(self) -> NoReturn:
         """Raises `TypeError`, because other processes would get the connections without TLS."""
+        self._share()
+
+    def _share(self, at_end: Callable[[], object] | None = None) -> NoReturn:
         raise TypeError("a TLS listener cannot be shared; share the plain one, and wrap connections in each worker")
+
+
+_BLOCKING_ONLY = "wrap_tls suits only servers with blocking sockets, such as http.server"
+
+_INSTEAD = {
+    "asyncio": (
+        "pass the plain listener, and set ssl (asyncio, grpclib), ssl_context (aiohttp), ssl_certfile (uvicorn), "
+        "or certfile and keyfile (gossip.contrib.hypercorn)"
+    ),
+    "waitress": "waitress has no TLS, so put gossip.contrib.relay.Relay(listener, ssl=context) in front of it",
+}
+"""The advice for each package that makes its listening socket non-blocking."""
+
+
+def check_plain(listener: object, tls_settings: str) -> None:
+    """Raises `TypeError` if a server with its own `tls_settings` is given a file descriptor or a TLS listener."""
+    if isinstance(listener, int):
+        raise TypeError(NO_DESCRIPTOR)
+    if isinstance(listener, TLSListener):
+        raise TypeError(f"{_BLOCKING_ONLY}; pass the plain listener, and set {tls_settings}")

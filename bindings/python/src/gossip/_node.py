@@ -3,7 +3,6 @@
 import warnings
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
-from time import monotonic
 from types import MappingProxyType, TracebackType
 from typing import TYPE_CHECKING, Any, Self, TypeVar, final
 from weakref import WeakMethod
@@ -24,6 +23,7 @@ from ._source import EventSource
 from ._subscription import Subscription
 from ._types import Buffer
 from ._undisturbed import undisturbed
+from ._wait import monotonic
 from .errors import GossipError, UnknownPoolError
 
 if TYPE_CHECKING:
@@ -211,7 +211,7 @@ class Gossip(BaseNode, EventSource):
             self._ended = True
         finally:
             for waiting in self._sockets:
-                waiting._source.close()
+                waiting._end()
             self._end_hooks(min(monotonic() + HOOKS_END, latest))
 
     def close(self) -> None:

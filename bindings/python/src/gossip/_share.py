@@ -16,12 +16,13 @@ from typing import Any, NoReturn, Protocol, final
 
 from . import _core
 from ._living import Living
-from ._socket import WatchedSocket, refuse_uvloop
+from ._proxy import ProxiedSocket
+from ._socket import NO_DESCRIPTOR, WatchedSocket, refuse_uvloop
 from ._types import HostPort
 from ._undisturbed import undisturbed
 from ._wait import deadline_of, readable
 
-__all__ = ["SharedListener", "share"]
+__all__ = ["Channel", "SharedListener"]
 
 
 class _Accepting(Protocol):
@@ -54,7 +55,11 @@ class SharedListener(WatchedSocket):
 
         The node's address is unknown, so `getsockname` returns `("", 0)`.
         """
-        return cls(fd, ("", 0), None)
+        shared = cls(fd, ("", 0), None)
+        if shared.getsockopt(socket.SOL_SOCKET, socket.SO_TYPE) != socket.SOCK_STREAM:
+            shared.detach()
+            raise TypeError(f"file descriptor {fd} is not that of listener.share(); {NO_DESCRIPTOR}")
+        return shared
 
     @property
     def id(self) -> int | None:
@@ -99,8 +104,9 @@ class SharedListener(WatchedSocket):
         connection.set_inheritable(False)
         # As the standard library's accept does.
         connection.settimeout(socket.getdefaulttimeout())
-        host, *numbers = name.decode().split()
-        return connection, (host, *map(int, numbers))
+        host, *numbers = name.removeprefix(_PROXIED).decode().split()
+        address: Any = (host, *map(int, numbers))
+        return ProxiedSocket(connection, address) if name.startswith(_PROXIED) else connection, address
 
     def __iter__(self) -> Iterator[tuple[socket.socket, Any]]:
         """Accepts connections until the listener is closed. Without free file descriptors, it waits and retries."""
@@ -195,6 +201,9 @@ _RECORD = 128
 macOS has no `SOCK_SEQPACKET`, so the sockets are streams. With a fixed size, each read still gets exactly one record.
 """
 
+_PROXIED = b"proxied "
+"""The start of a record whose address comes from a PROXY header."""
+
 ACKNOWLEDGE = sys.platform == "darwin"
 """Whether the sender keeps a connection open until a worker confirms it, as `multiprocessing.reduction` does on macOS."""
 
@@ -207,45 +216,78 @@ def _arrived(duplicate: Any, address: Any, id: int | None) -> SharedListener:
 
 
 _private: Living[socket.socket] = Living()
-"""The sockets that a forked child must close: the sending ends, and the connections that are being passed on."""
+"""The sockets that a forked child must close: the ends that a `Channel` keeps, and the connections that are being passed on."""
 
 _forking = threading.RLock()
 """Held during a fork, and while a connection is open but not in `_private`."""
 
 
-def share(listener: _Accepting, ended: Callable[[], object] = lambda: None) -> SharedListener:
-    """Creates a socket pair and a thread that passes connections into it. Returns the workers' end.
+class Channel:
+    """A socket pair, and a thread that passes a listener's connections into it.
 
-    When the listener is closed, the thread calls `ended` before the workers notice.
+    A listener has one channel for all its shares. The channel keeps a copy of the workers' end, so that connections
+    stay queued while workers are replaced.
     """
-    entrance, exit = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
-    entrance.setblocking(True)
-    exit.setblocking(True)
-    _private.add(entrance)
-    shared = SharedListener(exit.detach(), listener.getsockname(), listener.id)
-    feed = threading.Thread(target=_feed, args=(listener, entrance, ended), name="gossip-share", daemon=True)
-    undisturbed(feed.start)
-    return shared
+
+    def __init__(self, listener: _Accepting) -> None:
+        entrance, self._exit = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
+        entrance.setblocking(True)
+        _private.add(entrance)
+        _private.add(self._exit)
+        self._address = listener.getsockname()
+        self._id = listener.id
+        self._at_end: list[Callable[[], object]] = []
+        # Reentrant, because a signal handler may close the listener.
+        self._lock = threading.RLock()
+        self._feeder = threading.Thread(target=self._feed, args=(listener, entrance), name="gossip-share", daemon=True)
+
+    def share(self, at_end: Callable[[], object] | None) -> SharedListener | None:
+        """Returns a copy of the workers' end, or `None` if the channel is closed.
+
+        When the listener is closed, the thread calls `at_end` before the workers notice.
+        """
+        with self._lock:
+            if self._exit.fileno() < 0:
+                return None
+            shared = SharedListener(os.dup(self._exit.fileno()), self._address, self._id)
+            if at_end is not None:
+                self._at_end.append(at_end)
+            if self._feeder.ident is None:
+                undisturbed(self._feeder.start)
+            return shared
+
+    def close(self) -> None:
+        """Closes the channel's own copy, so that the thread doesn't wait for workers that will never come."""
+        # In a forked child it is closed already, and the lock may never be released.
+        if self._exit.fileno() >= 0:
+            with self._lock:
+                self._exit.close()
+
+    def _feed(self, listener: _Accepting, entrance: socket.socket) -> None:
+        with entrance:
+            _pass_all(listener, entrance)
+            self.close()
+            for at_end in self._at_end:
+                at_end()
 
 
-def _feed(listener: _Accepting, entrance: socket.socket, ended: Callable[[], object]) -> None:
-    """Passes connections on, until the listener is closed or no worker is left."""
-    with entrance:
-        while True:
-            try:
-                connection, address = _next(listener)
-            except OSError as error:
-                if error.errno == errno.EBADF:
-                    break
-                sleep(PAUSE)
-                continue
-            try:
-                if not _pass_on(entrance, connection, " ".join(map(str, address)).encode().ljust(_RECORD)):
-                    return
-            finally:
-                with _forking:
-                    connection.close()
-        ended()
+def _pass_all(listener: _Accepting, entrance: socket.socket) -> None:
+    """Passes connections on, until the listener is closed."""
+    while True:
+        try:
+            connection, address = _next(listener)
+        except OSError as error:
+            if error.errno == errno.EBADF:
+                return
+            sleep(PAUSE)
+            continue
+        mark = _PROXIED if isinstance(connection, ProxiedSocket) else b""
+        try:
+            if not _pass_on(entrance, connection, (mark + " ".join(map(str, address)).encode()).ljust(_RECORD)):
+                return
+        finally:
+            with _forking:
+                connection.close()
 
 
 def _next(listener: _Accepting) -> tuple[socket.socket, Any]:

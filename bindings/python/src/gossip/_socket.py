@@ -18,10 +18,16 @@ from ._types import HostPort, QueueStats
 from ._wait import serves_signals
 from .errors import ForkedError
 
-__all__ = ["QueueSocket", "WatchedSocket", "refuse_uvloop"]
+__all__ = ["NO_DESCRIPTOR", "QueueSocket", "WatchedSocket", "calling_package", "refuse_uvloop"]
 
 T_co = TypeVar("T_co", covariant=True)
 T = TypeVar("T")
+
+NO_DESCRIPTOR = (
+    "listener.fileno() only signals that a connection is queued; pass the listener itself, "
+    "or use gossip.contrib.relay for a server that takes no socket object"
+)
+"""The advice for a program that gives a listener's file descriptor to a server."""
 
 
 class Source(Protocol[T_co]):
@@ -140,6 +146,10 @@ class QueueSocket(WatchedSocket, Generic[T]):
         with self._lock:
             super().close()
 
+    def _end(self) -> None:
+        """Ends the queue when the node is shut down. The file descriptor stays open for servers that watch it."""
+        self._source.close()
+
     def _next(self, timeout: float | None) -> T:
         """Returns the next item. It waits and fails like a socket."""
         if self.fileno() < 0:
@@ -168,6 +178,12 @@ class QueueSocket(WatchedSocket, Generic[T]):
             if (descriptor := self.fileno()) >= 0:
                 os.set_blocking(descriptor, False)
                 os.read(descriptor, 8)
+
+
+def calling_package() -> str:
+    """The top-level package whose code called the caller of this function."""
+    caller = sys._getframe(1).f_back
+    return "" if caller is None else str(caller.f_globals.get("__name__")).partition(".")[0]
 
 
 def refuse_uvloop(what: socket.socket) -> None:

@@ -9,13 +9,14 @@ from typing import Any, Generic, Self, TypeAlias, TypeVar, final
 
 from .._address import Target
 from .._listener import Listener as SyncListener
+from .._listener import check_plain
 from .._packets import Packets as SyncPackets
 from .._share import SharedListener
 from .._types import Buffer, HostPort, Packet, host_port
 from ._address import literal
 from ._watch import Watch
 
-__all__ = ["AnyListener", "Listener", "Packets", "is_closed"]
+__all__ = ["AnyListener", "Listener", "Packets", "is_closed", "plain_socket"]
 
 
 S = TypeVar("S", bound=SyncListener | SharedListener | SyncPackets)
@@ -99,6 +100,12 @@ class Listener(_Queue[SyncListener | SharedListener]):
         """The id with which its connections start, or `None`."""
         return self._sync.id
 
+    def trust_proxies(self, *networks: str) -> None:
+        """Expects the PROXY protocol from these networks: see `gossip.Listener.trust_proxies`."""
+        if isinstance(self._sync, SharedListener):
+            raise TypeError("a shared listener reads no PROXY header; call trust_proxies in the process with the node")
+        self._sync.trust_proxies(*networks)
+
     async def accept(self) -> tuple[socket.socket, Any]:
         """Waits for a connection, and returns its non-blocking socket and the peer's address.
 
@@ -117,6 +124,13 @@ class Listener(_Queue[SyncListener | SharedListener]):
 
 AnyListener: TypeAlias = Listener | SyncListener | SharedListener
 """A listener of either API, or one that another process shares."""
+
+
+def plain_socket(listener: AnyListener, tls_settings: str) -> SyncListener | SharedListener:
+    """Returns the socket of a listener, for a server with its own `tls_settings`. Raises `TypeError` if it has TLS."""
+    sync = listener.sync if isinstance(listener, Listener) else listener
+    check_plain(sync, tls_settings)
+    return sync
 
 
 @final

@@ -7,11 +7,13 @@ import ssl as tls
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from types import TracebackType
-from typing import Any, Self, TypeAlias, final
+from typing import Any, Self, TypeAlias, cast, final
 from weakref import WeakKeyDictionary, WeakSet
 
+from .._address import Seconds, limit
 from .._share import EXHAUSTED
-from ._queues import AnyListener, Listener, is_closed
+from ._queues import AnyListener, Listener, is_closed, plain_socket
+from ._time_limit import time_limit
 
 __all__ = ["Handler", "Server", "create_server", "start_server"]
 
@@ -20,13 +22,20 @@ log = logging.getLogger("gossip.aio")
 Handler: TypeAlias = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None] | None]
 """A function that serves a connection, usually an `async def` with a reader and a writer as parameters."""
 
+LINGER = 5.0
+"""Seconds that the end of a server's block waits for clients that read nothing."""
+
+POLL = 0.01
+"""Seconds between checks for open connections. A transport reports its end only to its protocol."""
+
 
 @final
 class Server:
     """A server that accepts from a listener, created by `start_server` or `create_server`.
 
-    The end of an `async with` block stops it, and closes its connections. For a graceful shutdown, call `close()` and
-    then `await wait_closed()`, which lets the handlers finish. The server also ends when its node is shut down.
+    The end of an `async with` block stops it, closes its connections, and waits for the handlers. Buffered data is
+    still sent, unless the clients read nothing for 5 s. For a graceful shutdown, first call `close()` and
+    `await drain(timeout)`. The server also ends when its node is shut down.
     """
 
     def __init__(
@@ -36,6 +45,7 @@ class Server:
         ssl: tls.SSLContext | None,
         ssl_handshake_timeout: float | None,
     ) -> None:
+        plain_socket(listener, "ssl=context")
         self._listener = listener if isinstance(listener, Listener) else Listener(listener)
         self._factory = factory
         self._ssl = ssl
@@ -43,6 +53,8 @@ class Server:
         self._loop = asyncio.get_running_loop()
         self._transports: WeakSet[asyncio.BaseTransport] = WeakSet()
         self._by_socket: WeakKeyDictionary[socket.socket, asyncio.BaseTransport] = WeakKeyDictionary()
+        self._sockets: WeakSet[socket.socket] = WeakSet()
+        self._has_aborted = False
         self._tasks: set[asyncio.Task[Any]] = set()
         self._connecting: dict[asyncio.Task[Any], socket.socket] = {}
         self._accepting = self._loop.create_task(self._accept(), name=f"gossip accept {self._listener.id}")
@@ -71,7 +83,7 @@ class Server:
 
     def close_clients(self) -> None:
         """Closes every connection, once its buffered data has been sent."""
-        for transport in [*self._transports, *self._by_socket.values()]:
+        for transport in self._all_transports():
             _close(transport)
         for connecting in self._connecting:
             if self._ssl:
@@ -88,6 +100,23 @@ class Server:
         while self._tasks:
             await asyncio.wait(set(self._tasks))
 
+    async def drain(self, timeout: Seconds | None) -> bool:
+        """Waits until the server has stopped accepting, and all handlers and connections have ended.
+
+        Returns false if the timeout expires first, for example because a client keeps an idle connection open. It
+        closes nothing, so call `close` or `Gossip.stop_accepting` before it.
+        """
+        try:
+            async with time_limit(limit(timeout)):
+                await self.wait_closed()
+                while any(connection.fileno() >= 0 for connection in self._sockets):
+                    with suppress(TimeoutError):
+                        async with time_limit(POLL):
+                            await self._loop.create_future()
+        except TimeoutError:
+            return False
+        return True
+
     async def __aenter__(self) -> Self:
         return self
 
@@ -96,7 +125,27 @@ class Server:
     ) -> None:
         self.close()
         self.close_clients()
+        try:
+            before = self._unsent()
+            while not await self.drain(LINGER) and (unsent := self._unsent()) < before:
+                before = unsent
+        finally:
+            self._has_aborted = True
+            for transport in self._all_transports():
+                _abort(transport)
         await self.wait_closed()
+
+    def _all_transports(self) -> list[asyncio.BaseTransport]:
+        return [*self._transports, *self._by_socket.values()]
+
+    def _unsent(self) -> int:
+        """The bytes that the connections have buffered."""
+        unsent = 0
+        for transport in self._all_transports():
+            # Some transports raise this once they have closed.
+            with suppress(AttributeError):
+                unsent += cast("asyncio.WriteTransport", transport).get_write_buffer_size()
+        return unsent
 
     async def _accept(self) -> None:
         while True:
@@ -112,6 +161,7 @@ class Server:
                 self._loop.call_exception_handler({"message": text, "exception": error})
                 await asyncio.sleep(1.0)
                 continue
+            self._sockets.add(connection)
             connecting = self._spawn(self._connect(connection))
             self._connecting[connecting] = connection
             connecting.add_done_callback(self._connected)
@@ -165,13 +215,17 @@ class Server:
         try:
             await serving
         except asyncio.CancelledError:
-            _abort(writer)
+            _abort(writer.transport)
             raise
         except (GeneratorExit, KeyboardInterrupt, SystemExit):
             raise
         # Not only `Exception`: after `pytest.fail`, for example, the client would wait for ever.
         except BaseException as error:
-            _abort(writer)
+            _abort(writer.transport)
+            # uvloop raises `RuntimeError` for a write to a closed connection.
+            if self._has_aborted and isinstance(error, ConnectionError | RuntimeError):
+                log.debug("handler ended after its connection was aborted: %r", error)
+                return
             self._loop.call_exception_handler(
                 {"message": "connection handler raised an exception", "exception": error, "transport": writer.transport}
             )
@@ -187,11 +241,11 @@ def _close(transport: asyncio.BaseTransport | None) -> None:
         transport.close()
 
 
-def _abort(writer: asyncio.StreamWriter) -> None:
+def _abort(transport: asyncio.BaseTransport) -> None:
     """Closes a connection immediately."""
     # asyncio raises this if the transport was closed with buffered data, and has sent it since.
     with suppress(AttributeError):
-        writer.transport.abort()
+        cast("asyncio.WriteTransport", transport).abort()
 
 
 async def _raise(error: BaseException) -> None:
@@ -233,7 +287,7 @@ async def start_server(
         try:
             serving = client_connected_cb(reader, writer)
         except (KeyboardInterrupt, SystemExit):
-            _abort(writer)
+            _abort(writer.transport)
             raise
         except BaseException as error:
             # Raised here, TLS would take an `OSError` for a failure of the connection, and hide it.

@@ -1,1 +1,1 @@
-"""Adapters for servers that can't use a `Listener` directly. Each module requires the package of the same name."""
+"""Adapters for servers that can't use a `Listener` directly. Each module but `relay` needs the package of its name."""

@@ -9,14 +9,15 @@ import signal
 from collections.abc import Callable
 from contextlib import suppress
 from threading import Event
-from time import monotonic, sleep
+from time import sleep
 from typing import Any
 
 from gunicorn.app.base import BaseApplication
 from gunicorn.arbiter import Arbiter
 
-from .._listener import Listener
-from .._share import SharedListener, share
+from .._listener import Listener, check_plain
+from .._share import SharedListener
+from .._wait import monotonic
 from ..errors import GossipError
 
 __all__ = ["run"]
@@ -49,6 +50,8 @@ class _Application(BaseApplication):  # type: ignore[misc,unused-ignore]
     def load_config(self) -> None:
         for name, value in self._options.items():
             self.cfg.set(name, value)
+        # With this, each worker would bind a socket of its own instead of using the listener.
+        self.cfg.set("reuse_port", False)
 
     def load(self) -> Callable[..., Any]:
         return self._app
@@ -63,7 +66,7 @@ class _Arbiter(Arbiter):  # type: ignore[misc,unused-ignore]
         self._process = os.getpid()
         self._passed_on = Event()
         self._ended = Event()
-        self._shared = share(listener, self._end)
+        self._shared = listener._share(self._end)
         # With a timeout from `socket.setdefaulttimeout`, `_is_empty` would wait, and then raise.
         self._shared.settimeout(None)
         self.__dict__["LISTENERS"] = [_Shared(self._shared)]
@@ -102,7 +105,13 @@ class _Arbiter(Arbiter):  # type: ignore[misc,unused-ignore]
 def run(app: Callable[..., Any], listener: Listener, **options: Any) -> None:
     """Serves a WSGI application with worker processes, until a signal arrives or the listener or its node is closed.
 
-    `options` are gunicorn's settings, such as `workers=4`. The worker classes `sync` and `gthread` are supported. Call
-    it in the main thread. Like gunicorn, it ends with `SystemExit`, also in each worker.
+    `options` are gunicorn's settings, such as `workers=4`, or `certfile` and `keyfile` for TLS. `bind` and `reuse_port`
+    have no effect. The worker classes `sync` and `gthread` are supported. Call it in the main thread. Like gunicorn, it
+    ends with `SystemExit`, also in each worker.
     """
-    _Arbiter(_Application(app, options), listener).run()
+    check_plain(listener, "certfile and keyfile")
+    application = _Application(app, options)
+    for name in ("ssl_context", "cert_reqs", "ca_certs"):
+        if options.get(name) and not application.cfg.is_ssl:
+            raise ValueError(f"{name} is set, but without certfile gunicorn would serve without TLS; set certfile")
+    _Arbiter(application, listener).run()

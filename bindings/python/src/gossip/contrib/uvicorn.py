@@ -4,11 +4,8 @@ uvloop accepts directly on the file descriptor, which never has a connection. So
 """
 
 import asyncio
-import os
-import signal
 import socket
-import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
@@ -16,8 +13,10 @@ import uvicorn
 
 from .._listener import Listener as SyncListener
 from ..aio import AnyListener, Listener, Server, create_server
+from ..aio._queues import plain_socket
 from ..aio._unbroken import unbroken
 from ..errors import GossipError
+from ._sigterm import exit_on_sigterm
 
 __all__ = ["serve"]
 
@@ -137,16 +136,18 @@ async def serve(app: Any, listener: AnyListener, **options: Any) -> None:
     lifespan, and closes the listener. A second cancellation skips the waiting.
 
     If the program has no handler for SIGTERM, that signal starts a graceful shutdown: the node refuses new connections,
-    the accepted requests are answered, and `serve` raises `SystemExit(0)`, so that the node leaves. If you have your
-    own handler, call `node.stop_accepting()` in it; `serve` then returns normally.
+    the accepted requests are answered, and `serve` raises `SystemExit(0)`, so that the node leaves. With several
+    servers, all wait for the last one, which raises it. If you have your own handler, call `node.stop_accepting()` in
+    it; `serve` then returns normally.
 
     Raises `RuntimeError` if the application can't be loaded, or its lifespan fails at the start.
     """
+    plain_socket(listener, "ssl_certfile and ssl_keyfile")
     try:
         server = _Server(_loaded(uvicorn.Config(app, **options)), listener)
         serving = asyncio.ensure_future(server.serve())
         try:
-            with _exit_on_sigterm(lambda: server.drain() if server.started else serving.cancel()):
+            async with exit_on_sigterm(lambda: server.drain() if server.started else serving.cancel()):
                 await asyncio.wait([serving])
                 if not serving.cancelled():
                     serving.result()
@@ -162,32 +163,9 @@ async def serve(app: Any, listener: AnyListener, **options: Any) -> None:
         listener.close()
 
 
-@contextmanager
-def _exit_on_sigterm(drain: Callable[[], object]) -> Iterator[None]:
-    """If SIGTERM would kill the process, makes it call `drain` instead, and exits after the block."""
-    loop, process, is_terminated = asyncio.get_running_loop(), os.getpid(), False
-
-    def handle(number: int, frame: object) -> None:
-        nonlocal is_terminated
-        # A second signal kills the process. So does the first one in a forked child.
-        signal.signal(number, signal.SIG_DFL)
-        if os.getpid() != process:
-            signal.raise_signal(number)
-        is_terminated = True
-        loop.call_soon_threadsafe(drain)
-
-    if threading.current_thread() is threading.main_thread() and signal.getsignal(signal.SIGTERM) is signal.SIG_DFL:
-        signal.signal(signal.SIGTERM, handle)
-    try:
-        yield
-    finally:
-        if signal.getsignal(signal.SIGTERM) is handle:
-            signal.signal(signal.SIGTERM, signal.SIG_DFL)
-    if is_terminated:
-        raise SystemExit(0)
-
-
 def _loaded(config: uvicorn.Config) -> uvicorn.Config:
+    if (config.ssl_cert_reqs or config.ssl_ca_certs) and not config.is_ssl:
+        raise ValueError("client certificates are set, but without ssl_certfile uvicorn would serve without TLS")
     try:
         if not config.loaded:
             config.load()
