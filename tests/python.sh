@@ -1,5 +1,5 @@
 #!/bin/sh
-# What `make test` does for Python: python.sh tools | tests | types | package
+# What `make test` does for Python: python.sh tools | tests | newest | types | package
 #
 # What can't be had is said and skipped; with CI=true it is a failure.
 set -eu
@@ -8,6 +8,8 @@ python=${PYTHON:-python3}
 mkdir -p "${CARGO_TARGET_DIR:-target}"
 target=$(cd "${CARGO_TARGET_DIR:-target}" && pwd)
 venv=$target/venv
+tools=$PWD/tests/python-tools.txt
+newest=3.15
 
 skip() {
     echo "SKIPPED: $1" >&2
@@ -21,12 +23,8 @@ have() {
 
 case ${1:-} in
 tools)
-    # Test runner, type checkers and linter; servers and loops that the binding is tested with; the command's terminal, and
-    # what looks at its page in a browser.
     [ -x "$venv/bin/python" ] || "$python" -m venv "$venv" || exit 0
-    set -- pytest pytest-xdist mypy pyright maturin ruff aiohttp fastapi gunicorn hypercorn msgpack starlette uvicorn uvloop waitress gevent \
-        eventlet celery playwright rich
-    "$venv/bin/pip" install --quiet "$@" || for package in "$@"; do
+    "$venv/bin/pip" install --quiet -r "$tools" || grep '^[a-z]' "$tools" | while read -r package; do
         "$venv/bin/pip" install --quiet "$package" || skip "$package can't be installed"
     done
     ;;
@@ -35,6 +33,26 @@ tests)
     cd bindings/python
     # Most tests wait: more of them at a time than there are cores.
     "$venv/bin/python" -m pytest -q -n 4 --dist worksteal tests
+    ;;
+newest)
+    # The tests that depend most on the interpreter, with the newest Python. The compiled part is the same file.
+    home=$target/python-$newest
+    if [ ! -x "$home/bin/python" ]; then
+        if command -v "python$newest" >/dev/null; then
+            "python$newest" -m venv "$home"
+        elif command -v micromamba >/dev/null; then
+            micromamba create --quiet --yes --no-pyc --prefix "$home" --override-channels --channel conda-forge "python=$newest" pip
+        else
+            skip "neither python$newest nor micromamba is installed"
+            exit 0
+        fi
+    fi
+    "$home/bin/python" -m pip install --quiet --root-user-action ignore --no-compile --only-binary :all: --constraint "$tools" \
+        pytest aiohttp anyio freezegun gunicorn hypercorn starlette uvicorn uvloop waitress
+    cd bindings/python/tests
+    "$home/bin/python" -m pytest -q test_aio*.py test_arguments.py test_config.py test_delegates.py test_events.py test_frozen_time.py \
+        test_hooks.py test_imports.py test_listeners.py test_map.py test_questions.py test_relay.py test_server_ends.py \
+        test_simulation_coroutines.py test_simulation_hooks.py test_tls.py test_values.py test_workers.py
     ;;
 types)
     cd bindings/python

@@ -18,7 +18,7 @@ use crate::pool::machine::relay_limits::{Envelope, TEXT_MAX};
 use crate::runtime::call::Response;
 use crate::runtime::driver::input::{Command, Input};
 use crate::runtime::error::Error;
-use crate::runtime::handles::dial::dial_async;
+use crate::runtime::handles::dial::dial_with_dns_config;
 use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
 use crate::runtime::handles::recipient::Recipient;
 use crate::runtime::threads::interrupt::{block_briefly, block_on};
@@ -168,15 +168,16 @@ impl AsyncPool {
         self.send_datagram(to, Bytes::copy_from_slice(message)).await
     }
 
-    /// Connects to a service like [`dial_async`], but `to` may also be the name of a live member. This is the only
-    /// function that must be called in a tokio task.
+    /// Connects to a service like [`crate::dial_async`], but `to` may also be the name of a live member. This is the
+    /// only function that must be called in a tokio task.
     pub async fn dial(
         &self,
         to: &str,
         id: Option<u16>,
         timeout: Duration,
     ) -> Result<tokio::net::TcpStream, Error> {
-        let member = self.0.lookup().member(to).map(|member| member.addr.to_string());
+        let lookup = self.0.lookup();
+        let member = lookup.member(to).map(|member| member.addr.to_string());
         if member.is_none() && !to.contains(':') {
             return Err(NetError::Address {
                 text: to.into(),
@@ -184,7 +185,7 @@ impl AsyncPool {
             }
             .into());
         }
-        dial_async(member.as_deref().unwrap_or(to), id, timeout).await
+        dial_with_dns_config(member.as_deref().unwrap_or(to), id, lookup.dns_config.as_deref(), timeout).await
     }
 
     pub(super) async fn dial_blocking_socket(
