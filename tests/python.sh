@@ -48,7 +48,7 @@ newest)
         fi
     fi
     "$home/bin/python" -m pip install --quiet --root-user-action ignore --no-compile --only-binary :all: --constraint "$tools" \
-        pytest aiohttp anyio freezegun gunicorn hypercorn starlette uvicorn uvloop waitress
+        pytest aiohttp anyio fastapi freezegun gunicorn hypercorn starlette uvicorn uvloop waitress
     cd bindings/python/tests
     "$home/bin/python" -m pytest -q test_aio*.py test_arguments.py test_config.py test_delegates.py test_events.py test_frozen_time.py \
         test_hooks.py test_imports.py test_listeners.py test_map.py test_questions.py test_relay.py test_server_ends.py \

@@ -310,8 +310,12 @@ def test_a_connection_that_is_closed_as_it_opens_sends_its_data(
     trusting = ssl.create_default_context(cafile=certificate)
     trusting.check_hostname = False
 
+    writers: list[asyncio.StreamWriter] = []
+
     async def main() -> None:
         def greet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            # Newer versions of Python close a writer that is dropped, with a warning.
+            writers.append(writer)
             writer.write(data)
             server.close_clients()
 
