@@ -3,7 +3,6 @@
 import ast
 import asyncio
 import contextlib
-import hashlib
 import io
 import logging
 import os
@@ -27,9 +26,11 @@ from test_servers import BODY, asgi, certificate, get, thread
 
 __all__ = ["certificate"]
 
+DOCS = Path(__file__).parents[3] / "docs"
+
 FRAGMENTS: list[str] = [
     block
-    for page in (Path(__file__).parents[3] / "docs").glob("python*.md")
+    for page in [*DOCS.glob("python*.md"), DOCS / "owners.md"]
     for block in re.findall(r"(?<!<!-- tested -->\n)```python\n(.*?)```", page.read_text(), re.DOTALL)
 ]
 
@@ -40,7 +41,7 @@ def fragment(word: str) -> str:
 
 
 def scope(**names: Any) -> dict[str, Any]:
-    modules = (asyncio, contextlib, gossip, hashlib, logging, os, pytest, signal)
+    modules = (asyncio, contextlib, gossip, logging, os, pytest, signal)
     return {"aio": aio, **{module.__name__: module for module in modules}, **names}
 
 
@@ -169,19 +170,15 @@ def test_grpcio(node: gossip.Gossip) -> None:
             node.stop_accepting()
 
 
-def test_rendezvous_hashing() -> None:
-    execute(fragment("def owner"), names := scope())
-
-    def owners(pool: gossip.BasePool) -> list[str]:
-        return [names["owner"](str(key), pool).name for key in range(30)]
-
+def test_owners() -> None:
     with Simulation(1) as sim:
-        a, b, c = joined(sim, 3, LOCAL)
-        before = owners(a)
-        assert owners(b) == before
-        sim.wait(c.leave())
-        sim.run_until(lambda: len(a) == 2)
-        assert {old for old, new in zip(before, owners(a), strict=True) if old != new} == {c.name}
+        agent, *caches = joined(sim, 4, LOCAL)
+        for cache in caches:
+            sim.wait(cache.update_node(b"role=cache"))
+        sim.run_until(lambda: sum(bool(member.meta) for member in agent) == 3)
+        execute(fragment("gossip.owners"), names := scope(pool=agent))
+
+        assert len({member.name for member in names["first_two"]} - {agent.name}) == 2
 
 
 def test_seeds() -> None:
