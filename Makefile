@@ -22,7 +22,7 @@ TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 
 .PHONY: demo readme library install check test test-core test-rust test-c test-install test-ffi test-python test-interop \
         test-demo test-bench test-hosts test-platforms
-.PHONY: wheel dist test-dist version former seeds soak relay-table bench bench-core bench-python faults fuzz miri loom
+.PHONY: wheel dist test-dist version former seeds soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
 .PHONY: header abi lifeguard crowd capacity licences docs lint clean
 
 demo: $(OUT)/demo_node
@@ -136,28 +136,39 @@ MEMBERS ?= 3000
 crowd:
 	GLIBC_TUNABLES=glibc.malloc.mmap_threshold=65536 GOSSIP_CROWD=$(MEMBERS) $(CARGO) test --release --locked -p gossip-core --test sim -- crowd::thousands map::scale --include-ignored --nocapture
 
-# The table of what a node takes, in docs/operations.md; the pool of 10,000 takes some 7 GB.
+# Writes the table of what a node needs, in docs/operations.md. The pool of 10,000 takes about 7 GB.
 capacity:
-	CARGO=$(CARGO) $(PYTHON) bench/capacity.py
+	CARGO=$(CARGO) $(PYTHON) bench/capacity.py $(if $(SHORT),--short)
 
 # The experiments of the Lifeguard paper, for bench/reliability.md.
 lifeguard:
 	CARGO=$(CARGO) $(PYTHON) bench/lifeguard.py
 
-# The table of relayed broadcasts in bench/reliability.md; 3000 members take some 10 GB: make relay-table RELAY_NODES=3,300
+# Writes the table of relayed broadcasts in bench/reliability.md. 3000 members take about 10 GB: make relay-table RELAY_NODES=3,300
 RELAY_NODES ?= 3,30,300,3000
 RELAY_LOSS ?= 0,0.05,0.2
 relay-table:
-	GOSSIP_RELAY_NODES=$(RELAY_NODES) GOSSIP_RELAY_LOSS=$(RELAY_LOSS) $(CARGO) test --release --locked -p gossip-core --test sim \
-		-- relay_table:: --ignored --nocapture
+	CARGO=$(CARGO) $(PYTHON) bench/relay.py $(RELAY_NODES) $(RELAY_LOSS)
 
-# Beside others, in one run, as ratios; all cases write bench/results.md and the table in docs/performance.md. make bench CASE=codec ROUNDS=9
+# Compares the library with others, in about 15 minutes, and writes bench/results.md, docs/performance.md and the README's table.
+# One case only prints, unless it is to replace its published figures: make bench CASE=codec ROUNDS=9 PUBLISH=1
+MODE = $(if $(SHORT),--short) $(if $(PUBLISH),--publish)
 bench:
-	CARGO=$(CARGO) CC=$(CC) $(PYTHON) bench/bench.py $(if $(ROUNDS),--rounds $(ROUNDS)) $(if $(SHORT),--short) $(CASE)
+	CARGO=$(CARGO) CC=$(CC) $(PYTHON) bench/bench.py $(if $(ROUNDS),--rounds $(ROUNDS)) $(MODE) $(CASE)
 
-# Real processes on hosts that lose packets, stand still or end, beside memberlist 0.7.0: as root, some 10 minutes.
+# Only builds the library and the peers for that.
+bench-build:
+	CARGO=$(CARGO) CC=$(CC) $(PYTHON) bench/bench.py --build
+
+# Writes the pages again from the results in bench/results.
+bench-pages:
+	$(PYTHON) bench/bench.py --pages
+	PYTHONPATH=bench $(PYTHON) -m faults --pages
+
+# Real processes on hosts that lose packets, stand still or end, beside Go's memberlist: as root, about 6 minutes. It writes the
+# table in docs/performance.md. One row: make faults FAULT=cut-35 PUBLISH=1
 faults:
-	CARGO=$(CARGO) PYTHONPATH=bench $(PYTHON) -m faults $(if $(SHORT),--short)
+	CARGO=$(CARGO) PYTHONPATH=bench $(PYTHON) -m faults $(MODE) $(FAULT)
 
 # Parts of the core alone, to see what a change does: codec, machine, port.
 bench-core:

@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
 """Compares this library with others, which run in turns on the same machine.
 
-    make bench [CASE=codec] [ROUNDS=5] [SHORT=1]
+    make bench [CASE=codec] [PUBLISH=1] [ROUNDS=5] [SHORT=1]
 
-A run of all cases writes bench/results.md, and the figures in docs/performance.md and README.md.
-A run of selected cases only prints its tables. bench/README.md describes the method.
+A run of all cases stores its results in bench/results, and writes bench/results.md and the figures in
+docs/performance.md and README.md. A run of selected cases only prints its tables, unless it is to publish them.
+bench/README.md describes the method.
 """
 
 import argparse
 import resource
+import signal
 import sys
 import time
 import traceback
@@ -17,73 +19,114 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
 from cases import CASES
-from harness import document
+from harness import document, store
 from harness.case import Options
+from harness.machine import Machine
 from harness.programs import PROFILE, Broken, ours, peers
+from harness.runs import Overdue
 from harness.tables import Row, Table
+from harness.units import cost
 
 
-def run(name: str, options: Options) -> Table:
+def overdue(*_: object) -> None:
+    """Ends a case that hangs."""
+    raise Overdue("the case took more than three times as long as usual")
+
+
+def run(name: str, options: Options, is_limited: bool) -> Table:
     """Runs a case and prints its table. A failure becomes a row, so that the results of the other cases aren't lost."""
-    table = Table(name, CASES[name].__doc__ or "")
+    measure, usual = CASES[name]
+    table = Table(name, measure.__doc__ or "")
     print(f"\n## {name}: {table.about}\n", flush=True)
-    begun = time.monotonic()
+    signal.signal(signal.SIGALRM, overdue)
+    signal.alarm(3 * usual + 30 if is_limited else 0)
     try:
-        CASES[name](table, options)
-    except Exception as error:
+        measure(table, options)
+    except (Exception, Overdue) as error:
         traceback.print_exc()
-        table.rows.append(Row("the rest of this case", "", [], why=repr(error), ours_failed=True))
-    print(table.markdown(), f"\n\n{time.monotonic() - begun:.0f} s", flush=True)
+        table.rows.append(Row("the rest of this case", cost(), [], why=repr(error), failed=True))
+    finally:
+        signal.alarm(0)
+    print(table.markdown(), flush=True)
     return table
 
 
-def main() -> int:
+def arguments() -> argparse.Namespace:
+    """The command line."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("case", nargs="*", metavar="CASE", help=f"any of: {', '.join(CASES)} (default: all)")
     parser.add_argument("--rounds", type=int, help="how often each contender runs (the default depends on the case)")
-    parser.add_argument("--short", action="store_true", help="use tiny sizes, only to check that the cases run")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--short", action="store_true", help="use tiny sizes, only to check that the cases run")
+    mode.add_argument("--publish", action="store_true", help="store the results of these cases, and write the pages")
+    mode.add_argument("--build", action="store_true", help="only build this library and the peers")
+    mode.add_argument("--pages", action="store_true", help="only write the pages from the stored results")
     options = parser.parse_args()
     if unknown := [name for name in options.case if name not in CASES]:
         parser.error(f"unknown case {', '.join(unknown)}; choose from {', '.join(CASES)}")
     if options.rounds is not None and options.rounds < 1:
         parser.error(f"--rounds is {options.rounds} and must be at least 1")
+    return options
 
+
+def publish() -> None:
+    """Writes the pages from the stored results."""
+    results = store.load(CASES)
+    if absent := [name for name in CASES if name not in [result.table.case for result in results]]:
+        raise Broken(
+            f'the pages were not written, because results are missing: make bench PUBLISH=1 CASE="{" ".join(absent)}"'
+        )
+    document.write(results)
+
+
+def summarise(tables: list[Table]) -> int:
+    """Prints the rows that need attention, and returns the exit status."""
+    rows = [(f"{table.case}: {row.figure} ({row.peer or 'no peer'})", row) for table in tables for row in table.rows]
+    for what in ("missed", "not run"):
+        if names := [name for name, row in rows if row.verdict() == what]:
+            print(f"\n{what}:\n  " + "\n  ".join(names))
+    if failures := [f"{name}: {row.why}" for name, row in rows if row.failed]:
+        print("\nfailed:\n  " + "\n  ".join(failures), file=sys.stderr)
+    return 1 if failures else 0
+
+
+def main(options: argparse.Namespace) -> int:
+    if options.pages:
+        publish()
+        return 0
     PROFILE.release = not options.short
-    # Single cases use the same release build as a full run.
-    PROFILE.with_python = PROFILE.release or not options.case or "python" in options.case
+    is_published = options.publish or not (options.case or options.short)
     # Ten thousand connections need as many descriptors.
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    print("building; the first time takes several minutes", flush=True)
+    ours()
+    if is_published or options.build:
+        peers()
+    if options.build:
+        return 0
+
+    machine = Machine.look(0 if options.short else 3)
     tables: list[Table] = []
-    try:
-        print("building; the first time takes several minutes", flush=True)
-        ours()
-        if not options.case:
-            peers()
-        machine = document.Machine.look()
-        print(machine.warning(), flush=True)
+    for name in options.case or CASES:
         begun = time.monotonic()
-        for name in options.case or CASES:
-            tables.append(run(name, Options(options.rounds, options.short)))
-    except Broken as why:
-        print(why, file=sys.stderr)
-        return 2
-    if not options.case and not options.short:
-        document.write(tables, machine, time.monotonic() - begun)
-    for what in ("missed", "not run"):
-        rows = [
-            f"{table.case}: {row.figure}" + (f" ({row.peer})" if row.peer else "")
-            for table in tables
-            for row in table.rows
-            if row.verdict() == what
-        ]
-        if rows:
-            print(f"\n{what}:\n  " + "\n  ".join(rows))
-    broken = [f"{table.case}: {row.figure}: {row.why}" for table in tables for row in table.rows if row.ours_failed]
-    if broken:
-        print("\nthis library failed in:\n  " + "\n  ".join(broken), file=sys.stderr)
-    return 1 if broken else 0
+        # Other runs may build peers on the way, or repeat rounds at will.
+        tables.append(run(name, Options(options.rounds, options.short), is_published and not options.rounds))
+        seconds = time.monotonic() - begun
+        print(f"\n{seconds:.0f} s", flush=True)
+        if is_published:
+            store.save(store.Result(tables[-1], machine, seconds))
+    status = summarise(tables)
+    if not options.short:
+        print(f"\n{machine.measured()}")
+    if is_published:
+        publish()
+    return status
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    try:
+        sys.exit(main(arguments()))
+    except Broken as why:
+        print(why, file=sys.stderr)
+        sys.exit(2)

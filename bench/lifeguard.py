@@ -5,22 +5,18 @@ measures nothing and writes that.
 """
 
 import json
-import os
-import subprocess
 import sys
 from collections import defaultdict
-from collections.abc import Iterable
 from pathlib import Path
 from statistics import median
 from typing import Any
 
-from harness import plot
-from harness.programs import ROOT
+from harness import pages, plot
+from harness.programs import BENCH
+from harness.simulator import printed
+from harness.tables import markdown as table
 
-PAGE = ROOT / "bench" / "reliability.md"
-PICTURES = ROOT / "bench" / "reliability"
-BEGIN, END = "<!-- written by make lifeguard -->\n", "<!-- end -->\n"
-TEST = ["--test", "sim", "--", "lifeguard_table::", "--ignored", "--nocapture"]
+PICTURES = BENCH / "reliability"
 
 # Shares of SWIM's figures in percent, from the paper's tables: false positives, those at healthy members, messages, bytes.
 PAPER = {
@@ -34,28 +30,9 @@ PAPER = {
 Run = dict[str, Any]
 
 
-def measure() -> Iterable[Run]:
-    """Runs the experiments; each gives what it has printed."""
-    command = [os.environ.get("CARGO", "cargo"), "test", "--release", "--locked", "-p", "gossip-core", *TEST]
-    with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True) as process:
-        assert process.stdout
-        for line in process.stdout:
-            if line.startswith("{"):
-                yield json.loads(line)
-                print(line, end="", flush=True)
-    if process.returncode != 0:
-        sys.exit(f"the experiments failed: {process.returncode}")
-
-
 def percent(value: float, of: float) -> str:
     """A share as the paper writes it."""
     return f"{100 * value / of:.2f}" if of else "–"
-
-
-def table(heads: list[str], rows: Iterable[list[str]]) -> str:
-    """A table whose first column is text."""
-    lines = [heads, ["---"] + ["---:"] * (len(heads) - 1), *rows]
-    return "".join(f"| {' | '.join(line)} |\n" for line in lines)
 
 
 def report(runs: list[Run]) -> str:
@@ -90,7 +67,10 @@ def report(runs: list[Run]) -> str:
         return [name] + [f"{value:.1f}" for line in both for value in (median(line), max(line))]
 
     count = sum("all" in run for run in runs)
+    stalls = sorted({(run["stuck"], run["free"]) for run in runs if "stuck" in run})
+    rounds = ", ".join(f"{stuck / 1000:.1f} s with {free} ms to catch up" for stuck, free in stalls)
     parts = [
+        f"The stalls last {rounds}.\n",
         f"**False positives**: healthy members declared dead, counted once for each member that did so; {count // len(names)} runs per row.\n",
         table(
             ["", "all", "at healthy members", "all, % of SWIM", "paper", "at healthy, % of SWIM", "paper"],
@@ -129,13 +109,9 @@ def pictures(runs: list[Run]) -> None:
 
 def main() -> None:
     """Measures and writes."""
-    if len(sys.argv) > 1:
-        runs = [json.loads(line) for line in Path(sys.argv[1]).read_text().splitlines() if line.startswith("{")]
-    else:
-        runs = list(measure())
-    before, _, rest = PAGE.read_text().partition(BEGIN)
-    after = rest.partition(END)[2]
-    PAGE.write_text(f"{before}{BEGIN}\n{report(runs)}\n{END}{after}")
+    lines = Path(sys.argv[1]).read_text().splitlines() if len(sys.argv) > 1 else printed("lifeguard_table::")
+    runs = sorted((json.loads(line) for line in lines if line.startswith("{")), key=lambda run: run["slow"])
+    pages.fill(pages.RELIABILITY, "make lifeguard", report(runs))
     pictures(runs)
 
 

@@ -6,17 +6,27 @@ import tempfile
 import unittest
 import xml.dom.minidom
 from contextlib import nullcontext
+from dataclasses import replace
+from math import inf
 from pathlib import Path
 from unittest.mock import Mock, patch
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
 from cases import CASES
+from cases.broadcast import limit
 from cases.join import storm
-from harness import document, plot
-from harness.programs import Missing
+from faults import table as fault_table
+from harness import document, pages, plot, store
+from harness.machine import Machine
+from harness.members import Cluster, wait
+from harness.peers import GO
+from harness.programs import Broken, Missing
 from harness.runs import Figures, interleaved, serving
-from harness.tables import Table, at_least, at_most, number, value_at_most
+from harness.tables import Goal, Table, ratio, value
+from harness.units import cost, duration, number, rate
+
+QUIET = Machine(0.1, 2, "a machine", "a compiler", "2030-01-01")
 
 
 def absent() -> Figures:
@@ -58,6 +68,19 @@ class Rounds(unittest.TestCase):
         with self.assertRaisesRegex(Missing, "no Go toolchain"):
             samples.of("a", "rate")
 
+    def test_a_peer_that_does_not_build_fails_its_rows_and_spares_the_others(self) -> None:
+        samples = interleaved({"a": Mock(side_effect=Broken("no build")), "ours": lambda: {"rate": 1.0}}, 2)
+        table = Table("case", "about")
+        table.add("rate", rate(), samples, "rate", "a")
+        self.assertEqual((table.rows[0].ours, table.rows[0].why, table.rows[0].failed), ([1, 1], "a: no build", True))
+
+    def test_the_search_for_a_limit_goes_on_until_a_rate_fails(self) -> None:
+        self.assertEqual(limit(lambda tried: tried < 400, 100, 10_000), 338)
+        self.assertEqual(limit(lambda tried: tried < 50, 100, 10_000), 0)
+
+    def test_all_cases_together_are_planned_for_15_minutes(self) -> None:
+        self.assertLessEqual(sum(seconds for _, seconds in CASES.values()), 15 * 60)
+
     def test_only_the_first_round_runs_after_the_time_limit(self) -> None:
         self.assertEqual(interleaved({"a": lambda: {"rate": 1.0}}, 3, seconds=0).of("a", "rate"), [1.0])
 
@@ -78,96 +101,135 @@ raise SystemExit("the cause")
                 server.ask("")
 
 
+class Members(unittest.TestCase):
+    def test_a_death_is_known_when_the_last_survivor_has_reported_it(self) -> None:
+        script = "import sys; print(sys.argv[1], flush=True); sys.stdin.read()"
+        cluster = Cluster()
+        self.addCleanup(cluster.end)
+        for name, output in {
+            "a": "1 join b\n1 join c\na line of a log\n11 suspect c\n12 leave c",
+            "b": "1 join a\n1 join b\n1 join c\n1 join d\n14.5 leave c",
+        }.items():
+            cluster.start(name, [sys.executable, "-c", script, output])
+        self.assertLess(wait([cluster], lambda cluster: len(cluster.reports) == 8, 60)[0], inf)
+        self.assertEqual(cluster.known_dead_after(10, ["c"]), 4.5)
+        self.assertEqual(cluster.known_dead_after(10, ["c", "d"]), inf)
+        self.assertFalse(cluster.is_whole())
+
+
 class Tables(unittest.TestCase):
     def setUp(self) -> None:
-        ours, theirs = iter([10.0, 30.0, 20.0]), iter([10.0, 10.0, 10.0])
+        ours, theirs = iter([10.0, 30.0, 20.0]), iter([20.0, 5.0, 10.0])
         self.samples = interleaved(
-            {"ours": lambda: {"rate": next(ours)}, "Go": lambda: {"rate": next(theirs)}, "foca": absent}, 3
+            {"ours": lambda: {"x": next(ours)}, "Go": lambda: {"x": next(theirs)}, "foca": absent}, 3
         )
         self.table = Table("case", "about")
 
-    def verdict(self, **more: object) -> str:
-        self.table.add("rate", "/s", self.samples, "rate", **more)  # type: ignore[arg-type]
+    def verdict(self, peer: str, goal: Goal | None, ours: str = "ours") -> str:
+        self.table.add("rate", rate(), self.samples, "x", peer, goal, ours)
         return self.table.rows[-1].verdict()
 
-    def test_ratio_is_the_median_over_the_rounds_with_its_spread(self) -> None:
-        self.verdict(peer="Go", goal=at_least(2))
-        self.assertIn("| 2 [1–3] | ≥ 2 × | met |", self.table.markdown())
+    def test_the_difference_is_that_of_the_medians(self) -> None:
+        self.verdict("Go", ratio(2))
+        row = "| rate | 20 /s (−50 +50 %) | Go | 10 /s (−50 +100 %) | 2 × faster | at least 2 × faster | met |"
+        self.assertIn(row, self.table.markdown())
 
-    def test_goals_are_judged_by_the_median(self) -> None:
-        self.assertEqual(self.verdict(peer="Go", goal=at_least(2)), "met")
-        self.assertEqual(self.verdict(peer="Go", goal=at_least(2.1)), "missed")
-        self.assertEqual(self.verdict(peer="Go", goal=at_most(1.9)), "missed")
-        self.assertEqual(self.verdict(goal=value_at_most(20)), "met")
-        self.assertEqual(self.verdict(goal=value_at_most(19)), "missed")
-        self.assertEqual(self.verdict(peer="Go"), "")
+    def test_a_factor_is_never_below_one(self) -> None:
+        words = [unit.compare(each) for unit in (duration(), rate(), cost()) for each in (0.25, 1.2)]
+        expected = ["4 × faster", "1.2 × slower", "4 × slower", "1.2 × faster", "4 × less", "1.2 × more"]
+        self.assertEqual(words, expected)
+        self.assertEqual(cost().compare(1.001), "the same")
 
-    def test_a_figure_within_the_noise_is_neither_met_nor_missed(self) -> None:
-        self.assertEqual(self.verdict(peer="Go", goal=at_least(2, noise=1)), "met")
-        self.assertEqual(self.verdict(peer="Go", goal=at_least(3, noise=2.1)), "missed")
-        self.assertEqual(self.verdict(goal=value_at_most(15, noise=19)), "missed")
-        self.assertEqual(self.verdict(goal=value_at_most(15, noise=20)), "in range")
-        self.assertEqual(self.verdict(peer="Go", goal=at_least(3, noise=2)), "in range")
-        self.assertIn("| ≥ 2–3 × | in range |", self.table.markdown())
+    def test_goals_follow_the_direction_of_their_unit(self) -> None:
+        self.assertEqual([self.verdict("Go", ratio(each)) for each in (2, 2.1)], ["met", "missed"])
+        self.assertEqual([self.verdict("", value(each)) for each in (20, 21)], ["met", "missed"])
+        for goal in (ratio(2), ratio(1.9), value(20), value(19)):
+            self.table.add("time", duration(), self.samples, "x", "Go", goal)
+        self.assertEqual([row.verdict() for row in self.table.rows[-4:]], ["met", "missed", "met", "missed"])
+        self.assertIn("| 2 × slower | at most 1.9 × slower | **missed** |", self.table.markdown())
+        self.assertEqual(self.verdict("Go", None), "")
 
     def test_a_missing_peer_is_a_row_that_says_why(self) -> None:
-        self.assertEqual(self.verdict(peer="foca", goal=at_least(2)), "not run")
+        self.assertEqual(self.verdict("foca", ratio(2)), "not run")
         self.assertIn("| not run: foca: no Go toolchain |", self.table.markdown())
-        self.assertFalse(self.table.rows[-1].ours_failed)
+        self.assertFalse(self.table.rows[-1].failed)
 
     def test_ours_missing_is_a_failure(self) -> None:
-        self.table.add("rate", "/s", self.samples, "rate", ours="foca", peer="Go", goal=at_least(2))
-        self.assertTrue(self.table.rows[-1].ours_failed)
-        self.assertEqual(self.table.rows[-1].verdict(), "not run")
+        self.assertEqual(self.verdict("Go", ratio(2), ours="foca"), "not run")
+        self.assertTrue(self.table.rows[-1].failed)
 
     def test_a_goal_that_needs_no_peer_is_judged_without(self) -> None:
-        self.assertEqual(self.verdict(peer="foca", goal=value_at_most(20)), "met")
+        self.assertEqual(self.verdict("foca", value(20)), "met")
         self.assertIn("foca: no Go toolchain", self.table.markdown())
 
     def test_numbers_have_three_digits(self) -> None:
-        shown = [number(value) for value in (0.0, 0.00123, 0.126, 1.234, 12.0, 123.4, 1234567.0)]
+        shown = [number(each) for each in (0.0, 0.00123, 0.126, 1.234, 12.0, 123.4, 1234567.0)]
         self.assertEqual(shown, ["0", "0.0012", "0.126", "1.23", "12", "123", "1,234,567"])
 
 
 class Documents(unittest.TestCase):
-    def test_document_counts_verdicts_and_warns_of_a_busy_machine(self) -> None:
-        table = Table("case", "about")
-        samples = interleaved({"ours": lambda: {"rate": 1.0}, "Go": absent}, 1)
-        table.add("rate", "/s", samples, "rate", peer="Go", goal=at_least(1))
-        text = document.text([table], document.Machine(1.5, 2, "a machine"), 60)
-        self.assertIn("0 met, 0 in range, 0 missed, 1 not run", text)
-        self.assertIn("not idle", text)
-        self.assertNotIn("not idle", document.text([table], document.Machine(0.1, 2, "a machine"), 60))
+    def setUp(self) -> None:
+        figures = {"ours": {"a": 1.0, "b": 3.0, "c": 1.0, "d": 2.0}, GO: {"a": 4.0, "b": 1.0, "c": 1.05, "d": 0.0}}
+        samples = interleaved({"ours": figures["ours"].copy, GO: figures[GO].copy, "bare": figures[GO].copy}, 1)
+        table = Table("case", "about", notes=["a note"])
+        for key, peer in (("a", GO), ("c", GO), ("a", "absent")):
+            table.add(f"main {key}", duration(), samples, key, peer, ratio(1))
+            table.headline()
+        for key, peer in (("a", GO), ("b", GO), ("b", "bare"), ("d", GO)):
+            table.add(f"detail {key}", duration(), samples, key, peer)
+        self.result = store.Result(table, QUIET, 60)
 
-    def test_the_manual_shows_headlines_even_if_the_peer_has_no_result(self) -> None:
-        table = Table("case", "about")
-        samples = interleaved({"ours": lambda: {"time": 1.0}, "Go": lambda: {"time": 4.0}, "foca": absent}, 1)
-        for peer in ("Go", "foca"):
-            table.add("time", "s", samples, "time", peer=peer)
-            table.headline("a join")
-        table.add("a detail", "s", samples, "time", peer="Go")
-        text = document.headlines([table], document.Machine(0, 2, "a machine"))
-        self.assertIn("| a join | 1 s | Go | 4 s | 0.25 |\n| a join | 1 s | foca | no result |  |\n\n", text)
+    def test_the_manual_shows_every_row_in_which_a_library_is_ahead(self) -> None:
+        text = document.manual([self.result])
+        rows = [line for line in text.splitlines() if line.startswith(("###", "| main", "| detail", "| | | "))]
+        expected = [
+            "### Behind",
+            f"| detail b | 3 s | {GO} | 1 s | 3 × slower |",
+            f"| detail d | 2 s | {GO} | 0 s | |",
+            "### Within 10 %",
+            f"| main c | 1 s | {GO} | 1.05 s | 1.05 × faster |",
+            "### Ahead",
+            f"| main a | 1 s | {GO} | 4 s | 4 × faster |",
+            "### Not compared",
+            "| main a | 1 s | absent | no result | |",
+        ]
+        self.assertEqual(rows, expected)
+
+    def test_a_busy_machine_is_named_on_every_page(self) -> None:
+        busy = replace(self.result, machine=replace(QUIET, load=1.5))
+        for page in (document.manual, document.everything):
+            self.assertIn("not idle", page([self.result, busy]))
+            self.assertNotIn("not idle", page([self.result]))
+
+    def test_a_stored_result_is_read_back_unchanged(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            store.save(self.result, Path(folder))
+            self.assertEqual(store.load(["other", "case"], Path(folder)), [self.result])
+
+    def test_the_table_of_faults_shows_time_outs_and_missing_rows(self) -> None:
+        result: fault_table.Result = {"figures": {"by victims": [0, 51], "back": [0.2345, inf]}, "measured": ""}
+        text = fault_table.text({"a": "a cut", "b": "a loss"}, {"a": result})
+        self.assertIn("| a cut | | 0 / 51 | | | 0.2 s / over 90 s |\n| a loss: no result | | | | | |\n", text)
 
     def test_only_the_generated_part_of_a_page_is_replaced(self) -> None:
+        page_with = "a\n<!-- written by x -->\nkept\n<!-- end -->\n<!-- written by y -->\n{}<!-- end -->\nb\n".format
         with tempfile.TemporaryDirectory() as folder:
             page = Path(folder) / "page.md"
-            page.write_text(f"a\n{document.BEGIN}old\n{document.END}\nb\n")
-            document.fill(page, "new\n")
-            self.assertEqual(page.read_text(), f"a\n{document.BEGIN}new\n{document.END}\nb\n")
+            page.write_text(page_with("old\n"))
+            pages.fill(page, "y", "new")
+            self.assertEqual(page.read_text(), page_with("\nnew\n\n"))
 
     def test_pictures_are_well_formed(self) -> None:
         for picture in (
             plot.lines("a & b", "members", {"<ours>": [(100, 1.0), (1000, 2.0)], "none": [(100, 0.0)]}),
             plot.lines("nothing", "members", {}),
-            plot.bars("goals", {"a": (2.0, "met"), "b": (0.1, "missed")}),
             plot.amounts("a & b", "ms", {"<a>": 1.0, "b": 0.0}),
             plot.amounts("nothing", "ms", {}),
         ):
             xml.dom.minidom.parseString(picture)
 
     def test_every_case_says_what_it_is_about(self) -> None:
-        for name, case in CASES.items():
+        for name, (case, _) in CASES.items():
             self.assertTrue(case.__doc__, name)
 
 

@@ -14,7 +14,6 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <netinet/udp.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,10 +23,6 @@
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
-
-#ifndef UDP_SEGMENT
-#define UDP_SEGMENT 103
-#endif
 
 enum { LATENCIES_MAX = 4 << 20, BATCH = 64, CLIENTS_MAX = 1024 };
 
@@ -248,14 +243,9 @@ static void reset(double rate)
     }
 }
 
-/* As many datagrams as the system takes at once, cut from one buffer where it knows how. */
-static long send_batch(int fd, unsigned char *buffer, size_t size, int segments, long count)
+/* Not with UDP_SEGMENT: few senders use it, and only a receiver with UDP_GRO would gain from it. */
+static long send_batch(int fd, unsigned char *buffer, size_t size, long count)
 {
-    if (segments > 1) {
-        if (count > segments)
-            count = segments;
-        return send(fd, buffer, size * (size_t)count, 0) < 0 ? -1 : count;
-    }
     struct mmsghdr messages[BATCH];
     struct iovec parts[BATCH];
     if (count > BATCH)
@@ -276,17 +266,11 @@ static void udp(size_t size, double rate, double seconds)
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || connect(fd, (struct sockaddr *)&server, sizeof server) < 0)
         die("udp");
-    /* Slow senders gain nothing from it. */
-    int segment = (int)size, segments = 1;
-    if ((rate == 0 || rate > 10000) && setsockopt(fd, IPPROTO_UDP, UDP_SEGMENT, &segment, sizeof segment) == 0)
-        segments = 60000 / segment < BATCH ? 60000 / segment : BATCH;
-    unsigned char *buffer = malloc(size * BATCH);
+    unsigned char *buffer = malloc(size);
     if (!buffer)
         die("malloc");
-    for (int i = 0; i < BATCH; i++) {
-        memset(buffer + size * (size_t)i, 7, size);
-        memcpy(buffer + size * (size_t)i, first, first_len);
-    }
+    memset(buffer, 7, size);
+    memcpy(buffer, first, first_len);
     double begun = seconds_now(), now = begun;
     long sent = 0;
     if (seconds == 0)
@@ -294,7 +278,7 @@ static void udp(size_t size, double rate, double seconds)
     while (seconds == 0 ? !input_ends(0) : now < begun + seconds) {
         long due = rate == 0 ? BATCH : (long)((now - begun) * rate) - sent;
         if (due > 0) {
-            long done = send_batch(fd, buffer, size, segments, due);
+            long done = send_batch(fd, buffer, size, due);
             if (done > 0)
                 sent += done;
             else if (errno != EAGAIN && errno != ENOBUFS && errno != ECONNREFUSED)

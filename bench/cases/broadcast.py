@@ -1,87 +1,96 @@
 """Broadcasts."""
 
+from collections.abc import Callable
 from functools import partial
 
 from harness.case import Options
+from harness.peers import FOCA, GO
 from harness.programs import Missing
-from harness.runs import in_series, note
-from harness.tables import Row, Table, at_least, at_most, label, value_at_least
+from harness.runs import Figures, in_series, interleaved, serving
+from harness.tables import Table, label, ratio
+from harness.units import duration, rate
 
-from .clusters import FOCA, GO, told
+from .clusters import program, told
 
-ALL, TIMES = 200, 5
+GOSSIP, DIRECT = f"{GO}, gossip", f"{GO}, to each member"
+PROGRAMS = {"ours": ("ours",), GOSSIP: (GO, "gossip"), DIRECT: (GO, "direct"), FOCA: (FOCA,)}
+ALL, TIMES = 100, 5
 NODES = 50
-RATES = (20, 30, 40, 50, 60, 80, 100, 150, 200, 400, 800)
-MULTIPLES = (40, 20, 5)
+FIRST_RATES = {"ours": 800, GOSSIP: 15, DIRECT: 800}
+STEP, HIGHEST = 1.5, 100_000
+DELIVERED = 0.999
 
 
 def broadcast(table: Table, options: Options) -> None:
-    """100 bytes to every member, LAN preset, so the same gossip interval"""
+    """100 bytes to every member, in one process, LAN preset"""
     single(table, options)
     sustained(table, options)
     table.note(
-        "memberlist only relays a message if the receiving program queues it again, which the Go program here does. "
-        "This library relays by itself."
+        "A Go program has two ways to reach all members. With *gossip*, each receiver queues the message again, and the "
+        "rate is limited by the datagrams that the preset allows per interval. *To each member* calls `SendBestEffort`, "
+        "without compression, and repairs no loss."
+    )
+    table.note(
+        "No packets are lost here. This library repairs a loss in later gossip rounds, which takes hundreds of "
+        "milliseconds ([reliability.md](reliability.md#relayed-broadcasts)). One Go member in a pool turns relaying off."
     )
 
 
 def single(table: Table, options: Options) -> None:
-    """One message, until the last has it."""
+    """One message, until the last member has it."""
     count, times = options.count(ALL, 5), options.count(TIMES, 2)
-    contenders = {name: partial(told, name, "broadcast", count, times) for name in ("ours", GO, FOCA)}
-    cases = in_series(contenders, options.rounds(1))
-    figure = f"time until {count} nodes have a message"
-    table.add(figure, "ms", cases, "seconds", peer=GO, goal=at_most(1), scale=1e3)
-    table.headline(f"a broadcast reaches {count} nodes")
-    table.add(figure, "ms", cases, "seconds", peer=FOCA, scale=1e3)
-    for name, rounds in cases.rounds.items():
+    contenders = {
+        name: partial(told, library, "broadcast", count, times, *way) for name, (library, *way) in PROGRAMS.items()
+    }
+    samples = in_series(contenders, options.rounds(1))
+    for peer in (GOSSIP, DIRECT, FOCA):
+        goal = ratio(1) if peer == GOSSIP else None
+        table.add(f"a broadcast reaches {count} members, without loss", duration(), samples, "seconds", peer, goal)
+        if peer != FOCA:
+            table.headline()
+    for name, rounds in samples.rounds.items():
         if lost := sum(1 for round_ in rounds if not round_["complete"]):
-            table.note(f"{lost} of {len(rounds)} single messages of {label(name)} did not reach all nodes within 5 s.")
+            table.note(
+                f"{lost} of {len(rounds)} single messages of {label(name)} did not reach all members, and count as 5 s."
+            )
 
 
 def sustained(table: Table, options: Options) -> None:
-    """The rate at which Go's queue begins to grow, and how much more this library sustains."""
-    span = options.of(6, 1)
-    count = options.count(NODES, 5)
-    figure = f"sustained broadcasts, {count} nodes"
-    try:
-        limit = float(limit_of_go(count, span, RATES if not options.short else (20,)))
-    except Missing as why:
-        table.rows.append(Row(figure, "/s", [], GO, goal=at_least(5), why=f"{GO}: {why}"))
-        return
-    highest, delivered = 0.0, 0.0
-    for multiple in MULTIPLES if not options.short else (5,):
-        note(f"this library at {multiple * limit:.0f} messages per second")
-        try:
-            told_ = told("ours", "sustained", count, multiple * limit, span)[0]
-        except Missing as why:
-            table.rows.append(Row(figure, "/s", [], GO, goal=at_least(5), why=f"this library: {why}", ours_failed=True))
-            return
-        delivered = told_["delivered"]
-        if delivered >= 1 and told_["behind"] <= 2 and told_["rate"] >= 0.95 * multiple * limit:
-            highest = multiple * limit
-            break
-    table.rows.append(Row(figure, "/s", [highest], GO, [limit], at_least(5), headline=figure))
-    table.rows.append(Row("share of them delivered", "", [delivered], goal=value_at_least(1)))
+    """The highest rate that each library sustains."""
+    count, span = options.count(NODES, 5), options.of(2, 0.3)
+
+    def measure(name: str) -> Figures:
+        library, *way = PROGRAMS[name]
+
+        def climb(first: int) -> int:
+            with serving([*program(library), "sustained", str(count), *way]) as cluster:
+                highest = first if options.short else HIGHEST
+                found = limit(lambda rate_: cluster.ask(f"{rate_} {span}")["delivered"] >= DELIVERED, first, highest)
+                # It may still be busy with the last series.
+                cluster.process.kill()
+                return found
+
+        # A series that fails leaves a backlog, so a lower start needs a new cluster.
+        for first in (FIRST_RATES[name], FIRST_RATES[name] // 3):
+            if found := climb(first):
+                return {"rate": found}
+        raise Missing(f"does not even sustain {first} broadcasts per second")
+
+    samples = interleaved({name: partial(measure, name) for name in FIRST_RATES}, options.rounds(1))
+    for peer in (GOSSIP, DIRECT):
+        goal = ratio(5) if peer == GOSSIP else None
+        table.add(f"sustained broadcasts, {count} members", rate(), samples, "rate", peer, goal)
+        table.headline()
     table.note(
-        "Go sustains a rate if no queue holds more than two seconds of messages; rates are tried upwards from "
-        f"{RATES[0]} per second. This library sustains a rate if every member has every message two seconds after "
-        f"the last was sent; rates are tried downwards from {MULTIPLES[0]} times Go's."
+        f"A rate is sustained if the members send in turns for {span:g} s, and {DELIVERED:.1%} of the copies have arrived one "
+        f"second later. For each library the rate rises in steps of {STEP:g} × until that fails, so a difference of one step "
+        "is not significant. All members share the CPUs."
     )
 
 
-def limit_of_go(count: int, span: float, rates: tuple[int, ...]) -> int:
-    """The highest rate at which no queue of Go's grows."""
-    highest = 0
-    for rate in rates:
-        note(f"{GO} at {rate} messages per second")
-        told_ = told(GO, "sustained", count, rate, span)[0]
-        if told_["queued"] > 2 * rate or told_["delivered"] < 0.999:
-            break
-        highest = rate
-    else:
-        if len(rates) > 1:
-            raise Missing(f"its queue does not grow even at {highest} messages per second: try more")
-    if not highest:
-        raise Missing(f"its queue grows even at {rates[0]} messages per second")
-    return highest
+def limit(is_sustained: Callable[[int], bool], first: int, highest: int) -> int:
+    """Raises the rate from `first` until it fails, and returns the last that was sustained, or 0."""
+    found, tried = 0, first
+    while tried <= highest and is_sustained(tried):
+        found, tried = tried, round(tried * STEP)
+    return found

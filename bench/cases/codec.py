@@ -1,20 +1,21 @@
 """The codec."""
 
 from harness.case import Options
+from harness.peers import GO
 from harness.programs import Broken, Peer, ours
 from harness.runs import Command, Figures, interleaved, lines
-from harness.tables import Table, at_least
+from harness.tables import Table, ratio
+from harness.units import rate
 
-GO = "Go memberlist"
 FIGURES = {
-    "alive out": at_least(20),
-    "alive in": at_least(20),
-    "compound of 20 out": at_least(20, noise=15),
-    "compound of 20 in": at_least(20, noise=17),
-    "lzw 1400 out": at_least(2),
-    "lzw 1400 in": at_least(10),
-    "aes-gcm 1400 out": at_least(3),
-    "aes-gcm 1400 in": at_least(3, noise=2.5),
+    "alive out": ratio(20),
+    "alive in": ratio(20),
+    "compound of 20 out": ratio(20),
+    "compound of 20 in": ratio(20),
+    "lzw 1400 out": ratio(2),
+    "lzw 1400 in": ratio(10),
+    "aes-gcm 1400 out": ratio(3),
+    "aes-gcm 1400 in": ratio(3),
 }
 
 
@@ -35,9 +36,7 @@ def codec(table: Table, options: Options) -> None:
     for figure, goal in FIGURES.items():
         if len(sizes.get(figure, set())) > 1:
             raise Broken(f"{figure}: the contenders produce different sizes: {sizes[figure]} bytes")
-        table.add(figure, "k/s", samples, figure, peer=GO, goal=goal, scale=1e-3)
-        if figure == "alive in":
-            table.headline("membership messages decoded")
+        table.add(f"codec: {figure}", rate("k/s", 1e-3), samples, figure, GO, goal)
     table.note(
         "“out” is encoding and “in” is decoding, including the parts of a compound. As in a real node, this library "
         "reuses its buffers, coders and ciphers, and memberlist creates new ones."

@@ -6,16 +6,18 @@ from functools import partial
 from time import sleep
 
 from harness.case import Options
+from harness.peers import SEED
 from harness.programs import c
 from harness.runs import LOAD, SERVER, Command, Figures, interleaved, lines, pinning, serving
-from harness.tables import Table, value_at_least
+from harness.tables import Table, label, value
+from harness.units import rate, share
 
 from .servers import go, port
 
-SEED = "euforia/gossip"
 USER = "08"
 """The type of a message of the application."""
-FLOODS = {100_000: 0.99, 400_000: 0.85}
+FLOODS = {100_000: 99, 400_000: 85}
+"""For each rate: the percentage of the other pool's messages that should arrive."""
 BESIDE = 200
 """Messages a second in the other pool."""
 
@@ -23,21 +25,20 @@ BESIDE = 200
 def flood(table: Table, options: Options) -> None:
     """two pools on one port, one of them flooded with messages of 200 bytes"""
     seconds = options.of(1, 0.5)
-    for rate, goal in FLOODS.items():
+    for flooding, goal in FLOODS.items():
         contenders = {
-            name: partial(lambda command, rate: measure(command(), rate, seconds), command, rate)
+            name: partial(lambda command, flooding: measure(command(), flooding, seconds), command, flooding)
             for name, command in {"ours": port, SEED: lambda: go("seed")}.items()
         }
         samples = interleaved(contenders, options.rounds(2))
-        where = f"{rate:,} per second"
-        table.add(
-            f"{where}: share delivered in the other pool", "", samples, "beside", peer=SEED, goal=value_at_least(goal)
-        )
-        table.add(f"{where}: delivered in the flooded pool", "k/s", samples, "flooded", peer=SEED, scale=1e-3)
-        offered = [round_["offered"] for round_ in samples.rounds["ours"]]
-        if offered and min(offered) < 0.9 * rate:
-            table.note(f"{where}: the sender only reached {min(offered):,.0f} per second.")
-    table.note("Server and senders are on one CPU each.")
+        where = f"flood of {flooding:,} per second"
+        table.add(f"{where}: delivered in the other pool", share(), samples, "beside", SEED, value(goal))
+        table.add(f"{where}: delivered in the flooded pool", rate("k/s", 1e-3), samples, "flooded", SEED)
+        for name, rounds in samples.rounds.items():
+            offered = min((round_["offered"] for round_ in rounds), default=flooding)
+            if offered < 0.9 * flooding:
+                table.note(f"With {label(name)}, the {where} only reached {offered:,.0f}.")
+    table.note("Server and senders are on one CPU each. The senders use `sendmmsg`.")
 
 
 def measure(command: Command, rate: int, seconds: float) -> Figures:

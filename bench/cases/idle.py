@@ -1,35 +1,25 @@
 """Pools that have nothing to do."""
 
 from harness.case import Options
-from harness.programs import Peer, ours
-from harness.runs import Command, Figures, interleaved, lines
-from harness.tables import Table, at_most, value_at_most
+from harness.peers import GO
+from harness.runs import interleaved
+from harness.tables import Table, ratio, value
+from harness.units import cost
 
-GO, TIMERS = "Go memberlists", "bare tokio timers"
+from .clusters import once
+
 POOLS = 256
 
 
 def idle(table: Table, options: Options) -> None:
-    """256 idle pools on one node, LAN preset"""
+    """256 idle pools of three members on one port, LAN preset"""
     pools, span = options.count(POOLS, 4), options.of(5, 0.5)
-
-    def measure(command: Command) -> Figures:
-        return lines([*command, str(pools), str(span)])[0]
-
-    samples = interleaved(
-        {
-            "ours": lambda: measure([ours(), "idle"]),
-            TIMERS: lambda: measure([ours(), "timers"]),
-            GO: lambda: measure([Peer("memberlist").path(), "idle"]),
-        },
-        options.rounds(1),
-    )
-    table.add(f"{pools} pools: CPU time per second", "ms", samples, "cpu_ms", peer=TIMERS, goal=at_most(2))
-    table.add(f"{pools} pools: CPU time per second", "ms", samples, "cpu_ms", peer=GO)
-    table.add(
-        "each pool: resident memory", "KiB", samples, "memory", peer=GO, goal=value_at_most(64, "KiB"), scale=1 / 1024
-    )
+    rest = options.of(3, 0)
+    samples = interleaved({name: once(name, "idle", pools, rest, span) for name in ("ours", GO)}, options.rounds(1))
+    table.add(f"{pools} idle pools: CPU time per second", cost("ms"), samples, "cpu_ms", GO, ratio(0.1))
+    table.headline()
+    table.add("idle pool: resident memory", cost("KiB", 1 / 1024), samples, "memory", GO, value(64))
     table.note(
-        "The bare timers are two for each pool, for probes and push/pulls. This library stops these timers while a "
-        "pool has only one member."
+        "Three nodes share a process, and each is a member of every pool. Go needs a memberlist and a port for each member "
+        "of each pool. The figures are those of one node. The measurement ends before most periodic push/pulls begin."
     )

@@ -5,11 +5,14 @@ from contextlib import ExitStack
 from time import monotonic, sleep
 
 from harness.case import Options
-from harness.programs import Missing, Peer, ours
-from harness.runs import Command, Figures, Server, interleaved, lines, serving
-from harness.tables import Table, at_most, value_at_most
+from harness.peers import GO
+from harness.programs import Missing, ours
+from harness.runs import Figures, Server, interleaved, serving
+from harness.tables import Table, ratio, value
+from harness.units import cost
 
-GO = "Go memberlist"
+from .clusters import program
+
 FEW, MANY = 1000, 11_000
 # Fast, so that the queue of updates empties soon.
 GOSSIP = 0.002
@@ -22,20 +25,15 @@ def memory(table: Table, options: Options) -> None:
     """the memory that a node needs for each member"""
     few, many = options.count(FEW, 100), options.count(MANY, 600)
 
-    def measure(command: Command, rest: float) -> Figures:
-        small, large = settled(command, (few, many), rest)
+    def measure(name: str, rest: float) -> Figures:
+        small, large = settled(name, (few, many), rest)
         return {kind: (large[kind] - small[kind]) / (many - few) for kind in ("held", "resident")}
 
-    samples = interleaved(
-        {
-            "ours": lambda: measure([ours(), "quiet-pool"], options.of(REST, 0)),
-            GO: lambda: measure([Peer("memberlist").path(), "quiet"], 0),
-        },
-        options.rounds(1),
-    )
-    table.add("each member: allocated", "bytes", samples, "held", peer=GO, goal=value_at_most(200, "bytes"))
-    table.headline("memory per member")
-    table.add("each member: resident", "bytes", samples, "resident", peer=GO, goal=at_most(1.1))
+    contenders = {"ours": lambda: measure("ours", options.of(REST, 0)), GO: lambda: measure(GO, 0)}
+    samples = interleaved(contenders, options.rounds(1))
+    table.add("memory per member: allocated", cost("bytes"), samples, "held", GO, value(200))
+    table.add("memory per member: resident", cost("bytes"), samples, "resident", GO, ratio(1.1))
+    table.headline()
     table.note(
         f"The difference between nodes with {few:,} and {many:,} members, with names of 12 bytes and metadata of 32 bytes, "
         f"once no update is queued. Go is measured after a garbage collection, and this library after {REST:.0f} s, because "
@@ -43,10 +41,10 @@ def memory(table: Table, options: Options) -> None:
     )
 
 
-def settled(command: Command, sizes: Sequence[int], rest: float) -> list[Figures]:
+def settled(name: str, sizes: Sequence[int], rest: float) -> list[Figures]:
     """The memory of one node for each number of other members, `rest` seconds after the last has learned them."""
     with ExitStack() as stack:
-        servers = [stack.enter_context(serving([*command, str(GOSSIP)])) for _ in sizes]
+        servers = [stack.enter_context(serving([*program(name), "quiet", str(GOSSIP)])) for _ in sizes]
         for server, members in zip(servers, sizes, strict=True):
             teach(server, members)
         sleep(rest)
@@ -56,11 +54,12 @@ def settled(command: Command, sizes: Sequence[int], rest: float) -> list[Figures
 def teach(server: Server, members: int) -> None:
     """Returns once the server has this many other members and no queued updates."""
     begun = monotonic()
-    while (state := server.ask("count"))["members"] <= members or state["queued"]:
-        if monotonic() - begun > PATIENCE:
-            raise Missing(f"still has {state['members']:.0f} members and {state['queued']:.0f} queued updates")
-        if state["members"] <= members:
-            # The invented members only answer while the client runs, which may be too short on a busy machine.
-            lines([ours(), "push-pull", server.address, str(members), "0"])
-        else:
-            sleep(0.2)
+    with serving([ours(), "push-pull", server.address, str(members)]) as client:
+        while (state := server.ask("count"))["members"] <= members or state["queued"]:
+            if monotonic() - begun > PATIENCE:
+                raise Missing(f"still has {state['members']:.0f} members and {state['queued']:.0f} queued updates")
+            if state["members"] <= members:
+                # On a busy machine, pings of new members may time out.
+                client.ask("1")
+            else:
+                sleep(0.2)

@@ -5,77 +5,79 @@ from functools import partial
 from statistics import mean, median
 from time import monotonic, sleep
 
-from harness import plot
 from harness.case import Options
+from harness.peers import AL8N, FOCA, GO
 from harness.programs import Missing
 from harness.runs import Figures, Server, in_series
-from harness.tables import Table, at_most, label, middle
+from harness.tables import Table, ratio
+from harness.units import cost, duration
 
-from .clusters import AL8N, FOCA, GO, PINGS
-from .processes import JOIN_LIMIT, started
+from .clusters import PINGS
+from .processes import JOIN_LIMIT, PYTHON, started
 
 NODES = 50
-# Seconds. Gossiping about 50 joins takes about half as long.
-SETTLE = 5.0
-WINDOW = 3.0
-NAMES = ("ours", GO, FOCA, AL8N, PINGS)
+# Seconds. Gossiping about 50 joins takes about 2.5.
+SETTLE = 4.0
+WINDOW = 2.0
+PEERS = (GO, FOCA, AL8N, PINGS)
 FIGURES = {
-    "cpu": ("CPU time per second", "ms"),
-    "wake-ups": ("wake-ups per second", ""),
-    "memory": ("private memory", "KiB"),
-    "start": ("start-up time", "ms"),
+    "cpu": ("CPU time per second", cost("ms")),
+    "wake-ups": ("wake-ups per second", cost()),
+    "resident": ("resident memory", cost("MiB", 2**-20)),
+    "private": ("private memory", cost("KiB", 2**-10)),
+    "start": ("start-up time", duration()),
 }
-GOALS = {("cpu", PINGS): at_most(2, noise=2.4)} | {
-    (key, peer): at_most(1) for key in ("cpu", "memory") for peer in (GO, FOCA, AL8N)
-}
+GOALS = {("cpu", PINGS): ratio(2)} | {(key, peer): ratio(1) for key in ("cpu", "private") for peer in (GO, FOCA, AL8N)}
+ENCRYPTED = ", encrypted"
 
 
 def process(table: Table, options: Options) -> None:
     """an idle node in a process of its own, LAN preset"""
     count = options.count(NODES, 3)
+    cluster = partial(measure, count=count, settle=options.of(SETTLE, 0), window=options.of(WINDOW, 0.3))
     # The closest contender comes next to this library, because the speed of the machine drifts.
-    order = (PINGS, *(name for name in NAMES if name != PINGS))
-    samples = in_series({name: partial(measure, name, count, options) for name in order}, options.rounds(1))
-    names = {name: label(name) for name in NAMES if name not in samples.missing}
-    table.summary = [
-        f"An idle node in a cluster of {count} processes:",
-        "",
-        f"| | {' | '.join(names.values())} |",
-        "| --- |" + " ---: |" * len(names),
-    ]
+    contenders = {name: partial(cluster, name) for name in (PINGS, "ours", GO, FOCA, AL8N, PYTHON)}
+    contenders |= {name + ENCRYPTED: partial(cluster, name, "encrypted") for name in ("ours", GO)}
+    samples = in_series(contenders, options.rounds(1))
     for key, (figure, unit) in FIGURES.items():
-        for peer in NAMES[1:]:
-            table.add(figure, unit, samples, key, peer=peer, goal=GOALS.get((key, peer)))
-        values = {shown: samples.of(name, key) for name, shown in names.items()}
-        table.summary.append(f"| {figure} | {' | '.join(middle(each, unit) for each in values.values())} |")
-        if key in ("cpu", "memory"):
-            title = f"An idle node: {figure}"
-            picture = plot.amounts(title, unit, {name: median(each) for name, each in values.items()})
-            table.plots.append((f"process-{key}", title, picture))
+        for peer in PEERS:
+            table.add(f"idle node: {figure}", unit, samples, key, peer, GOALS.get((key, peer)))
+            if peer == GO and key != "start":
+                table.headline(readme=key in ("cpu", "resident"))
+    for key in ("cpu", "resident"):
+        figure, unit = FIGURES[key]
+        table.plots[f"process-{key}"] = f"idle node: {figure}"
+        table.add(f"idle encrypted node: {figure}", unit, samples, key, GO + ENCRYPTED, ours="ours" + ENCRYPTED)
+    for key in ("cpu", "wake-ups", "resident"):
+        figure, unit = FIGURES[key]
+        table.add(f"idle Python node: {figure}", unit, samples, key, GO, ours=PYTHON)
+        if key == "cpu":
+            table.headline()
     table.note(
         f"Each cluster of {count} processes runs alone, with default settings. The figures are averages per process, in "
-        "three consecutive periods. Wake-ups are voluntary context switches. Private memory excludes code that the "
-        "processes share. Start-up time is the median time from starting a process until it listens."
+        "three consecutive periods. Wake-ups are voluntary context switches. Start-up time is the median time from "
+        "starting a process until it listens."
     )
     table.note(
-        "foca's agent is a minimal loop around foca with one UDP socket: no TCP, push/pull or compression. Bare pings are "
+        "A host with one node pays the resident memory. Each further copy of the same program adds only the private "
+        "memory, which excludes shared code. The node is a Rust program; the Python node includes its interpreter."
+    )
+    table.note(
+        "foca runs in a minimal loop with one UDP socket: no TCP, push/pull or compression. Bare pings are "
         "a C program that only sends one ping per second and answers pings."
     )
-    table.note(
-        "The measurement ends before Go's memberlist begins its periodic push/pulls. This library's figures include "
-        "them."
-    )
+    table.note("The measurement ends before Go's memberlist begins its periodic push/pulls.")
 
 
-def measure(name: str, count: int, options: Options) -> list[Figures]:
-    """Starts a cluster, and measures it three times."""
+def measure(name: str, *node_options: str, count: int, settle: float, window: float) -> list[Figures]:
+    """Starts a cluster, and after `settle` seconds measures it three times for `window` seconds."""
     with ExitStack() as stack:
         nodes: list[Server] = []
         starts = []
         for number in range(count):
             begun = monotonic()
-            nodes.append(stack.enter_context(started(name, number)))
-            starts.append((monotonic() - begun) * 1e3)
+            nodes.append(stack.enter_context(started(name, number, *node_options)))
+            starts.append(monotonic() - begun)
             if name == PINGS:
                 for other in nodes[:-1]:
                     other.ask(nodes[-1].address)
@@ -91,10 +93,12 @@ def measure(name: str, count: int, options: Options) -> list[Figures]:
             for node in behind:
                 node.ask(nodes[-1 if node is nodes[0] else 0].address)
             sleep(0.5)
-        sleep(0 if name == PINGS else options.of(SETTLE, 0))
-        windows = [idle(nodes, options.of(WINDOW, 0.3)) for _ in range(3)]
+        sleep(0 if name == PINGS else settle)
+        windows = [idle(nodes, window) for _ in range(3)]
         if incomplete(nodes):
             raise Missing("members were lost during the measurement")
+        for node in nodes:
+            node.process.kill()
         return [*windows, {"start": median(starts)}]
 
 
@@ -113,5 +117,9 @@ def idle(nodes: list[Server], seconds: float) -> Figures:
     for node, used, woken in before:
         cpu += node.cpu() - used
         wake_ups += (node.wake_ups() - woken).total()
-    memory = mean(node.private() for node in nodes) / 1024
-    return {"cpu": cpu * 1e3 / node_seconds, "wake-ups": wake_ups / node_seconds, "memory": memory}
+    return {
+        "cpu": cpu * 1e3 / node_seconds,
+        "wake-ups": wake_ups / node_seconds,
+        "resident": mean(node.resident() for node in nodes),
+        "private": mean(node.private() for node in nodes),
+    }

@@ -1,66 +1,58 @@
 """Exchanges of large states."""
 
+from functools import partial
 from statistics import median
+from time import monotonic
 
 from harness.case import Options
-from harness.programs import Peer, ours
-from harness.runs import Command, Figures, interleaved, lines, serving
-from harness.tables import Table, at_least, value_at_most
+from harness.peers import GO
+from harness.programs import ours
+from harness.runs import Figures, interleaved, serving
+from harness.tables import Table, ratio, value
+from harness.units import cost, duration
 
-GO = "Go memberlist"
+from .clusters import program
+
 MEMBERS, TIMES = 10_000, 5
+# The seconds for which a server may still be busy with new members after it has responded.
+DIGEST = 1.0
 
 
 def push_pull(table: Table, options: Options) -> None:
     """push/pulls of 10,000 members, and pings meanwhile"""
     members = options.count(MEMBERS, 100)
-
-    def measure(command: Command) -> Figures:
-        with serving([*command, "0"]) as server:
-            cpu = server.cpu()
-            told = lines([ours(), "push-pull", f"{server.host}:{server.port}", str(members), str(TIMES)])
-            cpu = server.cpu() - cpu
-            if (listed := server.ask("count")["members"] - 1) < members:
-                table.note(f"In one round, a server listed only {listed:,.0f} of the members.")
-            known = [line for line in told if str(line["figure"]) == "known"]
-            new = next(line for line in told if str(line["figure"]) == "new")
-            return {
-                "new": 1 / new["seconds"],
-                "known": 1 / median(line["seconds"] for line in known),
-                "cpu": cpu / (TIMES + 1),
-                "ack": max(line["ack_ms"] for line in [new, *known]),
-                "quiet": next(line["ack_ms"] for line in told if str(line["figure"]) == "quiet"),
-            }
-
-    samples = interleaved(
-        {
-            "ours": lambda: measure([ours(), "quiet-pool"]),
-            GO: lambda: measure([Peer("memberlist").path(), "quiet"]),
-        },
-        options.rounds(9),
-    )
-    table.add(
-        f"{members:,} known members in both directions: rate",
-        "/s",
-        samples,
-        "known",
-        peer=GO,
-        goal=at_least(4),
-    )
-    table.headline(f"push/pulls of {members:,} members")
-    table.add(
-        f"{members:,} new members received: rate",
-        "/s",
-        samples,
-        "new",
-        peer=GO,
-        goal=at_least(4),
-    )
-    table.add("CPU time per push/pull", "ms", samples, "cpu", peer=GO, scale=1e3)
-    table.add("slowest ack during push/pulls", "ms", samples, "ack", peer=GO, goal=value_at_most(5, "ms", noise=7))
-    table.add("slowest ack when idle", "ms", samples, "quiet", peer=GO)
+    samples = interleaved({name: partial(measure, name, members) for name in ("ours", GO)}, options.rounds(5))
+    table.add(f"{members:,} new members: until all are listed", duration(), samples, "new", GO, ratio(1.5))
+    table.headline(readme=True)
+    table.add(f"{members:,} new members: CPU time", cost("s"), samples, "new cpu", GO)
+    table.add(f"push/pull of {members:,} known members", duration(), samples, "known", GO, ratio(1 / 4))
+    table.headline()
+    table.add(f"push/pull of {members:,} known members: CPU time", cost("s"), samples, "known cpu", GO)
+    table.add("slowest ack during push/pulls", duration("ms"), samples, "ack", GO, value(5))
     table.note(
-        "Both servers get the same client. A push/pull ends with the last byte of the response. This library then "
-        "pings new members before it lists them, which is included in its CPU time. The client sends each ping 1 ms "
-        "after the previous ack."
+        "Both servers get the same client, which pings them 1 ms after each ack. This library pings each new member before "
+        "it lists it, and Go doesn't; the client answers these pings on the same machine. A push/pull of known members "
+        "ends with the last byte of the response."
     )
+
+
+def measure(name: str, members: int) -> Figures:
+    """Tells a new server of the members, and then again several times."""
+    with (
+        serving([*program(name), "quiet", "0"]) as server,
+        serving([ours(), "push-pull", server.address, str(members)]) as client,
+    ):
+        server.send(str(members + 1))
+        before, begun = server.cpu(), monotonic()
+        client.send(str(DIGEST))
+        server.receive()
+        figures = {"new": monotonic() - begun, "new cpu": server.cpu() - before}
+        first = client.receive()
+        before = server.cpu()
+        # Go merges the state after it has responded.
+        known = [client.ask("0.05") for _ in range(TIMES)]
+        return figures | {
+            "known": median(each["seconds"] for each in known),
+            "known cpu": (server.cpu() - before) / TIMES,
+            "ack": max(each["ack_ms"] for each in [first, *known]),
+        }

@@ -7,7 +7,8 @@ from contextlib import ExitStack
 from harness.case import Options
 from harness.programs import ROOT, python_binding
 from harness.runs import SERVER, Figures, Samples, interleaved, lines, serving
-from harness.tables import Table, at_least, value_at_least, value_at_most
+from harness.tables import Table, ratio, value
+from harness.units import cost, duration, rate
 
 from .accept import take_turns
 from .servers import HELLO
@@ -28,8 +29,8 @@ def accepting(table: Table, options: Options) -> None:
                 for name, kind in (("ours", "gossip"), (SOCKET, "socket"))
             }
             take_turns(samples, asked, options)
-    table.add("accept, 16 clients at once: rate", "/s", samples, "rate", peer=SOCKET, goal=at_least(0.95, noise=0.8))
-    table.add("accept, 16 clients at once: CPU time per connection", "µs", samples, "cpu_us", peer=SOCKET)
+    table.add("Python: accepted connections", rate(), samples, "rate", SOCKET, ratio(0.95))
+    table.add("Python: CPU time per accepted connection", cost("µs"), samples, "cpu_us", SOCKET)
 
 
 def python(table: Table, options: Options) -> None:
@@ -38,39 +39,22 @@ def python(table: Table, options: Options) -> None:
 
     def measure() -> Figures:
         told = lines([sys.executable, binding / "bench.py", "--json", *(["--short"] if options.short else [])])
-        return {f"{line['figure']}, {key}": value for line in told for key, value in line.items() if key != "figure"}
+        return {f"{line['figure']}, {key}": figure for line in told for key, figure in line.items() if key != "figure"}
 
     contenders: dict[str, Callable[[], Figures]] = {"ours": measure}
-    samples = interleaved(contenders, options.rounds(2))
-
-    table.add(
-        "events read from a full queue, in batches",
-        "/s",
-        samples,
-        "messages out of a full queue, drain(256), value",
-        goal=value_at_least(200_000, "/s"),
-    )
-    table.add(
-        "messages over the network, in batches",
-        "/s",
-        samples,
-        "messages over the network, in batches, value",
-        goal=value_at_least(150_000, "/s"),
-    )
-    table.add("messages sent", "/s", samples, "messages sent, value")
-    table.add(
-        "accept, one client at a time: rate relative to socket.accept",
-        "",
-        samples,
-        "connections through a Listener, of a socket",
-    )
+    samples = interleaved(contenders, options.rounds(1))
+    for figure, key, goal in (
+        ("events read from a full queue, in batches", "messages out of a full queue, drain(256)", value(200_000)),
+        ("messages received, in batches", "messages over the network, in batches", value(150_000)),
+        ("messages sent", "messages sent", None),
+    ):
+        table.add(f"Python: {figure}", rate(), samples, f"{key}, value", goal=goal)
     accepting(table, options)
     for what in ("all of them new", "one of them changed", "none of them changed"):
-        table.add(
-            f"members() of 1000, {what}",
-            "ms",
-            samples,
-            f"members() of 1000, {what}, value",
-            goal=value_at_most(1, "ms", noise=1.4 if what == "all of them new" else None),
-        )
-    table.add("import gossip", "ms", samples, "import gossip, value", goal=value_at_most(30, "ms"))
+        figure = f"members() of 1000, {what}"
+        table.add(f"Python: {figure}", duration("ms"), samples, f"{figure}, value", goal=value(1))
+    table.add("Python: import gossip", duration("ms"), samples, "import gossip, value", goal=value(30))
+    table.note(
+        "The received messages come from another Python process, with one `send` for each, which may be the limit. It paces "
+        "itself so that none is lost, and the receiver's queues are enlarged for that. Connections come from 16 clients at once."
+    )

@@ -3,6 +3,7 @@
 from harness.programs import Missing, Peer, c, ours
 from harness.runs import LOAD, SERVER, Command, Figures, Server, lines, serving
 
+TOKIO = "bare tokio"
 MUXED = "0101"
 """The id of a listener, in hexadecimal."""
 NEGLECTED = "0202"

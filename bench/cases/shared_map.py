@@ -1,65 +1,53 @@
-"""The shared map, compared with chitchat. rust/src/map/workload.rs has the data for both."""
+"""The shared map at rest, and one change. rust/src/map/workload.rs has the data for both libraries."""
 
 from functools import partial
 
 from harness.case import Options
+from harness.peers import CHITCHAT
 from harness.programs import Peer, ours
-from harness.runs import Command, Figures, in_series, interleaved, lines, serving
-from harness.tables import Table, at_most
+from harness.runs import Command, Figures, in_series, lines
+from harness.tables import Table, ratio
+from harness.units import cost, duration
 
-CHITCHAT = "chitchat"
-NAMES = ("ours", CHITCHAT)
-NODES, CHANGES, ENTRIES = 200, 3, 100_000
-# chitchat's gossip interval in seconds. The notes below give the reasons.
-CLUSTER_INTERVAL, JOIN_INTERVAL = 1.0, 0.2
+NODES, CHANGES = 50, 5
+# chitchat's gossip intervals in seconds: as often as this library probes, and as often as two CPUs allow.
+SLOW, FAST = 1.0, 0.05
 
 
 def shared_map(table: Table, options: Options) -> None:
-    """the shared map, compared with chitchat 0.13"""
-    count, entries = options.count(NODES, 4), options.count(ENTRIES, 1000)
+    """the shared map: one change, and the cost at rest"""
+    count = options.count(NODES, 4)
 
-    def cluster(name: str) -> list[Figures]:
-        return lines([*program(name, CLUSTER_INTERVAL), "map", str(count), str(options.of(4, 1)), str(CHANGES)])
+    def cluster(interval: float | None) -> list[Figures]:
+        return lines([*program(interval), "map", str(count), str(options.of(4, 1)), str(options.count(CHANGES, 1))])
 
-    def join(name: str) -> Figures:
-        command = program(name, JOIN_INTERVAL)
-        with serving([*command, "map-seed", str(entries)]) as seed:
-            before = seed.cpu()
-            joined = lines([*command, "map-join", seed.address, str(entries)])[0]
-            return joined | {"seed": seed.cpu() - before}
-
-    add = partial(table.add, peer=CHITCHAT, goal=at_most(1))
-    samples = in_series({name: partial(cluster, name) for name in NAMES}, options.rounds(1))
-    add(f"time until {count} members have a change", "ms", samples, "seconds", scale=1e3)
-    table.headline(f"map: a change reaches {count} members")
-    add("idle member: traffic", "bytes/s", samples, "bytes")
-    table.headline("map: idle traffic")
-    add("idle member: CPU time per second", "ms", samples, "cpu_ms")
-    table.headline("map: idle CPU time per second")
-    samples = interleaved({name: partial(join, name) for name in NAMES}, options.rounds(3), options.limit(10))
-    add(f"join with {entries:,} entries: time", "s", samples, "seconds")
-    table.headline(f"map: join with {entries:,} entries")
-    add(f"join with {entries:,} entries: CPU time of the new member", "s", samples, "cpu", goal=None)
-    add(f"join with {entries:,} entries: CPU time of the seed", "s", samples, "seed", goal=None)
-    add("resident memory per entry", "bytes", samples, "memory")
-    table.headline("map: memory per entry")
+    peers = {every(interval): partial(cluster, interval) for interval in (SLOW, FAST)}
+    samples = in_series({"ours": partial(cluster, None), **peers}, options.rounds(1))
+    for figure, unit, key in (
+        (f"map: a change reaches {count} members", duration(), "seconds"),
+        ("map: idle traffic", cost("bytes/s"), "bytes"),
+        ("map: idle CPU time per second", cost("ms"), "cpu_ms"),
+    ):
+        for peer in peers:
+            table.add(figure, unit, samples, key, peer, ratio(1))
+            if key != "cpu_ms":
+                table.headline()
     table.note(
         "Both get the same keys of 20 bytes and values of 100 random hexadecimal digits, as own entries: chitchat has no "
         "others. This library uses the LAN preset. chitchat uses protocol V1, which compresses its digests."
     )
     table.note(
-        f"The {count} members run in one process and have written five entries each. chitchat gossips every "
-        f"{CLUSTER_INTERVAL:g} s, as often as this library probes. A shorter interval would speed up its changes, and "
-        "raise its idle cost in proportion. Traffic is the payload sent over UDP and TCP, including failure detection."
-    )
-    table.note(
-        "The join is between two processes. chitchat transfers at most 64 KiB per exchange, so its time depends on its "
-        f"interval. Here that is {JOIN_INTERVAL * 1e3:g} ms, this library's `gossip_interval`, and it has no `catchup_callback`. "
-        "The CPU time of the seed shows how much a shorter interval could gain. Memory is the growth of the joining "
-        "process, including keys and values. The time limit for a join or a change is 30 s."
+        f"The {count} members run in one process and have written five entries each. chitchat's interval trades the "
+        "time of a change against the cost at rest, so it runs with two. Traffic is the payload that a member sends "
+        "over UDP and TCP, including failure detection. No packets are lost."
     )
 
 
-def program(name: str, interval: float) -> Command:
-    """The command of a contender, up to the name of the measurement."""
-    return [Peer("chitchat").path(), str(interval)] if name == CHITCHAT else [ours()]
+def every(interval: float) -> str:
+    """The name of chitchat with this gossip interval."""
+    return f"{CHITCHAT}, every {duration().show(interval)}"
+
+
+def program(interval: float | None) -> Command:
+    """The command of chitchat with this interval, or without one that of this library."""
+    return [Peer("chitchat").path(), str(interval)] if interval else [ours()]

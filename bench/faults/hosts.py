@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import NoReturn
 
@@ -36,24 +37,29 @@ def stop(why: str) -> NoReturn:
     sys.exit(f"faults: {why}")
 
 
-def ip(*words: str) -> None:
-    """Runs `ip`."""
-    subprocess.run(["ip", *words], check=True)
+def ip(commands: Iterable[str], *options: str) -> None:
+    """Runs commands of `ip`."""
+    subprocess.run(["ip", *options, "-batch", "-"], input="\n".join(commands) + "\n", text=True, check=True)
 
 
 @dataclass(frozen=True)
 class Host:
     """A namespace with one address."""
 
+    network: int
     number: int
 
     @property
     def name(self) -> str:
-        return f"host{self.number}"
+        return f"host{self.network}-{self.number}"
 
     @property
     def address(self) -> str:
-        return f"10.77.0.{self.number + 1}"
+        return f"10.77.{self.network}.{self.number + 1}"
+
+    @property
+    def mac(self) -> str:
+        return f"02:77:00:00:{self.network:02x}:{self.number:02x}"
 
     def inside(self, *command: str) -> list[str]:
         """The command that runs another one on this host."""
@@ -63,9 +69,10 @@ class Host:
         """Loses so many of the packets that arrive, chosen at random."""
         self._filter(f"numgen random mod 100 < {percent} drop")
 
-    def cut_off(self) -> None:
-        """Loses all that arrives and all that is sent."""
-        self._filter("drop", "drop")
+    def cut_off(self, reachable: Iterable["Host"]) -> None:
+        """Loses all that arrives and all that is sent, except from and to these hosts."""
+        addresses = ", ".join(host.address for host in reachable)
+        self._filter(f"ip saddr != {{ {addresses} }} drop", f"ip daddr != {{ {addresses} }} drop")
 
     def mend(self) -> None:
         """Loses nothing any more."""
@@ -89,17 +96,21 @@ class Host:
         subprocess.run(self.inside("nft", "-f", "-"), input=rules, text=True, check=True)
 
 
-def make(count: int) -> list[Host]:
-    """Makes the hosts and their bridge."""
-    ip("link", "set", "lo", "up")
-    ip("link", "add", "bridge", "type", "bridge")
-    ip("link", "set", "bridge", "up")
-    hosts = [Host(number) for number in range(count)]
+def make(network: int, count: int) -> list[Host]:
+    """Makes the hosts of a network, and their bridge."""
+    bridge = f"bridge{network}"
+    hosts = [Host(network, number) for number in range(count)]
+    commands = ["link set lo up", f"link add {bridge} type bridge", f"link set {bridge} up"]
     for host in hosts:
-        ip("netns", "add", host.name)
-        ip("link", "add", host.name, "type", "veth", "peer", "name", "eth0", "netns", host.name)
-        ip("link", "set", host.name, "master", "bridge", "up")
-        ip("-n", host.name, "link", "set", "lo", "up")
-        ip("-n", host.name, "address", "add", f"{host.address}/16", "dev", "eth0")
-        ip("-n", host.name, "link", "set", "eth0", "up")
+        commands += [
+            f"netns add {host.name}",
+            f"link add {host.name} type veth peer name eth0 address {host.mac} netns {host.name}",
+            f"link set {host.name} master {bridge} up",
+        ]
+    ip(commands)
+    for host in hosts:
+        commands = ["link set lo up", f"address add {host.address}/24 dev eth0", "link set eth0 up"]
+        # All namespaces together may learn only 1024 neighbours (gc_thresh3). Permanent entries don't count.
+        commands += [f"neighbour add {to.address} lladdr {to.mac} dev eth0 nud permanent" for to in hosts if to != host]
+        ip(commands, "-n", host.name)
     return hosts

@@ -1,166 +1,172 @@
 """What is done to the hosts, and what is counted. Both clusters live on the same hosts, so that a fault meets both."""
 
 import time
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass, field
 from math import inf
+from signal import SIGCONT, SIGSTOP
 from statistics import mean
 
+from harness.members import Cluster, wait
 from harness.programs import Broken
+from harness.runs import Command
 
 from .hosts import Host
-from .members import Cluster, pause, wait
 
-PATIENCE = 120.0
-# Of each tenth of a second, in which Linux divides processor time among groups.
-STARVED_PERIOD = 0.1
+PATIENCE = 90.0
+FIRST_PORT = 7946
+# A starved host runs for a fifth of each period. Its pauses are longer than a whole probe, which takes a second.
+STARVED_PERIOD = 2.0
+
+Figures = dict[str, list[float]]
+"""For each column of the table, a figure of each cluster. inf is a time that was longer than `PATIENCE`."""
 
 
 @dataclass
 class Run:
-    """The clusters and their hosts."""
+    """One fault: a new cluster for each program, on the same hosts. The first program is this library."""
 
     hosts: Sequence[Host]
-    clusters: Sequence[Cluster]
+    programs: Sequence[Command]
     # Part of the usual length of each fault.
     length: float = 1.0
     # How often members end under each fault, three at a time.
     kills: int = 4
+    clusters: list[Cluster] = field(default_factory=list)
 
     @property
-    def victims(self) -> list[int]:
+    def victims(self) -> list[Host]:
         """Three hosts; never the first one, through which restarted members join."""
-        return [len(self.hosts) // 4, len(self.hosts) // 2, len(self.hosts) - 1]
+        return [self.hosts[len(self.hosts) // 4], self.hosts[len(self.hosts) // 2], self.hosts[-1]]
 
-    @property
-    def others(self) -> list[int]:
-        """The hosts that a fault spares."""
-        return [host.number for host in self.hosts if host.number not in self.victims]
+    def begin(self) -> None:
+        """Starts the clusters, and returns when they are at rest."""
+        self.clusters = [Cluster() for _ in self.programs]
+        self.start(self.hosts)
+        if inf in self.whole():
+            raise Broken("the members did not list each other before the fault")
+        self.look(5 * self.length)
 
-    def add(self, fault: str, figure: str, value: Callable[[Cluster], float]) -> None:
-        """Adds a figure that is read from each cluster."""
-        self._row(fault, figure, {cluster.name: value(cluster) for cluster in self.clusters})
+    def start(self, hosts: Sequence[Host]) -> None:
+        """Starts the members of these hosts, which join through the first host."""
+        for host in hosts:
+            for port, (cluster, program) in enumerate(zip(self.clusters, self.programs, strict=True), FIRST_PORT):
+                addresses = f"{host.address}:{port}", f"{self.hosts[0].address}:{port}"
+                cluster.start(host.name, [*host.inside(), *program, host.name, *addresses])
 
-    def settle(self, fault: str, figure: str = "until all members are listed again, s") -> None:
-        """Waits until each cluster is whole, and tells how long that took."""
-        self._row(fault, figure, self.whole(fault))
-
-    def whole(self, fault: str) -> dict[str, float]:
-        """Waits until in each cluster all see all. Ours must get there."""
-        took = wait(self.clusters, Cluster.is_whole, PATIENCE)
-        if took[self.clusters[0].name] == inf:
-            raise Broken(f"{fault}: not all members of this library see each other again")
-        return took
+    def whole(self) -> list[float]:
+        """Waits until in each cluster all members list exactly each other, and returns how long that took."""
+        return wait(self.clusters, Cluster.is_whole, PATIENCE)
 
     def look(self, seconds: float) -> None:
         """Lets time pass."""
         wait(self.clusters, lambda _: False, seconds)
 
-    def _row(self, fault: str, figure: str, values: dict[str, float]) -> None:
-        """Prints a row of the table; inf is a time that was longer than PATIENCE."""
-        late = f"not within {PATIENCE:.0f} s"
-        cells = [late if value == inf else f"{value:.1f}".removesuffix(".0") for value in values.values()]
-        print(f"| {fault} | {figure} | {' | '.join(cells)} |", flush=True)
+    def deaths(self, begun: float, subjects: Collection[str], observers: Collection[str]) -> list[float]:
+        """How often these observers have declared one of these subjects dead."""
+        return [len(cluster.since(begun, "leave", subjects, observers)) for cluster in self.clusters]
+
+    def pause(self, on: bool) -> None:
+        """Stops the processes of the victims, or lets them go on."""
+        for cluster in self.clusters:
+            cluster.signal(names(self.victims), SIGSTOP if on else SIGCONT)
+
+    def end(self) -> None:
+        """Ends the clusters, and leaves the hosts without faults."""
+        for cluster in self.clusters:
+            cluster.end()
+        for host in self.hosts:
+            host.mend()
 
 
-def join(run: Run) -> None:
-    """All members start at once."""
-    for host in run.hosts:
-        for cluster in run.clusters:
-            cluster.start(host.number)
-    run.settle("start", f"until {len(run.hosts)} members see each other, s")
+def names(hosts: Sequence[Host]) -> list[str]:
+    """The names of the members on these hosts."""
+    return [host.name for host in hosts]
 
 
-def loss(run: Run, percent: int) -> None:
-    """Every host loses some of what arrives; then members end."""
-    fault = f"{percent} % loss"
-    everyone = range(len(run.hosts))
+def loss(run: Run, percent: int) -> Figures:
+    """Every host loses some of what arrives; then members are killed."""
     for host in run.hosts:
         host.lose(percent)
     begun = time.time()
     run.look(60 * run.length)
-    run.add(fault, "false reports of a death", lambda cluster: len(cluster.since(begun, "leave", everyone, everyone)))
-    kill(run, fault)
-    for host in run.hosts:
-        host.mend()
+    return {"by others": run.deaths(begun, names(run.hosts), names(run.hosts))} | kill(run)
 
 
-def kill(run: Run, fault: str) -> None:
-    """Three members end without a goodbye and start again, several times over."""
-    found: dict[str, list[float]] = {cluster.name: [] for cluster in run.clusters}
-    known: dict[str, list[float]] = {cluster.name: [] for cluster in run.clusters}
-    back: dict[str, list[float]] = {cluster.name: [] for cluster in run.clusters}
+def kill(run: Run) -> Figures:
+    """Three members are killed and start again, several times over."""
+    victims = names(run.victims)
+    known: list[list[float]] = []
+    back: list[list[float]] = []
     for _ in range(run.kills):
-        begun = time.time()
-        for number in run.victims:
-            for cluster in run.clusters:
-                cluster.kill(number)
-        wait(
-            run.clusters, lambda cluster: not any(view & set(run.victims) for view in cluster.views.values()), PATIENCE
-        )
-        for cluster in run.clusters:
-            for victim in run.victims:
-                reports = [told.at - begun for told in cluster.since(begun, "leave", [victim], run.others)]
-                found[cluster.name].append(min(reports, default=inf))
-                known[cluster.name].append(max(reports) if len(reports) >= len(run.others) else inf)
-        for number in run.victims:
-            for cluster in run.clusters:
-                cluster.start(number)
-        for name, seconds in run.whole(fault).items():
-            back[name].append(seconds)
-    run.add(fault, "from a crash to the first report, s", lambda cluster: mean(found[cluster.name]))
-    run.add(fault, "from a crash until all know, s", lambda cluster: mean(known[cluster.name]))
-    run.add(fault, "from the restart until all members are listed, s", lambda cluster: mean(back[cluster.name]))
+        begun = [0.0] * len(run.clusters)
+        for at, cluster in enumerate(run.clusters):
+            begun[at] = time.time()
+            cluster.kill(victims)
+        wait(run.clusters, lambda cluster: cluster.known_dead_after(0, victims) < inf, PATIENCE)
+        known.append([cluster.known_dead_after(begun[at], victims) for at, cluster in enumerate(run.clusters)])
+        run.start(run.victims)
+        back.append(run.whole())
+        if inf in known[-1] + back[-1]:
+            break
+        run.look(2 * run.length)
+    return {"known": means(known), "back": means(back)}
 
 
-def frozen(run: Run, seconds: int) -> None:
+def means(rounds: list[list[float]]) -> list[float]:
+    """The mean of each cluster."""
+    return [mean(cluster) for cluster in zip(*rounds, strict=True)]
+
+
+def suspended(run: Run, seconds: int) -> Figures:
     """Three hosts stand still."""
-    _disturbed(run, f"3 hosts suspended for {seconds} s", seconds, lambda on: pause(run.clusters, run.victims, on=on))
+
+    def fault() -> None:
+        run.pause(on=True)
+        run.look(seconds)
+        run.pause(on=False)
+
+    return disturbed(run, fault)
 
 
-def cut_off(run: Run, seconds: int) -> None:
-    """Three hosts lose their network."""
+def cut_off(run: Run, seconds: int, together: bool = False) -> Figures:
+    """Three hosts lose their network. If they are cut off together, they still reach each other."""
 
-    def cut(on: bool) -> None:
-        for number in run.victims:
-            host = run.hosts[number]
-            host.cut_off() if on else host.mend()
+    def fault() -> None:
+        for host in run.victims:
+            host.cut_off(run.victims if together else [host])
+        run.look(seconds)
+        for host in run.victims:
+            host.mend()
 
-    _disturbed(run, f"3 hosts cut off for {seconds} s", seconds, cut)
+    return disturbed(run, fault)
 
 
-def _disturbed(run: Run, fault: str, seconds: float, switch: Callable[[bool], None]) -> None:
+def starved(run: Run) -> Figures:
+    """Three hosts run for a fifth of the time."""
+
+    def fault() -> None:
+        end = time.monotonic() + 60 * run.length
+        while time.monotonic() < end:
+            run.pause(on=True)
+            time.sleep(STARVED_PERIOD * 0.8)
+            run.pause(on=False)
+            time.sleep(STARVED_PERIOD * 0.2)
+
+    return disturbed(run, fault)
+
+
+def disturbed(run: Run, fault: Callable[[], None]) -> Figures:
+    """Counts the deaths during a fault of the victims and after it, by subject and by observer."""
+    victims = names(run.victims)
+    others = [name for name in names(run.hosts) if name not in victims]
     begun = time.time()
-    switch(True)
-    run.look(seconds)
-    switch(False)
-    run.settle(fault)
+    fault()
+    back = run.whole()
     run.look(10 * run.length)
-    _count(run, fault, begun)
-
-
-def starved(run: Run) -> None:
-    """Three hosts get a fifth of a CPU's time, in turns."""
-    fault = "3 hosts with 20 % of a CPU"
-    begun = time.time()
-    while time.time() < begun + 60 * run.length:
-        pause(run.clusters, run.victims, on=True)
-        time.sleep(STARVED_PERIOD * 0.8)
-        pause(run.clusters, run.victims, on=False)
-        time.sleep(STARVED_PERIOD * 0.2)
-    run.settle(fault)
-    _count(run, fault, begun)
-
-
-def _count(run: Run, fault: str, begun: float) -> None:
-    everyone = range(len(run.hosts))
-    run.add(
-        fault,
-        "false reports of a healthy member's death",
-        lambda cluster: len(cluster.since(begun, "leave", run.others, everyone)),
-    )
-    run.add(
-        fault,
-        "reports of an affected member's death",
-        lambda cluster: len(cluster.since(begun, "leave", run.victims, run.others)),
-    )
+    return {
+        "by others": run.deaths(begun, others, others),
+        "by victims": run.deaths(begun, others, victims),
+        "of victims": run.deaths(begun, victims, others),
+        "back": back,
+    }

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from html import escape
 from math import floor, log10
 
-from .tables import number
+from .units import number
 
 Point = tuple[float, float]
 COLOURS = ("#1f77b4", "#d62728", "#2ca02c", "#9467bd", "#8c564b", "#ff7f0e")
@@ -43,7 +43,7 @@ def lines(title: str, across: str, series: Mapping[str, Sequence[Point]]) -> str
 
 def amounts(title: str, unit: str, values: Mapping[str, float]) -> str:
     """A bar for each name, on a linear axis. The first bar is highlighted."""
-    left, longest, largest = 140, 400, max(values.values(), default=0) or 1
+    left, longest, largest = 170, 380, max(values.values(), default=0) or 1
     parts = [text(WIDTH / 2, 20, title, "middle", 14)]
     for at, (name, value) in enumerate(values.items()):
         y, width = TOP + 26 * at, longest * value / largest
@@ -52,29 +52,6 @@ def amounts(title: str, unit: str, values: Mapping[str, float]) -> str:
         parts.append(text(left - 8, y + 13, name, "end"))
         parts.append(text(left + width + 6, y + 13, f"{number(value)} {unit}", "start"))
     return picture(parts, TOP + 26 * len(values) + 10)
-
-
-def bars(title: str, values: Mapping[str, tuple[float, str]]) -> str:
-    """The distance of each figure from its goal, coloured by its verdict. The axis is logarithmic, and 1 is the goal."""
-    height = TOP + 20 * len(values) + BOTTOM
-    low, high = axis([value for value, _ in values.values()] + [0.5, 2])
-    middle = 400
-
-    def place(value: float) -> float:
-        return middle + share(min(max(value, low), high), low, high) * (WIDTH - middle - RIGHT)
-
-    parts = [text(WIDTH / 2, 20, title, "middle", 14)]
-    for value in (tick for tick in ticks(low, high) if log10(tick).is_integer()):
-        x = place(value)
-        parts += [rule(x, TOP, x, height - BOTTOM), text(x, height - BOTTOM + 16, number(value), "middle")]
-    for at, (name, (value, verdict)) in enumerate(values.items()):
-        y = TOP + 20 * at + 3
-        left, right = sorted((place(1), place(value)))
-        colour = {"met": "#2ca02c", "missed": "#d62728"}.get(verdict, "#999")
-        parts.append(f'<rect x="{left:.1f}" y="{y}" width="{max(right - left, 1):.1f}" height="14" fill="{colour}"/>')
-        parts.append(text(middle - 8, y + 11, name, "end", 8))
-    parts.append(text(place(1), height - 12, "1 is the goal; farther right is better", "middle"))
-    return picture(parts, height)
 
 
 def axis(values: list[float]) -> tuple[float, float]:

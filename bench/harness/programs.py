@@ -3,7 +3,7 @@
 import os
 import shutil
 import subprocess
-from contextlib import suppress
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
@@ -13,6 +13,7 @@ BENCH = ROOT / "bench"
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
 OUT = TARGET / "bench"
 CARGO = os.environ.get("CARGO", "cargo")
+JGROUPS_VERSION = "5.5.7"
 
 
 @dataclass
@@ -20,7 +21,6 @@ class Profile:
     """The build profile of this library. A short run reuses the debug build of the tests."""
 
     release: bool = True
-    with_python: bool = False
 
     def flags(self) -> list[str | Path]:
         """The flags for cargo."""
@@ -53,12 +53,12 @@ def run(command: list[str | Path], where: Path, **environment: str) -> subproces
 
 @cache
 def ours() -> Path:
-    """Builds bench/rust and the C library."""
+    """Builds bench/rust, the C library and the Python module."""
     # Cargo chooses features by the packages of one command. With a second command, it would compile the core twice.
-    packages = ["-p", "gossip-ffi", "-p", "gossip-bench", *(["-p", "gossip-python"] if PROFILE.with_python else [])]
+    packages = ["-p", "gossip-ffi", "-p", "gossip-bench", "-p", "gossip-python"]
     if not PROFILE.release:
         # The same features as in the tests (TOGETHER in the Makefile).
-        packages += ["-p", "gossip-python", "-p", "gossip-examples"]
+        packages += ["-p", "gossip-examples"]
     built = run([CARGO, "build", "--locked", *PROFILE.flags(), *packages], ROOT)
     if built.returncode != 0:
         raise Broken(built.stderr)
@@ -67,7 +67,7 @@ def ours() -> Path:
 
 @cache
 def python_binding() -> Path:
-    """The folder of the Python binding, with the module built in it. Needs `PROFILE.with_python`."""
+    """The folder of the Python binding, with the module built in it."""
     folder = ROOT / "bindings" / "python"
     module = folder / "src" / "gossip" / "_core.abi3.so"
     # A running program keeps the file that it has loaded.
@@ -118,19 +118,62 @@ class Peer:
 
     def path(self) -> Path:
         """The binary; raises `Missing` if it is not available."""
-        if self.name in os.environ.get("BENCH_WITHOUT", "").split(","):
-            raise Missing("left out by BENCH_WITHOUT")
+        check_wanted(self.name)
         built = go(self.name) if (BENCH / "go" / self.name).exists() else rust(self.name)
         if isinstance(built, str):
             raise Missing(built)
         return built
 
 
+def check_wanted(name: str, *tools: str) -> None:
+    """Raises `Missing` if a peer is left out, or if a tool that it needs isn't installed."""
+    if name in os.environ.get("BENCH_WITHOUT", "").split(","):
+        raise Missing("left out by BENCH_WITHOUT")
+    for tool in tools:
+        if not shutil.which(tool):
+            raise Missing(f"{tool} is not installed")
+
+
 def peers() -> None:
-    """Builds all of them, so that no case waits for it. A case that lacks one says why."""
-    for folder in [*(BENCH / "go").iterdir(), *(BENCH / "peers").iterdir()]:
-        with suppress(Missing):
-            Peer(folder.name).path()
+    """Builds all of them, so that no case waits for it. A case that lacks one still runs."""
+    builds: dict[str, Callable[[], object]] = {"jgroups": jgroups_classes, "erlang": erlang_modules}
+    for folder in [*BENCH.glob("go/*/go.mod"), *BENCH.glob("peers/*/Cargo.toml")]:
+        builds[folder.parent.name] = Peer(folder.parent.name).path
+    for name, build in builds.items():
+        try:
+            build()
+        except (Missing, Broken) as why:
+            print(f"{name} is not available: {why}", flush=True)
+
+
+@cache
+def jgroups_classes() -> str:
+    """The class path of bench/jgroups."""
+    check_wanted("jgroups", "java", "javac", "mvn")
+    folder = OUT / "jgroups"
+    folder.mkdir(parents=True, exist_ok=True)
+    jar = folder / f"jgroups-{JGROUPS_VERSION}.Final.jar"
+    if not jar.exists():
+        artifact = f"-Dartifact=org.jgroups:jgroups:{JGROUPS_VERSION}.Final"
+        fetched = run(["mvn", "--quiet", "-B", "dependency:copy", artifact, f"-DoutputDirectory={folder}"], folder)
+        if fetched.returncode != 0:
+            raise Missing("its jar could not be fetched: " + fetched.stdout.strip().partition("\n")[0])
+    built = run(["javac", "-cp", jar, "-d", folder, BENCH / "jgroups" / "Member.java"], folder)
+    if built.returncode != 0:
+        raise Broken(f"bench/jgroups does not build:\n{built.stderr}")
+    return f"{jar}:{folder}:{BENCH / 'jgroups'}"
+
+
+@cache
+def erlang_modules() -> Path:
+    """The folder with the module of bench/erlang."""
+    check_wanted("erlang", "erl", "erlc")
+    folder = OUT / "erlang"
+    folder.mkdir(parents=True, exist_ok=True)
+    built = run(["erlc", "-Werror", BENCH / "erlang" / "member.erl"], folder)
+    if built.returncode != 0:
+        raise Broken(f"bench/erlang does not build:\n{built.stdout}")
+    return folder
 
 
 @cache
@@ -151,7 +194,9 @@ def go(name: str) -> Path | str:
 @cache
 def rust(name: str) -> Path | str:
     """The binary of `bench/peers/NAME`, or why there is none."""
-    folder, target = BENCH / "peers" / name, OUT / "peers"
+    # former.sh sets these, to use the peers of the checkout that it was started in.
+    folder = Path(os.environ.get("BENCH_PEERS", BENCH / "peers")) / name
+    target = Path(os.environ.get("BENCH_PEERS_TARGET", OUT / "peers"))
     if (fetched := run([CARGO, "fetch", "--locked"], folder)).returncode != 0:
         return "its crates could not be fetched: " + last_line(fetched.stderr)
     built = run([CARGO, "build", "--locked", "--release"], folder, CARGO_TARGET_DIR=str(target))

@@ -3,7 +3,6 @@
 import json
 import os
 import select
-import statistics
 import subprocess
 import sys
 import time
@@ -13,7 +12,7 @@ from contextlib import contextmanager, suppress
 from math import inf
 from pathlib import Path
 
-from .programs import Missing
+from .programs import Broken, Missing
 
 Command = list[str | Path]
 Figures = dict[str, float]
@@ -23,6 +22,10 @@ TIMEOUT = 90.0
 # Servers run on the first CPU, and their load on the last.
 CPUS = sorted(os.sched_getaffinity(0))
 SERVER, LOAD = [CPUS[0]], [CPUS[-1]]
+
+
+class Overdue(BaseException):
+    """A case has run out of time. It is no `Exception`, so that it isn't taken for the failure of one contender."""
 
 
 def lines(command: Command, cpus: list[int] | None = None, seconds: float = TIMEOUT) -> list[dict[str, float]]:
@@ -134,6 +137,9 @@ def serving(command: Command, cpus: list[int] | None = None) -> Iterator[Server]
     assert process.stdin and process.stdout and process.stderr
     try:
         yield Server(process, json.loads(answer(process)))
+    except BaseException:
+        process.kill()
+        raise
     finally:
         try:
             process.stdin.close()
@@ -150,6 +156,8 @@ class Samples:
 
     def __init__(self) -> None:
         self.missing: dict[str, str] = {}
+        self.broken: set[str] = set()
+        """The contenders that are missing because of a fault in this repository."""
         self.rounds: dict[str, list[Figures]] = defaultdict(list)
 
     def of(self, contender: str, figure: str) -> list[float]:
@@ -179,25 +187,25 @@ def in_series(contenders: Mapping[str, Callable[[], list[Figures]]], rounds: int
         if number and time.monotonic() >= deadline:
             break
         for name, measure in contenders.items():
-            if name in samples.missing:
-                continue
             note(f"round {number + 1} of {rounds}: {name}")
-            try:
-                figures = measure()
-                samples.rounds[name].extend(figures)
-            except Missing as why:
-                samples.missing[name] = str(why)
-                note(f"{name}: {why}", lasting=True)
+            attempt(samples, name, measure)
     note("")
     return samples
 
 
-def per_round(ours: list[float], theirs: list[float]) -> list[float]:
-    """The ratio in each round. If the numbers of samples differ, the median of the peer is the divisor."""
-    if len(ours) == len(theirs):
-        return [one / other for one, other in zip(ours, theirs, strict=True) if other]
-    middle = statistics.median(theirs)
-    return [one / middle for one in ours] if middle else []
+def attempt(samples: Samples, name: str, measure: Callable[[], list[Figures]]) -> None:
+    """Adds the samples of a contender, or why it has failed. After a failure it isn't run again."""
+    if name in samples.missing:
+        return
+    try:
+        figures = measure()
+    except Exception as why:
+        samples.missing[name] = str(why) if isinstance(why, Missing | Broken) else repr(why)
+        if not isinstance(why, Missing):
+            samples.broken.add(name)
+        note(f"{name}: {samples.missing[name]}", lasting=True)
+    else:
+        samples.rounds[name].extend(figures)
 
 
 def note(text: str, lasting: bool = False) -> None:

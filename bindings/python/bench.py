@@ -27,7 +27,7 @@ from gossip._events import event
 SHORT = "--short" in sys.argv
 ROUNDS = 3 if SHORT else 7
 CONNECTIONS = 200 if SHORT else 1_000
-MESSAGES = 5_000 if SHORT else 200_000
+MESSAGES = 5_000 if SHORT else 100_000
 MEMBERS = 1_000
 
 
@@ -80,16 +80,16 @@ def bench_import() -> None:
     line("import gossip", ours, "ms", text, of_asyncio=ours / beside)
 
 
-# Sends as many bundles of messages as its input has bytes. The kernel cuts each bundle into datagrams (UDP_SEGMENT).
+# Sends a bundle of datagrams for each byte of its input.
 SENDER = """
 import socket, sys
 size, count = 103, 32
 with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
     sender.connect((sys.argv[1], int(sys.argv[2])))
-    sender.setsockopt(socket.IPPROTO_UDP, 103, size)
     while sys.stdin.buffer.read(1):
-        # For pool 1, and of the application.
-        sender.send((b"\\xfe\\x01\\x08" + b"x" * (size - 3)) * count)
+        for _ in range(count):
+            # For pool 1, and of the application.
+            sender.send(b"\\xfe\\x01\\x08" + b"x" * (size - 3))
 """
 BUNDLE, AHEAD = 32, 128
 
@@ -125,11 +125,11 @@ def bench_messages() -> None:
             )
 
         other.bind(("127.0.0.1", 0))
-        target = (b"", other.getsockname())
+        target = other.getsockname()
 
         def send() -> None:
             for _ in range(MESSAGES):
-                pool._core.send_best_effort(target, b"x" * 100)
+                pool.send(target, b"x" * 100)
 
         spent = timed(send)
         line("messages sent", MESSAGES / spent, "1/s")

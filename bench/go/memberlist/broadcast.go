@@ -1,8 +1,12 @@
 package main
 
 import (
+	"bufio"
 	"encoding/binary"
+	"fmt"
 	"io"
+	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,7 +16,8 @@ import (
 
 const (
 	size           = 100
-	many           = 100_000
+	many           = 1 << 20
+	grace          = 1.0
 	singlePatience = 5.0
 )
 
@@ -21,6 +26,18 @@ type heard struct {
 	begun since
 	count [many]atomic.Int64
 	last  [many]atomic.Int64
+}
+
+func (h *heard) add(message []byte) {
+	number := binary.BigEndian.Uint64(message)
+	at := int64(h.begun.wall() * 1e6)
+	for last := &h.last[number]; ; {
+		known := last.Load()
+		if known >= at || last.CompareAndSwap(known, at) {
+			break
+		}
+	}
+	h.count[number].Add(1)
 }
 
 // gossiper hands each message on, once: memberlist's queue passes on nothing by itself.
@@ -44,18 +61,9 @@ func (g *gossiper) send(message []byte) bool {
 }
 
 func (g *gossiper) NotifyMsg(message []byte) {
-	if !g.send(append([]byte(nil), message...)) {
-		return
+	if g.send(append([]byte(nil), message...)) {
+		g.heard.add(message)
 	}
-	number := binary.BigEndian.Uint64(message)
-	at := int64(g.heard.begun.wall() * 1e6)
-	for last := &g.heard.last[number]; ; {
-		known := last.Load()
-		if known >= at || last.CompareAndSwap(known, at) {
-			break
-		}
-	}
-	g.heard.count[number].Add(1)
 }
 
 func (g *gossiper) NodeMeta(int) []byte           { return nil }
@@ -71,8 +79,25 @@ func (b broadcast) Invalidates(memberlist.Broadcast) bool { return false }
 func (b broadcast) Message() []byte                       { return b }
 func (b broadcast) Finished()                             {}
 
-func listening(count int) (*cluster, []*gossiper, *heard) {
+// listening starts a cluster, and returns a function that broadcasts from one of its members:
+// through memberlist's queue if `way` is "gossip", and otherwise with a datagram to each member.
+func listening(way string, count int) (*cluster, func(from int, message []byte), *heard) {
 	heard := &heard{begun: now()}
+	if way != "gossip" {
+		c := settled(count, io.Discard, func(_ int, config *memberlist.Config) {
+			config.Delegate = receiver(heard.add)
+			config.EnableCompression = false
+		})
+		return c, func(from int, message []byte) {
+			list := c.lists[from]
+			own := list.LocalNode().Name
+			for _, member := range list.Members() {
+				if member.Name != own {
+					check(list.SendBestEffort(member, message))
+				}
+			}
+		}, heard
+	}
 	gossipers := make([]*gossiper, count)
 	c := settled(count, io.Discard, func(number int, config *memberlist.Config) {
 		gossipers[number] = &gossiper{
@@ -85,7 +110,7 @@ func listening(count int) (*cluster, []*gossiper, *heard) {
 		}
 		config.Delegate = gossipers[number]
 	})
-	return c, gossipers, heard
+	return c, func(from int, message []byte) { gossipers[from].send(message) }, heard
 }
 
 func message(number int) []byte {
@@ -97,10 +122,10 @@ func message(number int) []byte {
 // single makes one broadcast after the other, and waits until all have it.
 func single(arguments []string) {
 	count, times := number(arguments[0]), number(arguments[1])
-	c, gossipers, heard := listening(count)
+	c, send, heard := listening(arguments[2], count)
 	for number := range times {
 		at := heard.begun.wall()
-		gossipers[(number*37)%count].send(message(number))
+		send((number*37)%count, message(number))
 		others := int64(count - 1)
 		for heard.count[number].Load() < others && heard.begun.wall() < at+singlePatience {
 			time.Sleep(look)
@@ -114,39 +139,40 @@ func single(arguments []string) {
 	c.end()
 }
 
-// sustained makes broadcasts at a rate, each of another node than the last.
+// sustained sends a series of broadcasts for each line of its input, `RATE SECONDS`. The members take turns.
 func sustained(arguments []string) {
-	count, rate, span := number(arguments[0]), float64(number(arguments[1])), seconds(arguments[2])
-	c, gossipers, heard := listening(count)
-	begun := now()
-	sent := 0
-	for begun.wall() < span.Seconds() && sent < many {
-		if float64(sent) < begun.wall()*rate {
-			gossipers[(sent*37)%count].send(message(sent))
-			sent++
-		} else {
-			time.Sleep(time.Millisecond)
+	count := number(arguments[0])
+	c, send, heard := listening(arguments[1], count)
+	fmt.Printf("{\"addr\": \"%s\"}\n", c.seed())
+	first := 0
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		words := strings.Fields(lines.Text())
+		rate := float64(number(words[0]))
+		total := int(rate * seconds(words[1]).Seconds())
+
+		begun := now()
+		end := float64(total)/rate + grace
+		// Each member sends for itself, so that a slow call doesn't hold up the others.
+		var senders sync.WaitGroup
+		for sent := 0; sent < total; sent++ {
+			for begun.wall() < float64(sent)/rate {
+				time.Sleep(time.Millisecond)
+			}
+			number := first + sent
+			senders.Go(func() { send((number*37)%count, message(number)) })
 		}
-	}
-	ended, cpu := begun.wall(), begun.cpu()/begun.wall()
-	// What waits to be sent, in the longest of the queues.
-	queued := 0
-	for _, gossiper := range gossipers {
-		queued = max(queued, gossiper.queue.NumQueued())
-	}
-	wanted := float64(sent * (count - 1))
-	delivered := func() (sum float64) {
-		for number := range sent {
-			sum += float64(heard.count[number].Load())
+		delivered := func() (share float64) {
+			for number := first; number < first+total; number++ {
+				share += float64(heard.count[number].Load())
+			}
+			return share / float64(total*(count-1))
 		}
-		return sum
+		for delivered() < 1 && begun.wall() < end {
+			time.Sleep(look)
+		}
+		tell("sustained", fields{"delivered": delivered(), "cpu_us": begun.cpu() * 1e6 / float64(total)})
+		senders.Wait()
+		first += total
 	}
-	for delivered() < wanted && begun.wall() < ended+20 {
-		time.Sleep(look)
-	}
-	tell("sustained", fields{
-		"rate": float64(sent) / ended, "queued": float64(queued), "delivered": delivered() / wanted,
-		"behind": begun.wall() - ended, "cpu": cpu,
-	})
 	c.end()
 }

@@ -14,7 +14,8 @@ func main() {
 	cases := map[string]func([]string){
 		"broadcast": single,
 		"codec":     func([]string) { codec() },
-		"detect":    detect,
+		"member":    member,
+		"messages":  messages,
 		"idle":      idle,
 		"node":      node,
 		"quiet":     quiet,

@@ -7,13 +7,15 @@ import (
 	"log"
 	"os"
 	"runtime"
+	"strconv"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 )
 
 // quiet is a node that may come to know thousands. Of its own accord it does nothing, or
-// gossips only. It prints where it serves, and answers each line of its input.
+// gossips only. It prints where it serves, and answers each line of its input. If the line
+// is a number, the answer waits until it lists so many members.
 func quiet(arguments []string) {
 	config := memberlist.DefaultLANConfig()
 	config.Name = "bench"
@@ -25,6 +27,13 @@ func quiet(arguments []string) {
 	list := must(memberlist.Create(config))
 	fmt.Printf("{\"addr\": \"%s\"}\n", list.LocalNode().FullAddress().Addr)
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		if members, err := strconv.Atoi(lines.Text()); err == nil {
+			for list.NumMembers() < members {
+				time.Sleep(time.Millisecond)
+			}
+			fmt.Printf("{\"members\": %d}\n", list.NumMembers())
+			continue
+		}
 		runtime.GC()
 		var memory runtime.MemStats
 		runtime.ReadMemStats(&memory)
@@ -33,17 +42,27 @@ func quiet(arguments []string) {
 	}
 }
 
-// idle is what so many nodes cost that have nothing to do.
+// idle measures so many clusters of three members, and reports the cost of one member of each.
 func idle(arguments []string) {
-	count, span := number(arguments[0]), seconds(arguments[1])
+	const members = 3
+	count, rest, span := number(arguments[0]), seconds(arguments[1]), seconds(arguments[2])
 	before := resident()
-	c := start(count, io.Discard, nil)
-	// The first ticks come together.
-	time.Sleep(2 * time.Second)
+	var lists []*memberlist.Memberlist
+	for range count {
+		c := start(members, io.Discard, nil)
+		for _, list := range c.lists[1:] {
+			must(list.Join([]string{c.seed()}))
+		}
+		lists = append(lists, c.lists...)
+	}
+	time.Sleep(rest)
 	begun := now()
 	time.Sleep(span)
-	tell("idle", fields{
-		"cpu_ms": begun.cpu() / begun.wall() * 1e3, "memory": (resident() - before) / float64(count),
-	})
-	c.end()
+	cpu := begun.cpu() / begun.wall() * 1e3 / members
+	for _, list := range lists {
+		if list.NumMembers() != members {
+			log.Fatal("a cluster lacks members")
+		}
+	}
+	tell("idle", fields{"cpu_ms": cpu, "memory": (resident() - before) / float64(len(lists))})
 }

@@ -4,9 +4,7 @@
 
 mod cluster;
 mod codec;
-mod crowd;
 mod idle;
-mod interface;
 mod map;
 mod measure;
 mod member;
@@ -15,6 +13,7 @@ mod push_pull;
 mod records;
 mod serve;
 mod simulated;
+mod stream;
 
 use std::process::ExitCode;
 use std::str::FromStr;
@@ -22,31 +21,27 @@ use std::time::Duration;
 
 fn main() -> ExitCode {
     let args: Vec<_> = std::env::args().skip(1).collect();
-    if args.first().is_some_and(|case| !["port", "quiet-pool", "interface"].contains(&case.as_str())) {
+    if args.first().is_some_and(|case| !["port", "quiet"].contains(&case.as_str())) {
         measure::stop_counting();
     }
     match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["codec"] => codec::run(),
-        ["crowd"] => crowd::run(),
         ["steady", count, seconds] => cluster::steady::run(number(count), span(seconds)),
-        ["detect", count, victims] => cluster::detect::run(number(count), number(victims)),
         ["broadcast", count, times] => cluster::broadcast::single(number(count), number(times)),
-        ["sustained", count, rate, seconds] => {
-            cluster::broadcast::sustained(number(count), number(rate), span(seconds));
-        }
+        ["sustained", count] => cluster::broadcast::sustained(number(count)),
         ["member", name, addr, seed] => member::run(name, number(addr), seed),
         ["map", count, seconds, changes] => map::cluster(number(count), span(seconds), number(changes)),
+        ["map-write", count, writers, entries] => map::write(number(count), number(writers), number(entries)),
         ["map-seed", entries] => map::seed(number(entries)),
         ["map-join", seed, entries] => map::join(seed, number(entries)),
         ["port"] => serve::port(),
-        ["quiet-pool", gossip] => serve::quiet_pool(span(gossip)),
-        ["push-pull", to, count, times] => push_pull::run(to, number(count), number(times)),
-        ["idle", pools, seconds] => idle::pools(number(pools), span(seconds)),
-        ["timers", pools, seconds] => idle::timers(number(pools), span(seconds)),
+        ["quiet", gossip] => serve::quiet_pool(span(gossip)),
+        ["push-pull", to, count] => push_pull::run(to, number(count)),
+        ["idle", pools, rest, seconds] => idle::pools(number(pools), span(rest), span(seconds)),
         ["simulated", count, preset, keys] => simulated::run(number(count), preset, keys == "encrypted"),
         ["tokio-tcp"] => serve::tokio_tcp(),
         ["tokio-udp"] => serve::tokio_udp(),
-        ["interface", seed] => interface::run(seed),
+        ["stream", way, seconds] => stream::run(way == "shared", span(seconds)),
         _ => {
             eprintln!(
                 "usage: gossip-bench CASE [ARGUMENT...]; see bench/cases for the cases and their arguments"

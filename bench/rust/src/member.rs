@@ -1,4 +1,4 @@
-//! One member of a cluster whose hosts are disturbed: `bench/faults` starts it, `go/member` does the same.
+//! One member of a cluster in which processes fail. `harness/members.py` starts it, and describes its output.
 
 use std::io::{BufRead, Write, stdin, stdout};
 use std::net::SocketAddr;
@@ -6,14 +6,13 @@ use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use gossip_core::{Config, Delegate, Gossip, Member, PoolConfig};
+use gossip_core::{Config, Delegate, EventKind, EventKinds, Gossip, Member, PoolConfig};
 
 const PATIENCE: Duration = Duration::from_secs(5);
 /// The pause after a join that failed.
 const AGAIN: Duration = Duration::from_millis(200);
 
-/// Prints a line for each member that comes or goes: the time in seconds since 1970, `join` or `leave`, and the
-/// member's name.
+/// Prints what happens to members.
 struct Observer;
 
 impl Observer {
@@ -23,15 +22,23 @@ impl Observer {
     )]
     fn tell(what: &str, member: &Member) {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let line = format!("{:.3} {what} {}\n", now.as_secs_f64(), member.name());
+        let line = format!("{:.6} {what} {}\n", now.as_secs_f64(), member.name());
         // The program that reads these lines may have ended first.
         let _ = stdout().lock().write_all(line.as_bytes());
     }
 }
 
 impl Delegate for Observer {
+    fn wants(&self) -> EventKinds {
+        EventKinds::from_iter([EventKind::Joined, EventKind::Suspected, EventKind::Left])
+    }
+
     fn notify_join(&self, member: &Member) {
         Self::tell("join", member);
+    }
+
+    fn notify_suspect(&self, member: &Member) {
+        Self::tell("suspect", member);
     }
 
     fn notify_leave(&self, member: &Member) {

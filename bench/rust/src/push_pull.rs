@@ -3,7 +3,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a benchmark reads the clock")]
 
-use std::io::{Read, Write};
+use std::io::{Read, Write, stdin};
 use std::net::{Ipv4Addr, TcpStream, UdpSocket};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -19,42 +19,44 @@ use gossip_core::wire::stream::{FrameReader, frame};
 
 use crate::measure::tell;
 use crate::records::state;
+use crate::span;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 /// Between a ping's answer and the next ping.
 const PAUSE: Duration = Duration::from_millis(1);
 /// The port of all invented members. It is fixed, so that later runs report the same members, and lies below the
 /// ports that the system chooses.
-pub(crate) const PORT: u16 = 21_946;
+const PORT: u16 = 21_946;
 
-/// Tells the server at `to` of `count` members, then again `times`, when it knows them all.
-pub(crate) fn run(to: &str, count: u32, times: usize) {
+/// For each line of the input, tells the server at `to` of `count` members. The line gives the seconds for which the
+/// pings go on afterwards, because a server may still be busy with the members after it has responded.
+pub(crate) fn run(to: &str, count: u32) {
     let udp = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has a free port");
     answer_pings();
     let mut nonces = Nonces::from_os(|_| unreachable!("nothing is encrypted"));
     let request = frame(&Wire::plain(), &mut nonces, true, &state(true, count, PORT, ip_of)).into();
+    println!("{{\"addr\": \"{}\"}}", udp.local_addr().expect("it is bound"));
 
-    // With and without: what a ping takes when nothing else is asked of the server.
-    let (_, acks) = pinging(&udp, to, || thread::sleep(Duration::from_millis(300)));
-    tell("quiet", &[("ack_ms", acks)]);
-    let (new, acks) = pinging(&udp, to, || exchange(to, &request));
-    tell("new", &[("seconds", new.as_secs_f64()), ("ack_ms", acks)]);
-    // What it has learned it may go on digesting after the answer.
-    thread::sleep(Duration::from_secs(1));
-    for _ in 0..times {
-        let (known, acks) = pinging(&udp, to, || exchange(to, &request));
-        tell("known", &[("seconds", known.as_secs_f64()), ("ack_ms", acks)]);
+    for seconds in stdin().lines().map_while(Result::ok) {
+        let (took, slowest) = pinging(&udp, to, || {
+            let took = exchange(to, &request);
+            thread::sleep(span(&seconds));
+            took
+        });
+        tell("push/pull", &[("seconds", took.as_secs_f64()), ("ack_ms", slowest)]);
     }
 }
 
 /// Each invented member has a loopback address of its own.
-pub(crate) fn ip_of(number: u32) -> Ipv4Addr {
+fn ip_of(number: u32) -> Ipv4Addr {
     Ipv4Addr::from(0x7f01_0000 + number + 1)
 }
 
 /// Answers for all members: this library makes a node a member only once it has answered a ping.
-pub(crate) fn answer_pings() {
+fn answer_pings() {
     let udp = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, PORT)).expect("the port is free");
+    // Real members have a socket each, so a burst of pings would not overflow them.
+    rustix::net::sockopt::set_socket_recv_buffer_size(&udp, 8 << 20).expect("it is a socket");
     thread::spawn(move || {
         let (mut buffer, mut scratch) = ([0; 2048], Scratch::default());
         while let Ok((len, from)) = udp.recv_from(&mut buffer) {

@@ -9,10 +9,11 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::{Config, Delegate, Framing, Gossip, Listener, PoolConfig, UserMessage};
+use gossip_core::{Delegate, Framing, Listener, PoolConfig, UserMessage};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::measure::{allocations, held};
+use crate::node;
 
 /// The listener's id, and that of a listener on which the program never accepts.
 const ID: u16 = 0x0101;
@@ -25,16 +26,7 @@ const RECV_BUFFER: usize = 2 << 20;
 
 /// A node whose application answers connections and takes datagrams.
 pub(crate) fn port() {
-    let config = Config {
-        name: "bench".into(),
-        bind_addr: vec![Ipv4Addr::LOCALHOST.into()],
-        bind_port: 0,
-        // Ten thousand silent clients are to be borne, and to stay silent.
-        max_sniffing: 20_000,
-        sniff_timeout: Duration::from_secs(600),
-        ..Config::default()
-    };
-    let node = Gossip::new(config).expect("a node");
+    let node = node::new("bench");
     let count = Arc::new(AtomicU64::new(0));
     let pools = [1, 2].map(|id| {
         let messages = Arc::new(Messages::default());
@@ -55,7 +47,7 @@ pub(crate) fn port() {
         }
     });
     node.start().expect("a start");
-    serve(node.local_addr(), || {
+    serve(node.local_addr(), |_| {
         let [one, two] = pools.each_ref().map(|pool| pool.0.load(Relaxed));
         vec![("count", count.load(Relaxed)), ("pool1", one), ("pool2", two)]
     });
@@ -90,7 +82,7 @@ pub(crate) fn tokio_tcp() {
             });
         }
     });
-    serve(addr, || vec![("count", count.load(Relaxed))]);
+    serve(addr, |_| vec![("count", count.load(Relaxed))]);
 }
 
 /// Datagrams on a socket of tokio.
@@ -109,7 +101,7 @@ pub(crate) fn tokio_udp() {
             counted.fetch_add(1, Relaxed);
         }
     });
-    serve(addr, || vec![("count", count.load(Relaxed))]);
+    serve(addr, |_| vec![("count", count.load(Relaxed))]);
 }
 
 fn runtime() -> tokio::runtime::Runtime {
@@ -118,15 +110,9 @@ fn runtime() -> tokio::runtime::Runtime {
 }
 
 /// A pool that speaks plain memberlist and may come to know thousands. Of its own accord it does
-/// nothing, or gossips only.
+/// nothing, or gossips only. If a line of input is a number, the answer waits until it lists so many members.
 pub(crate) fn quiet_pool(gossip_interval: Duration) {
-    let config = Config {
-        name: "bench".into(),
-        bind_addr: vec![Ipv4Addr::LOCALHOST.into()],
-        bind_port: 0,
-        ..Config::default()
-    };
-    let node = Gossip::new(config).expect("a node");
+    let node = node::new("bench");
     let config = PoolConfig {
         framing: Framing::Bare,
         probe_interval: Duration::ZERO,
@@ -137,7 +123,12 @@ pub(crate) fn quiet_pool(gossip_interval: Duration) {
     };
     let pool = node.register_pool(config, None).expect("a pool");
     node.start().expect("a start");
-    serve(node.local_addr(), || {
+    serve(node.local_addr(), |question| {
+        if let Ok(members) = question.parse::<usize>() {
+            while pool.num_members() < members {
+                thread::sleep(Duration::from_millis(1));
+            }
+        }
         let queued = pool.stats().expect("it runs").machine.broadcasts_queued;
         vec![("members", pool.num_members() as u64), ("queued", queued)]
     });
@@ -155,13 +146,10 @@ impl Delegate for Messages {
 }
 
 /// Tells the address, then what was counted, until the input ends.
-pub(crate) fn serve(addr: SocketAddr, counted: impl Fn() -> Vec<(&'static str, u64)>) {
+pub(crate) fn serve(addr: SocketAddr, counted: impl Fn(&str) -> Vec<(&'static str, u64)>) {
     println!("{{\"addr\": \"{addr}\"}}");
-    for line in std::io::stdin().lock().lines() {
-        if line.is_err() {
-            return;
-        }
-        let mut told = counted();
+    for line in std::io::stdin().lock().lines().map_while(Result::ok) {
+        let mut told = counted(&line);
         told.extend([("allocations", allocations() as u64), ("held", held() as u64)]);
         let fields: Vec<_> = told.iter().map(|(name, value)| format!("\"{name}\": {value}")).collect();
         println!("{{{}}}", fields.join(", "));

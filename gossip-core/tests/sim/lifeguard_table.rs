@@ -21,7 +21,7 @@ const MEMBERS: usize = 128;
 /// How many members are slow at a time.
 const SLOW: [usize; 4] = [1, 4, 16, 32];
 /// For how long messages are stuck, and then not, in milliseconds.
-const ROUNDS: [(u64, u64); 2] = [(8192, 1024), (16384, 64)];
+const ROUNDS: [(u64, u64); 3] = [(8192, 1024), (16384, 64), (32768, 1024)];
 
 const NONE: Protection = Protection { probe: false, suspicion: false, buddy: false, doubt: false };
 const LIFEGUARD: Protection = Protection { probe: true, suspicion: true, buddy: true, doubt: false };
@@ -109,24 +109,30 @@ fn detections(seed: u64, by: Protection, slow: usize) -> Vec<(f64, f64)> {
     found.collect()
 }
 
+/// Prints the experiments of all configurations with so many slow members.
+fn measure(seed: u64, slow: usize) {
+    for (name, by) in CONFIGURATIONS {
+        for (stuck, free) in ROUNDS {
+            let Alarms { all, at_healthy, datagrams, bytes } = alarms(seed, MEMBERS, by, slow, (stuck, free));
+            println!(
+                r#"{{"configuration":"{name}","slow":{slow},"stuck":{stuck},"free":{free},"all":{all},"at_healthy":{at_healthy},"datagrams":{datagrams},"bytes":{bytes}}}"#
+            );
+        }
+        let (first, last): (Vec<_>, Vec<_>) = detections(seed, by, slow).into_iter().unzip();
+        println!(r#"{{"configuration":"{name}","slow":{slow},"first":{first:?},"last":{last:?}}}"#);
+    }
+}
+
 #[test]
 #[ignore = "takes minutes: make lifeguard"]
 fn each_part_of_lifeguard_is_measured() {
     let runs = std::env::var("GOSSIP_LIFEGUARD_RUNS").map_or(1, |runs| runs.parse().unwrap());
     for seed in 0..runs {
-        for slow in SLOW {
-            for (name, by) in CONFIGURATIONS {
-                for (stuck, free) in ROUNDS {
-                    let Alarms { all, at_healthy, datagrams, bytes } =
-                        alarms(seed, MEMBERS, by, slow, (stuck, free));
-                    println!(
-                        r#"{{"configuration":"{name}","slow":{slow},"stuck":{stuck},"free":{free},"all":{all},"at_healthy":{at_healthy},"datagrams":{datagrams},"bytes":{bytes}}}"#
-                    );
-                }
-                let (first, last): (Vec<_>, Vec<_>) = detections(seed, by, slow).into_iter().unzip();
-                println!(r#"{{"configuration":"{name}","slow":{slow},"first":{first:?},"last":{last:?}}}"#);
+        std::thread::scope(|scope| {
+            for slow in SLOW {
+                scope.spawn(move || measure(seed, slow));
             }
-        }
+        });
     }
 }
 

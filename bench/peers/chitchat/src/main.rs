@@ -4,6 +4,7 @@ mod transport;
 #[path = "../../../rust/src/map/workload.rs"]
 mod workload;
 
+use std::hint::black_box;
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::time::{Duration, Instant};
@@ -14,7 +15,7 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::runtime::Runtime;
 use tokio::time::sleep;
 
-use workload::{ENTRIES_EACH, LIMIT, POLL, key, value, writer};
+use workload::{ENTRIES_EACH, LIMIT, READS, key, poll_after, read_at, value, writer};
 
 fn main() -> Result<()> {
     let args: Vec<_> = std::env::args().skip(1).collect();
@@ -24,13 +25,14 @@ fn main() -> Result<()> {
             [interval, "map", count, seconds, changes] => {
                 cluster(span(interval)?, count.parse()?, span(seconds)?, changes.parse()?).await
             }
+            [interval, "map-write", count, writers, entries] => {
+                write(span(interval)?, count.parse()?, writers.parse()?, entries.parse()?).await
+            }
             [interval, "map-seed", entries] => seed(span(interval)?, entries.parse()?).await,
             [interval, "map-join", seed, entries] => {
                 join(span(interval)?, seed.parse()?, entries.parse()?).await
             }
-            _ => bail!(
-                "arguments: INTERVAL (map NODES SECONDS CHANGES | map-seed ENTRIES | map-join SEED ENTRIES)"
-            ),
+            _ => bail!("arguments: INTERVAL CASE [ARGUMENT...]; see bench/cases/shared_map.py"),
         }
     })
 }
@@ -76,7 +78,7 @@ async fn wait_for_all(
     for node in nodes {
         while !node.with_chitchat(|node| is_done(node)).await {
             ensure!(begun.elapsed() < LIMIT, "{what} did not finish within {LIMIT:?}");
-            sleep(POLL).await;
+            sleep(poll_after(begun.elapsed())).await;
         }
     }
     Ok(())
@@ -111,6 +113,45 @@ async fn cluster(interval: Duration, count: usize, span: Duration, changes: usiz
         wait_for_all(&nodes, "a change", |node| has(node, writer.chitchat_id(), number)).await?;
         println!(r#"{{"figure": "change", "seconds": {}}}"#, begun.elapsed().as_secs_f64());
     }
+    Ok(())
+}
+
+async fn write(interval: Duration, count: usize, writers: usize, entries: usize) -> Result<()> {
+    let mut nodes = Vec::new();
+    for number in 0..count {
+        nodes.push(start(&format!("node-{number:04}"), interval, nodes.first().map(address), 0..0).await?);
+        sleep(interval / count as u32).await;
+    }
+    wait_for_all(&nodes, "the start", |node| node.live_nodes().count() == count).await?;
+    let ids: Vec<_> = nodes[..writers].iter().map(|node| node.chitchat_id().clone()).collect();
+    let data: Vec<_> = (0..entries).map(|number| (key(number), value(number))).collect();
+
+    let (used, begun) = (cpu(), Instant::now());
+    for (number, (key, value)) in data.iter().enumerate() {
+        nodes[number % writers].with_chitchat(|node| node.self_node_state().set(key, value)).await;
+    }
+    // The entries of a writer arrive in the order in which they were written.
+    let last = entries - writers..entries;
+    wait_for_all(&nodes, "the writes", |node| last.clone().all(|at| has(node, &ids[at % writers], at)))
+        .await?;
+    let writes = entries as f64 / begun.elapsed().as_secs_f64();
+    let cpu_us = (cpu() - used) * 1e6 / entries as f64;
+
+    // The other members would take the CPUs from the reader with their short intervals.
+    let reader = nodes.pop().context("there is no member")?;
+    for node in nodes {
+        node.shutdown().await?;
+    }
+    let begun = Instant::now();
+    for step in 0..READS {
+        let number = read_at(step, entries);
+        let read = |node: &mut Chitchat| {
+            black_box(node.node_state(&ids[number % writers])?.get(&data[number].0)).map(str::len)
+        };
+        reader.with_chitchat(read).await.context("an entry is missing")?;
+    }
+    let reads = READS as f64 / begun.elapsed().as_secs_f64();
+    println!(r#"{{"figure": "write", "writes": {writes}, "cpu_us": {cpu_us}, "reads": {reads}}}"#);
     Ok(())
 }
 

@@ -1,4 +1,5 @@
-//! `gossip-bench-node node NAME` runs one node until standard input ends. `cases/processes.py` describes the dialogue.
+//! `gossip-bench-node node NAME [wan] [encrypted]` runs one node until standard input ends.
+//! `cases/processes.py` describes the dialogue.
 //!
 //! Like the peers, it is a program of its own: the other benchmarks and the simulator would add to its private memory.
 
@@ -8,13 +9,18 @@ mod node;
 use std::io::stdin;
 use std::time::Duration;
 
-use gossip_core::PoolConfig;
+use gossip_core::{Key, Keyring, PoolConfig};
 
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 fn main() {
-    let name = std::env::args().nth(2).expect("usage: gossip-bench-node node NAME");
-    let (node, pool) = node::start(&name, PoolConfig::lan(1));
+    let name = std::env::args().nth(2).expect("usage: gossip-bench-node node NAME [wan] [encrypted]");
+    let has = |option| std::env::args().skip(3).any(|given| given == option);
+    let mut config = if has("wan") { PoolConfig::wan(1) } else { PoolConfig::lan(1) };
+    if has("encrypted") {
+        config.keyring = Keyring::new([], Key::new(&[7; 32]).ok()).expect("the key is valid");
+    }
+    let (node, pool) = node::start(&name, config);
     println!("{{\"addr\": \"{}\"}}", node.local_addr());
     for seed in stdin().lines().map_while(Result::ok) {
         if !seed.is_empty() {

@@ -1,5 +1,6 @@
 //! Broadcasts: one to all, and many in a row.
 
+use std::io::stdin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::thread;
@@ -9,12 +10,14 @@ use gossip_core::{Delegate, UserMessage};
 
 use super::Cluster;
 use crate::measure::{Since, tell};
+use crate::number;
 
 /// Bytes of a message; it begins with its number.
 const SIZE: usize = 100;
-/// The most messages of one run.
-const MANY: usize = 100_000;
-const PATIENCE: f64 = 20.0;
+/// The most messages of one process.
+const MANY: usize = 1 << 20;
+/// The seconds within which a series of broadcasts must arrive after its last one was sent.
+const GRACE: f64 = 1.0;
 /// How long a single broadcast is waited for.
 const SINGLE_PATIENCE: f64 = 5.0;
 
@@ -44,7 +47,7 @@ fn listening(count: usize) -> (Cluster, Arc<Heard>) {
 }
 
 fn message(number: usize) -> [u8; SIZE] {
-    let mut message = [7; SIZE];
+    let mut message = [0; SIZE];
     message[..8].copy_from_slice(&(number as u64).to_be_bytes());
     message
 }
@@ -69,40 +72,38 @@ pub(crate) fn single(count: usize, times: usize) {
     cluster.end();
 }
 
-/// `rate` broadcasts a second for `span`, each of another node than the last.
-pub(crate) fn sustained(count: usize, rate: f64, span: Duration) {
+/// Sends a series of broadcasts for each line of the input, `RATE SECONDS`. The members take turns.
+pub(crate) fn sustained(count: usize) {
     let (cluster, heard) = listening(count);
-    let begun = Since::now();
-    let (mut sent, mut refused) = (0, 0.0);
-    while begun.wall() < span.as_secs_f64() && sent < MANY {
-        if (sent as f64) < begun.wall() * rate {
-            match cluster.pools[(sent * 37) % count].broadcast(&message(sent), Duration::ZERO) {
-                Ok(()) => sent += 1,
-                Err(_) => {
-                    refused += 1.0;
-                    thread::sleep(Duration::from_millis(1));
-                }
+    println!("{{\"addr\": \"{}\"}}", cluster.nodes[0].local_addr());
+    let mut first = 0;
+    for line in stdin().lines().map_while(Result::ok) {
+        let (rate, seconds) = line.split_once(' ').expect("a rate and a time");
+        let rate: f64 = number(rate);
+        let total = (rate * number::<f64>(seconds)) as usize;
+        let series = first..first + total;
+        first = series.end;
+
+        let begun = Since::now();
+        let end = total as f64 / rate + GRACE;
+        for (sent, number) in series.clone().enumerate() {
+            while begun.wall() < sent as f64 / rate {
+                thread::sleep(Duration::from_millis(1));
             }
-        } else {
-            thread::sleep(Duration::from_millis(1));
+            if begun.wall() > end {
+                break;
+            }
+            // A message that is refused shows in the share that was delivered.
+            let _ = cluster.pools[(number * 37) % count].broadcast(&message(number), Duration::ZERO);
         }
+        let delivered = || {
+            let copies: u64 = heard.count[series.clone()].iter().map(|count| count.load(Relaxed)).sum();
+            copies as f64 / (total * (count - 1)) as f64
+        };
+        while delivered() < 1.0 && begun.wall() < end {
+            thread::sleep(Duration::from_millis(5));
+        }
+        tell("sustained", &[("delivered", delivered()), ("cpu_us", begun.cpu() * 1e6 / total as f64)]);
     }
-    let cpu = begun.cpu() / begun.wall();
-    let wanted = sent as u64 * (count as u64 - 1);
-    let delivered = || heard.count[..sent].iter().map(|count| count.load(Relaxed)).sum::<u64>();
-    let ended = begun.wall();
-    while delivered() < wanted && begun.wall() < ended + PATIENCE {
-        thread::sleep(Duration::from_millis(5));
-    }
-    tell(
-        "sustained",
-        &[
-            ("rate", sent as f64 / ended),
-            ("refused", refused),
-            ("delivered", delivered() as f64 / wanted as f64),
-            ("behind", begun.wall() - ended),
-            ("cpu", cpu),
-        ],
-    );
     cluster.end();
 }

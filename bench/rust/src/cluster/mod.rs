@@ -3,7 +3,6 @@
 //! join through the first.
 
 pub(crate) mod broadcast;
-pub(crate) mod detect;
 pub(crate) mod steady;
 
 use std::net::Ipv4Addr;

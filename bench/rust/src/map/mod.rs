@@ -2,6 +2,7 @@
 
 mod workload;
 
+use std::hint::black_box;
 use std::thread;
 use std::time::Duration;
 
@@ -11,10 +12,10 @@ use crate::cluster::{Cluster, name};
 use crate::measure::{Since, resident, tell};
 use crate::node;
 use crate::serve::serve;
-use workload::{ENTRIES_EACH, LIMIT, POLL, key, value, writer};
+use workload::{ENTRIES_EACH, LIMIT, READS, key, poll_after, read_at, value, writer};
 
 fn config() -> PoolConfig {
-    PoolConfig { map_size: 64 << 20, ..PoolConfig::lan(1) }
+    PoolConfig { map_size: 512 << 20, ..PoolConfig::lan(1) }
 }
 
 fn put(pool: &Pool, number: usize) {
@@ -32,7 +33,7 @@ fn wait_for_all(pools: &[Pool], what: &str, is_done: impl Fn(&Pool) -> bool) {
     for pool in pools {
         while !is_done(pool) {
             assert!(begun.wall() < LIMIT.as_secs_f64(), "{what} did not finish within {LIMIT:?}");
-            thread::sleep(POLL);
+            thread::sleep(poll_after(Duration::from_secs_f64(begun.wall())));
         }
     }
 }
@@ -67,18 +68,51 @@ pub(crate) fn cluster(count: usize, span: Duration, changes: usize) {
     cluster.end();
 }
 
+/// The first `writers` of `count` members write `entries` together, as fast as they can. Then the last member reads.
+pub(crate) fn write(count: usize, writers: usize, entries: usize) {
+    let cluster = Cluster::start(count, &config(), |_| None);
+    cluster.settle();
+    let pools = &cluster.pools;
+    let data: Vec<_> = (0..entries).map(|number| (key(number), value(number))).collect();
+
+    let begun = Since::now();
+    thread::scope(|scope| {
+        for (writer, pool) in pools[..writers].iter().enumerate() {
+            let own = data.iter().skip(writer).step_by(writers);
+            scope.spawn(move || {
+                for (key, value) in own {
+                    pool.put(key, value.as_bytes(), Put { own: true, ttl: None }).expect("the map has room");
+                }
+            });
+        }
+    });
+    wait_for_all(pools, "the writes", |pool| pool.map().is_ok_and(|map| map.len() == entries));
+    let (writes, cpu_us) = (entries as f64 / begun.wall(), begun.cpu() * 1e6 / entries as f64);
+
+    let names: Vec<_> = (0..writers).map(name).collect();
+    let begun = Since::now();
+    for step in 0..READS {
+        let number = read_at(step, entries);
+        let map = pools[count - 1].map().expect("the pool has a map");
+        let entry = map.get_own(&data[number].0, names[number % writers].as_bytes());
+        black_box(entry.expect("the entry has arrived").value());
+    }
+    tell("write", &[("writes", writes), ("cpu_us", cpu_us), ("reads", READS as f64 / begun.wall())]);
+    cluster.end();
+}
+
 /// Writes `entries`, prints its address, and serves until standard input ends.
 pub(crate) fn seed(entries: usize) {
     let (node, pool) = node::start("seed", config());
     (0..entries).for_each(|number| put(&pool, number));
-    serve(node.local_addr(), Vec::new);
+    serve(node.local_addr(), |_| Vec::new());
 }
 
 /// Joins that seed, and checks afterwards that every entry has arrived.
 pub(crate) fn join(seed: &str, entries: usize) {
     let (_node, pool) = node::start("newcomer", config());
     let (before, begun) = (resident(), Since::now());
-    pool.join(&[seed], LIMIT).expect("the join succeeds");
+    pool.join(&[seed], 2 * LIMIT).expect("the join succeeds");
     let (seconds, cpu) = (begun.wall(), begun.cpu());
     assert!((0..entries).all(|number| has(&pool, "seed", number)), "entries are missing after the join");
     tell("join", &[("seconds", seconds), ("cpu", cpu), ("memory", (resident() - before) / entries as f64)]);

@@ -7,8 +7,13 @@ use std::time::Duration;
 pub(crate) const ENTRIES_EACH: usize = 5;
 /// The time limit for a change, for a join, and for the first entries to reach all members.
 pub(crate) const LIMIT: Duration = Duration::from_secs(30);
-/// How often a result is polled for.
-pub(crate) const POLL: Duration = Duration::from_millis(1);
+/// How many entries a member reads after a series of writes.
+pub(crate) const READS: usize = 200_000;
+
+/// The pause before a result is polled for again. It grows with the wait, so that polling costs next to no CPU time.
+pub(crate) fn poll_after(waited: Duration) -> Duration {
+    (waited / 50).max(Duration::from_micros(200))
+}
 
 /// A key of 20 bytes.
 pub(crate) fn key(number: usize) -> String {
@@ -28,4 +33,9 @@ pub(crate) fn value(number: usize) -> String {
 /// The member that makes a change, of `count` members.
 pub(crate) fn writer(change: usize, count: usize) -> usize {
     (change * 37 + 1) % count
+}
+
+/// The entry that is read at this step, of `entries`. The order is scattered, as that of requests would be.
+pub(crate) fn read_at(step: usize, entries: usize) -> usize {
+    step * 7919 % entries
 }

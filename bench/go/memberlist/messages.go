@@ -1,0 +1,58 @@
+package main
+
+import (
+	"crypto/rand"
+	"io"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/memberlist"
+)
+
+// receiver passes each message to a function, and has nothing to say.
+type receiver func([]byte)
+
+func (r receiver) NotifyMsg(message []byte)      { r(message) }
+func (receiver) NodeMeta(int) []byte             { return nil }
+func (receiver) LocalState(bool) []byte          { return nil }
+func (receiver) MergeRemoteState([]byte, bool)   {}
+func (receiver) GetBroadcasts(int, int) [][]byte { return nil }
+
+// messages does what c/messages.c does, with SendReliable. That call doesn't wait for the
+// receiver, so a message counts as in flight until NotifyMsg has it.
+func messages(arguments []string) {
+	size, inFlight, span := number(arguments[0]), number(arguments[1]), seconds(arguments[2]).Seconds()
+	arrived := make(chan struct{}, inFlight)
+	c := start(2, io.Discard, func(_ int, config *memberlist.Config) {
+		config.Delegate = receiver(func([]byte) { arrived <- struct{}{} })
+		config.EnableCompression = false
+	})
+	must(c.lists[1].Join([]string{c.seed()}))
+	message := make([]byte, size)
+	must(rand.Read(message))
+	to := c.lists[0].LocalNode()
+
+	run := func(span float64) float64 {
+		var done atomic.Int64
+		var senders sync.WaitGroup
+		begun := now()
+		for range inFlight {
+			senders.Go(func() {
+				for {
+					check(c.lists[1].SendReliable(to, message))
+					<-arrived
+					done.Add(1)
+					if begun.wall() >= span {
+						return
+					}
+				}
+			})
+		}
+		senders.Wait()
+		return float64(done.Load())
+	}
+	run(span / 5)
+	begun := now()
+	done := run(span)
+	tell("messages", fields{"rate": done / begun.wall(), "cpu_us": begun.cpu() * 1e6 / done})
+}

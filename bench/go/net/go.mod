@@ -1,3 +1,0 @@
-module gossip.test/bench/net
-
-go 1.25.0

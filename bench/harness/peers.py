@@ -1,0 +1,46 @@
+"""The names of the other libraries, with the versions that are built."""
+
+import re
+import shutil
+from functools import cache
+
+from .programs import BENCH, JGROUPS_VERSION, ROOT, run
+
+
+def locked(file: str, pattern: str) -> str:
+    """A version from a go.mod or a Cargo.lock."""
+    return str(re.findall(pattern, (BENCH / file).read_text())[0])
+
+
+def module(folder: str, name: str) -> str:
+    """The version of a Go module."""
+    return locked(f"go/{folder}/go.mod", rf"{name} v(\S+)")
+
+
+def crate(folder: str, name: str) -> str:
+    """The version of a crate."""
+    return locked(f"peers/{folder}/Cargo.lock", rf'name = "{name}"\nversion = "(.+)"')
+
+
+GO = f"Go memberlist {module('memberlist', 'hashicorp/memberlist')}"
+CMUX = f"cmux {module('cmux', 'soheilhy/cmux')}"
+SEED = f"euforia/gossip {module('seed', 'euforia/gossip')}"
+FOCA = f"foca {crate('foca', 'foca')}"
+AL8N = f"al8n memberlist {crate('al8n', 'memberlist')}"
+"""memberlist's port to Rust, with a wire format of its own."""
+CHITCHAT = f"chitchat {crate('chitchat', 'chitchat')}"
+JGROUPS = f"JGroups {JGROUPS_VERSION}"
+
+
+@cache
+def erlang() -> str:
+    """The name of the installed Erlang."""
+    if not shutil.which("erl"):
+        return "Erlang"
+    release = run(["erl", "-noshell", "-eval", "io:put_chars(erlang:system_info(otp_release)), halt()."], ROOT)
+    return f"Erlang {release.stdout.strip()}"
+
+
+def is_library(contender: str) -> bool:
+    """Whether a contender is another library, rather than a bare socket or this library under other conditions."""
+    return contender.startswith((GO, CMUX, SEED, FOCA, AL8N, CHITCHAT, JGROUPS, "Erlang"))
