@@ -44,12 +44,14 @@ async fn main() -> Result<(), Box<dyn Error>> {
         signals.forever().next();
         stop.send(())
     });
-    serve(AsyncGossip::new(config)?, seeds.to_vec(), stopped).await
+    serve(AsyncGossip::new(config)?, seeds.to_vec(), Router::new(), stopped).await
 }
 
+/// `more_routes` may contain gRPC services, as in `grpc.rs`.
 pub(crate) async fn serve(
     node: AsyncGossip,
     seeds: Vec<String>,
+    more_routes: Router,
     stopped: oneshot::Receiver<()>,
 ) -> Result<(), Box<dyn Error>> {
     let (events, drained) = (Events::new(1024), Arc::new(Notify::new()));
@@ -64,7 +66,8 @@ pub(crate) async fn serve(
         .route("/members/{name}", post(send))
         .with_state(pool)
         .route("/metrics", get(metrics))
-        .with_state(node.clone());
+        .with_state(node.clone())
+        .merge(more_routes);
     let server = axum::serve(port, app).with_graceful_shutdown(async move { drained.notified().await });
     let server = tokio::spawn(server.into_future());
 

@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::process::Command;
 use std::time::Duration;
 
+use axum::Router;
 use gossip_core::{AsyncGossip, Config};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -55,8 +56,8 @@ async fn two_axum_services_share_their_ports_with_gossip() {
         stop_ada.send(()).unwrap();
     };
 
-    let ada = axum_service::serve(ada, Vec::new(), ada_stopped);
-    let bob = axum_service::serve(bob, vec![addr.to_string()], bob_stopped);
+    let ada = axum_service::serve(ada, Vec::new(), Router::new(), ada_stopped);
+    let bob = axum_service::serve(bob, vec![addr.to_string()], Router::new(), bob_stopped);
     let (ada, bob, client) = tokio::join!(ada, bob, timeout(Duration::from_secs(60), client));
 
     assert!(ada.is_ok() && bob.is_ok() && client.is_ok(), "{ada:?} {bob:?} {client:?}");
