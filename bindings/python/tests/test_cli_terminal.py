@@ -45,10 +45,27 @@ def test_state_and_address_are_always_there(columns: int, address: str) -> None:
 
 @pytest.mark.parametrize("columns", [200, 120, 80])
 @pytest.mark.parametrize("key", ["flags/dark", "k" * 255])
-def test_the_table_of_the_map_keeps_writer_time_and_value(columns: int, key: str) -> None:
+def test_the_table_of_the_map_gives_the_value_the_room(columns: int, key: str) -> None:
     written = "2026-01-01T00:00:00Z"
     _, line = fit(entries.HEAD, [[key, "shared", LONG, written, written, "256", "v" * 256]], columns=columns)
-    assert len(line) <= columns and all(part in line for part in (key[:10], "ip-10", written, "v" * 7))
+    assert len(line) <= columns and all(part in line for part in (key[:10], "ip-10", "v" * 23))
+    assert (written in line) == (columns > 80)
+
+
+@pytest.mark.parametrize(
+    ("text", "columns"),
+    [
+        ("👩\u200d👩\u200d👧", 2), ("👩🏽\u200d💻", 2), ("🏳\ufe0f\u200d🌈", 2), ("🇩🇪🇫🇷", 4), ("می\u200cخواهم", 7),
+        ("🏴\U000e0067\U000e0062\U000e0073\U000e0063\U000e0074\U000e007f", 2),
+    ],
+)  # fmt: skip
+def test_joined_characters_are_text(text: str, columns: int) -> None:
+    assert fit(["value"], [[text]])[1] == text and width(text) == columns
+    assert cut(text * 9, 2 * columns + 1, "utf-8") == text * 2 + "…"
+
+
+def test_invisible_characters_that_join_nothing_are_escaped() -> None:
+    assert fit(["value"], [["a\u200db\u202eé\u200c\u200c\U000e0067"]])[1] == "a\\u200db\\u202eé\u200c\\u200c\\U000e0067"
 
 
 def test_wide_characters_and_others_that_a_terminal_cannot_show() -> None:

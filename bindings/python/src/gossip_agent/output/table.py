@@ -2,26 +2,18 @@
 
 import shutil
 import sys
-import unicodedata
 from collections.abc import Sequence
 
+from .characters import clusters, width
 from .terminal import clean, has_colour, paint
 
-__all__ = ["cut", "fit", "print_table", "shown"]
+__all__ = ["cut", "fit", "print_table", "shown", "width"]
 
 GAP = 2
 SHRINK = (
     *(("meta", 6), ("meta", 0), ("name", 12), ("rtt", 0), ("pool", 0)),
-    *(
-        ("value", 16),
-        ("key", 32),
-        ("writer", 12),
-        ("expires", 0),
-        ("bytes", 0),
-        ("value", 8),
-        ("key", 16),
-        ("written", 0),
-    ),
+    *(("value", 40), ("key", 32), ("writer", 12), ("expires", 0), ("bytes", 0), ("written", 0)),
+    *(("key", 24), ("value", 24), ("writer", 0), ("kind", 0), ("key", 16), ("value", 8)),
 )
 """Steps that make the tables of members and of the map narrower: a column and its minimum width, or 0 to drop it."""
 NAMES = ("name", "key", "writer")
@@ -33,13 +25,6 @@ def shown(text: str, encoding: str) -> str:
     return clean(text).encode(encoding, "backslashreplace").decode(encoding)
 
 
-def width(text: str) -> int:
-    """The width of the text in terminal columns."""
-    if text.isascii():
-        return len(text)
-    return sum(2 if unicodedata.east_asian_width(c) in "WF" else not unicodedata.combining(c) for c in text)
-
-
 def cut(text: str, columns: int, encoding: str, keep_end: bool = False) -> str:
     """Shortens the text to a width, and marks the omission."""
     if width(text) <= columns:
@@ -47,16 +32,17 @@ def cut(text: str, columns: int, encoding: str, keep_end: bool = False) -> str:
     mark = shown("…", encoding)
     mark = mark if len(mark) == 1 else "~"
     end = (columns - 1) // 3 if keep_end else 0
-    return _part(text, columns - 1 - end) + mark + _part(text[::-1], end)[::-1]
+    parts = list(clusters(text))
+    return "".join([*_first(parts, columns - 1 - end), mark, *_first(parts[::-1], end)[::-1]])
 
 
-def _part(text: str, columns: int) -> str:
+def _first(parts: list[str], columns: int) -> list[str]:
     taken = 0
-    for index, character in enumerate(text):
-        taken += width(character)
+    for index, part in enumerate(parts):
+        taken += width(part)
         if taken > columns:
-            return text[:index]
-    return text
+            return parts[:index]
+    return parts
 
 
 def fit(
@@ -98,5 +84,5 @@ def _shrink(widths: dict[str, int], columns: int) -> None:
             else:
                 del widths[name]
     # Dropping a column may have freed more than was needed.
-    for name in widths:
+    for name in sorted(widths, key=lambda name: name != "value"):
         widths[name] = min(wanted[name], widths[name] - min(excess(), 0))

@@ -11,6 +11,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any, TextIO
 
+from .characters import is_text
+
 __all__ = ["STATES", "STYLES", "clean", "complain", "has_colour", "open_streams", "paint", "spinner"]
 
 STYLES = {
@@ -22,7 +24,12 @@ STATES = {"dead": "bad", "suspect": "warn", "alive": "plain", "left": "quiet"}
 
 def clean(text: str) -> str:
     """The text with unprintable characters escaped."""
-    return "".join(c if c.isprintable() else c.encode("unicode_escape", "surrogatepass").decode() for c in text)
+    if text.isprintable():
+        return text
+    return "".join(
+        character if is_text(text, index) else character.encode("unicode_escape", "surrogatepass").decode()
+        for index, character in enumerate(text)
+    )
 
 
 def open_streams() -> None:

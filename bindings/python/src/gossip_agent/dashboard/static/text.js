@@ -15,9 +15,12 @@ export function el(name, properties = {}, ...children) {
 
 const code = (c) => `\\u{${c.codePointAt(0).toString(16)}}`;
 
+/** Joiners after other letters than ASCII, and the tags of a region's flag, are part of the text. */
+const HIDDEN = /(\u{1f3f4}[\u{e0061}-\u{e007a}]{4,6}\u{e007f}|(?<=[^\p{ASCII}\p{C}])[\u200c\u200d])|[\p{C}\u2028\u2029]/gu;
+
 /** Escapes control characters, so that text from the network cannot hide or reverse anything. */
 export const visible = (text) =>
-  String(text).replace(/[\p{C}\u2028\u2029]/gu, code)
+  String(text).replace(HIDDEN, (found, text) => text ?? code(found))
     // Marks that pile up would cover the lines above and below.
     .replace(/(\p{M}{4})(\p{M}+)/gu, (_, few, more) => few + [...more].map(code).join(""));
 
