@@ -1,5 +1,6 @@
 """`gossip map` and /map.json."""
 
+import base64
 import json
 import subprocess
 import time
@@ -93,3 +94,75 @@ def test_sizes_may_have_a_binary_unit(tmp_path: Path) -> None:
     for text in ("67108864", "64MiB", "64 mib", "65536KiB"):
         assert load(parse(["agent", "--pool", f"1,map_size={text}"]), {}).pools[0].map_size == 64 << 20
     assert "a size such as 512KiB, 64MiB" in run_here(tmp_path, "agent", "--check", "--pool", "1,map_size=64MB").stderr
+
+
+def test_it_sets_and_deletes_entries(agent: StartAgent, writer: gossip.Pool, tmp_path: Path) -> None:
+    large = bytes(range(256)) * 4096
+    (tmp_path / "large").write_bytes(large)
+    writer.map.update({"old": b"1", "settings": b"2"})
+    writer.map.own["web"] = b"3"
+    a = joined(agent, writer)
+
+    assert a.tell("map", "--set", "dark", "--ttl", "2h", "on").returncode == 0
+    assert a.tell("map", "--set", "empty", "").returncode == 0
+    assert a.tell_apart("map", "--set", "piped", input="a line\n").returncode == 0
+    assert a.tell("map", "--delete", "old").returncode == 0
+    remote = ("map", "--set", "large", "--file", str(tmp_path / "large"), "--agent", a.address)
+    assert run_here(a.folder, *remote, GOSSIP_TOKEN=TOKEN).returncode == 0
+
+    wanted = {"dark": b"on", "empty": b"", "large": large, "piped": b"a line\n", "settings": b"2"}
+    eventually(lambda: writer.map.copy() == wanted)
+    assert 7000 < writer.map.entries("dark")[0].expires_at - time.time() < 7201  # type: ignore[operator]
+    assert "settings" in a.tell("map", "set").stdout
+    for arguments, status, text in (
+        (["--delete", "web"], 1, "only their members can delete own entries"),
+        (["--set", "dark=off"], 2, "the value is missing"),
+        (["--set", "k", "v", "--ttl", "nan"], 2, "must be more than 0"),
+        (["--set", "k", "--file", "/dev/zero"], 2, "longer than 1048576 bytes"),
+        (["--set", "k" * 256, "v"], 1, "must have 1 to 255"),
+        (["--set", "k", "v", "--pool", "2"], 1, "pool 2 has no map"),
+        (["--ttl", "5"], 2, "requires --set"),
+    ):
+        done = a.tell("map", *arguments)
+        assert done.returncode == status and text in done.stderr, done
+
+
+def test_changes_and_dumps_require_the_token(agent: StartAgent, writer: gossip.Pool, tmp_path: Path) -> None:
+    writer.map["password"] = b"hunter2"
+    a = joined(agent, writer)
+    (file := tmp_path / "map.json").write_text('{"key":"k","text":"v"}')
+    for arguments in (["--set", "k", "v"], ["--delete", "password"], ["--load", str(file)], ["--dump"]):
+        for token in ("wrong", READ_TOKEN):
+            done = run_here(a.folder, "map", *arguments, "--agent", a.address, GOSSIP_TOKEN=token)
+            assert (done.returncode, done.stdout) == (4, "")
+    assert json.loads(get(a.endpoint, "/map.jsonl")[2].splitlines()[1])["value_base64"] is None
+    assert get(a.endpoint, "/control/set", "Content-Length: 100000", method="POST")[0] == 413
+    assert [json.loads(line)["key"] for line in a.tell("map", "--dump").stdout.splitlines()] == ["password"]
+
+
+def test_a_saved_map_survives_a_restart_of_everything(agent: StartAgent, writer: gossip.Pool, tmp_path: Path) -> None:
+    shared = {f"\x01{number:04}": b"%d" % number for number in range(1500)}
+    shared |= {"large": bytes(range(256)) * 4096, "latin-1": b"caf\xe9", "escaped": rb"caf\xe9", "empty": b""}
+    writer.map.update(shared)
+    writer.map.put("session", b"s", ttl=3600)
+    writer.map.own["web"] = b"10.0.0.7:8080"
+    saved = joined(agent, writer).tell("map", "--json").stdout
+    file = tmp_path / "map.json"
+    fresh = agent("fresh", pool=f"{FAST_POOL},map_size=2MiB")
+
+    file.write_text(saved + "{")
+    refused = fresh.tell("map", "--load", str(file))
+    assert refused.returncode == 2 and "line 1507 of" in refused.stderr and not fresh.tell("map", "--json").stdout
+
+    file.write_text(saved + '{"key":"past","text":"v","expires":"2001-01-01T00:00:00Z"}')
+    # The second time, the entries fit only because they replace themselves.
+    for _ in range(2):
+        loaded = fresh.tell("map", "--load", str(file))
+        assert loaded.stdout == "loaded 1505 entries into pool 1; skipped 1 expired and 1 own\n", loaded
+    entries = {entry["key"]: entry for entry in map(json.loads, fresh.tell("map", "--dump").stdout.splitlines())}
+    assert 3500 < datetime.fromisoformat(entries.pop("session")["expires"]).timestamp() - time.time() < 3601
+    assert {key: base64.b64decode(entry["value_base64"]) for key, entry in entries.items()} == shared
+
+    file.write_text('{"key":"a","text":"fits"}\n{"key":"b","text":"%s"}' % ("v" * (1 << 20)))
+    assert "raise map_size; nothing was loaded" in fresh.tell("map", "--load", str(file)).stderr
+    assert fresh.tell("map", "--get", "a").returncode == 1

@@ -214,7 +214,7 @@ def test_a_relative_path_lies_in_the_working_directory_or_beside_the_file(
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounts a file system")
 @pytest.mark.parametrize(
-    ("prepare", "accepted"),
+    ("prepare", "is_secret"),
     [
         # As an engine mounts secrets.
         ("mount -t tmpfs none $0; cp $1 $0/keys", True),
@@ -224,7 +224,7 @@ def test_a_relative_path_lies_in_the_working_directory_or_beside_the_file(
         ("mount --bind ${1%/*} $0", False),
     ],
 )
-def test_the_mode_of_a_secret_that_a_container_has_does_not_count(tmp_path: Path, prepare: str, accepted: bool) -> None:
+def test_a_key_file_on_a_read_only_mount_may_have_any_mode(tmp_path: Path, prepare: str, is_secret: bool) -> None:
     if subprocess.run(["unshare", "-m", "true"], capture_output=True, check=False).returncode:
         pytest.skip("cannot make a mount namespace")
     file, mounted = key_file(tmp_path, KEYS[0], mode=0o644), tmp_path / "mounted"
@@ -235,5 +235,5 @@ def test_the_mode_of_a_secret_that_a_container_has_does_not_count(tmp_path: Path
         ["unshare", "-m", "sh", "-euc", script, str(mounted), file],
         capture_output=True, text=True, env=environment(tmp_path, container="docker"), check=False,
     )  # fmt: skip
-    assert done.returncode == (0 if accepted else 2), done.stderr
-    assert accepted or "has mode 0644: other users could read or change it; run: chmod 600" in done.stderr
+    assert done.returncode == 0, done.stderr
+    assert (f"warning: key file {mounted}/keys has mode 0644" in done.stderr) != is_secret

@@ -12,11 +12,11 @@ from urllib.parse import urlencode
 
 from ..binding import split
 from ..config.control_socket import found_sockets
-from ..config.keys import parse_token, read_token
 from ..config.settings import given
+from ..config.tokens import parse_token, read_token
 from ..status import FAILED, REFUSED, UNREACHABLE, USAGE, Failure
 
-__all__ = ["Agent", "find"]
+__all__ = ["Agent", "Unsupported", "find"]
 
 DEFAULT = "127.0.0.1:7946"
 TIMEOUT = 20.0
@@ -24,6 +24,12 @@ SOCKET = ".sock"
 QUIET = 15.0
 """Seconds of silence after which a stream counts as broken. The agent sends an event every second."""
 LIMIT = 64 << 20
+UNKNOWN_TO_AGENT = ("not found; try /", "there is no command ")
+"""How agents of all releases begin to say that they lack a route."""
+
+
+class Unsupported(Failure):
+    """The agent is of an older release."""
 
 
 class Agent:
@@ -89,6 +95,28 @@ class Agent:
         given = {name: value for name, value in query.items() if value is not None}
         return self._object(self.get(f"/map.json?{urlencode(given, errors='surrogateescape')}"), "entries")
 
+    def snapshot(self, **query: str | int | None) -> tuple[dict[str, Any], Iterator[dict[str, Any]]]:
+        """The line that counts the entries of the shared map, and the entries with their whole values."""
+        given = {name: value for name, value in query.items() if value is not None}
+        response = self._request("GET", f"/map.jsonl?{urlencode(given, errors='surrogateescape')}")
+        head = self._object(self._line(response), "count")
+
+        def entries() -> Iterator[dict[str, Any]]:
+            with response:
+                for _ in range(head["count"]):
+                    yield self._object(self._line(response), "key")
+
+        return head, entries()
+
+    def _line(self, response: http.client.HTTPResponse) -> bytes:
+        try:
+            line = response.readline(LIMIT)
+            if not line.endswith(b"\n"):
+                raise ConnectionError("the response is incomplete")
+            return line
+        except (OSError, http.client.HTTPException) as error:
+            raise Failure(f"the connection to the agent at {self.where} was lost: {error}", UNREACHABLE) from None
+
     def command(self, command: str, *, patience: float = 0.0, **fields: Any) -> dict[str, Any]:
         """Sends a command and returns its result. `patience` extends the timeout, in seconds."""
         body = json.dumps({name: value for name, value in fields.items() if value is not None}).encode()
@@ -132,6 +160,8 @@ class Agent:
             raise Failure(f"no agent answers at {self.where}: {why}; {hint}", UNREACHABLE) from None
         if response.status != 200:
             text = self._read(response).decode("utf-8", "backslashreplace").strip() or response.reason
+            if response.status == 404 and text.startswith(UNKNOWN_TO_AGENT):
+                raise Unsupported(f"the agent at {self.where} is too old for this command; it says: {text}")
             refused = response.status in (401, 403, 421)
             hint = "; give it with --token-file or GOSSIP_TOKEN" if response.status == 401 else ""
             raise Failure(f"the agent at {self.where} says: {text}{hint}", REFUSED if refused else FAILED)

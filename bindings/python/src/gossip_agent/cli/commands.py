@@ -19,7 +19,7 @@ from ..status import DONE, FAILED, USAGE, Failure
 from .client import Agent, find
 
 __all__ = [
-    "broadcast", "explain", "forget", "generate", "join", "keys", "leave", "lines_of", "members", "meta", "metrics", "ping", "rotate", "send",
+    "broadcast", "done", "explain", "forget", "generate", "join", "keys", "leave", "lines_of", "members", "meta", "metrics", "ping", "read_input", "rotate", "send",
 ]  # fmt: skip
 
 HEAD = ("pool", "name", "address", "state", "rtt", "meta")
@@ -106,7 +106,7 @@ def send(arguments: argparse.Namespace) -> int:
     answer = agent.command(
         "send", pool=arguments.pool, to=arguments.to, data=_base64(data), reliable=arguments.reliable
     )
-    return _done(arguments, answer, f"sent {answer['bytes']} bytes to {clean(answer['to'])} in pool {answer['pool']}")
+    return done(arguments, answer, f"sent {answer['bytes']} bytes to {clean(answer['to'])} in pool {answer['pool']}")
 
 
 def broadcast(arguments: argparse.Namespace) -> int:
@@ -116,27 +116,25 @@ def broadcast(arguments: argparse.Namespace) -> int:
     text = (
         f"queued a broadcast of {answer['bytes']} bytes in pool {answer['pool']}, which has {answer['members']} members"
     )
-    return _done(arguments, answer, text)
+    return done(arguments, answer, text)
 
 
 def ping(arguments: argparse.Namespace) -> int:
     """`gossip ping`"""
     answer = _agent(arguments).command("ping", pool=arguments.pool, to=arguments.to)
-    return _done(arguments, answer, f"{clean(answer['to'])} answered in {answer['rtt_ms']:.2f} ms")
+    return done(arguments, answer, f"{clean(answer['to'])} answered in {answer['rtt_ms']:.2f} ms")
 
 
 def explain(arguments: argparse.Namespace) -> int:
     """`gossip explain`"""
     answer = _agent(arguments).command("explain", pool=arguments.pool, to=arguments.to)
-    return _done(arguments, answer, lines_of(answer["text"]))
+    return done(arguments, answer, lines_of(answer["text"]))
 
 
 def forget(arguments: argparse.Namespace) -> int:
     """`gossip forget`"""
     answer = _agent(arguments).command("forget", pool=arguments.pool, to=arguments.to)
-    return _done(
-        arguments, answer, f"pool {answer['pool']} will forget {clean(answer['to'])}, unless it still responds"
-    )
+    return done(arguments, answer, f"pool {answer['pool']} will forget {clean(answer['to'])}, unless it still responds")
 
 
 def lines_of(text: str) -> str:
@@ -149,7 +147,7 @@ def join(arguments: argparse.Namespace) -> int:
     with spinner("joining"):
         answer = _agent(arguments).command("join", pool=arguments.pool, seeds=arguments.seeds)
     failed = "".join(f"; could not join {clean(seed)}: {clean(why)}" for seed, why in answer["failed"].items())
-    return _done(arguments, answer, f"joined through {', '.join(answer['joined'])}{failed}")
+    return done(arguments, answer, f"joined through {', '.join(answer['joined'])}{failed}")
 
 
 def meta(arguments: argparse.Namespace) -> int:
@@ -159,13 +157,13 @@ def meta(arguments: argparse.Namespace) -> int:
     except UnicodeEncodeError:
         raise Failure("the metadata is not UTF-8", USAGE) from None
     answer = _agent(arguments).command("meta", pool=arguments.pool, data=_base64(data))
-    return _done(arguments, answer, f"announced {answer['bytes']} bytes in pool {answer['pool']}")
+    return done(arguments, answer, f"announced {answer['bytes']} bytes in pool {answer['pool']}")
 
 
 def leave(arguments: argparse.Namespace) -> int:
     """`gossip leave`"""
     agent = _agent(arguments)
-    return _done(arguments, agent.command("leave"), f"the agent at {agent.where} is leaving")
+    return done(arguments, agent.command("leave"), f"the agent at {agent.where} is leaving")
 
 
 def metrics(arguments: argparse.Namespace) -> int:
@@ -214,7 +212,7 @@ def rotate(arguments: argparse.Namespace) -> int:
         answer = agent.command("keys", pool=arguments.pool, patience=timeout, **fields)
     primary = answer["keys"][0]["fingerprint"]
     kept = answer["to_do"] or f"it is saved in {answer['file']}"
-    return _done(
+    return done(
         arguments,
         answer,
         f"{lines_of(answer['text'])}\nthe new key is {primary}; {clean(kept)}\n"
@@ -228,7 +226,7 @@ def _key(file: str, agent: Agent) -> str:
     if not agent.is_here:
         raise Failure(f"the key would be sent to {agent.where} unencrypted; run this on that machine", USAGE)
     if file == "-":
-        found = keys_in(decode(_input(65536), "replace"), "standard input")
+        found = keys_in(decode(read_input(65536), "replace"), "standard input")
     else:
         found = read_keys(file)
     if len(found) != 1:
@@ -248,7 +246,7 @@ def _agent(arguments: argparse.Namespace) -> Agent:
 
 def _message(arguments: argparse.Namespace) -> bytes:
     if arguments.message is None or arguments.message == "-":
-        data = _input(MESSAGE_LIMIT + 1)
+        data = read_input(MESSAGE_LIMIT + 1)
     else:
         data = arguments.message.encode("utf-8", "surrogateescape")
     if len(data) > MESSAGE_LIMIT:
@@ -256,22 +254,24 @@ def _message(arguments: argparse.Namespace) -> bytes:
     return data
 
 
-def _input(limit: int) -> bytes:
+def read_input(limit: int) -> bytes:
+    """Reads `limit` bytes of standard input, or fewer at its end."""
     # If another program has made the input non-blocking, a buffered read takes a pause for the end.
     source = getattr(sys.stdin.buffer, "raw", sys.stdin.buffer)
-    data = b""
+    data = bytearray()
     try:
         while len(data) < limit and (part := source.read(limit - len(data))) != b"":
             if part is None:
                 wait_until_ready([source], [], [])
             else:
                 data += part
-        return data
+        return bytes(data)
     except OSError as error:
         raise Failure(f"standard input cannot be read: {(error.strerror or str(error)).lower()}") from None
 
 
-def _done(arguments: argparse.Namespace, answer: dict[str, Any], text: str) -> int:
+def done(arguments: argparse.Namespace, answer: dict[str, Any], text: str) -> int:
+    """Prints the result of a command, as JSON or as text."""
     print(json.dumps(answer, separators=(",", ":")) if arguments.json else text)
     return DONE
 

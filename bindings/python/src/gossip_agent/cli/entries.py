@@ -1,55 +1,114 @@
-"""`gossip map`: lists the shared map, or prints one value."""
+"""`gossip map`: lists or dumps the shared map, prints one value, or passes a change on."""
 
 import argparse
 import base64
 import json
 import sys
+from collections.abc import Iterable
+from contextlib import suppress
 from typing import Any
 
 from ..dashboard.entries import PAGE_MAX
 from ..output.table import print_table
 from ..output.terminal import complain
-from ..status import DONE, FAILED, USAGE, Failure
-from .client import Agent, find
+from ..status import DONE, FAILED, REFUSED, USAGE, Failure
+from . import map_changes
+from .client import Agent, Unsupported, find
 from .commands import lines_of
 
 __all__ = ["run"]
 
 HEAD = ("key", "kind", "writer", "written", "expires", "bytes", "value")
+LIMIT = 1000
+"""Rows of a table, unless `--limit` is given."""
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Fails if no entry matches."""
-    if arguments.get is None and arguments.member is not None:
-        raise Failure("--member requires --get", USAGE)
-    if arguments.get is not None and arguments.prefix:
-        raise Failure("give either a prefix or --get", USAGE)
-    if arguments.limit < 1:
-        raise Failure(f"--limit is {arguments.limit}, must be 1 or more", USAGE)
+    """A listing fails if no entry matches."""
+    _check_options(arguments)
     agent = find(arguments.agent, arguments.token_file)
-    return _list(agent, arguments) if arguments.get is None else _get(agent, arguments)
+    if arguments.get is not None:
+        return _get(agent, arguments)
+    if arguments.set is not None:
+        return map_changes.set_entry(agent, arguments)
+    if arguments.delete is not None:
+        return map_changes.delete(agent, arguments)
+    if arguments.load is not None:
+        return map_changes.load(agent, arguments)
+    if arguments.dump:
+        return _dump(agent, arguments)
+    if arguments.json:
+        # An agent of an older release has only previews.
+        with suppress(Unsupported):
+            return _list_whole(agent, arguments)
+    return _list_previews(agent, arguments)
 
 
-def _list(agent: Agent, arguments: argparse.Namespace) -> int:
+def _check_options(arguments: argparse.Namespace) -> None:
+    for option, needs in (("member", "get"), ("ttl", "set"), ("file", "set")):
+        if getattr(arguments, option) is not None and getattr(arguments, needs) is None:
+            raise Failure(f"--{option} requires --{needs}", USAGE)
+    for option in ("get", "delete", "load"):
+        if getattr(arguments, option) is not None and arguments.prefix:
+            raise Failure(f"give either a prefix or --{option}", USAGE)
+    for option in ("set", "delete", "load"):
+        if getattr(arguments, option) == "":
+            raise Failure(f"--{option} is blank; give it a value", USAGE)
+    if arguments.limit is not None and arguments.limit < 1:
+        raise Failure(f"--limit is {arguments.limit}, must be 1 or more", USAGE)
+    if arguments.limit is not None and (arguments.dump or arguments.load is not None):
+        raise Failure("--dump and --load take all entries; leave out --limit", USAGE)
+
+
+def _dump(agent: Agent, arguments: argparse.Namespace) -> int:
+    """Prints the shared entries, or fails: a file that lacks some would be taken for a backup."""
+    head, entries = agent.snapshot(pool=arguments.pool, prefix=arguments.prefix)
+    if not head["values"]:
+        raise Failure("reading values requires the control socket or the token", REFUSED)
+    if not head["complete"]:
+        raise Failure("the agent has not received the whole map yet; try again, or use --json for what it has")
+    _print_lines(entry for entry in entries if not entry["own"])
+    return DONE
+
+
+def _list_whole(agent: Agent, arguments: argparse.Namespace) -> int:
+    limit = None if arguments.limit is None else min(arguments.limit, 1 << 31)
+    head, entries = agent.snapshot(pool=arguments.pool, prefix=arguments.prefix, limit=limit)
+    _print_lines(entries)
+    return _conclude(head, head["count"])
+
+
+def _print_lines(entries: Iterable[dict[str, Any]]) -> None:
+    # The agent disconnects a client that stalls, as this one would while a pager waits for its user.
+    for line in [json.dumps(entry, separators=(",", ":")) for entry in entries]:
+        print(line)
+
+
+def _list_previews(agent: Agent, arguments: argparse.Namespace) -> int:
     entries: list[dict[str, Any]] = []
+    most = arguments.limit or LIMIT
     while True:
-        limit = min(arguments.limit - len(entries), PAGE_MAX)
+        limit = min(most - len(entries), PAGE_MAX)
         page = agent.entries(pool=arguments.pool, prefix=arguments.prefix, start=len(entries), limit=limit)
         entries += page["entries"]
-        if len(page["entries"]) < limit or len(entries) == arguments.limit:
+        if len(page["entries"]) < limit or len(entries) == most:
             break
     if arguments.json:
-        for entry in entries:
-            print(json.dumps({"pool": page["pool"], **entry}, separators=(",", ":")))
+        _print_lines({"pool": page["pool"], **entry} for entry in entries)
     else:
         print_table(HEAD, [_cells(entry) for entry in entries], ["plain"] * len(entries))
-    if page["total"] > len(entries):
-        complain(f"showing {len(entries)} of {page['total']} entries; give a prefix or a higher --limit")
+    return _conclude(page, len(entries))
+
+
+def _conclude(page: dict[str, Any], count: int) -> int:
+    """Says what a listing lacks, and returns its exit status."""
+    if page["total"] > count:
+        complain(f"showing {count} of {page['total']} entries; give a prefix or a higher --limit")
     if not page["complete"]:
         complain("the agent has not received the whole map yet")
     if not page["values"]:
         complain("values are hidden: reading them requires the control socket or the token")
-    return DONE if entries else FAILED
+    return DONE if count else FAILED
 
 
 def _cells(entry: dict[str, Any]) -> list[str]:

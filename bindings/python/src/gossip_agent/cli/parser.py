@@ -178,14 +178,33 @@ def _add_members(commands: Any) -> None:
 
 
 def _add_map(commands: Any) -> None:
-    more = "The pool must have the setting map_size. Reading values requires the control socket or the token."
-    shown = _command(commands, "map", _lazily(".entries"), "show the shared map: who wrote what, and when", more)
-    shown.add_argument("prefix", metavar="PREFIX", nargs="?", help="only keys that begin with this")
-    shown.add_argument("--limit", type=int, default=1000, metavar="N", help="list at most N entries (default: 1000)")
-    shown.add_argument("--get", metavar="KEY", help="print one whole value; in a pipe, its exact bytes")
+    more = (
+        "The pool must have the setting map_size. Reading values and changing entries require the\n"
+        "control socket or the token.\n"
+        "  gossip map --set flags/dark on --ttl 2h\n"
+        "  gossip map --dump > map.json; gossip map --load map.json"
+    )
+    shown = _command(commands, "map", _lazily(".entries"), "show, change, save or load the shared map", more)
+    shown.add_argument(
+        "prefix",
+        metavar="PREFIX",
+        nargs="?",
+        help="only keys that begin with this; with --set, the value (default, or -: standard input)",
+    )
+    shown.add_argument(
+        "--limit", type=int, metavar="N", help="list at most N entries (default: 1000; with --json, all)"
+    )
+    action = shown.add_mutually_exclusive_group()
+    action.add_argument("--get", metavar="KEY", help="print one whole value; in a pipe, its exact bytes")
+    action.add_argument("--set", metavar="KEY", help="write a shared entry: --set KEY VALUE")
+    action.add_argument("--delete", metavar="KEY", help="delete a shared entry")
+    action.add_argument("--dump", action="store_true", help="print all shared entries as JSON, or fail")
+    action.add_argument("--load", metavar="FILE", help="write the entries of --dump or --json; - is standard input")
     shown.add_argument("--member", metavar="NAME", help="with --get: print this member's own entry")
+    shown.add_argument("--file", metavar="FILE", help="with --set: read the value from this file")
+    shown.add_argument("--ttl", metavar="DURATION", help="with --set: the time to live, such as 90s, 5min or 2h")
     _add_target(shown)
-    _add_json(shown, "print one JSON object per entry")
+    _add_json(shown, "print one JSON object per entry, with its whole value")
 
 
 def _add_messages(commands: Any) -> None:

@@ -10,10 +10,12 @@ from typing import ClassVar
 
 from ..status import USAGE, Failure
 
-__all__ = ["PIPES", "beside", "decode", "read_secret", "read_text"]
+__all__ = ["PIPES", "access_warnings", "beside", "decode", "encoding_of", "read_secret", "read_text"]
 
 LIMIT = 65536
 CONFIG_LIMIT = 1 << 20
+OPEN_MODES = 0o027
+"""The group may write, or other users have any access."""
 # UTF-32 first: its little-endian byte order mark begins with that of UTF-16.
 MARKS = (
     (codecs.BOM_UTF8, "utf-8"),
@@ -53,7 +55,10 @@ def read_text(path: str, what: str) -> str:
 
 
 def read_secret(path: str, what: str) -> str:
-    """The text of a file that only its owner may write, and only its owner and group may read."""
+    """The text of a file that only its owner may write, and only its owner and group may read.
+
+    On a read-only mount any mode is accepted; see `access_warnings`.
+    """
     try:
         data, facts = _read(path, LIMIT, lambda descriptor: _check_access(descriptor, path, what))
     except OSError as error:
@@ -98,23 +103,41 @@ def _check_access(descriptor: int, path: str, what: str) -> None:
     if not stat.S_ISREG(facts.st_mode) and not stat.S_ISFIFO(facts.st_mode):
         raise Failure(f"{what} {path} is not a file", USAGE)
     mode = stat.S_IMODE(facts.st_mode)
-    if mode & 0o027 and not _is_secret_of_container(descriptor, path):
+    if mode & OPEN_MODES and not _is_on_read_only_mount(descriptor):
         raise Failure(
             f"{what} {path} has mode {mode:04o}: other users could read or change it; run: chmod 600 {path}", USAGE
         )
 
 
-def _is_secret_of_container(descriptor: int, path: str) -> bool:
+def access_warnings(path: str, what: str) -> list[str]:
+    """A warning if `read_secret` has accepted a file only because the agent cannot change its mode."""
+    try:
+        mode = stat.S_IMODE(os.stat(path).st_mode)
+        if not mode & OPEN_MODES or not _is_on_read_only_mount(path) or _is_secret_of_container(path):
+            return []
+    except OSError:
+        return []
+    return [
+        f"{what} {path} has mode {mode:04o}: other users could read it, or change it through another mount; "
+        "run chmod 600 on it where it is writable"
+    ]
+
+
+def _is_on_read_only_mount(file: int | str) -> bool:
+    return bool(os.statvfs(file).f_flag & os.ST_RDONLY)
+
+
+def _is_secret_of_container(path: str) -> bool:
     """Whether a file is a mounted secret. Its mode is usually 0444 or 0644, and the container cannot change it.
 
     Docker mounts secrets in `/run/secrets`; Kubernetes uses an in-memory file system at any path. Any other file that
     is mounted read-only may be readable by all users of the host: systemd mounts all files that way (`ProtectSystem`).
     """
-    if not os.fstatvfs(descriptor).f_flag & os.ST_RDONLY or not _in_container():
+    if not _in_container():
         return False
     if Path("/run/secrets") in Path(path).resolve().parents:
         return True
-    device = os.fstat(descriptor).st_dev
+    device = os.stat(path).st_dev
     mounts = (
         line.split(" - ", 1) for line in Path("/proc/self/mountinfo").read_text(errors="replace").split("\n") if line
     )
@@ -128,18 +151,26 @@ def _in_container() -> bool:
     return bool(by_environment) or any(map(os.path.exists, ("/.dockerenv", "/run/.containerenv")))
 
 
-def decode(data: bytes, errors: str = "strict") -> str:
-    """Text in UTF-8, UTF-16 or UTF-32, as editors save it."""
+def encoding_of(data: bytes) -> tuple[str, int]:
+    """The encoding of text that begins with `data`, and the length of its byte order mark."""
     for mark, encoding in MARKS:
         if data.startswith(mark):
-            return data[len(mark) :].decode(encoding, errors)
+            return encoding, len(mark)
     # UTF-16 without a mark: every second byte of ASCII is zero.
     if data[1:2] == b"\0":
-        return data.decode("utf-16-le", errors)
+        return "utf-16-le", 0
     if data[:1] == b"\0":
-        return data.decode("utf-16-be", errors)
-    # This keeps the bytes of a comment in another code page, for when the file is written again.
-    return data.decode("utf-8", "surrogateescape" if errors == "replace" else errors)
+        return "utf-16-be", 0
+    return "utf-8", 0
+
+
+def decode(data: bytes, errors: str = "strict") -> str:
+    """Text in UTF-8, UTF-16 or UTF-32, as editors save it."""
+    encoding, mark = encoding_of(data)
+    if (encoding, mark, errors) == ("utf-8", 0, "replace"):
+        # This keeps the bytes of a comment in another code page, for when the file is written again.
+        errors = "surrogateescape"
+    return data[mark:].decode(encoding, errors)
 
 
 def _unreadable(what: str, path: str, error: OSError) -> Failure:

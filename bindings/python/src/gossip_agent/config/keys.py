@@ -1,4 +1,4 @@
-"""AES keys and tokens: read from files and the environment, never from the command line."""
+"""AES keys: read from files and the environment, never from the command line."""
 
 import base64
 import binascii
@@ -17,10 +17,9 @@ __all__ = [
     "key_of",
     "keys_in",
     "parse_keys",
-    "parse_token",
     "read_keys",
-    "read_token",
     "shared_keys",
+    "visible",
 ]
 
 SIZES = (16, 24, 32)
@@ -49,11 +48,12 @@ def key_of(line: str) -> str:
 
 def _clean(text: str) -> str:
     """Removes surrounding spaces and quotes, and invisible characters."""
-    text = _visible(text).strip()
+    text = visible(text).strip()
     return text[1:-1].strip() if len(text) > 1 and text[0] == text[-1] and text[0] in "\"'" else text
 
 
-def _visible(text: str) -> str:
+def visible(text: str) -> str:
+    """The text without the invisible characters that copying leaves in it."""
     return "".join(character for character in text if character not in INVISIBLE)
 
 
@@ -73,21 +73,6 @@ def parse_keys(texts: list[str], where: str) -> tuple[bytes, ...]:
     if not keys:
         raise Failure(f"{where} contains no key; create one with: gossip keys generate", USAGE)
     return tuple(keys)
-
-
-def read_token(path: str) -> str:
-    """The token of a file."""
-    return parse_token(read_secret(path, "token file"), f"token file {path}")
-
-
-def parse_token(text: str, where: str) -> str:
-    """Checks that a token is valid in an HTTP header. Errors never contain the token."""
-    text = _visible(text).strip()
-    if not text:
-        raise Failure(f"{where} contains no token; create one with: gossip keys generate", USAGE)
-    if not text.isascii() or not text.isprintable():
-        raise Failure(f"{where} must contain only the token: one line of ASCII, without comments", USAGE)
-    return text
 
 
 def fingerprint(key: bytes) -> str:

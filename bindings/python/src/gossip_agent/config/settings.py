@@ -6,17 +6,19 @@ import re
 import tomllib
 import unicodedata
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from gossip import Config, GossipError, PoolConfig
 
 from ..binding import CONFIG_KEYS, POOL_KEYS, Key
 from ..status import USAGE, Failure
-from .files import beside, read_text
-from .keys import parse_keys, parse_token, read_keys, read_token, shared_keys
+from .files import access_warnings, beside, read_text
+from .keys import parse_keys, read_keys, shared_keys
+from .tokens import TOKEN_LENGTH, bare_token, parse_token, read_token, token_warnings
 
-__all__ = ["ACCESS", "ENVIRONMENT", "Settings", "given", "load", "one_pool"]
+__all__ = ["ACCESS", "ENVIRONMENT", "Settings", "duration", "given", "load", "one_pool"]
 
 ACCESS = ("local", "token", "open", "off")
 """Who may read over HTTP on the gossip port."""
@@ -50,7 +52,6 @@ SIZE = re.compile(r"([0-9]{1,12}) ?([KMG])iB", re.IGNORECASE | re.ASCII)
 SEPARATORS = re.compile(r"[\s,]+")
 """The core reads a list with nothing else as empty, and an empty `cidrs_allowed` allows every network."""
 LOG_LEVELS = ("error", "warning", "info", "debug")
-TOKEN_LENGTH = 16
 TYPOGRAPHIC = re.compile("[\u00a0\u2000-\u200b\u2018-\u201f\u202f\u2060\u3000\ufeff\uff1d\uff02]")
 """Spaces, quotes and equals signs that TOML does not accept."""
 
@@ -71,11 +72,19 @@ class Settings:
     read_token: str | None = None
     binds_all: bool = False
     """No bind address was configured."""
+    token_files: tuple[str, ...] = ()
 
     @property
     def warnings(self) -> list[str]:
         """Warnings about settings that are valid but probably unintended."""
-        return shared_keys((pool, pool.keys) for pool in self.pools)
+        found = shared_keys((pool, pool.keys) for pool in self.pools)
+        for path in dict.fromkeys(self.key_files.values()):
+            found += access_warnings(path, "key file")
+        for path in self.token_files:
+            found += access_warnings(path, "token file")
+        for name, token in (("token", self.token), ("read token", self.read_token)):
+            found += token_warnings(token or "", name)
+        return found
 
     def needs_restart_for(self, new: "Settings") -> list[str]:
         """The names of the settings that differ and that a reload cannot apply."""
@@ -119,8 +128,10 @@ def load(arguments: argparse.Namespace, environ: Mapping[str, str]) -> Settings:
         if value := given(getattr(arguments, name), f"GOSSIP_{name.upper()}", environ):
             agent[name] = value
     agent["json"] = arguments.json or agent.get("json", False)
-    tokens = [_token(name, agent, arguments, environ) for name in ("token", "read_token")]
-    return _checked(node, pools, agent, *tokens)
+    token, token_file = _token("token", agent, arguments, environ)
+    reader, reader_file = _token("read_token", agent, arguments, environ)
+    settings = _checked(node, pools, agent, token, reader)
+    return replace(settings, token_files=tuple(path for path in (token_file, reader_file) if path))
 
 
 def one_pool(text: str, key_file: str | None, environ: Mapping[str, str]) -> PoolConfig:
@@ -196,6 +207,14 @@ def _values(table: Any, keys: Mapping[str, Key], more: Iterable[str], where: str
             raise _unknown_in_file(name, [*keys, *more], where)
         values[name] = value
     return values
+
+
+def duration(text: str, flag: str) -> float:
+    """The seconds, more than 0, of an option such as `--ttl 5min`."""
+    with suppress(Failure):
+        if 0 < (seconds := float(_text(Key(flag, "duration", "", "", ""), text, flag))) < 1e15:
+            return seconds
+    raise Failure(f"{flag} is {text!r}, must be more than 0: seconds, or a duration such as 90s, 5min, 2h", USAGE)
 
 
 def _text(key: Key, text: str, where: str) -> Any:
@@ -388,7 +407,8 @@ def _split_seeds(text: str) -> list[str]:
 
 def _token(
     name: str, agent: Mapping[str, Any], arguments: argparse.Namespace, environ: Mapping[str, str]
-) -> str | None:
+) -> tuple[str | None, str | None]:
+    """A token, and the file that it came from."""
     token, file, variable = None, f"{name}_file", f"GOSSIP_{name.upper()}"
     if path := given(getattr(arguments, file), f"{variable}_FILE", environ):
         token = read_token(path)
@@ -402,7 +422,7 @@ def _token(
             "create one with: gossip keys generate",
             USAGE,
         )
-    return token
+    return token, path
 
 
 def _checked(
@@ -418,7 +438,7 @@ def _checked(
         raise Failure(f"log_level is {level!r}, must be one of {', '.join(LOG_LEVELS)}", USAGE)
     if http == "token" and token is None and read_token is None:
         raise Failure("http is token, but no token is set; use --token-file or --read-token-file", USAGE)
-    if token is not None and token == read_token:
+    if token is not None and read_token is not None and bare_token(token) == bare_token(read_token):
         raise Failure("the read token is the same as the token, which allows commands; use different tokens", USAGE)
     try:
         config = Config(**node)

@@ -193,10 +193,12 @@ class Agent:
                 self._warnings.append(f"running without a control socket: {error}")
             else:
                 self._control = path
-                servers.append(Server(app.handler(Access(trusted=True))))
+                access = Access(trusted=True)
+                servers.append(Server(app.handler(access), body_limit=access.body_limit))
                 await servers[-1].serve_unix(listener)
         if settings.http != "off":
-            servers.append(Server(app.handler(Access(settings.http, settings.token, read_token=settings.read_token))))
+            access = Access(settings.http, settings.token, read_token=settings.read_token)
+            servers.append(Server(app.handler(access), body_limit=access.body_limit))
             await servers[-1].serve_tcp(node.listen_tcp())
         return servers
 
@@ -244,7 +246,9 @@ class Agent:
             await self._on_new_thread(node.leave)
         except (GossipError, TimeoutError) as error:
             self.view.publish(
-                "log", level="warning", text=f"could not notify the other members before leaving: {error}"
+                "log",
+                level="warning",
+                text=f"the other members have not confirmed the leave, or the data that this node handed over: {error}",
             )
         await moment
         return DONE

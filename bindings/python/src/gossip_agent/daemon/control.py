@@ -1,8 +1,6 @@
 """The commands that a running agent accepts."""
 
 import asyncio
-import base64
-import binascii
 import os
 import time
 from collections.abc import Callable, Sequence
@@ -16,6 +14,8 @@ from ..dashboard.entries import lookup
 from ..dashboard.http import HttpError
 from ..dashboard.view import View, describe, endpoint
 from ..status import Failure
+from . import map_commands
+from .fields import data_field, text_field
 from .key_files import KeyFiles
 
 __all__ = ["DOCTOR_LONGEST", "DOCTOR_TIMEOUT", "Commands", "diagnosed", "explained"]
@@ -33,6 +33,12 @@ HINTS = {
 ROTATIONS = ("rotate", "rotate_held")
 """The second never sends the key. It is a separate command, because older agents would ignore a new field."""
 SHUT_OUT = "install the key on your own members (gossip keys install); use --shut-out to exclude the others"
+MAP_COMMANDS = {
+    "set": map_commands.set_entry,
+    "delete": map_commands.delete,
+    "load": map_commands.load,
+    "room": map_commands.room,
+}
 
 
 class Commands:
@@ -53,6 +59,7 @@ class Commands:
             "meta": self._meta,
             "keys": self._keys,
             "get": self._get,
+            **MAP_COMMANDS,
         }
 
     async def __call__(self, command: str, body: dict[str, Any]) -> Any:
@@ -65,7 +72,15 @@ class Commands:
         if command not in self._known:
             names = ", ".join([*self._known, "forget", "leave"])
             raise HttpError(404, f"there is no command {command!r}; the commands are: {names}")
-        return await asyncio.to_thread(self._known[command], self._pool(body), body)
+        pool = self._map_pool(body) if command in ("get", *MAP_COMMANDS) else self._pool(body)
+        return await asyncio.to_thread(self._known[command], pool, body)
+
+    def _map_pool(self, body: dict[str, Any]) -> Pool:
+        """`pool` may be left out if only one pool has a map, or to ask for the `largest` map."""
+        with_map = [pool for pool in self._node.pools.values() if pool.config.map_size]
+        if body.get("pool") is None and with_map and (len(with_map) == 1 or body.get("largest") is True):
+            return max(with_map, key=lambda pool: pool.config.map_size)
+        return self._pool(body)
 
     def _pool(self, body: dict[str, Any]) -> Pool:
         pools = self._node.pools
@@ -83,19 +98,19 @@ class Commands:
         )
 
     def _send(self, pool: Pool, body: dict[str, Any]) -> Any:
-        data = _data(body)
-        member, reliable = pool.member(_text(body, "to")), body.get("reliable") is True
+        data = data_field(body)
+        member, reliable = pool.member(text_field(body, "to")), body.get("reliable") is True
         delivery = pool.send(member, data, reliable=reliable, timeout=TIMEOUT)
         told = {"delivery": delivery.value} if delivery else {}
         return {"pool": pool.id, "to": body["to"], "bytes": len(data), **told}
 
     def _broadcast(self, pool: Pool, body: dict[str, Any]) -> Any:
-        data = _data(body)
+        data = data_field(body)
         pool.broadcast(data, timeout=TIMEOUT)
         return {"pool": pool.id, "bytes": len(data), "members": len(pool)}
 
     def _ping(self, pool: Pool, body: dict[str, Any]) -> Any:
-        name = _text(body, "to")
+        name = text_field(body, "to")
         try:
             rtt = pool.ping(pool.member(name), timeout=pool.config.probe_timeout)
         except TimeoutError:
@@ -103,16 +118,16 @@ class Commands:
         return {"pool": pool.id, "to": name, "rtt_ms": round(rtt * 1000, 3)}
 
     def _explain(self, pool: Pool, body: dict[str, Any]) -> Any:
-        return explained(pool, pool.explain(_text(body, "to")))
+        return explained(pool, pool.explain(text_field(body, "to")))
 
     async def _forget(self, pool: Pool, body: dict[str, Any]) -> Any:
-        name = _text(body, "to")
+        name = text_field(body, "to")
         await self._view.forget(pool.id, name)
         return {"pool": pool.id, "to": name}
 
     def _doctor(self, pool: Pool, body: dict[str, Any]) -> Any:
         timeout = _timeout(body, DOCTOR_TIMEOUT, DOCTOR_LONGEST)
-        to = _text(body, "to")
+        to = text_field(body, "to")
         try:
             found = pool.doctor(to, timeout=timeout)
         except (OSError, ValueError) as error:
@@ -131,19 +146,19 @@ class Commands:
         return {"pool": pool.id, "joined": list(map(endpoint, result.joined)), "failed": dict(result.failed)}
 
     def _meta(self, pool: Pool, body: dict[str, Any]) -> Any:
-        data = _data(body)
+        data = data_field(body)
         pool.update_node(data, timeout=TIMEOUT)
         return {"pool": pool.id, "bytes": len(data)}
 
     def _get(self, pool: Pool, body: dict[str, Any]) -> Any:
-        return lookup(pool, _text(body, "key"), _text(body, "member") if "member" in body else None)
+        return lookup(pool, text_field(body, "key"), text_field(body, "member") if "member" in body else None)
 
     def _keys(self, pool: Pool, body: dict[str, Any]) -> Any:
         match action := body.get("action", "list"):
             case "list":
                 pass
             case "install":
-                pool.keyring.add(_data(body, "key"))
+                pool.keyring.add(data_field(body, "key"))
             case "use":
                 pool.keyring.use(self._key(pool, body))
             case "remove":
@@ -168,7 +183,7 @@ class Commands:
             raise ValueError(f"pool {pool.id} has no keys: nothing is encrypted")
         pools = [pool, *(self._node.pool(id) for id in self._key_files.sharing(pool.id))]
         if "key" in body:
-            key = _data(body, "key")
+            key = data_field(body, "key")
         elif not send_key:
             # The key of an unfinished rotation is not safe: it may have been sent.
             raise ValueError("give the file with the new key, which every member must have; see: gossip keys install")
@@ -208,7 +223,7 @@ class Commands:
             ) from None
 
     def _key(self, pool: Pool, body: dict[str, Any]) -> bytes:
-        wanted = _text(body, "fingerprint").lower()
+        wanted = text_field(body, "fingerprint").lower()
         if len(wanted) < PREFIX:
             raise ValueError(f"fingerprint is {wanted!r}, must have {PREFIX} characters or more")
         found = [key for key in pool.keyring.keys() if fingerprint(key).startswith(wanted)]
@@ -250,21 +265,3 @@ def _timeout(body: dict[str, Any], default: float, longest: float) -> float:
     if isinstance(timeout, bool) or not isinstance(timeout, int | float) or not 0 < timeout <= longest:
         raise ValueError(f"timeout is {timeout!r}, must be more than 0 and at most {longest:g} seconds")
     return float(timeout)
-
-
-def _text(body: dict[str, Any], field: str) -> str:
-    value = body.get(field)
-    if not isinstance(value, str) or not value:
-        raise ValueError(f"{field} is {value!r}, must be text")
-    return value
-
-
-def _data(body: dict[str, Any], field: str = "data") -> bytes:
-    # Not shown in errors: it may be a key.
-    value = body.get(field)
-    if not isinstance(value, str):
-        raise ValueError(f"{field} must be base64")
-    try:
-        return base64.b64decode(value, validate=True)
-    except (binascii.Error, ValueError):
-        raise ValueError(f"{field} is not base64") from None

@@ -3,23 +3,25 @@
 import asyncio
 import base64
 import binascii
-import hmac
 import ipaddress
 import json
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterator
 from dataclasses import dataclass
 from importlib import resources
 from typing import Any, Protocol
+from weakref import WeakSet
 
-from gossip import GossipError, UnknownMemberError, UnknownPoolError
+from gossip import GossipError, Pool, UnknownMemberError, UnknownPoolError
 
-from .entries import listing
-from .http import HttpError, Request, Response
+from ..config.tokens import is_token
+from .entries import listing, snapshot
+from .http import CHUNK, HttpError, Request, Response
 from .view import Event, View, now
 
 __all__ = ["Access", "App", "Control"]
 
 JSON = "application/json"
+JSON_LINES = "application/jsonl"
 SUBSCRIBERS = 64
 """The limit of concurrent followers of `/events`."""
 TYPES = {
@@ -35,11 +37,17 @@ LIVE = {
     "/metrics": READ,
     "/members.json": READ,
     "/map.json": READ,
+    "/map.jsonl": READ,
     "/events": READ,
     "/explain": READ,
     "/doctor": (*READ, "POST"),
 }
 """The dynamic routes and their methods."""
+MAP_BODY = 2 << 20
+"""Bytes of a request that changes the map: the longest value in base64, and its key."""
+LONG_COMMANDS = ("/control/set", "/control/load", "/control/room")
+SNAPSHOTS = 4
+"""The limit of concurrent readers of `/map.jsonl` with the token, and of others. Each holds a copy of the entries."""
 
 
 class Control(Protocol):
@@ -96,6 +104,11 @@ class Access:
         if not _carries(request, self.token, basic=False):
             raise HttpError(401, "the token is missing or wrong", {"WWW-Authenticate": 'Bearer realm="gossip"'})
 
+    def body_limit(self, request: Request) -> int:
+        """The longest body of a request whose head has arrived, or 0 for the usual limit."""
+        is_allowed = self.trusted or _carries(request, self.token, basic=False)
+        return MAP_BODY if is_allowed and request.path in LONG_COMMANDS else 0
+
     def check_doctor(self, request: Request) -> None:
         """Raises unless the request may run the doctor.
 
@@ -118,6 +131,7 @@ class App:
         self._metrics = metrics
         self._followers = 0
         self._listing = asyncio.Lock()
+        self._snapshots = {True: WeakSet[Iterator[bytes]](), False: WeakSet[Iterator[bytes]]()}
         folder = resources.files("gossip_agent.dashboard") / "static"
         files = ((file, TYPES.get(file.name.rpartition(".")[2])) for file in folder.iterdir())
         self._pages = {f"/{file.name}": (file.read_bytes(), type) for file, type in files if type}
@@ -168,6 +182,8 @@ class App:
             case "/map.json":
                 page = await self._entries(request, access.is_operator(request))
                 return _json({**page, "with_token": access.token is not None})
+            case "/map.jsonl":
+                return await self._snapshot(request, access.is_operator(request))
             case "/doctor":
                 return _json({"allowed": access.is_operator(request), "with_token": access.token is not None})
         return _json(self._view.snapshot())
@@ -217,7 +233,43 @@ class App:
         return {"time": now(), "pool": int(pool), "name": name, "text": str(explanation)}
 
     async def _entries(self, request: Request, with_values: bool) -> dict[str, Any]:
-        """A page of the shared map. `pool` may be left out if only one pool has a map."""
+        """A page of the shared map."""
+        pool = self._map_pool(request)
+        # One at a time, so that readers cannot occupy the threads that commands need.
+        async with self._listing:
+            return await asyncio.to_thread(listing, pool, request.query, with_values)
+
+    async def _snapshot(self, request: Request, with_values: bool) -> Response:
+        pool = self._map_pool(request)
+        if request.method == "HEAD":
+            return Response(content_type=JSON_LINES)
+        async with self._listing:
+            held = self._snapshots[with_values]
+            if len(held) >= SNAPSHOTS:
+                raise HttpError(
+                    503, f"{SNAPSHOTS} clients are already reading the map; try again", {"Retry-After": "1"}
+                )
+            lines = await asyncio.to_thread(snapshot, pool, request.query, with_values)
+            held.add(lines)
+
+        async def pieces() -> AsyncIterator[bytes]:
+            try:
+                piece = bytearray()
+                for line in lines:
+                    piece += line
+                    if len(piece) >= CHUNK:
+                        yield bytes(piece)
+                        piece.clear()
+                        # A fast reader never makes the writer wait, and other requests need their turn.
+                        await asyncio.sleep(0)
+                yield bytes(piece)
+            finally:
+                held.discard(lines)
+
+        return Response(content_type=JSON_LINES, stream=pieces())
+
+    def _map_pool(self, request: Request) -> Pool:
+        """`pool` may be left out if only one pool has a map."""
         pools = self._view.node.pools.values()
         if wanted := request.query.get("pool"):
             found = [pool for pool in pools if str(pool.id) == wanted]
@@ -225,9 +277,7 @@ class App:
             found = [pool for pool in pools if pool.config.map_size] or list(pools)[:1]
         if len(found) != 1:
             raise HttpError(404, f"choose one of these pools: {', '.join(str(pool.id) for pool in found or pools)}")
-        # One at a time, so that readers cannot occupy the threads that commands need.
-        async with self._listing:
-            return await asyncio.to_thread(listing, found[0], request.query, with_values)
+        return found[0]
 
     async def _examine(self, body: dict[str, Any]) -> Response:
         """Runs the doctor for a listed member. Other addresses are refused."""
@@ -289,7 +339,7 @@ def _carries(request: Request, *tokens: str | None, basic: bool) -> bool:
             return False
     elif scheme.lower() != "bearer":
         return False
-    return any(token is not None and hmac.compare_digest(given, token.encode()) for token in tokens)
+    return any(token is not None and is_token(given, token) for token in tokens)
 
 
 def _is_loopback(peer: str) -> bool:

@@ -1,8 +1,9 @@
-"""Entries of the shared map as JSON, one bounded page at a time."""
+"""Entries of the shared map as JSON: a page of previews, or a snapshot with whole values."""
 
 import base64
 import codecs
-from collections.abc import Mapping
+import json
+from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from typing import Any
 
@@ -11,8 +12,16 @@ from gossip import MapEntry, Pool
 from ..binding import map_preview
 from .http import HttpError
 
-__all__ = ["PAGE_MAX", "listing", "lookup"]
+__all__ = [
+    "FORMAT_VERSION", "KEY_MAX", "PAGE_MAX", "VALUE_MAX", "listing", "lookup", "preview", "require_map", "room_of", "snapshot",
+]  # fmt: skip
 
+FORMAT_VERSION = 1
+"""The version of the JSON in which entries are saved. It rises when older commands would misread a file."""
+KEY_MAX = 255
+VALUE_MAX = 1 << 20
+ENTRY_COST = 200
+"""Bytes of `map_size` that an entry uses besides its key and value."""
 PAGE = 100
 PAGE_MAX = 1000
 PREVIEW = 256
@@ -23,7 +32,7 @@ LATEST = 253402300799
 
 def listing(pool: Pool, query: Mapping[str, str], with_values: bool) -> dict[str, Any]:
     """The page that the query's `prefix`, `start` and `limit` select."""
-    _require_map(pool)
+    require_map(pool)
     start, limit = _number(query, "start", 0, 1 << 31), _number(query, "limit", PAGE, PAGE_MAX)
     try:
         total, found = map_preview(pool, query.get("prefix", ""), start, limit, PREVIEW if with_values else 0)
@@ -46,9 +55,55 @@ def listing(pool: Pool, query: Mapping[str, str], with_values: bool) -> dict[str
     }
 
 
+def snapshot(pool: Pool, query: Mapping[str, str], with_values: bool) -> Iterator[bytes]:
+    """The entries that `prefix` and `limit` select, as they are now: a line that counts them, and a line for each."""
+    require_map(pool)
+    prefix, limit = query.get("prefix", ""), _number(query, "limit", 1 << 31, 1 << 31)
+    is_complete = pool.map.is_complete
+    try:
+        if with_values:
+            found = [(entry, len(entry.value)) for entry in pool.map.entries(prefix, limit)]
+        else:
+            found = map_preview(pool, prefix, 0, limit, 0)[1]
+        total = len(found) if len(found) < limit else map_preview(pool, prefix, 0, 0, 0)[0]
+    except ValueError as error:
+        raise HttpError(400, f"the prefix is invalid: {error}") from None
+    head = {"pool": pool.id, "count": len(found), "total": total, "complete": is_complete, "values": with_values}
+
+    def lines() -> Iterator[bytes]:
+        yield _line(head)
+        for entry, size in found:
+            yield _line(
+                {
+                    "version": FORMAT_VERSION,
+                    "pool": head["pool"],
+                    **_describe(entry, size),
+                    "text": preview(entry.value) if with_values else None,
+                    "shortened": with_values and size > PREVIEW,
+                    "value_base64": base64.b64encode(entry.value).decode() if with_values else None,
+                }
+            )
+
+    return lines()
+
+
+def _line(fields: Mapping[str, Any]) -> bytes:
+    return json.dumps(fields, separators=(",", ":")).encode() + b"\n"
+
+
+def preview(value: bytes) -> str:
+    """The field `text` of an entry."""
+    return _text(value[:PREVIEW], len(value))
+
+
+def room_of(key: str, size: int) -> int:
+    """The bytes of `map_size` that an entry with a value of this size uses."""
+    return ENTRY_COST + len(key.encode()) + size
+
+
 def lookup(pool: Pool, key: str, member: str | None) -> dict[str, Any]:
     """A shared entry, or the own entry of a member, with its whole value."""
-    _require_map(pool)
+    require_map(pool)
     value = pool.map.get(key) if member is None else pool.map.each(key).get(member)
     if value is None:
         what = f"own entry {key!r} of {member}" if member else f"shared entry {key!r}; for an own entry, add --member"
@@ -57,7 +112,8 @@ def lookup(pool: Pool, key: str, member: str | None) -> dict[str, Any]:
     return {"pool": pool.id, "key": key, "data": base64.b64encode(value).decode()}
 
 
-def _require_map(pool: Pool) -> None:
+def require_map(pool: Pool) -> None:
+    """Raises unless the pool has a map."""
     if not pool.config.map_size:
         raise HttpError(404, f"pool {pool.id} has no map; set map_size in the agent's configuration of the pool")
 

@@ -10,13 +10,13 @@ import socket
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from email.utils import formatdate
 from http import HTTPStatus
 from typing import TypeVar
 from urllib.parse import parse_qsl, unquote
 
-__all__ = ["HttpError", "Limits", "Request", "Response", "Server"]
+__all__ = ["CHUNK", "HttpError", "Limits", "Request", "Response", "Server"]
 
 log = logging.getLogger("gossip.agent")
 
@@ -103,13 +103,16 @@ class Response:
 
 Read = TypeVar("Read")
 Handler = Callable[[Request], Awaitable[Response]]
+BodyLimit = Callable[[Request], int]
+"""Raises the limit of the body for a request whose head has arrived."""
 
 
 class Server:
     """Serves one socket until it is closed."""
 
-    def __init__(self, handler: Handler, limits: Limits | None = None) -> None:
+    def __init__(self, handler: Handler, limits: Limits | None = None, body_limit: BodyLimit = lambda _: 0) -> None:
         self._handler = handler
+        self._body_limit = body_limit
         self._limits = limits or Limits()
         self._tasks: set[asyncio.Task[None]] = set()
         self._sources: Counter[str] = Counter()
@@ -191,16 +194,17 @@ class Server:
         method, target, headers = _parse(head)
         if method not in METHODS:
             raise HttpError(501, f"the method {method} is not supported")
-        body = await self._body(reader, writer, headers)
         path, _, query = target.partition("?")
         try:
             fields = dict(parse_qsl(query, keep_blank_values=True, errors="surrogateescape"))
         except ValueError:
             raise HttpError(400, "the query has too many fields") from None
-        return Request(method, unquote(path), headers, body, peer, fields)
+        request = Request(method, unquote(path), headers, b"", peer, fields)
+        limit = max(self._limits.body, self._body_limit(request))
+        return replace(request, body=await self._body(reader, writer, headers, limit))
 
     async def _body(
-        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, headers: Mapping[str, str]
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, headers: Mapping[str, str], limit: int
     ) -> bytes:
         coding, length = headers.get("transfer-encoding"), headers.get("content-length", "0")
         if coding is not None and "content-length" in headers:
@@ -209,17 +213,17 @@ class Server:
             raise HttpError(501, "the only supported transfer coding is chunked")
         if not (length.isascii() and length.isdigit()):
             raise HttpError(400, "content-length is not a number")
-        if len(length) > 12 or int(length) > self._limits.body:
-            raise self._too_large()
+        if len(length) > 12 or int(length) > limit:
+            raise self._too_large(limit)
         if coding is None and int(length) == 0:
             return b""
         if (expected := headers.get("expect")) is not None:
             if expected.lower() != "100-continue":
                 raise HttpError(417, "the only supported expectation is 100-continue")
             writer.write(b"HTTP/1.1 100 Continue\r\n\r\n")
-        return await (reader.readexactly(int(length)) if coding is None else self._chunks(reader))
+        return await (reader.readexactly(int(length)) if coding is None else self._chunks(reader, limit))
 
-    async def _chunks(self, reader: asyncio.StreamReader) -> bytes:
+    async def _chunks(self, reader: asyncio.StreamReader, limit: int) -> bytes:
         """Reads a chunked body. Extensions and trailers are bounded too."""
         body, beside = bytearray(), 0
         while True:
@@ -228,8 +232,8 @@ class Server:
                 raise HttpError(400, "a chunk of the body does not begin with its size")
             size = int(match[1], 16)
             beside += len(match[2] or b"")
-            if len(body) + size > self._limits.body or beside > self._limits.head:
-                raise self._too_large()
+            if len(body) + size > limit or beside > self._limits.head:
+                raise self._too_large(limit)
             if not size:
                 break
             body += await reader.readexactly(size)
@@ -239,11 +243,11 @@ class Server:
         while (line := await reader.readuntil(b"\r\n")) != b"\r\n":
             beside += len(line)
             if beside > self._limits.head:
-                raise self._too_large()
+                raise self._too_large(limit)
         return bytes(body)
 
-    def _too_large(self) -> HttpError:
-        return HttpError(413, f"the body is too long: the limit is {self._limits.body} bytes")
+    def _too_large(self, limit: int) -> HttpError:
+        return HttpError(413, f"the body is too long: the limit is {limit} bytes")
 
     async def _write(self, writer: asyncio.StreamWriter, response: Response, *, is_head: bool) -> None:
         writer.transport.set_write_buffer_limits(CHUNK)
