@@ -12,7 +12,6 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Callable
-from contextlib import suppress
 
 import gossip
 from gossip import aio
@@ -41,9 +40,12 @@ class Limiter:
         self.unpublished[self.key(client)] += 1
         return True
 
+    def window(self) -> str:
+        return f"{self.clock() // WINDOW:.0f}/"
+
     def key(self, client: str) -> str:
         # The client may come from a proxy's header, so make sure that the key is valid.
-        return f"{self.clock() // WINDOW:.0f}/{client!a:.200}"
+        return f"{self.window()}{client!a:.200}"
 
     def count(self, client: str) -> int:
         """The client's requests in this window, on all copies."""
@@ -55,10 +57,13 @@ class Limiter:
         while True:
             await asyncio.sleep(1)
             for key in list(self.unpublished):
-                total = int(self.map.own.get(key, 0)) + self.unpublished.pop(key)
-                # With more clients than the map can hold, the rest are only limited per second.
-                with suppress(gossip.MapFullError):
-                    self.map.own.put(key, b"%d" % total, ttl=WINDOW)
+                count = self.unpublished.pop(key)
+                try:
+                    self.map.own.put(key, b"%d" % (int(self.map.own.get(key, 0)) + count), ttl=WINDOW)
+                except gossip.MapFullError:
+                    # While the map is full, each copy limits further clients by itself, until their window ends.
+                    if key.startswith(self.window()):
+                        self.unpublished[key] = count
                 await asyncio.sleep(0)
 
 

@@ -6,14 +6,15 @@
     curl -X PUT -d 'a teapot' http://127.0.0.1:PORT/products/1
     curl -i http://127.0.0.1:OTHER_PORT/products/1  X-Cache: hit
 
-A change reaches every copy within milliseconds, and a new copy starts with a warm cache.
+A change reaches every copy within milliseconds, and a new copy starts with a warm cache. A full cache only causes
+misses, until its entries expire.
 """
 
 import asyncio
 import sqlite3
 import sys
 from collections.abc import Callable
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import Annotated
 
 import gossip
@@ -33,7 +34,9 @@ def refresh(cache: gossip.SharedMap, key: str, load: Callable[[str], bytes | Non
         try:
             cache.put(key, cached := value, ttl=TTL)
         except (gossip.MapFullError, gossip.MessageTooLargeError):
-            cache.pop(key, None)
+            # Only a stale value is deleted: deleting a key that isn't there would take room from the cache.
+            with suppress(KeyError):
+                cache.pop(key)
             break
     return value
 
