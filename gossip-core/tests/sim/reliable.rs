@@ -323,3 +323,36 @@ fn a_receiver_closes_what_began_under_other_keys() {
         assert_eq!(stats(world, from).streams_resting, 0);
     });
 }
+
+#[test]
+fn a_message_that_may_have_arrived_does_not_reach_the_next_process() {
+    let key = Key::new(&[7; 16]).unwrap();
+    let keyring = gossip_core::Keyring::new([key.clone()], Some(key)).unwrap();
+    let encrypted = PoolConfig { keyring, ..quiet() };
+    for (config, are_members) in
+        [(quiet(), true), (quiet(), false), (encrypted.clone(), true), (encrypted, false)]
+    {
+        for_each_seed(3, |world| {
+            let nodes = world.spawn(2, &config);
+            let (from, to) = (nodes[0], nodes[1]);
+            if are_members {
+                world.acquaint(&nodes);
+            }
+            let first = world.send_reliable(from, to, "first");
+            assert_eq!(outcome(world, from, first), Ok(Delivery::Acknowledged));
+
+            let cut = world.cut(to, from);
+            let sent = world.send_reliable(from, to, "pay");
+            world.run_for(SECOND / 20);
+            assert_eq!(deliveries(world, to, b"pay"), 1);
+            world.restart(to);
+            drop(cut);
+
+            let result = outcome(world, from, sent);
+            assert!(matches!(result, Err(ExchangeError::Timeout | ExchangeError::Reset(_))), "{result:?}");
+            assert_eq!(stats(world, to).messages_received, 0);
+            let next = world.send_reliable(from, to, "next");
+            assert_eq!(outcome(world, from, next), Ok(Delivery::Acknowledged));
+        });
+    }
+}

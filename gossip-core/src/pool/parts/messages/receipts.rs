@@ -1,9 +1,9 @@
 //! Recognises reliable messages that arrived before, however long ago, in bounded memory.
 //!
 //! A sender has one message at a time in each of its slots, so the latest sequence number of a slot covers all earlier
-//! ones. An encrypted message in an unknown slot must have this node's *epoch*. The epoch begins as the node's start
+//! ones. A message in an unknown slot must have this node's *epoch*. The epoch begins as the node's start
 //! number, and rises whenever slots are forgotten. A live sender learns it from the refusal and tries again; a
-//! recording can't do that.
+//! recording can't do that, and a sender doesn't if an earlier process may have the message.
 
 use std::collections::BTreeMap;
 
@@ -40,8 +40,8 @@ pub(super) enum Novelty {
 }
 
 impl Receipts {
-    /// Registers a message. `start` is this node's start number if the epoch has to be checked.
-    pub(super) fn register(&mut self, ticket: &Ticket, start: Option<u64>) -> Novelty {
+    /// Registers a message. `start` is this node's start number.
+    pub(super) fn register(&mut self, ticket: &Ticket, start: u64) -> Novelty {
         let known = self.latest.get(&slot(ticket));
         match known {
             Some(&Receipt { sequence, verdict: Some(verdict), .. }) if sequence == ticket.sequence => {
@@ -50,7 +50,7 @@ impl Receipts {
             Some(receipt) if receipt.sequence >= ticket.sequence => return Novelty::Obsolete,
             _ => {}
         }
-        if let Some((to, start)) = ticket.to.as_ref().zip(start) {
+        if let Some(to) = &ticket.to {
             let epoch = start + self.purges;
             let oldest = if known.is_some() { start } else { epoch };
             if !(oldest..=epoch).contains(&to.epoch) {
@@ -92,7 +92,7 @@ mod tests {
         let mut receipts = Receipts::default();
         let mut register = |instance, sequence, epoch| {
             let to = Some(Box::new(Addressee { epoch, slot: 0, name: "".into() }));
-            receipts.register(&Ticket { instance, sequence, from: "a".into(), to }, Some(70))
+            receipts.register(&Ticket { instance, sequence, from: "a".into(), to }, 70)
         };
         let last = SLOTS_MAX as u64;
         assert!((1..=last).all(|sender| register(sender, 5, 70) == Novelty::New));

@@ -72,8 +72,10 @@ impl Receiving {
             context.stats.messages_not_taken += 1;
             return respond(context, id, Err(Refusal::OtherName));
         }
-        let novelty = self.receipts.register(&ticket, encrypted.then(|| context.swim.start()));
-        context.stats.messages_repeated += u64::from(novelty != Novelty::New);
+        let novelty = self.receipts.register(&ticket, context.swim.start());
+        // Without encryption, a wrong epoch doesn't suggest a recording.
+        let asks = !encrypted && matches!(novelty, Novelty::Refused(_));
+        context.stats.messages_repeated += u64::from(novelty != Novelty::New && !asks);
         match novelty {
             Novelty::New => {}
             Novelty::Repeated(verdict) => return respond(context, id, verdict),

@@ -5,6 +5,9 @@
 //! is kept for a while. It may be dead when it is used again, because a firewall or NAT that has forgotten it drops its
 //! packets silently. So if a message on it isn't acknowledged soon, it is sent again on a new connection. The receiver
 //! recognises the repetition by its ticket.
+//!
+//! Only the same process can do that. So once a message may have arrived, it isn't addressed to another process, and
+//! the sender gets the error of the attempt that left it in doubt.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -86,6 +89,17 @@ struct PendingMessage {
     reuses: bool,
     /// How often the receiver closed a new connection without a response, and the last error of any connection.
     closed: (u32, Option<ExchangeError>),
+    /// The start number of the member at the address when the message was first sent; 0 if unknown.
+    start: u64,
+}
+
+impl PendingMessage {
+    /// The error of an earlier attempt, if the receiver may have accepted the message then.
+    fn doubt(&self) -> Option<ExchangeError> {
+        // No receiver accepts a message without its epoch.
+        let has_epoch = self.ticket.to.as_ref().is_some_and(|to| to.epoch != 0);
+        self.closed.1.clone().filter(|_| has_epoch)
+    }
 }
 
 /// Without the message, which does not belong in a log.
@@ -120,8 +134,17 @@ impl Sending {
         let task = context.begin(TaskKind::Send, None);
         let (ticket, timeout) = (context.next_ticket(), timeout.unwrap_or(context.config.tcp_timeout));
         let (sent, deadline, addr) = (context.now(), context.now() + timeout, to.addr);
-        let pending =
-            PendingMessage { task, to, message, ticket, deadline, sent, reuses: false, closed: (0, None) };
+        let pending = PendingMessage {
+            task,
+            to,
+            message,
+            ticket,
+            deadline,
+            sent,
+            reuses: false,
+            closed: (0, None),
+            start: 0,
+        };
         self.places.insert(task, Place::Queued(addr));
         self.turns.wait(addr, task, pending);
         self.send_queued(context);
@@ -137,6 +160,7 @@ impl Sending {
             context.timers.cancel(Timer::TaskEnd(pending.task));
             if context.now() < pending.deadline {
                 pending.ticket = self.ticket_for(context, &pending.to);
+                pending.start = start_at(context, pending.to.addr);
                 self.start(context, pending);
             } else {
                 self.end_turn(&pending);
@@ -167,10 +191,8 @@ impl Sending {
     /// Sends a message again with the epoch that the receiver asks for. It stays on its connection, because a
     /// load balancer may lead a new one to another node.
     fn readdress(&mut self, context: &mut Context, id: ExchangeId, mut pending: PendingMessage, epoch: u64) {
-        if self.epochs.len() >= EPOCHS_MAX {
-            self.epochs.clear();
-        }
-        self.epochs.insert(pending.to.addr, epoch);
+        pending.start = start_at(context, pending.to.addr);
+        pending.closed.1 = None;
         pending.ticket.to.iter_mut().for_each(|to| to.epoch = epoch);
         pending.closed.0 += 1;
         let PendingMessage { message, ticket, deadline, .. } = pending.clone();
@@ -229,15 +251,25 @@ impl Sending {
     /// The receiver's verdict has arrived.
     pub(crate) fn on_verdict(&mut self, context: &mut Context, id: ExchangeId, verdict: Verdict) {
         let Some(pending) = self.end(id) else { return };
-        let outcome = match verdict {
-            Err(Refusal::Outdated(epoch)) if pending.closed.0 < REPEATS_MAX => {
+        if let Err(Refusal::Outdated(epoch)) = verdict {
+            if self.epochs.len() >= EPOCHS_MAX {
+                self.epochs.clear();
+            }
+            self.epochs.insert(pending.to.addr, epoch);
+        }
+        let outcome = match (verdict, pending.doubt()) {
+            (Err(Refusal::Outdated(_) | Refusal::OtherName), Some(error)) => {
+                context.stats.sends_failed += 1;
+                Outcome::Failed(error)
+            }
+            (Err(Refusal::Outdated(epoch)), None) if pending.closed.0 < REPEATS_MAX => {
                 return self.readdress(context, id, pending, epoch);
             }
-            Ok(()) => {
+            (Ok(()), _) => {
                 context.stats.sends_acknowledged += 1;
                 Outcome::Sent(Delivery::Acknowledged)
             }
-            Err(refusal) => {
+            (Err(refusal), _) => {
                 context.stats.sends_not_taken += 1;
                 Outcome::Failed(ExchangeError::NotTaken(refusal))
             }
@@ -277,7 +309,7 @@ impl Sending {
             }
             // After a normal close the receiver has not accepted the message. After an error it may have.
             pending.closed.1 = error.or(pending.closed.1);
-            return self.connect(context, pending);
+            return self.repeat(context, pending, Self::connect);
         }
         // If a node running this library closes without a response, it has not accepted the message.
         let runs_this_library = context.record_at(pending.to.addr).is_some_and(Record::runs_this_library);
@@ -305,6 +337,25 @@ impl Sending {
             }
         };
         context.finish(pending.task, outcome);
+        self.end_turn(&pending);
+        self.send_queued(context);
+    }
+
+    /// Sends a message again in this `way`, unless the member has restarted. Without encryption, an older release
+    /// wouldn't notice that the message is for its predecessor.
+    fn repeat(
+        &mut self,
+        context: &mut Context,
+        pending: PendingMessage,
+        way: fn(&mut Self, &mut Context, PendingMessage),
+    ) {
+        let start = start_at(context, pending.to.addr);
+        let has_restarted = pending.start != 0 && start != 0 && start != pending.start;
+        let Some(error) = pending.doubt().filter(|_| has_restarted) else {
+            return way(self, context, pending);
+        };
+        context.stats.sends_failed += 1;
+        context.finish(pending.task, Outcome::Failed(error));
         self.end_turn(&pending);
         self.send_queued(context);
     }
@@ -348,7 +399,7 @@ impl Sending {
         match self.places.remove(&task) {
             Some(Place::Paused(pending)) if context.now() < pending.deadline => {
                 context.stats.sends_retried += 1;
-                return self.start(context, *pending);
+                return self.repeat(context, *pending, Self::start);
             }
             Some(Place::Paused(pending)) => self.end_turn(&pending),
             Some(Place::Queued(to)) => drop(self.turns.take(to, task)),
@@ -362,7 +413,16 @@ impl Sending {
     pub(crate) fn close_idle(&mut self, context: &mut Context, peer: Option<SocketAddr>) {
         let closed = self.idle.extract_if(.., |(_, to)| peer.is_none_or(|peer| *to == peer));
         closed.for_each(|(id, _)| context.close(id));
+        // The member table knows better if the peer has restarted.
+        if let Some(peer) = peer.filter(|peer| start_at(context, *peer) != 0) {
+            self.epochs.remove(&peer);
+        }
     }
+}
+
+/// The start number of the live member at `addr`; 0 if unknown.
+fn start_at(context: &Context, addr: SocketAddr) -> u64 {
+    context.record_at(addr).map_or(0, |record| record.start)
 }
 
 #[cfg(test)]
