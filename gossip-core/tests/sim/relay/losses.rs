@@ -143,3 +143,112 @@ fn a_loss_soon_after_a_repair_is_reported_although_no_broadcast_follows() {
         assert_eq!(app.broadcasts_lost.len(), 1);
     });
 }
+
+/// The broadcasts of `during` reach no member, and no node stores them any more when `node` is back.
+fn broadcast_in_vain(world: &mut World, node: HostId, during: impl FnOnce(&mut World)) {
+    let lost = world.rule(move |packet: &Packet<'_>| match packet.carrier {
+        Carrier::Datagram if packet.from == node && packet.bytes.len() > 1000 => Verdict::Drop,
+        _ => Verdict::Pass,
+    });
+    during(world);
+    world.run_for(70 * SECOND);
+    drop(lost);
+}
+
+/// Without push/pulls or compression, so that the size of a datagram decides whether a broadcast arrives.
+fn by_datagrams() -> PoolConfig {
+    PoolConfig { push_pull_interval: Duration::ZERO, enable_compression: false, ..PoolConfig::lan(1) }
+}
+
+#[test]
+fn a_named_broadcast_hides_no_loss() {
+    for (is_first, lost_name) in [(false, ""), (false, "other"), (true, "")] {
+        for_each_seed(2, |world| {
+            let nodes = pool(world, 2, 0.0, &by_datagrams());
+            if !is_first {
+                world.broadcast(nodes[0], b"first").unwrap();
+            }
+            broadcast_in_vain(world, nodes[0], |world| {
+                world.broadcast_named(nodes[0], lost_name.as_bytes(), &[7; 1100]).unwrap();
+            });
+
+            world.broadcast_named(nodes[0], b"load", b"0.7").unwrap();
+
+            world.run_until(2 * MINUTE, |world| !world.app(nodes[1]).broadcasts_lost.is_empty());
+            assert_eq!(stats(world, nodes[1]).relay_lost, 1);
+        });
+    }
+}
+
+#[test]
+fn replaced_broadcasts_and_those_from_before_the_join_are_not_reported() {
+    for_each_seed(3, |world| {
+        let nodes = pool(world, 3, 0.1, &PoolConfig::lan(1));
+        world.broadcast(nodes[0], b"long before the join").unwrap();
+        world.run_for(2 * MINUTE);
+        let late = world.spawn(1, &PoolConfig::lan(1))[0];
+        world.join(late, nodes[1]);
+        world.run_until_agreed();
+
+        let guard = world.isolate(nodes[2]);
+        for number in 0..600_u32 {
+            world.broadcast_named(nodes[0], b"load", &number.to_be_bytes()).unwrap();
+            world.run_for(SECOND / 200);
+        }
+        drop(guard);
+        world.run_for(3 * MINUTE);
+
+        for node in [nodes[1], nodes[2], late] {
+            assert!(world.app(node).got(&599_u32.to_be_bytes()));
+            assert!(world.app(node).broadcasts_lost.is_empty(), "at {}", world.name(node));
+        }
+    });
+}
+
+#[test]
+fn a_node_whose_last_member_has_left_keeps_broadcasts_for_one_that_is_suspended() {
+    for_each_seed(3, |world| {
+        let nodes = pool(world, 3, 0.0, &PoolConfig::lan(1));
+        world.pause(nodes[2]);
+        world.run_until(40 * SECOND, |world| world.state(nodes[0], nodes[2]) == Some(State::Dead));
+        world.leave(nodes[1]);
+        world.run_for(SECOND);
+
+        world.broadcast(nodes[0], b"meanwhile").unwrap();
+        world.resume(nodes[2]);
+
+        world.run_until(MINUTE, |world| world.app(nodes[2]).got(b"meanwhile"));
+    });
+}
+
+#[test]
+fn the_newest_named_broadcast_wins_across_a_restart_of_its_origin() {
+    // The other member gets both values, or keeps the old one and passes it on late.
+    for is_other_cut_off in [false, true] {
+        for_each_seed(20, |world| {
+            let nodes = pool(world, 3, 0.0, &PoolConfig::lan(1));
+            let [origin, other, reader] = [nodes[0], nodes[1], nodes[2]];
+            let reader_cut_off = world.isolate(reader);
+            world.broadcast_named(origin, b"setting", b"old").unwrap();
+            world.run_for(SECOND / 2);
+            let (cut_off, seed) = if is_other_cut_off {
+                drop(reader_cut_off);
+                (world.isolate(other), reader)
+            } else {
+                (reader_cut_off, other)
+            };
+            world.restart(origin);
+            world.join(origin, seed);
+            world.run_for(SECOND);
+            world.broadcast_named(origin, b"setting", b"new").unwrap();
+            world.run_for(SECOND / 2);
+            drop(cut_off);
+
+            world.run_for(40 * SECOND);
+
+            for node in [other, reader] {
+                assert_eq!(world.app(node).messages.last().unwrap().bytes, &b"new"[..]);
+            }
+        });
+    }
+}

@@ -36,6 +36,17 @@ impl Catalogue {
         }
     }
 
+    /// Removes a whole block.
+    pub(crate) fn remove_block(&mut self, block: BlockId) {
+        self.blocks.remove(&block);
+    }
+
+    /// The block that inserting `id` would add.
+    pub(crate) fn new_block(&self, id: Id) -> Option<BlockId> {
+        let (block, ..) = place(id);
+        (!self.blocks.contains_key(&block)).then_some(block)
+    }
+
     pub(crate) fn contains(&self, id: Id) -> bool {
         let (block, byte, bit) = place(id);
         let byte = self.blocks.get(&block).and_then(|bits| bits.get(byte));

@@ -14,7 +14,8 @@ use bytes::Bytes;
 
 use super::Broadcast;
 use super::catalogue::Catalogue;
-use super::envelope::{DigestEntry, ENTRY_OVERHEAD, Envelope, Id, MARK};
+use super::envelope::{DigestEntry, Envelope, Id};
+use super::gaps::room_for_entries;
 use super::message_store::within;
 use super::outbox::RelayPacket;
 use super::receiving::{ENTRIES_MAX, SECTION_PART};
@@ -179,8 +180,7 @@ impl Broadcast {
 
     /// Lists the first messages that `member` has not confirmed, as many as fit a datagram.
     fn ask_for_receipt(&mut self, context: &mut Context, member: &mut Addressed) {
-        let framing = MARK.len() + 1 + RECEIPT_ENTRIES * (ENTRY_OVERHEAD + 1);
-        let mut fits = within(context.message_limit().saturating_sub(framing));
+        let mut fits = within(room_for_entries(context, RECEIPT_ENTRIES));
         let unconfirmed = self.store.entries_after(self.own_id(member.confirmed));
         let mut entries: Vec<_> =
             unconfirmed.take(ENTRIES_MAX - RECEIPT_ENTRIES).take_while(|entry| fits(entry.len())).collect();
@@ -204,7 +204,7 @@ impl Broadcast {
         receipt.push(DigestEntry::before(last));
         receipt.extend(lacking.entries());
         // An entry that isn't aligned as this library aligns them may have become two.
-        let mut fits = within(context.message_limit().saturating_sub(MARK.len() + 1));
+        let mut fits = within(room_for_entries(context, 0));
         if receipt.iter().all(|entry| fits(entry.len())) {
             self.push(context, to, true, RelayPacket::of(&Envelope::Receipt(receipt)));
         }

@@ -7,6 +7,7 @@
 //!          3 request  the same
 //!          4 message  start of the receiver 4, then as 1
 //!          5 receipt  as 2
+//!          6 reasons  as 2
 //! ```
 //!
 //! Numbers are big-endian. Bit 0 of a bitmap's first byte stands for the first sequence number.
@@ -16,8 +17,9 @@
 //! the response, the first sequence number is the first that the receiver may have. With instance 0, in the response,
 //! it is the age of the youngest omitted message: a receiver that has been a member for longer asks again.
 //!
-//! Older releases don't know kind 5. It is only sent in response to an entry that they skip: [`DigestEntry::asking`].
+//! Older releases don't know kinds 5 and 6. They are only sent in response to an entry that they skip: [`DigestEntry::asking`].
 
+use std::ops::Range;
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
@@ -44,7 +46,8 @@ pub(crate) const BITMAP_MAX: usize = 32;
 pub(crate) const TEXT_MAX: usize = 255;
 
 const RANGE_LEN: usize = 8;
-const BODY_OVERHEAD: usize = 8 + 8 + 1 + 1;
+const ID_LEN: usize = 8 + 8;
+const BODY_OVERHEAD: usize = ID_LEN + 1 + 1;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Envelope<'a> {
@@ -58,6 +61,8 @@ pub(crate) enum Envelope<'a> {
     Request(Vec<DigestEntry>),
     /// The response to the digest of a leaving node: how far the digest went, and which of its messages the sender lacks.
     Receipt(Vec<DigestEntry>),
+    /// The response to a request about gaps: the messages that were replaced, and where those for the receiver begin.
+    GapReasons(Vec<DigestEntry>),
 }
 
 impl<'a> Envelope<'a> {
@@ -76,6 +81,7 @@ impl<'a> Envelope<'a> {
             2 => entries(rest).map(Self::Digest),
             3 => entries(rest).map(Self::Request),
             5 => entries(rest).map(Self::Receipt),
+            6 => entries(rest).map(Self::GapReasons),
             _ => None,
         }
     }
@@ -93,6 +99,7 @@ impl<'a> Envelope<'a> {
             Self::Digest(entries) => (2, entries),
             Self::Request(entries) => (3, entries),
             Self::Receipt(entries) => (5, entries),
+            Self::GapReasons(entries) => (6, entries),
         };
         out.push(kind);
         entries.iter().for_each(|entry| entry.write(out));
@@ -126,6 +133,13 @@ impl<'a> RelayedBody<'a> {
         let (origin, name) = (text(&mut bytes)?, text(&mut bytes)?);
         let is_possible = id.sequence > 0 && !origin.is_empty();
         is_possible.then_some(Self { id, origin, name, payload: bytes })
+    }
+
+    /// Where origin and name are in the encoded body; nowhere if there is no name. These bytes are the message's
+    /// *topic*: it replaces older messages of the same one.
+    pub(crate) fn topic(&self) -> Range<usize> {
+        let end = BODY_OVERHEAD + self.origin.len().min(TEXT_MAX) + self.name.len().min(TEXT_MAX);
+        if self.name.is_empty() { 0..0 } else { ID_LEN..end }
     }
 
     /// Cuts origin and name after [`TEXT_MAX`] bytes.

@@ -25,6 +25,9 @@ pub(crate) const MESSAGES_MAX: usize = BYTES_MAX / MESSAGE_COST;
 /// Replaced messages that may stay in the order of arrival, however few messages there are.
 const REPLACED_MAX: usize = 64;
 
+/// Blocks of replaced messages that are remembered. Each covers up to 256 messages, in less than 100 bytes.
+const REPLACED_BLOCKS_MAX: usize = 4096;
+
 /// The most entries for one instance in a gossip digest. Each covers up to 256 messages.
 const NEWS_MAX: usize = 4;
 
@@ -34,8 +37,11 @@ pub(crate) struct MessageStore {
     catalogue: Catalogue,
     /// By arrival. Replaced messages stay in it: no more than there are messages, plus [`REPLACED_MAX`].
     order: VecDeque<(Time, Id)>,
-    /// The latest sequence number of each name, by instance.
-    names: BTreeMap<(u64, Bytes), u64>,
+    /// The latest message of each [topic](super::envelope::RelayedBody::topic).
+    topics: BTreeMap<Bytes, Id>,
+    /// Messages that newer ones have replaced, and their blocks, the oldest first.
+    replaced: Catalogue,
+    replaced_blocks: VecDeque<BlockId>,
     /// How many more gossip digests list each instance.
     news: BTreeMap<u64, u32>,
     bytes: usize,
@@ -49,26 +55,48 @@ pub(crate) struct MessageStore {
 struct StoredMessage {
     body: Bytes,
     came: Time,
-    name: Bytes,
+    topic: Bytes,
+    was_listed: bool,
     is_forwarded: bool,
 }
 
+#[derive(Debug)]
+pub(crate) struct NewMessage {
+    pub(crate) id: Id,
+    pub(crate) body: Bytes,
+    /// Empty for a message without a name.
+    pub(crate) topic: Bytes,
+    /// The member table lists the process that sent it. Only needed for a named message.
+    pub(crate) is_listed: bool,
+}
+
+/// The stored message of a topic.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LatestOfTopic {
+    pub(crate) id: Id,
+    pub(crate) came: Time,
+    pub(crate) was_listed: bool,
+}
+
 impl MessageStore {
-    /// Stores a new message, to be listed in `listings` gossip digests. Returns false if a later one of the same name
-    /// is stored.
-    pub(crate) fn insert(&mut self, now: Time, id: Id, name: &[u8], body: Bytes, listings: u32) -> bool {
-        let name = Bytes::copy_from_slice(name);
-        if !name.is_empty() {
-            let key = (id.instance, name.clone());
-            match self.names.get(&key) {
-                Some(&latest) if latest > id.sequence => return false,
-                Some(&older) => self.remove(Id { sequence: older, ..id }),
-                None => {}
+    /// Stores a new message, to be listed in `listings` gossip digests. It replaces the stored one of its topic. Returns
+    /// false if that is a later one of the same instance.
+    pub(crate) fn insert(&mut self, now: Time, message: NewMessage, listings: u32) -> bool {
+        let NewMessage { id, body, topic, is_listed } = message;
+        if !topic.is_empty() {
+            if let Some(&stored) = self.topics.get(&topic) {
+                if stored.instance == id.instance && stored.sequence > id.sequence {
+                    self.note_replaced(id);
+                    return false;
+                }
+                self.remove(stored);
+                self.note_replaced(stored);
             }
-            self.names.insert(key, id.sequence);
+            self.topics.insert(topic.clone(), id);
         }
         self.bytes += body.len() + MESSAGE_COST;
-        self.messages.insert(id, StoredMessage { body, came: now, name, is_forwarded: false });
+        let stored = StoredMessage { body, came: now, topic, was_listed: is_listed, is_forwarded: false };
+        self.messages.insert(id, stored);
         self.catalogue.insert(id);
         self.order.push_back((now, id));
         self.news.insert(id.instance, listings);
@@ -77,6 +105,27 @@ impl MessageStore {
             self.order.retain(|(_, id)| self.messages.contains_key(id));
         }
         true
+    }
+
+    pub(crate) fn latest(&self, topic: &[u8]) -> Option<LatestOfTopic> {
+        let id = *self.topics.get(topic)?;
+        let message = self.messages.get(&id)?;
+        Some(LatestOfTopic { id, came: message.came, was_listed: message.was_listed })
+    }
+
+    /// Remembers that a newer message has replaced `id`, for members that miss it.
+    fn note_replaced(&mut self, id: Id) {
+        self.replaced_blocks.extend(self.replaced.new_block(id));
+        self.replaced.insert(id);
+        if self.replaced_blocks.len() > REPLACED_BLOCKS_MAX
+            && let Some(oldest) = self.replaced_blocks.pop_front()
+        {
+            self.replaced.remove_block(oldest);
+        }
+    }
+
+    pub(crate) fn is_replaced(&self, id: Id) -> bool {
+        self.replaced.contains(id)
     }
 
     /// Drops messages that came more than `age` ago.
@@ -191,9 +240,8 @@ impl MessageStore {
         let Some(message) = self.messages.remove(&id) else { return };
         self.catalogue.remove(id);
         self.bytes = self.bytes.saturating_sub(message.body.len() + MESSAGE_COST);
-        let key = (id.instance, message.name);
-        if self.names.get(&key) == Some(&id.sequence) {
-            self.names.remove(&key);
+        if self.topics.get(&message.topic) == Some(&id) {
+            self.topics.remove(&message.topic);
         }
         if !self.catalogue.knows(id.instance) {
             self.news.remove(&id.instance);
@@ -215,7 +263,10 @@ mod tests {
     }
 
     fn insert(store: &mut MessageStore, id: Id, name: &str, len: usize) -> bool {
-        store.insert(Time::ZERO, id, name.as_bytes(), vec![0; len].into(), 2)
+        // Each instance stands for a member of its own.
+        let topic = if name.is_empty() { String::new() } else { format!("{} {name}", id.instance) };
+        let message = NewMessage { id, body: vec![0; len].into(), topic: topic.into(), is_listed: true };
+        store.insert(Time::ZERO, message, 2)
     }
 
     fn ids(entries: &[DigestEntry]) -> Vec<Id> {
@@ -235,6 +286,7 @@ mod tests {
         let all = ids(&store.list_all(1000));
         assert_eq!(all, [id(1, 3), id(1, 4), id(2, 1)]);
         assert_eq!(store.bytes(), 3 * (10 + MESSAGE_COST));
+        assert_eq!([1, 2, 3].map(|sequence| store.is_replaced(id(1, sequence))), [true, true, false]);
     }
 
     #[test]

@@ -15,11 +15,13 @@
 mod catalogue;
 mod delivery;
 pub(crate) mod envelope;
+mod gaps;
 pub(crate) mod message_store;
 pub(crate) mod missing_messages;
 pub(crate) mod outbox;
 mod pending;
 mod receiving;
+mod restarts;
 mod seen_messages;
 
 use std::net::SocketAddr;
@@ -43,7 +45,8 @@ use crate::wire::limits::{COMPOUND_OVERHEAD, COMPOUND_PART_OVERHEAD};
 use crate::wire::message::MessageType;
 use delivery::FinalDelivery;
 use envelope::{Envelope, Id, MESSAGE_OVERHEAD, RelayedBody, TEXT_MAX};
-use message_store::MessageStore;
+use gaps::{OpenGaps, SendingHistory};
+use message_store::{MessageStore, NewMessage};
 use missing_messages::MissingMessages;
 use outbox::{Outbox, RelayPacket};
 use pending::{Pending, PendingBroadcast};
@@ -69,6 +72,8 @@ pub(crate) struct Broadcast {
     seen: SeenMessages,
     store: MessageStore,
     missing: MissingMessages,
+    gaps: OpenGaps,
+    history: SendingHistory,
     outbox: Outbox,
     /// The member that last requested messages, and when.
     asked: Option<(SocketAddr, Time)>,
@@ -108,6 +113,8 @@ impl Broadcast {
             seen: SeenMessages::new(origins_max(config)),
             store: MessageStore::default(),
             missing: MissingMessages::default(),
+            gaps: OpenGaps::default(),
+            history: SendingHistory::default(),
             outbox: Outbox::default(),
             asked: None,
             pace: Pace::new(config, now),
@@ -276,9 +283,12 @@ impl Broadcast {
     /// Requests missing messages, and begins pending ones.
     pub(crate) fn tick(&mut self, context: &mut Context) {
         self.begin_pending(context);
+        let mut asked = Vec::new();
         for (to, ids) in self.missing.take_due(context.now(), self.patience()) {
             self.request(context, to, &ids);
+            asked.push(to);
         }
+        self.ask_about_gaps(context, asked);
         self.advance_delivery(context);
         self.schedule(context);
     }
@@ -292,7 +302,8 @@ impl Broadcast {
     fn schedule(&self, context: &mut Context) {
         let pending = (!self.pending.is_empty()).then(|| self.pace.next());
         let round = self.delivery.as_ref().and_then(|delivery| delivery.next_round());
-        if let Some(due) = [pending, round, self.missing.first_due()].into_iter().flatten().min()
+        if let Some(due) =
+            [pending, round, self.missing.first_due(), self.gaps.first_due()].into_iter().flatten().min()
             && context.timers.get(Timer::Relay).is_none_or(|set| set > due)
         {
             context.timers.set(due, Timer::Relay);
@@ -353,17 +364,21 @@ impl Broadcast {
         self.sequence += 1;
         self.last_sent = context.now();
         let id = Id { instance: self.instance, sequence: self.sequence };
-        let body = RelayedBody { id, origin: context.swim.name().as_bytes(), name, payload }.encode();
-        self.store(context, id, name, body.clone());
+        self.history.note(context.now(), self.sequence);
+        let fields = RelayedBody { id, origin: context.swim.name().as_bytes(), name, payload };
+        let body = fields.encode();
+        let message =
+            NewMessage { id, body: body.clone(), topic: body.slice(fields.topic()), is_listed: true };
+        self.store(context, message);
         self.store.mark_forwarded(id);
         let shares = context.peers.relaying().share_all(&mut self.rng);
         self.forward(context, shares, &body);
     }
 
     /// Keeps a message for members that miss it; false if a newer one of its name is here.
-    fn store(&mut self, context: &mut Context, id: Id, name: &[u8], body: Bytes) -> bool {
+    fn store(&mut self, context: &mut Context, message: NewMessage) -> bool {
         self.expire(context);
-        self.store.insert(context.now(), id, name, body, context.swim.transmissions())
+        self.store.insert(context.now(), message, context.swim.transmissions())
     }
 
     /// Drops old messages. A message that is still missing when other members have dropped it too is lost.

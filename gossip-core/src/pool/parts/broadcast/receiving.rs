@@ -9,9 +9,10 @@ use tracing::debug;
 
 use super::catalogue::Catalogue;
 use super::envelope::{DigestEntry, ENTRY_OVERHEAD, Envelope, Id, MARK, RelayedBody, Section};
-use super::message_store::within;
+use super::message_store::{NewMessage, within};
 use super::missing_messages::MISSING_MAX;
 use super::outbox::RelayPacket;
+use super::restarts::{Precedence, is_listed};
 use super::seen_messages::Sighting;
 use super::{Broadcast, message_for};
 use crate::base::addr::Target;
@@ -89,8 +90,11 @@ impl Broadcast {
             Some(Envelope::Request(entries)) if is_known => {
                 self.on_request(context, from, entries.get(..ENTRIES_MAX).unwrap_or(&entries));
             }
-            // Digests and requests of non-members are ignored.
-            Some(Envelope::Digest(_) | Envelope::Request(_)) => {}
+            Some(Envelope::GapReasons(entries)) if is_known => {
+                self.on_gap_reasons(context, entries.get(..ENTRIES_MAX).unwrap_or(&entries));
+            }
+            // From non-members, these are ignored.
+            Some(Envelope::Digest(_) | Envelope::Request(_) | Envelope::GapReasons(_)) => {}
             None => on_invalid(context, from),
         }
         None
@@ -108,9 +112,19 @@ impl Broadcast {
         };
         context.stats.relay_received += 1;
         let (id, now) = (body.id, context.now());
+        let is_named = !body.name.is_empty();
+        let precedence = match is_named && !self.seen.contains(id) {
+            true => self.precedence(context, &body, bytes.get(body.topic()).unwrap_or_default()),
+            false => Precedence::Later,
+        };
+        if precedence == Precedence::Unknown {
+            context.stats.relay_superseded += 1;
+            self.missing.remove(id);
+            return None;
+        }
         let sighting = match id.instance == self.instance {
             true => Sighting::Repeated,
-            false => self.seen.insert(now, MEMORY, id, !body.name.is_empty()),
+            false => self.seen.insert(now, MEMORY, id, is_named),
         };
         match sighting {
             Sighting::New { lost } => self.count_lost(context, lost),
@@ -128,7 +142,10 @@ impl Broadcast {
         let was_asked_for = self.missing.remove(id);
         context.stats.relay_repaired += u64::from(was_asked_for || transport.in_state.is_some());
         let kept = Bytes::copy_from_slice(bytes);
-        if !self.store(context, id, body.name, kept.clone()) {
+        self.note_gaps(context, id.instance, body.origin);
+        let is_listed = is_named && is_listed(context, body.origin, id.instance);
+        let message = NewMessage { id, body: kept.clone(), topic: kept.slice(body.topic()), is_listed };
+        if precedence == Precedence::Earlier || !self.store(context, message) {
             context.stats.relay_superseded += 1;
             return None;
         }
@@ -213,6 +230,9 @@ impl Broadcast {
             delivery.on_request(from);
         }
         self.answer(context, from, entries);
+        if let Some(instance) = DigestEntry::asked(entries) {
+            self.explain_gaps(context, from, instance, entries);
+        }
     }
 
     /// Sends the messages that the member at `from` lacks, and says which it may not have, because they were sent

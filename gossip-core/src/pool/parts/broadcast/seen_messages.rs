@@ -4,8 +4,8 @@
 //! after it has been silent for longer than members store messages. If there is no room until then, messages of further
 //! origins are dropped, because delivering twice would be worse.
 //!
-//! A gap is closed by repairs while other members store the missing messages. After that they are lost.
-//! But a gap below a named message says nothing: members store only the latest message of a name.
+//! A gap is closed by repairs while other members store the missing messages. After that they are lost, unless
+//! a member has [explained](super::gaps) the gap.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -50,13 +50,14 @@ impl SeenMessages {
         let is_excused = now <= self.excused_until;
         let Some(window) = self.window(now, memory, id.instance) else { return Sighting::TooManyOrigins };
         if window.last == 0 && !is_excused {
+            if window.unclear == 0 && id.sequence > 1 {
+                window.lacks_first = true;
+            }
             window.last = window.unclear;
         }
         let follows_gap = window.last > 0 && id.sequence > window.last.saturating_add(1);
         let Some(lost) = window.insert(id.sequence) else { return Sighting::Repeated };
-        if is_named {
-            window.unclear = window.unclear.max(id.sequence);
-        }
+        window.has_names |= is_named;
         if follows_gap && window.gap.is_none() {
             window.gap = Some((now, id.sequence));
             self.oldest_gap = self.oldest_gap.or(Some(now));
@@ -75,12 +76,17 @@ impl SeenMessages {
             if let Some((_, end)) = window.gap.take_if(|(at, _)| is_old(*at)) {
                 lost += window.missing(end);
                 window.unclear = window.unclear.max(end);
+                window.lacks_first = false;
                 // Another one may have opened meanwhile.
                 window.gap = (window.missing(window.last) > 0).then_some((now, window.last));
             }
         }
         self.oldest_gap = self.windows.values().filter_map(|window| window.gap).map(|(at, _)| at).min();
         lost
+    }
+
+    pub(crate) fn contains(&self, id: Id) -> bool {
+        self.windows.get(&id.instance).is_some_and(|window| window.contains(id.sequence))
     }
 
     /// The messages of an entry that were not seen.
@@ -94,8 +100,58 @@ impl SeenMessages {
     pub(crate) fn forget_gaps(&mut self, until: Time) {
         for window in self.windows.values_mut() {
             (window.unclear, window.last, window.gap) = (window.unclear.max(window.last), 0, None);
+            window.lacks_first = false;
         }
         (self.oldest_gap, self.excused_until) = (None, until);
+    }
+
+    /// Whether an origin may have gaps that aren't losses, or losses that aren't gaps.
+    pub(crate) fn needs_explanation(&self, instance: u64) -> bool {
+        let window = self.windows.get(&instance);
+        window.is_some_and(|window| window.lacks_first || window.has_names && window.gap.is_some())
+    }
+
+    /// The messages of an origin that will count as lost unless they arrive, ascending.
+    pub(crate) fn missing(&self, instance: u64) -> impl Iterator<Item = Id> {
+        self.windows.get(&instance).into_iter().flat_map(move |window| {
+            let first = window.floor.max(window.unclear.saturating_add(1));
+            let missing = (first..window.last).filter(|sequence| !window.contains(*sequence));
+            missing.map(move |sequence| Id { instance, sequence })
+        })
+    }
+
+    /// Whether messages before the first one that arrived are missing, and may have been meant for this node.
+    pub(crate) fn lacks_first(&self, instance: u64) -> bool {
+        self.windows.get(&instance).is_some_and(|window| {
+            window.lacks_first
+                && (window.floor.max(1)..window.unclear).any(|sequence| !window.contains(sequence))
+        })
+    }
+
+    /// Notes the first message that an origin sent after this node had joined, or `None` if that can't be found out.
+    /// Returns whether this was unknown.
+    pub(crate) fn set_first(&mut self, now: Time, instance: u64, first: Option<u64>) -> bool {
+        let Some(window) = self.windows.get_mut(&instance).filter(|window| window.lacks_first) else {
+            return false;
+        };
+        window.lacks_first = false;
+        if let Some(first) = first.filter(|first| *first < window.unclear) {
+            window.unclear = first.saturating_sub(1);
+            window.gap.get_or_insert((now, window.last));
+            self.oldest_gap.get_or_insert(now);
+        }
+        true
+    }
+
+    /// Counts a missing message as seen, because a newer one has replaced it. Returns whether it was missing.
+    pub(crate) fn skip(&mut self, id: Id) -> bool {
+        let window = self.windows.get_mut(&id.instance).filter(|window| id.sequence < window.last);
+        window.and_then(|window| window.insert(id.sequence)).is_some()
+    }
+
+    /// When this node first heard of an origin.
+    pub(crate) fn known_since(&self, instance: u64) -> Option<Time> {
+        self.windows.get(&instance).map(|window| window.since)
     }
 
     /// Whether any message of this origin was seen.
@@ -132,7 +188,8 @@ impl SeenMessages {
                 return None;
             }
         }
-        let window = self.windows.entry(instance).or_default();
+        let window =
+            self.windows.entry(instance).or_insert_with(|| Window { since: now, ..Window::default() });
         window.used = now;
         Some(window)
     }
@@ -146,9 +203,14 @@ struct Window {
     floor: u64,
     /// Bits from the floor on.
     words: VecDeque<u64>,
+    since: Time,
     used: Time,
+    /// The origin has sent named messages.
+    has_names: bool,
+    /// It isn't known which of the messages before the first one that arrived were sent after this node joined.
+    lacks_first: bool,
     /// A missing number up to this one need not count as lost: the message may have been sent before this node joined,
-    /// been replaced by a newer one of its name, or been reported already.
+    /// or been reported already.
     unclear: u64,
     /// The highest number that was seen.
     last: u64,
@@ -309,14 +371,16 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_message_of_the_same_name_may_have_replaced_what_is_missing() {
+    fn a_message_below_a_named_one_is_lost_unless_it_is_known_to_be_replaced() {
         let mut seen = SeenMessages::new(10);
         insert(&mut seen, 1);
-        seen.insert(Time::ZERO, LONG, id(9), true);
-        insert(&mut seen, 11);
+        seen.insert(Time::ZERO, LONG, id(5), true);
+        assert!(seen.needs_explanation(7));
 
-        let mut lost_after = |seconds| seen.take_lost(Time::ZERO + Duration::from_secs(seconds), LONG);
-        assert_eq!([lost_after(61), lost_after(122)], [0, 1], "only 10 is lost");
+        assert!(seen.skip(id(3)) && !seen.skip(id(3)) && !seen.skip(id(6)));
+
+        assert_eq!(seen.missing(7).collect::<Vec<_>>(), [id(2), id(4)]);
+        assert_eq!(seen.take_lost(Time::ZERO + LONG * 2, LONG), 2);
     }
 
     #[test]
