@@ -32,4 +32,6 @@ pub mod opening;
 #[doc(hidden)]
 pub mod prefix;
 #[doc(hidden)]
+pub mod proxy_protocol;
+#[doc(hidden)]
 pub mod routes;

@@ -240,6 +240,7 @@ mod tests {
             clock: TimeSource::new(|| Time::ZERO),
             limiter: parking_lot::Mutex::default(),
             silent: parking_lot::Mutex::default(),
+            next_proxied: parking_lot::Mutex::default(),
         };
         let (limit, scope) = (ConnectionLimit::new(1, 1), Scope::default());
         let mut accepting =

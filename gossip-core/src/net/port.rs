@@ -391,6 +391,7 @@ impl Port {
             clock: clock.clone(),
             limiter: Mutex::default(),
             silent: Mutex::default(),
+            next_proxied: Mutex::default(),
         });
         let mut loops = JoinSet::new();
         for tcp in bound.tcp {

@@ -28,6 +28,7 @@ use crate::base::limit::{Limiter, warn_limited};
 use crate::base::time::Time;
 use crate::mux::listener::ListenerName;
 use crate::mux::prefix::MAX_LABEL;
+use crate::mux::proxy_protocol::after_header;
 use crate::mux::routes::{Owner, Rest, Routing, Stray};
 
 /// The most that is ever needed to decide: a label header.
@@ -39,6 +40,12 @@ const REPEATED_WITHIN: Duration = Duration::from_secs(10);
 /// More silent connections than this suggest a protocol in which the server speaks first.
 const SILENT_MAX: usize = 4;
 const SILENT_WITHIN: Duration = Duration::from_secs(600);
+
+/// A load balancer may send its PROXY header before the client's bytes. To see whether those are gossip, the port waits
+/// this long for them. It does so for at most one connection in each pause, so that a burst doesn't reach
+/// `max_sniffing_per_source`.
+const PROXIED_WITHIN: Duration = Duration::from_millis(100);
+const PROXIED_PAUSE: Duration = Duration::from_millis(20);
 
 /// Routes new connections. Shared by the accept loops of a port, and dropped with the last of them.
 #[derive(Debug)]
@@ -52,6 +59,8 @@ pub(super) struct Sniffer {
     pub(super) limiter: Mutex<Limiter>,
     /// The recent silent connections that went to the native listener.
     pub(super) silent: Mutex<VecDeque<(IpAddr, Time)>>,
+    /// When the port may next wait for the bytes after a PROXY header.
+    pub(super) next_proxied: Mutex<Time>,
 }
 
 impl Drop for Sniffer {
@@ -72,6 +81,9 @@ impl Sniffer {
         let settled = match peek(&connection.stream, &mut first) {
             // A port scan, or a health check.
             Ok(Some([])) => Err(io::ErrorKind::UnexpectedEof.into()),
+            Ok(Some(seen)) if self.check_proxied(seen, peer) && self.may_wait_for_proxied() => {
+                return Some((connection, self.sniff_timeout));
+            }
             Ok(Some(seen)) => match self.judge(seen, Rest::Coming) {
                 None => return Some((connection, self.sniff_timeout)),
                 Some(decided) => match connection.stream.take_error() {
@@ -106,7 +118,18 @@ impl Sniffer {
 
     async fn watch_and_settle(&self, unrouted: Unrouted, time_left: Duration) -> io::Result<()> {
         let (Some(stream), peer) = (&unrouted.stream, unrouted.peer) else { return Ok(()) };
-        let watched = timeout(time_left, watch(stream, |seen, rest| self.judge(seen, rest))).await;
+        let mut is_bare_header = false;
+        let judge = |seen: &[u8], rest| {
+            is_bare_header = self.check_proxied(seen, peer);
+            self.judge(seen, rest)
+        };
+        let watched = timeout(time_left, watch(stream, judge)).await;
+        if is_bare_header {
+            let has_more =
+                |seen: &[u8], rest| (!self.check_proxied(seen, peer) || rest == Rest::Ended).then_some(());
+            // The route is settled, whatever follows.
+            let _ = timeout(PROXIED_WITHIN.min(time_left), watch(stream, has_more)).await;
+        }
         let stream = unrouted.release()?;
         match watched {
             Ok(Ok((_, 0))) => Err(io::ErrorKind::UnexpectedEof.into()),
@@ -126,6 +149,30 @@ impl Sniffer {
             Routing::Undecided => None,
             routing => Some((routing, seen.len())),
         }
+    }
+
+    /// Warns if `seen` is gossip behind a PROXY header. Returns whether the header is all that has arrived.
+    fn check_proxied(&self, seen: &[u8], peer: SocketAddr) -> bool {
+        let Some(rest) = after_header(seen) else { return false };
+        let routing = self.owners.table().routes.judge_stream(rest, Rest::Coming);
+        if let Routing::Owned { owner: Owner::Pool(_), .. } | Routing::Stray(Stray::UnknownPool(_)) = routing
+        {
+            warn_limited!(
+                self.limiter.lock(), self.clock.now(), "a gossip connection begins with a PROXY protocol header, so it does not reach its pool",
+                hint: "use the nodes' own addresses as seeds, or a load balancer port without the PROXY protocol", %peer
+            );
+        }
+        rest.is_empty()
+    }
+
+    fn may_wait_for_proxied(&self) -> bool {
+        let now = self.clock.now();
+        let mut next = self.next_proxied.lock();
+        let may = now >= *next;
+        if may {
+            *next = now + PROXIED_PAUSE;
+        }
+        may
     }
 
     fn note_broken(&self, settled: io::Result<()>, peer: SocketAddr) {

@@ -1,5 +1,6 @@
 //! The warnings for operators. Each must say what to do.
 
+use std::io::{Read, Write};
 use std::net::{TcpStream, UdpSocket};
 use std::sync::Arc;
 
@@ -143,7 +144,7 @@ fn a_full_listener_and_a_full_packet_receiver_are_logged() {
     let mut open = Vec::new();
     eventually("connections are closed and datagrams dropped", || {
         let mut stream = TcpStream::connect(gossip.local_addr()).unwrap();
-        std::io::Write::write_all(&mut stream, &[0x12, 0x34]).unwrap();
+        stream.write_all(&[0x12, 0x34]).unwrap();
         open.push(stream);
         socket.send_to(b"for the application", gossip.local_addr()).unwrap();
         let stats = gossip.stats();
@@ -180,5 +181,36 @@ fn both_nodes_warn_about_a_name_conflict() {
     for kept in [kept, second_kept] {
         let warning = kept.expect_warning("another node claims this node's name");
         assert_eq!(warning.pool, Some(PoolId(1)));
+    }
+}
+
+#[test]
+fn gossip_behind_a_proxy_protocol_header_is_logged_and_other_traffic_is_left_alone() {
+    const WARNING: &str = "a gossip connection begins with a PROXY protocol header";
+    let text = &b"PROXY TCP4 192.0.2.1 192.0.2.2 40000 7946\r\n"[..];
+    let binary = &b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c123456789012"[..];
+    for header in [text, binary] {
+        let (gossip, _pool, kept) = started("a", LogLevel::Warn);
+        let listener = gossip.listen_tcp().unwrap();
+        let send = |bytes: &[u8]| {
+            let mut client = TcpStream::connect(gossip.local_addr()).unwrap();
+            client.set_nodelay(true).unwrap();
+            client.write_all(header).unwrap();
+            client.write_all(bytes).unwrap();
+            let (mut server, _) = listener.accept(Some(PATIENCE)).unwrap();
+            let mut received = vec![0; header.len() + bytes.len()];
+            server.read_exact(&mut received).unwrap();
+            assert_eq!(received, [header, bytes].concat());
+        };
+
+        send(b"GET / HTTP/1.1\r\n\r\n");
+        // The client of a protocol in which the server speaks first.
+        send(b"");
+        assert!(kept.find(WARNING).is_empty());
+
+        eventually("the warning is logged", || {
+            send(b"\xfe\x01\x06");
+            !kept.find(WARNING).is_empty()
+        });
     }
 }

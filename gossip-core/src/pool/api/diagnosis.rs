@@ -147,12 +147,14 @@ findings! {
     12 LabelMismatch "label_mismatch" "this pool has a label and the peer does not: give both the same label"
     13 OtherPool "other_pool"
         "the peer closes the connection without a response: it has another label, no pool of this id and framing, or \
-         allows no connections from here"
+         allows no connections from here; or a load balancer on the way sends the PROXY protocol"
     14 KeyMismatch "key_mismatch" "the peer's key differs from this pool's: compare the keyrings"
     15 KeysMissingHere "keys_missing_here"
         "the peer encrypts and this pool does not: give this pool the cluster's keys"
     16 KeysMissingThere "keys_missing_there" "this pool encrypts and the peer does not: give the peer the cluster's keys"
-    17 NotMemberlist "not_memberlist" "something other than a memberlist node answers on that port"
+    17 NotMemberlist "not_memberlist"
+        "something other than a memberlist node answers on that port, or a load balancer on the way sends the PROXY \
+         protocol"
     18 OtherName "other_name" "a node with a different name answers at that address: the member has moved or is gone"
     19 VersionMismatch "version_mismatch"
         "the peer has no protocol version in common with this node: update the older program"

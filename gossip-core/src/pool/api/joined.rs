@@ -34,7 +34,10 @@ impl Joined {
             let reason = match error {
                 // This is all that a node does with a connection for an unknown pool.
                 ExchangeError::Closed | ExchangeError::Reset(_) => {
-                    format!("{error}; is there a pool of this id, framing and label?")
+                    format!(
+                        "{error}; check that no load balancer on the way sends the PROXY protocol; \
+                         is there a pool of this id, framing and label?"
+                    )
                 }
                 _ => error.to_string(),
             };

@@ -47,8 +47,9 @@ pub enum ExchangeError {
     MergeRefused(String),
     /// The response isn't memberlist's protocol. The text is its beginning, with unprintable bytes escaped.
     #[error(
-        "another protocol answers there, beginning with \"{0}\": another program uses the port, or the first bytes \
-         of this connection arrived after the peer's sniff_timeout and went to its application"
+        "another protocol answers there, beginning with \"{0}\": another program uses the port, a load balancer \
+         on the way sends the PROXY protocol, or the first bytes of this connection arrived after the peer's \
+         sniff_timeout and went to its application"
     )]
     Foreign(String),
     /// The seed of a join is another node with this node's name.
