@@ -21,8 +21,8 @@ pub(super) struct MapObserver {
     changes: Vec<MapChange>,
     /// The map that the events add up to, from the first one on.
     mirror: Option<BTreeSet<MapEntry>>,
-    /// Shared entries that have disappeared, and when.
-    gone: BTreeMap<MapEntry, (Time, EntryVersion)>,
+    /// Shared entries that have disappeared: when, their versions, and whether they had expired.
+    gone: BTreeMap<MapEntry, (Time, EntryVersion, bool)>,
     /// The revision of the map and the version of the members at the last full check.
     checked: (u64, u64),
 }
@@ -56,8 +56,11 @@ impl MapObserver {
 
     fn on_written(&mut self, now: Time, entry: MapEntry) -> Result<(), String> {
         let replaced = self.mirror()?.replace(entry.clone()).as_ref().map(version);
-        let gone = self.gone.remove(&entry).filter(|(since, _)| now.since(*since) < REMEMBERED);
-        match replaced.or_else(|| gone.map(|(_, version)| version)) {
+        // An entry with a time to live gives way to the writes of other processes once it has expired.
+        let gone = self.gone.remove(&entry).filter(|(since, before, has_expired)| {
+            now.since(*since) < REMEMBERED && (!has_expired || before.start == version(&entry).start)
+        });
+        match replaced.or_else(|| gone.map(|(_, version, _)| version)) {
             Some(before) if before >= version(&entry) => Err(format!("{entry:?} follows {before:?}")),
             _ => Ok(()),
         }
@@ -69,7 +72,10 @@ impl MapObserver {
         }
         if !entry.is_own() {
             let since = entry.expires().map_or(now, |expires| expires.min(now));
-            self.gone.insert(entry.clone(), (since, version(&entry)));
+            self.gone.insert(
+                entry.clone(),
+                (since, version(&entry), entry.expires().is_some_and(|expires| expires <= now)),
+            );
         }
         Ok(())
     }
@@ -81,7 +87,9 @@ impl MapObserver {
     fn check_entries(&self, machine: &Machine, map: &MapView) -> Result<(), String> {
         let is_live =
             |entry: &MapEntry| machine.member(entry.writer()).is_some_and(|member| member.state.is_live());
-        if let Some(orphan) = map.entries("").find(|entry| entry.is_own() && !is_live(entry)) {
+        if let Some(orphan) = map.entries("").find(|entry| entry.is_own() && !is_live(entry))
+            && machine.is_map_settled()
+        {
             return Err(format!("{orphan:?} is visible without its member"));
         }
         let whole = |entry: &MapEntry| (entry.clone(), version(entry));

@@ -8,7 +8,7 @@ use pyo3::types::{PyBytes, PyDict, PyString};
 
 use crate::convert;
 
-/// A snapshot. `owner` selects the own entries of that member, and `None` the shared entries.
+/// A snapshot. `owner`, the name of this node, selects its own entries, and `None` the shared entries.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct MapView(pub(crate) CoreMapView);
 
@@ -32,7 +32,7 @@ impl MapView {
     }
 
     fn len(&self, owner: Option<&[u8]>) -> usize {
-        if owner.is_none() { self.0.shared_len() } else { self.of(owner).count() }
+        if owner.is_none() { self.0.shared_len() } else { self.0.local_len() }
     }
 
     fn keys(&self, owner: Option<&[u8]>) -> Vec<&str> {
@@ -78,8 +78,8 @@ impl MapView {
         owner.map_or_else(|| self.0.get(key), |owner| self.0.get_own(key, owner))
     }
 
-    fn of(&self, owner: Option<&[u8]>) -> impl Iterator<Item = &MapEntry> {
-        self.0.entries("").filter(move |entry| entry.is_own().then(|| entry.writer()) == owner)
+    fn of(&self, owner: Option<&[u8]>) -> Box<dyn Iterator<Item = &MapEntry> + '_> {
+        if owner.is_none() { Box::new(self.0.shared_entries()) } else { Box::new(self.0.local_entries()) }
     }
 }
 

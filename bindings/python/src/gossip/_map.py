@@ -82,8 +82,7 @@ class BaseMap(MutableMapping[str, bytes]):
     def pop(self, key: str, /, default: object = _REQUIRED) -> object:
         """Deletes an entry, and returns its value. This isn't atomic: two members can pop the same entry.
 
-        With a `default`, it also deletes an entry that hasn't arrived yet. Like `del`, it then uses space in the map
-        even if the key is missing.
+        With a `default`, it also deletes an entry that hasn't arrived yet.
         """
         value = self[key] if default is _REQUIRED else self.get(key, default)
         self._pool.remove(key, self._is_own)
@@ -173,7 +172,10 @@ class SharedMap(BaseMap):
 
     @property
     def is_complete(self) -> bool:
-        """Whether the node has received the map from other members, or has found that they have none."""
+        """Whether the node has received the map from other members, or has found that they have none.
+
+        It is false while the node drops entries because its `map_size` is too small.
+        """
         return self._pool.map().is_complete()
 
     def each(self, key: str, /) -> dict[str, bytes]:

@@ -21,7 +21,10 @@ pub enum CommandError {
     NoMap,
     #[error("map key is empty or contains a zero byte")]
     InvalidMapKey,
-    #[error("shared map is full ({limit} bytes); raise map_size, or write less")]
+    #[error(
+        "shared map is full ({limit} bytes) of live entries or, for three minutes, of deletions; \
+         the metrics gossip_pool_map_*bytes show which; raise map_size, or write less"
+    )]
     MapFull { limit: usize },
     #[error("node names are required by configuration; write name/host:port")]
     NameRequired,

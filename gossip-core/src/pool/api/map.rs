@@ -1,14 +1,13 @@
 //! The shared map as applications read and write it.
 
+mod tree;
+
 use std::fmt;
-use std::ops::Bound::{Included, Unbounded};
 use std::time::Duration;
 
 use crate::pool::api::error::{CommandError, fits};
 use crate::pool::api::map_entry::{MAP_KEY_MAX, MAP_VALUE_MAX, MapEntry, own_id};
-
-/// Entries in a node of the tree. The first change after a snapshot copies one node.
-const CHUNK: usize = 64;
+use tree::EntryTree;
 
 /// How an entry is written. The default is a shared entry that never expires.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -27,46 +26,64 @@ pub enum MapChange {
     Written(MapEntry),
     /// This entry is gone: it was deleted, it has expired, or its member is gone.
     Removed(MapEntry),
-    /// Read the whole map. This is the first event, and comes when the map is complete. It comes again if events were
-    /// dropped.
+    /// Read the whole map. This is the first event, and comes when the node's first join has ended. It comes again if
+    /// events were dropped.
     Reload,
 }
 
 /// The shared map at one moment. It never changes, and is cheap to clone and safe to keep.
 #[derive(Clone, Default)]
 pub struct MapView {
-    entries: immutable_chunkmap::map::Map<MapEntry, (), CHUNK>,
-    shared: usize,
-    is_complete: bool,
+    shared: EntryTree,
+    /// The own entries of all members, and those of this node once more.
+    own: EntryTree,
+    local: EntryTree,
+    is_announced: bool,
+    is_partial: bool,
     revision: u64,
 }
 
 impl MapView {
     /// The shared entry `key`.
     pub fn get(&self, key: &str) -> Option<&MapEntry> {
-        self.entries.get_key(key.as_bytes()).filter(|entry| !entry.is_own())
+        self.shared.get(key.as_bytes())
     }
 
     /// The own entry `key` of the member of that name.
     pub fn get_own(&self, key: &str, member: &[u8]) -> Option<&MapEntry> {
-        self.entries.get_key(&*own_id(key.as_bytes(), member)).filter(|entry| entry.writer() == member)
+        self.own.get(&own_id(key.as_bytes(), member)).filter(|entry| entry.writer() == member)
     }
 
     /// The own entries `key` of all live members, ordered by member.
     pub fn each<'a>(&'a self, key: &'a str) -> impl Iterator<Item = &'a MapEntry> {
-        self.entries(key).take_while(move |entry| entry.key() == key).filter(|entry| entry.is_own())
+        self.own.starting_at(key.as_bytes()).take_while(move |entry| entry.key() == key)
     }
 
     /// The shared and own entries whose keys begin with `prefix`, ordered by key and then by member.
     pub fn entries<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a MapEntry> {
         let prefix = prefix.as_bytes();
-        let rest = self.entries.range::<[u8], _>((Included(prefix), Unbounded)).map(|(entry, ())| entry);
-        rest.take_while(move |entry| entry.fields().key.starts_with(prefix))
+        let mut shared = self.shared.starting_at(prefix).peekable();
+        let mut own = self.own.starting_at(prefix).peekable();
+        let both = std::iter::from_fn(move || {
+            let next_own = own.peek();
+            shared.next_if(|entry| next_own.is_none_or(|own| entry < own)).or_else(|| own.next())
+        });
+        both.take_while(move |entry| entry.fields().key.starts_with(prefix))
+    }
+
+    /// The shared entries, ordered by key.
+    pub fn shared_entries(&self) -> impl Iterator<Item = &MapEntry> {
+        self.shared.starting_at(b"")
+    }
+
+    /// The own entries of this node, ordered by key.
+    pub fn local_entries(&self) -> impl Iterator<Item = &MapEntry> {
+        self.local.starting_at(b"")
     }
 
     /// The number of shared and own entries.
     pub fn len(&self) -> usize {
-        self.entries.len()
+        self.shared.len() + self.own.len()
     }
 
     /// Whether there is no entry at all.
@@ -76,12 +93,23 @@ impl MapView {
 
     /// The number of shared entries.
     pub fn shared_len(&self) -> usize {
-        self.shared
+        self.shared.len()
     }
 
-    /// Whether the node has received the map from other members, or has found that they have none.
+    /// The number of this node's own entries.
+    pub fn local_len(&self) -> usize {
+        self.local.len()
+    }
+
+    /// Whether the node has received the map from other members, or has found that they have none. False while it
+    /// drops entries because its `map_size` is too small.
     pub fn is_complete(&self) -> bool {
-        self.is_complete
+        self.is_announced && !self.is_partial
+    }
+
+    /// Whether the first event has come.
+    pub(crate) fn is_announced(&self) -> bool {
+        self.is_announced
     }
 
     /// A number that rises with every change on this node.
@@ -89,25 +117,34 @@ impl MapView {
         self.revision
     }
 
-    pub(crate) fn apply(&mut self, change: &MapChange) {
+    pub(crate) fn set_partial(&mut self, is_partial: bool) {
+        self.revision += u64::from(self.is_partial != is_partial);
+        self.is_partial = is_partial;
+    }
+
+    pub(crate) fn apply(&mut self, change: &MapChange, this_node: &[u8]) {
         self.revision += 1;
-        match change {
-            MapChange::Written(entry) => {
-                let is_new = self.entries.insert_cow(entry.clone(), ()).is_none();
-                self.shared += usize::from(is_new && !entry.is_own());
-            }
-            MapChange::Removed(entry) => {
-                let was_there = self.entries.remove_cow(entry).is_some();
-                self.shared -= usize::from(was_there && !entry.is_own());
-            }
-            MapChange::Reload => self.is_complete = true,
+        let (MapChange::Written(entry) | MapChange::Removed(entry)) = change else {
+            self.is_announced = true;
+            return;
+        };
+        let apply_to = |tree: &mut EntryTree| match change {
+            MapChange::Written(_) => tree.insert(entry.clone()),
+            _ => tree.remove(entry.id()),
+        };
+        if !entry.is_own() {
+            return apply_to(&mut self.shared);
+        }
+        apply_to(&mut self.own);
+        if entry.writer() == this_node {
+            apply_to(&mut self.local);
         }
     }
 }
 
 impl fmt::Debug for MapView {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("MapView").field("len", &self.len()).field("is_complete", &self.is_complete).finish()
+        f.debug_struct("MapView").field("len", &self.len()).field("is_complete", &self.is_complete()).finish()
     }
 }
 

@@ -25,6 +25,9 @@ pub const MAP_VALUE_MAX: usize = 1 << 20;
 /// Bytes that `map_size` counts for an entry in addition to its key and value.
 const OVERHEAD: usize = 200;
 
+/// How long members compare a deletion. By then it has reached every member that can be reached.
+pub(crate) const DELETION_COMPARED: Duration = Duration::from_secs(180);
+
 const HEAD: usize = 19;
 const TIMES: usize = 16;
 
@@ -32,6 +35,9 @@ const OWN: u8 = 1;
 const HAS_VALUE: u8 = 2;
 const HAS_TIMES: u8 = 4;
 const RETIRED: u8 = 8;
+/// Older releases don't set this in a tombstone, and compare it for as long as they keep it.
+const RETIRES_EARLY: u8 = 16;
+const MISSED: u8 = 32;
 
 /// A key of the shared map with its value. Cheap to clone.
 ///
@@ -57,12 +63,14 @@ pub(crate) struct EntryFields<'a> {
     pub(crate) version: EntryVersion,
     /// `None` in a tombstone: the entry was deleted or has expired.
     pub(crate) value: Option<&'a [u8]>,
-    /// When the entry becomes a tombstone, or [`Time::FAR`].
+    /// When a value becomes a tombstone, or a tombstone is retired. [`Time::FAR`] is never.
     pub(crate) expires: Time,
-    /// When the tombstone is retired, or [`Time::FAR`].
+    /// Until then a member that was away may bring back an entry that this one has replaced.
     pub(crate) kept: Time,
-    /// A retired tombstone is no longer compared or sent. It only keeps late copies out.
+    /// A retired tombstone is no longer compared. It only keeps old copies out.
     pub(crate) is_retired: bool,
+    /// A member that is away may hold an entry that this one has replaced.
+    pub(crate) is_missed: bool,
 }
 
 impl MapEntry {
@@ -137,7 +145,20 @@ impl<'a> EntryFields<'a> {
         }
         let (is_own, is_retired) = (flags & OWN != 0, flags & RETIRED != 0);
         let value = (flags & HAS_VALUE != 0).then_some(bytes);
-        Some(Self { key, writer, is_own, version, value, expires, kept, is_retired })
+        if flags & (HAS_VALUE | RETIRES_EARLY) == 0 {
+            expires = kept;
+        }
+        Some(Self {
+            key,
+            writer,
+            is_own,
+            version,
+            value,
+            expires,
+            kept,
+            is_retired,
+            is_missed: flags & MISSED != 0,
+        })
     }
 
     /// Key and writer have at most 255 bytes each.
@@ -147,7 +168,9 @@ impl<'a> EntryFields<'a> {
         let flags = flag(OWN, self.is_own)
             | flag(HAS_VALUE, self.value.is_some())
             | flag(HAS_TIMES, has_times)
-            | flag(RETIRED, self.is_retired);
+            | flag(RETIRED, self.is_retired)
+            | flag(RETIRES_EARLY, self.value.is_none())
+            | flag(MISSED, self.is_missed);
         let parts = [self.key, &[0], self.writer, self.value.unwrap_or_default()];
         out.reserve(HEAD + parts.iter().map(|part| part.len()).sum::<usize>() + TIMES);
         out.extend_from_slice(&[flags, self.key.len() as u8, self.writer.len() as u8]);
@@ -161,10 +184,14 @@ impl<'a> EntryFields<'a> {
     }
 
     /// The entry as it is at `now`: expired or retired if its time has come.
-    pub(crate) fn at(self, now: Time) -> MapEntry {
+    pub(crate) fn at(mut self, now: Time) -> MapEntry {
+        if self.value.is_some() && self.expires <= now {
+            self.value = None;
+            self.expires = self.kept.min(self.expires + DELETION_COMPARED);
+        }
+        self.is_retired = self.expires <= now;
         let mut bytes = Vec::new();
-        let value = self.value.filter(|_| now < self.expires);
-        Self { value, is_retired: self.kept <= now, ..self }.write(&mut bytes);
+        self.write(&mut bytes);
         MapEntry(bytes.into())
     }
 }

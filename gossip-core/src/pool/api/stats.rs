@@ -117,8 +117,16 @@ pub struct Stats {
     pub map_comparisons: u64,
     /// Entries of the map (gauge).
     pub map_entries: u64,
-    /// Bytes that count towards `map_size` (gauge).
+    /// Bytes of the live entries, which count towards `map_size` (gauge).
     pub map_bytes: u64,
+    /// Bytes of the deletions that members still compare (gauge).
+    pub map_recent_deletion_bytes: u64,
+    /// Bytes of the older deletions that this node remembers (gauge).
+    pub map_old_deletion_bytes: u64,
+    /// Bytes of the own entries of processes that aren't members (gauge).
+    pub map_departed_bytes: u64,
+    /// Deletions forgotten for lack of room, although a member that is away may have missed them.
+    pub map_forgotten: u64,
     /// Automatic attempts to join seeds and lost members.
     pub rejoins: u64,
     /// Such attempts that failed.
@@ -234,6 +242,7 @@ impl Stats {
             isolated relay_sent relay_received relay_duplicates relay_repaired relay_superseded
             relay_dropped relay_lost relay_invalid overflows broadcasts_queued broadcasts_user asks_open verdicts_waiting
             map_writes map_merged map_deferred map_dropped map_invalid map_comparisons map_entries map_bytes
+            map_recent_deletion_bytes map_old_deletion_bytes map_departed_bytes map_forgotten
             merges_waiting exchanges_inbound exchanges_outbound commands_open relays_open relay_deaf relay_kept
             relay_kept_bytes relay_outbox_bytes relay_wanted relay_origins health;
             refused streams_failed_by push_pull_duration remote_state_size swim broadcast_queue members);

@@ -241,7 +241,7 @@ impl HostedPool {
                 events.push(Notice::Isolated);
             }
         }
-        if self.machine.map().is_ok_and(MapView::is_complete) {
+        if self.machine.map().is_ok_and(MapView::is_announced) {
             events.push(Notice::Entry(MapChange::Reload));
         }
         events

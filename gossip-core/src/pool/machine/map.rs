@@ -58,7 +58,6 @@ impl Machine {
                     }
                     self.push_pull.on_joined(&mut self.context, task, addr, result);
                 }
-                MapNeed::EndLeave => self.end_leaves(),
                 MapNeed::PushPull(node) => self.push_pull_with(&node),
             }
         }
@@ -67,7 +66,7 @@ impl Machine {
     /// The join `task` has merged the members of the seed at `addr`. Returns whether it must wait for the map.
     pub(super) fn waits_for_map(&mut self, task: TaskId, addr: SocketAddr) -> bool {
         let map = self.map.as_mut().filter(|_| !self.context.swim.has_left());
-        map.is_some_and(|map| map.on_arrival(&mut self.context, task, addr))
+        map.is_some_and(|map| map.on_arrival(&self.context, task, addr))
     }
 
     pub(super) fn map_asked(&mut self, id: ExchangeId, message: &[u8]) {
@@ -80,6 +79,12 @@ impl Machine {
         stream.idle_since = Some(now);
         let answer = self.map.as_mut().map(|map| map.respond(context, id, message)).unwrap_or_default();
         context.act(Action::Reply { id, answer });
+    }
+
+    /// Whether the own entries of members that have come or gone are all shown or hidden.
+    #[cfg(feature = "sim")]
+    pub(crate) fn is_map_settled(&self) -> bool {
+        self.map.as_ref().is_none_or(|map| map.is_settled())
     }
 
     /// Names the first invariant of the map that doesn't hold.

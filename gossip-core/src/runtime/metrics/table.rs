@@ -66,7 +66,11 @@ const POOL: &[Metric] = &[
     }, "Copies of relayed broadcasts."),
     metric!(pool Gauge gossip_pool_relay_deaf_members machine.relay_deaf, "Live members not known to support relayed broadcasts. In the mode auto, broadcasts are relayed while this is 0."),
     metric!(pool Gauge gossip_pool_map_entries machine.map_entries, "Entries of the shared map."),
-    metric!(pool Gauge gossip_pool_map_bytes machine.map_bytes, "Bytes that count towards `map_size`, including remembered deletions."),
+    metric!(pool Gauge gossip_pool_map_bytes machine.map_bytes, "Bytes of the live entries, which count towards `map_size`."),
+    metric!(pool Gauge gossip_pool_map_recent_deletion_bytes machine.map_recent_deletion_bytes, "Bytes of the deletions of the last three minutes."),
+    metric!(pool Gauge gossip_pool_map_old_deletion_bytes machine.map_old_deletion_bytes, "Bytes of older deletions, remembered for members that are away."),
+    metric!(pool Gauge gossip_pool_map_departed_bytes machine.map_departed_bytes, "Bytes of the own entries of failed members, kept in case they return."),
+    metric!(pool Counter gossip_pool_map_deletions_forgotten_total machine.map_forgotten, "Deletions forgotten for lack of room, although a member that is away may have missed them."),
     metric!(pool Counter gossip_pool_map_changes_total by outcome {
         written: machine.map_writes, merged: machine.map_merged, deferred: machine.map_deferred,
     }, "Changes of the shared map: written by this node, merged from others, or deferred to a comparison."),

@@ -80,7 +80,8 @@ fn entries_expire_on_time_and_tombstones_are_forgotten_everywhere() {
         world.put(nodes[0], "brief", b"1", living(10)).unwrap();
         world.remove(nodes[0], "deleted", false).unwrap();
         let all_use = |world: &World, nodes: &[HostId], bytes| {
-            nodes.iter().all(|&node| world.machine(node).stats().map_bytes == bytes)
+            let mut stats = nodes.iter().map(|&node| world.machine(node).stats());
+            stats.all(|it| it.map_bytes + it.map_recent_deletion_bytes + it.map_old_deletion_bytes == bytes)
         };
 
         world.run_for(SECOND * 5);

@@ -1,4 +1,4 @@
-//! A join brings the whole map, and a leave hands it over.
+//! A join brings everything that the responding seeds have or are loading.
 
 use std::net::SocketAddr;
 
@@ -139,67 +139,11 @@ fn a_join_says_that_the_map_does_not_fit_and_the_part_is_not_taken_for_the_whole
             "{report:?}"
         );
 
+        assert!(!map(world, node).is_complete());
+
         let third = world.spawn(1, &config())[0];
         let join = world.join(third, node);
         finish_joins(world, vec![(third, join)], |world, third| assert_eq!(map(world, third).len(), 100));
-    });
-}
-
-/// Ends each process at the moment at which its leave ends.
-fn exit_after(world: &mut World, mut leaves: Vec<(HostId, TaskId)>) {
-    loop {
-        let ended: Vec<_> =
-            leaves.extract_if(.., |(node, task)| world.outcome(*node, *task).is_some()).collect();
-        ended.into_iter().for_each(|(node, _)| world.crash(node));
-        if leaves.is_empty() {
-            return;
-        }
-        assert!(!world.run_some(world.now() + SECOND * 10, 1));
-    }
-}
-
-#[test]
-fn what_a_member_writes_just_before_it_leaves_survives() {
-    for_each_seed(10, |world| {
-        let nodes = pool(world, 4, &config());
-        world.crash(nodes[1]);
-        fill(world, nodes[0], "key", 3000);
-
-        let leave = world.leave(nodes[0]);
-        exit_after(world, vec![(nodes[0], leave)]);
-
-        world.run_until(SECOND * 2, |world| nodes[2..].iter().all(|&node| map(world, node).len() == 3000));
-    });
-}
-
-#[test]
-fn members_that_leave_together_hand_their_writes_to_the_one_that_stays() {
-    for_each_seed(5, |world| {
-        let nodes = pool(world, 12, &config());
-        for &node in &nodes[1..] {
-            fill(world, node, &format!("{node:?}"), 300);
-        }
-
-        let leaves = nodes[1..].iter().map(|&node| (node, world.leave(node))).collect();
-        exit_after(world, leaves);
-
-        assert_eq!(map(world, nodes[0]).len(), 11 * 300);
-    });
-}
-
-#[test]
-fn a_member_that_leaves_during_a_hand_over_is_not_taken_for_the_heir() {
-    for_each_seed(20, |world| {
-        let [stays, writer, other] = pool(world, 3, &config())[..] else { unreachable!() };
-        world.set_quality(Quality::wan().with_loss(0.0));
-        fill(world, writer, "key", 400);
-
-        let (first, later) = (world.leave(writer), world.rng().up_to(SECOND / 3));
-        world.run_for(later);
-        let second = world.leave(other);
-        exit_after(world, vec![(writer, first), (other, second)]);
-
-        assert_eq!(map(world, stays).len(), 400);
     });
 }
 
@@ -224,7 +168,7 @@ fn a_join_does_not_wait_for_a_seed_that_has_left_and_exited() {
 }
 
 #[test]
-fn many_seeds_of_one_cluster_cause_no_more_comparisons_than_one() {
+fn each_of_many_seeds_costs_one_short_comparison() {
     for_each_seed(2, |world| {
         let old = pool(world, 40, &config());
         fill(world, old[0], "key", 10);
@@ -236,7 +180,7 @@ fn many_seeds_of_one_cluster_cause_no_more_comparisons_than_one() {
         let join = world.task(node, |machine, now| machine.join(now, seeds, Some(SECOND * 5)));
 
         finish_joins(world, vec![(node, join)], |world, node| assert_eq!(map(world, node).len(), 10));
-        assert!(world.machine(node).stats().map_comparisons <= 4);
+        assert!(world.machine(node).stats().map_comparisons <= 45);
     });
 }
 
@@ -589,5 +533,61 @@ fn a_join_waits_for_a_seed_that_still_expects_the_member_with_the_map() {
 
         let joins = vec![(first, early), (second, late)];
         finish_joins(world, joins, |world, node| assert_eq!(map(world, node).len(), 10));
+    });
+}
+
+#[test]
+fn nodes_that_start_together_get_the_map_of_a_distant_seed() {
+    for_each_seed(10, |world| {
+        let nodes = world.spawn(4, &config());
+        let [holder, one, two, follower] = nodes[..] else { unreachable!() };
+        fill(world, holder, "key", 10);
+        let latency = world.rng().up_to(SECOND / 5);
+        for node in [one, two] {
+            let far = Quality::lan().with_latency(Latency::Uniform(latency, latency * 2));
+            world.set_quality_between(holder, node, far);
+        }
+
+        let seeds = [holder, one, two].map(|node| world.target(node));
+        let mut joins = vec![(follower, world.join(follower, one))];
+        for node in [one, two] {
+            joins.push((node, world.task(node, |machine, now| machine.join(now, seeds.to_vec(), None))));
+        }
+
+        finish_joins(world, joins, |world, node| assert_eq!(map(world, node).len(), 10));
+    });
+}
+
+#[test]
+fn the_first_event_comes_after_one_attempt_although_the_next_has_begun() {
+    for_each_seed(3, |world| {
+        let seed = world.spawn(1, &config())[0];
+        world.set_dns("seed", &[seed]);
+        let _silence = world.isolate(seed);
+        let config =
+            PoolConfig { seeds: vec!["seed".to_owned()], reconnect_interval: SECOND * 2, ..config() };
+
+        let node = world.spawn(1, &config)[0];
+
+        world.run_until(config.tcp_timeout + SECOND, |world| map(world, node).is_complete());
+    });
+}
+
+#[test]
+fn a_node_with_too_little_room_does_not_download_the_map_again_and_again() {
+    for_each_seed(1, |world| {
+        let seed = world.spawn(1, &config())[0];
+        for number in 0..1000 {
+            world.put(seed, &number.to_string(), &[0; 20_000], SHARED).unwrap();
+        }
+        world.set_dns("seed", &[seed]);
+
+        let small = PoolConfig { map_size: 1 << 20, seeds: vec!["seed".to_owned()], ..config() };
+        let node = world.spawn(1, &small)[0];
+        world.run_for(SECOND * 600);
+
+        let sent = world.machine(seed).stats().stream_bytes_sent;
+        assert!(sent < 20_000_000, "{sent} bytes are more than the whole map");
+        assert!(!map(world, node).is_complete());
     });
 }

@@ -1,8 +1,10 @@
 //! The shared map. What must hold after every event is checked by the simulator itself.
 
 mod campaign;
+mod deletions;
 mod entries;
 mod joins;
+mod leaves;
 mod scale;
 
 use std::time::Duration;
@@ -49,6 +51,22 @@ fn are_equal(world: &World, nodes: &[HostId]) -> bool {
 fn fill(world: &mut World, node: HostId, prefix: &str, count: usize) {
     for number in 0..count {
         world.put(node, &format!("{prefix}/{number}"), &[number as u8; 100], SHARED).unwrap();
+    }
+}
+
+/// Ends each process at the moment at which its leave ends, and expects that to be a success.
+fn exit_after(world: &mut World, mut leaves: Vec<(HostId, TaskId)>) {
+    loop {
+        let ended: Vec<_> =
+            leaves.extract_if(.., |(node, task)| world.outcome(*node, *task).is_some()).collect();
+        for (node, task) in ended {
+            assert!(matches!(world.outcome(node, task), Some(Outcome::Left)));
+            world.crash(node);
+        }
+        if leaves.is_empty() {
+            return;
+        }
+        assert!(!world.run_some(world.now() + SECOND * 10, 1));
     }
 }
 

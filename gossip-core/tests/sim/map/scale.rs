@@ -1,6 +1,6 @@
 //! Many members, many entries, many joins. `make crowd` runs these at full size.
 
-use gossip_core::sim::link::Quality;
+use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::seed::for_each_seed;
 
 use super::*;
@@ -93,4 +93,29 @@ fn equal_maps_cost_only_a_few_bytes_in_each_ping() {
     });
 
     assert!((1..=24).contains(&(sent[1] - sent[0])), "bytes per second without and with a map: {sent:?}");
+}
+
+#[test]
+fn steady_writes_cause_little_traffic_in_comparisons() {
+    for_each_seed(1, |world| {
+        let nodes = world.spawn_crowd(5, &config());
+        world.acquaint(&nodes);
+        let count = size(20_000, 100_000);
+        fill(world, nodes[0], "key", count);
+        world.run_until(SECOND * 10, |world| nodes.iter().all(|&node| map(world, node).len() == count));
+        world.set_quality(Quality::lan().with_latency(Latency::Uniform(SECOND / 21, SECOND / 19)));
+        let sent = |world: &World| -> u64 {
+            nodes.iter().map(|&node| world.machine(node).stats().stream_bytes_sent).sum()
+        };
+        let before = sent(world);
+
+        for number in 0..2000 {
+            world.put(nodes[number % 5], &format!("key/{number}"), b"new", SHARED).unwrap();
+            world.run_for(SECOND / 100);
+        }
+
+        let each = (sent(world) - before) / 20 / 5;
+        println!("at {count} entries and 100 writes a second, a member sends {each} B/s over TCP");
+        assert!(each < 12_000);
+    });
 }

@@ -1,39 +1,67 @@
 //! A comparison of two maps over TCP, after which both members have what either had.
 //!
-//! 1. The member that begins it sends its 256 sums, and learns which buckets differ.
+//! 1. The member that begins it sends its 256 sums, and learns which buckets differ. While members write, most differ
+//!    only by entries that are on their way. So it asks again, and keeps the buckets that differ each time.
 //! 2. It lists its fingerprints in some of these. It receives the entries that it didn't list, and learns which of its
 //!    own the responder lacks.
 //! 3. It sends those, and continues with step 2.
+//! 4. If it is joining, it fetches the retired tombstones.
 //!
 //! The responder remembers nothing between two messages.
 
 use std::collections::VecDeque;
 
 use super::format::{EntryBatch, MapMessage, MapResponse};
-use super::table::{MapTable, fingerprint};
+use super::table::{BUCKETS, MapTable, fingerprint};
 use crate::pool::api::map_entry::MapEntry;
 use crate::pool::context::HashRange;
 
 /// A request ends with the bucket that takes it to this many fingerprints.
-const LISTED: usize = 8192;
+const LISTED: usize = 4096;
 
 /// The most fingerprints that are listed for one bucket: 2 MiB. The responder sends the unlisted entries again.
 const LISTED_MAX: usize = 1 << 18;
 
+/// How often the sums are sent at most.
+const SUMS_MAX: usize = 5;
+
 /// What is left to do for the member that began a comparison.
 #[derive(Debug, Default)]
 pub(super) struct Comparison {
-    buckets: VecDeque<u8>,
+    /// What the last message asked for.
+    pub(super) stage: ComparisonStage,
+    /// How often the responder has said which buckets differ.
+    pub(super) responses: usize,
+    asks_again: bool,
+    pub(super) buckets: VecDeque<u8>,
     /// The first bucket has been received up to this id.
     after: Vec<u8>,
     /// Entries that the responder lacks.
-    wanted: Vec<MapEntry>,
-    is_sending: bool,
+    pub(super) wanted: Vec<MapEntry>,
+    /// The retired tombstones are to be fetched, from the first one after this id.
+    pub(super) retired_after: Option<Vec<u8>>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum ComparisonStage {
+    #[default]
+    Sums,
+    Fetch,
+    Send,
+    Retired,
 }
 
 impl Comparison {
-    pub(super) fn of(buckets: Vec<u8>) -> Self {
-        Self { buckets: buckets.into(), ..Self::default() }
+    pub(super) fn on_differences(&mut self, table: &MapTable, differing: Vec<u8>) {
+        let before = self.buckets.len();
+        if self.responses == 0 {
+            self.buckets = differing.into();
+        } else {
+            self.buckets.retain(|bucket| differing.binary_search(bucket).is_ok());
+        }
+        self.responses += 1;
+        let listed: usize = self.buckets.iter().map(|bucket| table.bucket_len(*bucket)).sum();
+        self.asks_again = listed > BUCKETS && self.buckets.len() != before && self.responses < SUMS_MAX;
     }
 
     /// Notes a [`MapResponse::Batch`] whose entries have been merged. False if it brings the comparison no further.
@@ -57,29 +85,33 @@ impl Comparison {
         true
     }
 
-    /// Whether the last message carried entries.
-    pub(super) fn is_sending(&self) -> bool {
-        self.is_sending
-    }
-
     /// The next message to the responder, unless the comparison is over.
     pub(super) fn next(&mut self, table: &MapTable) -> Option<MapMessage> {
-        self.is_sending = !self.wanted.is_empty();
-        if self.is_sending {
+        if self.asks_again {
+            return Some(MapMessage::Sums(table.sums().collect()));
+        }
+        if !self.wanted.is_empty() {
+            self.stage = ComparisonStage::Send;
             let mut batch = EntryBatch::default();
             batch.fill(std::iter::from_fn(|| self.wanted.pop()));
             return Some(MapMessage::Entries(HashRange::NONE, batch.entries));
         }
+        if self.buckets.is_empty() {
+            self.stage = ComparisonStage::Retired;
+            return self.retired_after.clone().map(MapMessage::Retired);
+        }
+        self.stage = ComparisonStage::Fetch;
         let (mut buckets, mut listed) = (Vec::new(), 0);
         for &bucket in &self.buckets {
             let fingerprints: Vec<_> = table.bucket(bucket, b"").take(LISTED_MAX).map(fingerprint).collect();
             listed += fingerprints.len();
             buckets.push((bucket, fingerprints));
-            if listed >= LISTED {
+            // The buckets of a request ascend, and the queue may have been rotated.
+            if listed >= LISTED || self.buckets.get(buckets.len()).is_some_and(|next| *next < bucket) {
                 break;
             }
         }
-        (!buckets.is_empty()).then(|| MapMessage::Fetch { after: self.after.clone(), buckets })
+        Some(MapMessage::Fetch { after: self.after.clone(), buckets })
     }
 }
 

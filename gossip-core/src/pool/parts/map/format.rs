@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
 
-use super::table::{BATCH, BUCKETS};
+use super::table::BUCKETS;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::map::check_entry;
@@ -22,6 +22,9 @@ pub(super) const ENTRY_HEAD: usize = 1 + 4 + 1 + 8 + 4;
 pub(super) const CLOCK_MAX: u64 = 221_845_392_000_000_000;
 const STAMP_MAX: u64 = CLOCK_MAX + (1 << 50);
 
+/// The most entries in a message.
+const BATCH: usize = 2048;
+
 /// A batch ends with the entry that takes it to this many bytes.
 const BATCH_BYTES: usize = 1 << 20;
 
@@ -36,6 +39,8 @@ pub(super) enum MapMessage {
     Sums(Vec<u64>),
     /// The sender's fingerprints in some buckets. It has already received the first bucket up to the id `after`.
     Fetch { after: Vec<u8>, buckets: Vec<(u8, Vec<u64>)> },
+    /// Asks for the retired tombstones after this id.
+    Retired(Vec<u8>),
 }
 
 /// The response to a message on a stream.
@@ -43,11 +48,13 @@ pub(super) enum MapMessage {
 pub(super) enum MapResponse {
     /// To `Entries`.
     Merged,
-    /// To `Sums`: the buckets that differ. A responder without the whole map lists its `members` by [`checksum`].
-    Differences { holding: Holding, members: Vec<u64>, buckets: Vec<u8> },
+    /// To `Sums`: the buckets that differ. The meaning of the `details` depends on `holding`.
+    Differences { holding: Holding, details: Vec<u64>, buckets: Vec<u8> },
     /// To `Fetch`: the entries that weren't listed, of `finished` whole buckets and of the next one up to the id
     /// `after`. `wanted` are the fingerprints in the finished buckets that the responder lacks.
     Batch { finished: u16, after: Vec<u8>, wanted: Vec<u64>, entries: Vec<MapEntry> },
+    /// To `Retired`. It is empty after the last tombstone.
+    Retired(Vec<MapEntry>),
     /// Try again later.
     Busy,
     /// The responder has no map, has another name, or accepts no entries. It is the empty ack of older releases.
@@ -57,9 +64,11 @@ pub(super) enum MapResponse {
 /// How much of the map a responder has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Holding {
+    /// If there are details, it has retired tombstones.
     Whole,
+    /// It waits for the nodes whose [`checksum`]s are the details.
     Loading,
-    /// It is about to learn of more members, or to load from one that has left.
+    /// Its first pass isn't over.
     Joining,
     /// It has dropped entries for lack of room.
     Full,
@@ -97,6 +106,10 @@ impl MapMessage {
                     write_numbers(fingerprints, out);
                 }
             }
+            Self::Retired(after) => {
+                out.push(5);
+                out.extend_from_slice(after);
+            }
         }
     }
 
@@ -125,6 +138,7 @@ impl MapMessage {
                 }
                 Self::Fetch { after, buckets }
             }
+            5 => Self::Retired(bytes.to_vec()),
             _ => return None,
         })
     }
@@ -135,10 +149,10 @@ impl MapResponse {
         let mut out = Vec::new();
         match self {
             Self::Merged => out.push(0x82),
-            Self::Differences { holding, members, buckets } => {
+            Self::Differences { holding, details, buckets } => {
                 out.push(0x83);
                 out.push(*holding as u8);
-                write_numbers(members, &mut out);
+                write_numbers(details, &mut out);
                 out.extend_from_slice(buckets);
             }
             Self::Batch { finished, after, wanted, entries } => {
@@ -149,6 +163,10 @@ impl MapResponse {
                 write_entries(now, entries, &mut out);
             }
             Self::Busy => out.push(0x85),
+            Self::Retired(entries) => {
+                out.push(0x86);
+                write_entries(now, entries, &mut out);
+            }
             Self::Absent => {}
         }
         out.into()
@@ -162,7 +180,7 @@ impl MapResponse {
                     [Holding::Whole, Holding::Loading, Holding::Joining, Holding::Full, Holding::Leaving];
                 Self::Differences {
                     holding: *all.get(usize::from(bytes.try_get_u8().ok()?))?,
-                    members: numbers(&mut bytes)?,
+                    details: numbers(&mut bytes)?,
                     buckets: bytes.is_sorted_by(|a, b| a < b).then(|| bytes.to_vec())?,
                 }
             }
@@ -173,6 +191,7 @@ impl MapResponse {
                 entries: entries(now, bytes, BATCH)?,
             },
             Ok(0x85) => Self::Busy,
+            Ok(0x86) => Self::Retired(entries(now, bytes, BATCH)?),
             _ => Self::Absent,
         })
     }

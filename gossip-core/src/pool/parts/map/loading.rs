@@ -1,8 +1,10 @@
-//! Decides from which members a joining node loads the map, and when the map is complete.
+//! Loads the map for a join: everything that each responding seed has or is loading.
 //!
 //! The node first compares with a random member, so that many newcomers don't all load from one seed. Then it compares
-//! with its seed, which costs little by then. It is done if these members had the whole map. When a cluster starts,
-//! no member has: then the first node that has compared with every other member is done, and the others follow.
+//! with each seed, which costs little by then. A seed that can't supply the map is replaced by a member that it lists.
+//!
+//! A seed that is in its own first pass is asked again. After that pass, it names the nodes that it still waits for,
+//! and this node compares with them itself. A first pass waits for no other load, so a cluster can start all at once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -10,92 +12,96 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::format::{Holding, checksum};
-use super::survey::{ListedNode, Survey};
+use super::table::MapTable;
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
-use crate::pool::context::{Context, TaskKind};
+use crate::pool::context::Context;
 use crate::pool::exchange::ExchangeError;
-use crate::swim::node::{Node, State};
+use crate::swim::node::{Member, Node, State};
 use crate::swim::roster::Record;
 use crate::wire::message::feature;
 use crate::wire::push_pull::RemoteState;
 
-/// The wait after a comparison that didn't help grows by this much each time, up to ten times as much.
+/// The shortest wait before a node is asked again, and the longest.
 const PAUSE: Duration = Duration::from_millis(10);
+const PAUSE_MAX: Duration = Duration::from_millis(200);
 
-/// The longest wait for nodes that have entries, but haven't answered a ping yet. They may have failed meanwhile.
-const OWNERS_WAIT: Duration = Duration::from_secs(2);
+/// The longest wait for nodes that a seed has listed to become members. They may have failed meanwhile.
+const MEMBERS_WAIT: Duration = Duration::from_secs(2);
 
-/// The most members that are asked although their records don't say that they have a map. Those that have one usually
-/// send their complete record, so this is only for packet loss.
+/// The most members that are asked although their records don't say that they have a map. Go nodes pass on records
+/// without the feature bits. Members with a map usually send their complete record, so this is only for packet loss.
 const BLIND_MAX: usize = 16;
 
-#[derive(Debug, Default)]
-pub(super) struct Loading {
-    is_complete: bool,
-    /// The last attempt ended without the map, and no member has supplied it since. Others must not rely on this node.
-    has_failed: bool,
-    /// The nodes that this attempt lacked, if nothing else went wrong. While all of them are dead, no member has more.
-    missed: BTreeSet<NodeName>,
-    has_met_a_member: bool,
-    /// A join is under way, and has reached no seed yet. Until this time the node expects to learn of more members.
-    joining_until: Option<Time>,
-    /// Seeds that have a map, and that the node has yet to compare with.
-    seeds: BTreeSet<NodeName>,
-    /// The seeds of the configuration have been looked up once.
-    has_looked_up: bool,
-    surveys: BTreeMap<TaskId, Survey>,
-    attempt: Option<LoadAttempt>,
-}
+/// A seed that waits for more nodes than this is replaced. Older releases name all their members.
+const NAMED_MAX: usize = 16;
 
 #[derive(Debug, Default)]
-struct LoadAttempt {
+pub(super) struct Load {
     begun: Time,
-    due: Time,
-    joins: Vec<(TaskId, SocketAddr)>,
-    /// Members that have nothing which this node lacks.
-    compared: BTreeSet<NodeName>,
-    /// Members that this node had before the join. They have the whole map, but not that of the seed's cluster.
-    brought: BTreeSet<NodeName>,
-    /// The seeds that this attempt is done with.
-    seeds: BTreeSet<NodeName>,
-    /// A member had the whole map.
-    has_source: bool,
-    /// Members that have failed or don't respond. One of them may have been the one with the map.
-    gaps: BTreeSet<NodeName>,
-    has_overflowed: bool,
-    /// Nodes with a map that the seeds have listed, and that weren't members here.
-    expected: BTreeMap<NodeName, ListedNode>,
-    /// How many members without feature bits were asked.
-    blind: usize,
-    /// A member that has sent its total, and so has the whole map.
-    hint: Option<Arc<Node>>,
-    turns: u32,
-    /// When the last entries arrived.
-    loaded: Option<Time>,
+    pub(super) due: Time,
+    /// The joins that wait, with the addresses of their seeds.
+    pub(super) joins: Vec<(TaskId, SocketAddr)>,
+    seeds: Vec<LoadSeed>,
+    /// The listed nodes with a map that weren't members here, or only as another process, with their start numbers.
+    expected: BTreeMap<NodeName, (Member, u64)>,
+    results: BTreeMap<NodeName, LoadResult>,
+    /// The next comparison is with a random member.
+    spares_seeds: bool,
     next_push_pull: Time,
 }
 
+#[derive(Debug)]
+struct LoadSeed {
+    /// The join, until the listed nodes have been pinged.
+    pinging: Option<TaskId>,
+    responded: Time,
+    /// The seed, if it has a map, and the nodes from which it loads.
+    sources: BTreeSet<NodeName>,
+    listed: Vec<NodeName>,
+    /// It has joined this node, so no join fails if it is lost.
+    is_joiner: bool,
+}
+
+#[derive(Debug)]
+struct LoadResult {
+    compared: Compared,
+    begun: Time,
+    failing_since: Option<Time>,
+    retry: Time,
+}
+
 /// How a comparison ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Compared {
     /// The peer had the whole map.
     Whole,
-    /// The peer has left. It sent what it had, but accepts no entries.
-    Leaving,
-    /// The peer had a part. If it knows members that this node doesn't, one of those may have the rest.
-    Part {
-        knows_others: bool,
-        is_full: bool,
-    },
+    /// The peer's first pass wasn't over.
+    Early,
+    /// The peer waits for the nodes whose names have these checksums. If there are none, its load has failed.
+    Loading(Vec<u64>),
+    /// The peer has dropped entries, and accepts no more.
+    Full,
     /// This node had no room for some entries.
     Overflowed,
-    /// The peer has no map.
+    /// The peer has no map, or leaves and accepts no entries.
     Absent,
     Busy,
     Failed,
+}
+
+/// What a load has yet to do.
+#[derive(Debug, Default)]
+struct LoadPlan {
+    /// The nodes of the first pass, and those that are asked again.
+    open: Vec<Arc<Node>>,
+    again: Vec<Arc<Node>>,
+    /// Listed nodes that may still become members.
+    awaited: Vec<NodeName>,
+    /// A node that may have been the only one with the map is gone or silent.
+    has_gap: bool,
 }
 
 pub(super) enum LoadStep {
@@ -103,340 +109,295 @@ pub(super) enum LoadStep {
     /// This node lists the seed as dead or left. Another push/pull carries the refutations.
     PushPull(Arc<Node>),
     Wait,
-    /// These joins end with this result.
-    Done(Vec<(TaskId, SocketAddr)>, Result<(), ExchangeError>),
+    Done(Result<(), ExchangeError>),
 }
 
-impl Loading {
-    #[cfg(feature = "sim")]
-    pub(super) fn finished() -> Self {
-        Self { is_complete: true, has_met_a_member: true, ..Self::default() }
-    }
-
-    pub(super) fn is_complete(&self) -> bool {
-        self.is_complete
-    }
-
-    pub(super) fn holding(&self, context: &Context) -> Holding {
-        // Newcomers don't learn of a member that has left, so they must wait until this node has its entries.
-        let awaits_leaver = |attempt: &LoadAttempt| {
-            attempt.leavers(context).any(|record| !attempt.compared.contains(&record.node.name))
-        };
-        // Nor do they learn of a node that hasn't answered yet. The limit ends the wait of two nodes for each other.
-        let awaits_source = |attempt: &LoadAttempt| {
-            context.now() < attempt.begun + OWNERS_WAIT && attempt.expects_source(context)
-        };
-        let is_dead = |name: &NodeName| {
-            context
-                .swim
-                .roster()
-                .last_known(name.as_bytes())
-                .is_some_and(|record| record.state == State::Dead)
-        };
-        let is_rest_lost = || !self.missed.is_empty() && self.missed.iter().all(is_dead);
-        match self.joining_until {
-            _ if self.is_complete && (!self.has_failed || is_rest_lost()) => Holding::Whole,
-            Some(until) if context.now() < until => Holding::Joining,
-            _ if self.attempt.as_ref().is_some_and(awaits_leaver) => Holding::Joining,
-            _ if self.attempt.as_ref().is_some_and(awaits_source) => Holding::Joining,
-            _ => Holding::Loading,
-        }
-    }
-
-    /// A node that writes without having joined is the first of its cluster.
-    pub(super) fn on_write(&mut self, context: &Context) {
-        self.is_complete |=
-            !self.has_met_a_member && self.joining_until.is_none() && context.config.seeds.is_empty();
-    }
-
-    pub(super) fn on_join(&mut self, context: &Context) {
-        if !self.has_met_a_member && !context.swim.has_left() {
-            self.joining_until = Some(members_due(context));
-        }
-    }
-
-    pub(super) fn on_lookup(&mut self, context: &Context) {
-        self.has_looked_up = true;
-        self.on_join(context);
-    }
-
-    /// This node leaves, so it loads no more.
-    pub(super) fn on_leave(&mut self) {
-        *self = Self { has_looked_up: self.has_looked_up, ..Self::default() };
-    }
-
-    /// Notices that all joins have ended without reaching another node.
-    pub(super) fn has_join_ended(&mut self, context: &Context) -> bool {
-        self.surveys.retain(|task, _| context.tasks.kind(*task).is_some());
-        let is_over = |_: &mut Time| {
-            (self.has_looked_up || context.config.seeds.is_empty())
-                && !context.tasks.has(TaskKind::Join)
-                && !context.tasks.has(TaskKind::Rejoin)
-        };
-        let has_ended = self.joining_until.take_if(is_over).is_some();
-        self.is_complete |= has_ended && !self.has_met_a_member;
-        has_ended
-    }
-
-    /// The first other member may have a map, no matter which of the two nodes joined the other.
-    pub(super) fn on_member(&mut self, context: &Context) {
-        if !std::mem::replace(&mut self.has_met_a_member, true) {
-            self.is_complete = false;
-            // It may be a seed that has responded late. The nodes that it lists need time to answer.
-            self.joining_until = self.joining_until.map(|_| members_due(context));
-            self.attempt = Some(LoadAttempt { begun: context.now(), ..LoadAttempt::default() });
-        }
-    }
-
-    pub(super) fn on_failure(&mut self, name: &NodeName) {
-        self.attempt.iter_mut().for_each(|attempt| _ = attempt.gaps.insert(name.clone()));
+impl Load {
+    pub(super) fn new(now: Time) -> Self {
+        Self { begun: now, spares_seeds: true, ..Self::default() }
     }
 
     /// The join `task` has merged the state of a seed.
-    pub(super) fn on_seed(&mut self, context: &Context, task: TaskId, state: &RemoteState) {
-        if self.surveys.entry(task).or_default().add(context, state) {
-            let seed = state.sender().filter(|seed| seed.relay & feature::MAP != 0);
-            self.seeds.extend(seed.map(|seed| seed.name.as_ref().into()));
-        }
-    }
-
-    /// Whether the seeds of the join `task` have listed a node with a map that may still become a member.
-    pub(super) fn expects_members(&self, context: &Context, task: TaskId) -> bool {
-        let mut listed = self.surveys.get(&task).into_iter().flat_map(|survey| survey.expected.values());
-        listed.any(|listed| listed.is_expected(context))
-    }
-
-    /// Whether a seed has listed the node `name` with this start number, which was new to this node.
-    pub(super) fn expects_start(&self, name: &NodeName, start: u64) -> bool {
-        let listed = self.attempt.as_ref().and_then(|attempt| attempt.expected.get(name));
-        listed.is_some_and(|listed| listed.start == start)
-    }
-
-    /// Whether the join `task` has found a map that it hasn't begun to load.
-    pub(super) fn needs_attempt(&self, task: TaskId) -> bool {
-        self.surveys.get(&task).is_some_and(|survey| survey.new_cluster.is_some())
-            || !self.is_complete && self.attempt.is_none()
-    }
-
-    pub(super) fn begin_attempt(&mut self, context: &Context, task: TaskId) {
-        let LoadAttempt { joins, mut expected, .. } = self.attempt.take().unwrap_or_default();
-        let (mut begun, mut brought) = (context.now(), BTreeSet::new());
-        if let Some(survey) = self.surveys.get_mut(&task) {
-            // Members may have left while the listed nodes were pinged.
-            begun = survey.new_cluster.take().unwrap_or(begun);
-            expected.append(&mut survey.expected);
-            let unlisted = others(context).map(|record| &record.node.name).filter(|name| !survey.lists(name));
-            brought.extend(unlisted.filter(|_| self.is_complete).cloned());
-        }
-        (self.has_met_a_member, self.joining_until) = (true, None);
-        let compared = brought.clone();
-        self.attempt =
-            Some(LoadAttempt { begun, joins, compared, brought, expected, ..LoadAttempt::default() });
-    }
-
-    /// Lets a join wait for the running attempt. False if there is none.
-    pub(super) fn delay(&mut self, task: TaskId, seed: SocketAddr) -> bool {
-        self.attempt.as_mut().map(|attempt| attempt.joins.push((task, seed))).is_some()
-    }
-
-    pub(super) fn on_total(&mut self, sender: &Arc<Node>) {
-        self.attempt.iter_mut().for_each(|attempt| attempt.hint = Some(Arc::clone(sender)));
-    }
-
-    pub(super) fn delays(&self, join: TaskId) -> bool {
-        self.attempt.iter().flat_map(|attempt| &attempt.joins).any(|(task, _)| *task == join)
-    }
-
-    pub(super) fn begun(&self) -> Time {
-        self.attempt.as_ref().map_or(Time::FAR, |attempt| attempt.begun)
-    }
-
-    /// When to call [`next`](Self::next).
-    pub(super) fn due(&self) -> Option<Time> {
-        self.attempt.as_ref().map(|attempt| attempt.due.max(self.joining_until.unwrap_or_default()))
-    }
-
-    /// `lacks_owners`: some own entries are hidden because this node doesn't know their members yet.
-    pub(super) fn next(&mut self, context: &Context, lacks_owners: bool, rng: &mut Rng) -> LoadStep {
-        let mut attempt = self.attempt.take().unwrap_or_default();
-        if let Some(peer) = attempt.choose(context, &self.seeds, rng) {
-            (attempt.turns, attempt.due) = (attempt.turns + 1, context.now() + PAUSE);
-            attempt.joins.retain(|(task, _)| context.tasks.kind(*task).is_some());
-            self.attempt = Some(attempt);
-            return LoadStep::Compare(peer);
-        }
-        let was_gone =
-            |seed: &&ListedNode| seed.gone_since(context).is_some_and(|since| since <= attempt.begun);
-        let gone_seed = self.seeds.iter().filter_map(|seed| attempt.expected.get(seed)).find(was_gone);
-        let gone_seed = gone_seed.map(|seed| Arc::clone(&seed.member.node));
-        let lacks_source = gone_seed.is_some() || attempt.expects_source(context);
-        let has_moved = lacks_source && attempt.expected.values().any(|listed| listed.has_moved(context));
-        let address_check = if has_moved { context.config.probe_timeout * 4 } else { Duration::ZERO };
-        if (lacks_owners || lacks_source)
-            && context.now()
-                < *attempt.loaded.get_or_insert_with(|| context.now()) + OWNERS_WAIT + address_check
-        {
-            let seed = gone_seed.filter(|_| context.now() >= attempt.next_push_pull);
-            if seed.is_some() {
-                attempt.next_push_pull = context.now() + OWNERS_WAIT / 4;
+    pub(super) fn add_seed(&mut self, context: &Context, task: TaskId, state: &RemoteState) {
+        let mut listed = Vec::new();
+        for record in state.nodes() {
+            let is_live = State::from_wire(record.state).is_some_and(State::is_live);
+            if !is_live || *record.name == *context.swim.name().as_bytes() {
+                continue;
             }
-            self.attempt = Some(LoadAttempt { due: context.now() + PAUSE, ..attempt });
-            return seed.map_or(LoadStep::Wait, LoadStep::PushPull);
+            let name = context.swim.roster().name(&record.name);
+            if record.relay & feature::MAP != 0
+                && super::start_of(context, &record.name) != Some(record.start)
+                && let Some(member) = context.described_member(&record)
+            {
+                self.expected.insert(name.clone(), (member, record.start));
+            }
+            listed.push(name);
         }
-        attempt.seeds.append(&mut self.seeds);
-        self.missed = attempt.missed(context);
-        self.is_complete = true;
-        let result = if attempt.has_overflowed {
-            Err(ExchangeError::Incompatible(
-                "the shared map is larger than this node's map_size allows".to_owned(),
-            ))
-        } else if lacks_source || !attempt.gaps.is_empty() && !attempt.has_source {
-            Err(ExchangeError::Timeout)
+        let seed = state.sender().filter(|seed| seed.relay & feature::MAP != 0);
+        let sources = seed.iter().map(|seed| seed.name.as_ref().into()).collect();
+        self.seeds.push(LoadSeed {
+            pinging: Some(task),
+            responded: context.now(),
+            sources,
+            listed,
+            is_joiner: false,
+        });
+    }
+
+    /// The first member of a node that hasn't joined may bring a map.
+    pub(super) fn add_member(&mut self, now: Time, name: NodeName) {
+        self.seeds.push(LoadSeed {
+            pinging: None,
+            responded: now,
+            sources: BTreeSet::new(),
+            is_joiner: true,
+            listed: vec![name],
+        });
+    }
+
+    /// The nodes that a seed of this join has listed have had the time to answer.
+    pub(super) fn on_arrival(&mut self, task: TaskId) {
+        if let Some(seed) = self.seeds.iter_mut().find(|seed| seed.pinging == Some(task)) {
+            seed.pinging = None;
+        }
+        self.due = Time::ZERO;
+    }
+
+    fn is_pinging(&self, context: &Context) -> bool {
+        self.seeds.iter().filter_map(|seed| seed.pinging).any(|task| context.tasks.kind(task).is_some())
+    }
+
+    /// Whether a member with the whole map has been compared, so that further comparisons are short.
+    pub(super) fn has_source(&self) -> bool {
+        self.results.values().any(|result| result.compared == Compared::Whole)
+    }
+
+    /// What this node says about itself in a comparison, with the nodes that it waits for.
+    pub(super) fn holding(&self, context: &Context, table: &MapTable) -> (Holding, Vec<u64>) {
+        let plan = self.plan(context);
+        if self.is_pinging(context) || self.is_in_first_pass(context, table, &plan) {
+            (Holding::Joining, Vec::new())
+        } else if plan.again.is_empty() && !plan.has_gap {
+            (Holding::Whole, Vec::new())
         } else {
-            Ok(())
-        };
-        self.has_failed = result.is_err();
-        if self.has_failed {
-            // The other seeds of these joins must not succeed without the map.
-            for survey in self.surveys.values_mut() {
-                survey.new_cluster.get_or_insert_with(|| context.now());
-                survey.expected.extend(attempt.expected.clone());
-            }
+            (Holding::Loading, plan.again.iter().map(|node| checksum(&node.name).into()).collect())
         }
-        LoadStep::Done(attempt.joins, result)
     }
 
+    /// The next step. `is_running`: whether a comparison with this node is under way.
+    pub(super) fn next(
+        &mut self,
+        context: &Context,
+        table: &MapTable,
+        is_running: impl Fn(&NodeName) -> bool,
+        rng: &mut Rng,
+    ) -> LoadStep {
+        let now = context.now();
+        self.due = now + PAUSE;
+        self.joins.retain(|(task, _)| context.tasks.kind(*task).is_some());
+        if self.is_pinging(context) {
+            return LoadStep::Wait;
+        }
+        if self.results.values().any(|result| result.compared == Compared::Overflowed) {
+            let reason = "the shared map is larger than this node's map_size allows";
+            return LoadStep::Done(Err(ExchangeError::Incompatible(reason.to_owned())));
+        }
+        let plan = self.plan(context);
+        let mut ready = Vec::new();
+        if std::mem::take(&mut self.spares_seeds) && !self.has_source() {
+            let listed = self.seeds.iter().flat_map(|seed| &seed.listed);
+            let records = listed.filter_map(|name| context.swim.roster().get(name.as_bytes()));
+            ready.extend(records.filter(|it| it.state == State::Alive && it.has_map()).map(|it| &it.node));
+        }
+        for nodes in [&plan.open, &plan.again] {
+            if ready.is_empty() {
+                let is_due = |name| self.results.get(name).is_none_or(|result| result.retry <= now);
+                ready.extend(nodes.iter().filter(|node| is_due(&node.name) && !is_running(&node.name)));
+            }
+        }
+        if let Some(peer) = ready.get(rng.below(ready.len())) {
+            self.due = now;
+            return LoadStep::Compare(Arc::clone(peer));
+        }
+        if let Some(name) = plan.awaited.iter().find(|name| self.was_gone(context, name))
+            && let Some((member, _)) = self.expected.get(name)
+            && self.seeds.iter().any(|seed| seed.sources.contains(name))
+            && now >= self.next_push_pull
+        {
+            self.next_push_pull = now + MEMBERS_WAIT / 4;
+            return LoadStep::PushPull(Arc::clone(&member.node));
+        }
+        if !plan.again.is_empty() || self.is_in_first_pass(context, table, &plan) {
+            return LoadStep::Wait;
+        }
+        LoadStep::Done(if plan.has_gap { Err(ExchangeError::Timeout) } else { Ok(()) })
+    }
+
+    fn is_in_first_pass(&self, context: &Context, table: &MapTable, plan: &LoadPlan) -> bool {
+        // Own entries stay hidden until their writers are members.
+        let lacks_owner =
+            table.hidden_since(self.begun.max(context.now() - MEMBERS_WAIT)).any(|(name, start)| {
+                let is_expected = self.expected.get(name).is_some_and(|(_, expected)| expected == start);
+                let record = context.swim.roster().get(name.as_bytes());
+                record.is_none_or(|record| {
+                    record.last_start() == 0 || is_expected && record.since <= self.begun
+                })
+            });
+        !plan.open.is_empty() || !plan.awaited.is_empty() || lacks_owner || !table.is_settled()
+    }
+
+    fn plan(&self, context: &Context) -> LoadPlan {
+        let mut plan = LoadPlan::default();
+        let record = |name: &NodeName| context.swim.roster().get(name.as_bytes());
+        for seed in &self.seeds {
+            let mut rest = LoadPlan::default();
+            let mut is_replaced = seed.sources.is_empty();
+            for name in &seed.sources {
+                is_replaced |= !self.consider(context, seed, name, &mut plan, &mut rest.has_gap);
+            }
+            if !is_replaced {
+                continue;
+            }
+            let mut substitutes: BTreeSet<_> = seed.listed.iter().collect();
+            // Any member may be the heir of one that has left.
+            if substitutes
+                .iter()
+                .filter_map(|name| record(name))
+                .any(|it| it.has_map() && it.state == State::Left)
+            {
+                let others = context.swim.roster().iter().filter(|it| it.node.name != *context.swim.name());
+                substitutes.extend(others.filter(|it| it.state.is_live()).map(|it| &it.node.name));
+            }
+            if substitutes.iter().any(|name| self.result(seed, name) == Some(&Compared::Whole)) {
+                continue;
+            }
+            let mut blind = Vec::new();
+            for name in substitutes.into_iter().filter(|name| !seed.sources.contains(*name)) {
+                if self.expected.contains_key(name) || record(name).is_some_and(Record::has_map) {
+                    let mut has_gap = false;
+                    self.consider(context, seed, name, &mut rest, &mut has_gap);
+                    rest.has_gap |= has_gap;
+                } else if record(name).is_some_and(|it| it.state.is_live() && !it.runs_this_library()) {
+                    blind.push(name);
+                }
+            }
+            if rest.open.is_empty() {
+                for name in blind.into_iter().take(BLIND_MAX) {
+                    self.consider(context, seed, name, &mut rest, &mut false);
+                }
+            }
+            plan.open.append(&mut rest.open);
+            plan.again.append(&mut rest.again);
+            plan.awaited.append(&mut rest.awaited);
+            plan.has_gap |= rest.has_gap && !seed.is_joiner;
+        }
+        plan
+    }
+
+    /// Adds to the plan what is left to do with the node `name`. False if the node can't supply the map.
+    fn consider(
+        &self,
+        context: &Context,
+        seed: &LoadSeed,
+        name: &NodeName,
+        plan: &mut LoadPlan,
+        has_gap: &mut bool,
+    ) -> bool {
+        let result = self.result(seed, name);
+        match result {
+            Some(Compared::Whole) => return true,
+            Some(Compared::Loading(named)) => return (1..=NAMED_MAX).contains(&named.len()),
+            Some(Compared::Full | Compared::Absent) => return false,
+            _ => {}
+        }
+        let record = context.swim.roster().get(name.as_bytes());
+        let failing_since = self.results.get(name).and_then(|result| result.failing_since);
+        if failing_since.is_some_and(|since| context.now().since(since) > context.config.tcp_timeout) {
+            *has_gap = true;
+            return false;
+        }
+        // A node that has left responds until it exits.
+        if let Some(record) = record.filter(|it| it.state != State::Dead && !self.was_gone(context, name)) {
+            let nodes = if result == Some(&Compared::Early) { &mut plan.again } else { &mut plan.open };
+            nodes.push(Arc::clone(&record.node));
+            return true;
+        }
+        // If the seed suspects it, or this node lists it as gone, it isn't pinged until it has refuted.
+        let expected = self.expected.get(name).map(|(member, _)| member).filter(|member| {
+            member.state == State::Suspect
+                || self.was_gone(context, name)
+                || context.swim.awaits_answer(member.addr())
+        });
+        let Some(member) = expected else {
+            *has_gap |= record.is_some();
+            return false;
+        };
+        // Its former address is checked first.
+        let has_moved = record.is_some_and(|record| record.node.addr != member.node.addr);
+        let address_check = if has_moved { context.config.probe_timeout * 4 } else { Duration::ZERO };
+        if context.now() >= seed.responded + context.config.probe_timeout + MEMBERS_WAIT + address_check {
+            *has_gap = true;
+            return false;
+        }
+        plan.awaited.push(name.clone());
+        true
+    }
+
+    /// The result of a comparison that began after the seed had responded.
+    fn result(&self, seed: &LoadSeed, name: &NodeName) -> Option<&Compared> {
+        self.results.get(name).filter(|result| result.begun >= seed.responded).map(|result| &result.compared)
+    }
+
+    /// Whether this node had declared a listed node dead before the load, or another process of its name had left.
+    fn was_gone(&self, context: &Context, name: &NodeName) -> bool {
+        let Some((_, start)) = self.expected.get(name) else { return false };
+        let Some(record) = context.swim.roster().last_known(name.as_bytes()) else { return false };
+        let is_replaced = record.state == State::Left && record.last_start() != *start;
+        record.since <= self.begun && (record.state == State::Dead || is_replaced)
+    }
+
+    /// Records how the comparison that began at `begun` has ended.
     pub(super) fn on_compared(
         &mut self,
         context: &Context,
         peer: &NodeName,
-        result: Compared,
+        mut compared: Compared,
+        begun: Time,
         rng: &mut Rng,
     ) {
-        self.has_failed &= result != Compared::Whole;
-        let Some(attempt) = &mut self.attempt else { return };
         let now = context.now();
-        let is_overdue = now.since(attempt.begun) > context.config.tcp_timeout * 2;
         let record = context.swim.roster().get(peer.as_bytes());
-        let takes_part = record.is_some_and(Record::has_map);
-        // A node that has left hands over its map before it exits.
-        let has_left = record.is_some_and(|record| record.state == State::Left);
-        let has_exited = has_left && result == Compared::Failed;
-        if has_exited && takes_part {
-            // Its heir may be a member that had only a part when this node compared with it.
-            for record in others(context)
-                .filter(|record| record.has_map() && !attempt.brought.contains(&record.node.name))
-            {
-                attempt.compared.remove(&record.node.name);
+        match &compared {
+            Compared::Failed if record.is_some_and(|record| record.state == State::Left) => {
+                // It has exited. Its heir may be a member that had only a part when this node compared with it.
+                self.results
+                    .retain(|_, result| matches!(result.compared, Compared::Absent | Compared::Overflowed));
+                compared = Compared::Absent;
             }
-        }
-        let result = if has_exited { Compared::Absent } else { result };
-        let is_done = match result {
-            // Its own entries stay hidden until its record is complete.
-            Compared::Whole => takes_part || is_overdue,
-            Compared::Part { knows_others, .. } => takes_part && !knows_others || is_overdue,
-            Compared::Leaving | Compared::Overflowed | Compared::Absent => true,
-            Compared::Busy => false,
             // A Go node closes the connection.
-            Compared::Failed => !takes_part || is_overdue,
-        };
-        let is_part = matches!(result, Compared::Part { is_full: false, .. });
-        if is_done {
-            attempt.compared.insert(peer.clone());
-            attempt.has_source |= result == Compared::Whole;
-            attempt.gaps.extend((result == Compared::Failed && takes_part).then(|| peer.clone()));
-            attempt.has_overflowed |= result == Compared::Overflowed;
-            if !is_part || attempt.has_source {
-                attempt.seeds.extend(self.seeds.take(peer));
+            Compared::Failed if !record.is_some_and(Record::has_map) => compared = Compared::Absent,
+            Compared::Loading(named) if named.len() <= NAMED_MAX && !self.adopt(context, peer, named) => {
+                compared = Compared::Early;
             }
+            Compared::Busy => self.spares_seeds = true,
+            _ => {}
         }
-        // When a cluster starts, one node hurries through all members. If all did, the work would be quadratic.
-        let is_first =
-            || others(context).all(|record| !record.has_map() || record.node.name > *context.swim.name());
-        let has_finished = || others(context).all(|record| attempt.compared.contains(&record.node.name));
-        let hurries = is_done && (!is_part || is_first() || has_finished());
-        attempt.due = if hurries { now } else { now + PAUSE + rng.up_to(PAUSE * 2 * attempt.turns.min(10)) };
-    }
-}
-
-impl LoadAttempt {
-    /// Whether a node that isn't a member yet may be the only one with the map.
-    fn expects_source(&self, context: &Context) -> bool {
-        !self.has_source && self.expected.values().any(|listed| listed.is_expected(context))
+        let failed_before = self.results.get(peer).and_then(|result| result.failing_since);
+        let failing_since = (compared == Compared::Failed).then(|| failed_before.unwrap_or(now));
+        let retry = now + PAUSE + rng.up_to(now.since(self.begun).min(PAUSE_MAX));
+        self.results.insert(peer.clone(), LoadResult { compared, begun, failing_since, retry });
+        self.due = now;
     }
 
-    /// The members that have left meanwhile. One of them may be the only one with the map.
-    fn leavers<'a>(&self, context: &'a Context) -> impl Iterator<Item = &'a Record> {
-        let has_just_left = |record: &&Record| record.state == State::Left && record.since >= self.begun;
-        context.swim.roster().iter().filter(has_just_left).filter(|record| record.has_map())
-    }
-
-    /// The nodes that haven't responded. None are named if their death wouldn't settle the matter: a seed has probably
-    /// had the map, and a node that was gone here before the attempt may be alive.
-    fn missed(&self, context: &Context) -> BTreeSet<NodeName> {
-        let expected = self.expected.iter().filter(|(_, listed)| listed.is_expected(context));
-        let missed: BTreeSet<_> = expected.map(|(name, _)| name).chain(&self.gaps).cloned().collect();
-        let was_gone =
-            |listed: &ListedNode| listed.gone_since(context).is_some_and(|since| since <= self.begun);
-        let is_open =
-            self.has_overflowed || !missed.is_disjoint(&self.seeds) || self.expected.values().any(was_gone);
-        if is_open { BTreeSet::new() } else { missed }
-    }
-
-    /// The next member to compare with, unless the map is complete.
-    fn choose(&mut self, context: &Context, seeds: &BTreeSet<NodeName>, rng: &mut Rng) -> Option<Arc<Node>> {
-        let leaving: Vec<_> = self.leavers(context).collect();
-        let mut any = |is_meant: &dyn Fn(&Record) -> bool| {
-            let meant: Vec<_> =
-                others(context).chain(leaving.iter().copied()).filter(|record| is_meant(record)).collect();
-            meant.get(rng.below(meant.len())).map(|record| Arc::clone(&record.node))
-        };
-        let is_open = |record: &Record| !self.compared.contains(&record.node.name);
-        let seed = any(&|record| seeds.contains(&record.node.name));
-        if self.has_overflowed {
-            return None;
+    /// Adds the nodes that a source waits for to the sources. False if some of them may not be members here yet.
+    fn adopt(&mut self, context: &Context, source: &NodeName, named: &[u64]) -> bool {
+        let names = context.swim.roster().iter().map(|record| &record.node.name);
+        let known: Vec<_> = names.filter(|name| named.contains(&checksum(name).into())).collect();
+        for seed in self.seeds.iter_mut().filter(|seed| seed.sources.contains(source)) {
+            seed.sources.extend(known.iter().filter(|name| **name != context.swim.name()).copied().cloned());
         }
-        if self.has_source {
-            return seed;
-        }
-        let Some(open) = any(&|record| is_open(record) && record.has_map()) else {
-            // Go nodes pass on records without their feature bits, so a member without any may have a map.
-            let stripped = any(&|record| is_open(record) && !record.runs_this_library());
-            self.blind += usize::from(stripped.is_some());
-            return stripped.filter(|_| self.blind <= BLIND_MAX);
-        };
-        let hint = self.hint.take().filter(|hint| !self.brought.contains(&hint.name));
-        hint.or_else(|| seed.filter(|_| self.turns % 2 == 1)).or(Some(open))
+        let is_known = |sum: &u64| known.iter().any(|name| u64::from(checksum(name)) == *sum);
+        named.iter().all(is_known) || context.now().since(self.begun) > context.config.tcp_timeout
     }
-}
-
-/// Until when a joining node expects to learn of more members.
-fn members_due(context: &Context) -> Time {
-    context.now() + context.config.probe_timeout * 2
-}
-
-fn others(context: &Context) -> impl Iterator<Item = &Record> {
-    context
-        .swim
-        .roster()
-        .iter()
-        .filter(|record| record.state.is_live() && record.node.name != *context.swim.name())
-}
-
-/// The members that a node without the whole map lists in a comparison.
-pub(super) fn members(context: &Context) -> Vec<u64> {
-    others(context).map(|record| checksum(&record.node.name).into()).collect()
-}
-
-/// How a comparison with a peer that has said this of itself will end, if all goes well.
-pub(super) fn prospect(context: &Context, holding: Holding, members: &[u64]) -> Compared {
-    match holding {
-        Holding::Whole => return Compared::Whole,
-        Holding::Leaving => return Compared::Leaving,
-        Holding::Loading | Holding::Joining | Holding::Full => {}
-    }
-    let known: BTreeSet<u64> =
-        context.swim.roster().iter().map(|record| checksum(&record.node.name).into()).collect();
-    let knows_others = holding == Holding::Joining || !members.iter().all(|member| known.contains(member));
-    Compared::Part { knows_others, is_full: holding == Holding::Full }
 }

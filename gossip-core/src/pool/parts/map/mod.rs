@@ -3,14 +3,17 @@
 //! A write enters the [`table`] and travels at once along a tree of the members that take part ([`spreading`]).
 //! Nothing is numbered or acknowledged, because merging an entry twice does no harm. Members send each other a sum
 //! over their maps ([`totals`]). If two differ, a [`comparison`] over TCP ([`streams`]) repairs packet loss, partitions
-//! and bulk writes alike. A node also compares when it joins ([`loading`]) and when it leaves.
+//! and bulk writes alike. A node also compares when it joins ([`loading`]) and when it leaves ([`handover`]).
 
 mod comparison;
+mod first_event;
 mod format;
+mod handover;
 mod loading;
+mod retired;
+mod rules;
 mod spreading;
 mod streams;
-mod survey;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -31,15 +34,18 @@ use crate::pool::api::error::CommandError;
 use crate::pool::api::map::{MapView, Put, check_entry};
 use crate::pool::api::map_entry::{EntryFields, EntryVersion, MapEntry};
 use crate::pool::api::stats::Stats;
-use crate::pool::context::{Context, Pace, TaskKind, Timer};
+use crate::pool::context::{Context, Pace, Purpose, TaskKind, Timer};
 use crate::pool::exchange::ExchangeError;
 use crate::swim::node::{Member, Node, State};
 use crate::swim::roster::Record;
 use crate::wire::push_pull::RemoteState;
-use comparison::Comparison;
-use format::{CLOCK_MAX, MapMessage};
-use loading::{Compared, LoadStep, Loading};
-use table::{EntryFate, MapTable};
+use first_event::FirstEvent;
+use format::{CLOCK_MAX, Holding, MapMessage};
+use handover::{Handover, WriteHistory};
+use loading::{Load, LoadStep};
+use rules::EntryFate;
+use streams::RunningComparison;
+use table::MapTable;
 use totals::Totals;
 
 /// An entry that is stamped this far in the future shows that a clock is wrong.
@@ -52,14 +58,22 @@ const FULL_PAUSE_MAX: Duration = Duration::from_secs(120);
 /// The pause between two batches of work.
 const BATCH_PAUSE: Duration = Duration::from_millis(1);
 
-/// A leaving node stops handing over its map when so many members haven't responded.
-const HEIRS_SILENT_MAX: usize = 4;
+/// Once a joining node has met another node, its first pass waits this long for more seeds.
+const SEEDS_WAIT: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(crate) struct SharedMap {
     table: MapTable,
     totals: Totals,
-    loading: Loading,
+    first_event: FirstEvent,
+    load: Option<Load>,
+    /// Since the node last joined without having members: when it met another node, and whether a seed has responded.
+    met: Option<Time>,
+    has_seed: bool,
+    /// A join has begun, and no member with the whole map has been compared since.
+    lacks_retired: bool,
+    /// A load has failed. Until then, other nodes must not take this one's map for the whole.
+    failed_until: Time,
     /// Datagrams to send. The host takes them after each input.
     outbox: VecDeque<(Arc<Node>, MapMessage)>,
     pace: Pace,
@@ -67,10 +81,8 @@ pub(crate) struct SharedMap {
     comparisons: BTreeMap<ExchangeId, RunningComparison>,
     pushes: BTreeSet<ExchangeId>,
     served: BTreeSet<ExchangeId>,
-    /// While a leaving node hands over its map: the members that it has not tried yet.
-    heirs: Option<Vec<Arc<Node>>>,
-    next_heir: Time,
-    heirs_silent: usize,
+    history: WriteHistory,
+    handover: Option<Handover>,
     overflow: Option<MapOverflow>,
     /// The entry with the highest stamp since the clocks were last checked.
     newest: Option<MapEntry>,
@@ -80,17 +92,6 @@ pub(crate) struct SharedMap {
     must_advance: bool,
     needs: VecDeque<MapNeed>,
     rng: Rng,
-}
-
-#[derive(Debug)]
-struct RunningComparison {
-    peer: Arc<Node>,
-    /// `None` until the peer has said which buckets differ.
-    rest: Option<Comparison>,
-    /// What to report if it runs to its end.
-    result: Compared,
-    /// When the last message was sent.
-    asked: Time,
 }
 
 /// This node has dropped entries, so its map is incomplete.
@@ -114,8 +115,6 @@ impl MapOverflow {
 pub(crate) enum MapNeed {
     /// The join may finish with this seed.
     EndJoin(TaskId, SocketAddr, Result<(), ExchangeError>),
-    /// The leave may finish.
-    EndLeave,
     /// This node has a map, but its record is out of date, or came through a Go node and doesn't say so.
     PushPull(Arc<Node>),
 }
@@ -126,15 +125,19 @@ impl SharedMap {
         Self {
             table: MapTable::new(&context.config, (context.swim.name().clone(), context.swim.start())),
             totals: Totals::new(pace.period()),
-            loading: Loading::default(),
+            first_event: FirstEvent::default(),
+            load: None,
+            met: None,
+            has_seed: false,
+            lacks_retired: true,
+            failed_until: Time::ZERO,
             outbox: VecDeque::new(),
             pace,
             comparisons: BTreeMap::new(),
             pushes: BTreeSet::new(),
             served: BTreeSet::new(),
-            heirs: None,
-            next_heir: Time::ZERO,
-            heirs_silent: 0,
+            history: WriteHistory::default(),
+            handover: None,
             overflow: None,
             newest: None,
             members_version: 0,
@@ -150,7 +153,12 @@ impl SharedMap {
 
     pub(crate) fn fill_gauges(&self, stats: &mut Stats) {
         stats.map_entries = self.view().len() as u64;
-        stats.map_bytes = self.table.used() as u64;
+        let usage = self.table.usage();
+        stats.map_bytes = usage.values as u64;
+        stats.map_recent_deletion_bytes = usage.deletions as u64;
+        stats.map_old_deletion_bytes = self.table.retired.bytes() as u64;
+        stats.map_departed_bytes = usage.hidden as u64;
+        stats.map_forgotten = self.table.retired.forgotten;
     }
 
     /// Writes an entry, or deletes it if there is no `value`. Returns whether it had a value before.
@@ -178,13 +186,15 @@ impl SharedMap {
             is_own: own,
             version: EntryVersion { stamp: stamp_of(clock), start: context.swim.start() },
             value,
-            expires: if value.is_none() { now } else { ttl.map_or(Time::FAR, |ttl| now + ttl) },
+            expires: ttl.map_or(Time::FAR, |ttl| now + ttl),
             ..EntryFields::default()
         };
         let entry = self.table.write(now, fields)?;
         context.stats.map_writes += 1;
-        self.loading.on_write(context);
-        self.on_change(now);
+        self.first_event.is_active = true;
+        self.history.on_write(now, own);
+        self.totals.begin_rounds(now);
+        self.must_advance = true;
         self.spread(context, &entry);
         Ok(existed)
     }
@@ -196,25 +206,33 @@ impl SharedMap {
         if fields.is_own && !is_live {
             context.swim.check_reported_start(fields.writer, fields.version.start);
         }
+        let values = self.table.usage().values;
         let fate = self.table.merge(now, entry, is_live);
         self.must_advance = true;
         match fate {
             EntryFate::New => {
                 context.stats.map_merged += 1;
-                self.on_change(now);
-                if let (None, Some(overflow)) = (fields.value, &mut self.overflow) {
+                match &mut self.overflow {
+                    None => self.totals.begin_rounds(now),
                     // An operator is making room, and the other deletions must follow soon.
-                    overflow.until = overflow.until.min(now + FULL_PAUSE);
+                    Some(overflow) if self.table.usage().values < values => {
+                        overflow.until = overflow.until.min(now + FULL_PAUSE);
+                    }
+                    Some(_) => {}
                 }
                 if self.newest.as_ref().is_none_or(|newest| newest.fields().version < fields.version) {
                     self.newest = Some(entry.clone());
                 }
             }
             EntryFate::Known => {}
+            EntryFate::Deleted(_) => self.totals.begin_rounds(now),
             EntryFate::NoRoom => {
                 context.stats.map_dropped += 1;
-                let overflow =
-                    MapOverflow { used: self.table.used(), until: now + FULL_PAUSE, pause: FULL_PAUSE };
+                let overflow = MapOverflow {
+                    used: self.table.usage().shown(),
+                    until: now + FULL_PAUSE,
+                    pause: FULL_PAUSE,
+                };
                 self.overflow.get_or_insert(overflow);
                 warn_limited!(
                     context.limiter, now, "the shared map is full, entries of other members are dropped",
@@ -224,11 +242,6 @@ impl SharedMap {
             }
         }
         fate
-    }
-
-    fn on_change(&mut self, now: Time) {
-        self.totals.begin_rounds(now);
-        self.must_advance = true;
     }
 
     /// Warns if an entry that has arrived since the last call is stamped long after `clock`.
@@ -247,16 +260,27 @@ impl SharedMap {
     /// A member has joined, restarted, left or failed.
     pub(crate) fn on_member(&mut self, context: &Context, member: &Member) {
         let (now, name) = (context.now(), member.name());
-        self.table.follow(now, name, start_of(context, name.as_bytes()));
+        let start = start_of(context, name.as_bytes());
+        let is_replaced = start.is_some_and(|start| start != 0);
+        self.table.follow(now, name, start, member.state == State::Left || is_replaced);
         self.must_advance = true;
-        if member.state == State::Dead {
-            if context.swim.roster().get(name.as_bytes()).is_none_or(Record::has_map) {
-                self.loading.on_failure(name);
-            }
-        } else if member.state.is_live() && name != context.swim.name() {
-            self.loading.on_member(context);
+        if name == context.swim.name() {
+            return;
+        }
+        if member.state.is_live() {
             // It may bring the map of the other side of a partition.
             self.totals.begin_rounds(now);
+            self.totals.adapt(true);
+            if self.met.is_none() && !self.view().is_announced() && !context.swim.has_left() {
+                self.load.get_or_insert_with(|| Load::new(now)).add_member(now, name.clone());
+            }
+            self.met.get_or_insert(now);
+            self.first_event.is_active = true;
+        } else if context.swim.roster().last_known(name.as_bytes()).is_none_or(Record::has_map) {
+            self.table.note_absence();
+            if member.state == State::Dead {
+                self.history.on_failure(&member.node);
+            }
         }
     }
 
@@ -269,71 +293,93 @@ impl SharedMap {
             let wrong: Vec<_> = self.table.owners().filter(is_wrong).map(|(name, ..)| name.clone()).collect();
             self.must_advance |= !wrong.is_empty();
             for name in wrong {
-                self.table.follow(context.now(), &name, start_of(context, name.as_bytes()));
+                self.table.follow(context.now(), &name, start_of(context, name.as_bytes()), false);
             }
         }
     }
 
     /// A join begins.
     pub(crate) fn on_join(&mut self, context: &Context) {
-        self.heirs = self.heirs.take().filter(|_| context.swim.has_left());
-        self.loading.on_join(context);
+        self.handover.take_if(|_| !context.swim.has_left());
+        if !context.swim.has_peers() && self.load.is_none() {
+            self.met = None;
+            self.has_seed = false;
+        }
+        self.first_event.is_active = true;
         self.must_advance = true;
     }
 
     /// All seeds of the configuration have been looked up.
-    pub(crate) fn on_lookup(&mut self, context: &Context) {
-        self.loading.on_lookup(context);
-        self.must_advance = true;
+    pub(crate) fn on_lookup(&mut self, _: &Context) {
+        self.first_event.has_looked_up = true;
     }
 
     /// The join `task` has merged the state of a seed.
     pub(crate) fn on_seed(&mut self, context: &Context, task: TaskId, state: &RemoteState) {
+        let now = context.now();
         let seed = state.sender().and_then(|seed| context.swim.roster().get(&seed.name));
-        if seed.is_some_and(|seed| seed.node.name == *context.swim.name()) {
+        if context.swim.has_left() || seed.is_some_and(|seed| seed.node.name == *context.swim.name()) {
             return;
         }
-        if self.must_load(context, task) {
-            self.loading.on_seed(context, task, state);
+        let met = *self.met.get_or_insert(now);
+        let is_new = now < met + SEEDS_WAIT || !self.view().is_announced();
+        // A node that has had members for a while only needs one comparison when it reconnects to another.
+        if is_new || context.tasks.kind(task) == Some(TaskKind::Join) {
+            self.load.get_or_insert_with(|| Load::new(now)).add_seed(context, task, state);
+            self.lacks_retired = true;
         } else if let Some(seed) = seed.filter(|seed| seed.has_map()) {
-            self.totals.insist(context.now(), Arc::clone(&seed.node));
+            self.totals.insist(now, Arc::clone(&seed.node));
         }
+        self.has_seed = true;
         self.must_advance = true;
     }
 
-    /// The application's joins load the map. Automatic ones only do so until it is complete.
-    fn must_load(&self, context: &Context, task: TaskId) -> bool {
-        context.tasks.kind(task) == Some(TaskKind::Join) || !self.loading.is_complete()
-    }
-
     /// The join `task` has made this node a member. Returns whether it must wait for [`MapNeed::EndJoin`].
-    pub(crate) fn on_arrival(&mut self, context: &mut Context, task: TaskId, seed: SocketAddr) -> bool {
-        if context.swim.roster().len() <= 1 && !self.loading.expects_members(context, task) {
-            return false;
+    pub(crate) fn on_arrival(&mut self, context: &Context, task: TaskId, seed: SocketAddr) -> bool {
+        let Some(load) = &mut self.load else { return false };
+        load.on_arrival(task);
+        self.must_advance = true;
+        let waits = context.tasks.kind(task) == Some(TaskKind::Join);
+        if waits {
+            load.joins.push((task, seed));
         }
-        if self.must_load(context, task) && self.loading.needs_attempt(task) {
-            // They began before the join, so they prove nothing about it.
-            self.close_comparisons(context);
-            self.loading.begin_attempt(context, task);
-        }
-        context.tasks.kind(task) == Some(TaskKind::Join) && self.loading.delay(task, seed)
+        waits
     }
 
     /// Whether the join waits for the map.
     pub(crate) fn delays(&self, join: TaskId) -> bool {
-        self.loading.delays(join)
+        self.load.iter().flat_map(|load| &load.joins).any(|(task, _)| *task == join)
     }
 
-    /// This node leaves. It may be the only one that has some entries, so it compares once more.
+    /// What this node says about itself in a comparison.
+    fn holding(&self, context: &Context) -> (Holding, Vec<u64>) {
+        let now = context.now();
+        let awaits_seeds = || {
+            let is_joining = context.tasks.has(TaskKind::Join) || context.tasks.has(TaskKind::Rejoin);
+            is_joining && !self.has_seed
+                || !context.config.seeds.is_empty() && !self.first_event.has_looked_up
+                || context.streams.values().any(|stream| stream.purpose == Purpose::Join)
+        };
+        let holding = match &self.load {
+            _ if context.swim.has_left() => Holding::Leaving,
+            _ if self.overflow.is_some() => Holding::Full,
+            _ if self.met.is_none_or(|met| now < met + SEEDS_WAIT) && awaits_seeds() => Holding::Joining,
+            Some(load) => return load.holding(context, &self.table),
+            None if now < self.failed_until => Holding::Loading,
+            None => Holding::Whole,
+        };
+        (holding, Vec::new())
+    }
+
     pub(crate) fn on_leave(&mut self, context: &mut Context) {
         self.close_comparisons(context);
-        self.heirs_silent = 0;
-        self.loading.on_leave();
-        self.heirs = (self.table.used() > 0).then(|| self.random_members(context, usize::MAX));
+        self.load = None;
+        self.handover = (self.table.usage().shown() > 0).then(Handover::default);
     }
 
+    /// Whether this node leaves, and a member has yet to confirm that it has the map.
     pub(crate) fn is_handing_over(&self) -> bool {
-        self.heirs.is_some()
+        self.handover.is_some()
     }
 
     pub(crate) fn tick(&mut self, context: &mut Context) {
@@ -346,8 +392,16 @@ impl SharedMap {
 
     /// Does what follows from the latest inputs, and returns what other parts must do.
     pub(crate) fn poll_need(&mut self, context: &mut Context) -> Option<MapNeed> {
-        if self.loading.has_join_ended(context) | std::mem::take(&mut self.must_advance) {
+        if !self.view().is_announced() && self.first_event.is_due(context) && self.load.is_none() {
+            self.table.announce();
+            self.must_advance = true;
+        }
+        if std::mem::take(&mut self.must_advance) {
+            let was_loading = self.load.is_some();
             self.advance(context);
+            if was_loading && self.load.is_none() && self.needs.is_empty() {
+                return self.poll_need(context);
+            }
         }
         self.needs.pop_front()
     }
@@ -355,27 +409,23 @@ impl SharedMap {
     fn advance(&mut self, context: &mut Context) {
         let now = context.now();
         self.totals.note_own(now, self.table.total());
-        self.overflow.take_if(|overflow| self.table.used() < overflow.used / 10 * 9);
-        let comparison = loop {
-            match self.next_turn(context) {
-                turn if turn > now => break turn,
-                _ if context.swim.has_left() => self.hand_over(context),
-                _ if self.loading.due().is_some() => self.load(context),
-                _ => self.totals.take_partner(now).into_iter().for_each(|peer| self.compare(context, peer)),
-            }
-        };
-        if self.heirs.take_if(|heirs| heirs.is_empty() && self.comparisons.is_empty()).is_some() {
-            self.needs.push_back(MapNeed::EndLeave);
+        self.overflow.take_if(|overflow| self.table.usage().shown() < overflow.used / 10 * 9);
+        let mut next_turn = self.next_turn(context);
+        while next_turn <= now {
+            self.take_turn(context);
+            next_turn = self.next_turn(context);
         }
-        if self.loading.is_complete() {
-            self.table.announce();
+        let is_comparing = !self.comparisons.is_empty();
+        if self.handover.take_if(|handover| handover.is_over(context, &self.history, is_comparing)).is_some()
+        {
+            self.close_comparisons(context);
         }
-        self.table.take_changes().into_iter().for_each(|change| context.notify(Notice::Entry(change)));
-        let due = [self.table.next_deadline(), self.totals.next_round()]
-            .into_iter()
-            .flatten()
-            .fold(comparison, Time::min);
-        let due = due.max(now + BATCH_PAUSE);
+        for change in self.table.end_step(self.overflow.is_some()) {
+            context.notify(Notice::Entry(change));
+        }
+        let handover_end = self.handover.as_ref().and_then(|handover| handover.end);
+        let deadlines = [self.table.next_deadline(), self.totals.next_round(), handover_end];
+        let due = deadlines.into_iter().flatten().fold(next_turn, Time::min).max(now + BATCH_PAUSE);
         if due < context.timers.get(Timer::Map).unwrap_or(Time::FAR) {
             context.timers.set(due, Timer::Map);
         }
@@ -383,41 +433,55 @@ impl SharedMap {
 
     /// When the next comparison is to begin.
     fn next_turn(&self, context: &Context) -> Time {
-        let wanted = if context.swim.has_left() {
-            self.heirs.as_ref().filter(|heirs| !heirs.is_empty()).map(|_| self.next_heir)
-        } else {
+        if let Some(handover) = &self.handover {
+            handover.due.max(self.free_at(context, handover.hurries()))
+        } else if let Some(load) = &self.load {
+            load.due.max(self.free_at(context, load.has_source()))
+        } else if let Some(due) =
+            self.totals.due().filter(|_| !context.swim.has_left() && self.table.is_settled())
+        {
             let pause = self.overflow.as_ref().map_or(Time::ZERO, |overflow| overflow.until);
-            self.loading.due().or_else(|| Some(self.totals.due()?.max(pause)))
-        };
-        wanted.map_or(Time::FAR, |wanted| wanted.max(self.free_at(context)))
-    }
-
-    fn hand_over(&mut self, context: &mut Context) {
-        let heir = self.heirs.as_mut().and_then(Vec::pop);
-        if let Some(heir) = heir.filter(|heir| start_of(context, heir.name.as_bytes()).is_some()) {
-            self.compare(context, heir);
+            due.max(pause).max(self.free_at(context, false))
+        } else {
+            Time::FAR
         }
     }
 
-    fn load(&mut self, context: &mut Context) {
-        let is_unknown = |(name, start): &(NodeName, u64)| {
-            context.swim.roster().get(name.as_bytes()).is_none_or(|record| {
-                record.last_start() == 0 || record.state.is_live() && self.loading.expects_start(name, *start)
-            })
+    fn take_turn(&mut self, context: &mut Context) {
+        let peer = if let Some(handover) = &mut self.handover {
+            handover.next(context, &self.history, &mut self.rng)
+        } else if self.load.is_some() {
+            self.continue_load(context)
+        } else {
+            self.totals.take_partner(context.now())
         };
-        let lacks_owners = self.table.hidden_since(self.loading.begun()).any(is_unknown);
-        match self.loading.next(context, lacks_owners, &mut self.rng) {
-            LoadStep::Compare(peer) => self.compare(context, peer),
+        if let Some(peer) = peer {
+            self.compare(context, peer);
+        }
+    }
+
+    /// Returns the next member to compare with.
+    fn continue_load(&mut self, context: &mut Context) -> Option<Arc<Node>> {
+        self.follow_members(context);
+        let is_running =
+            |name: &NodeName| self.comparisons.values().any(|running| running.peer.name == *name);
+        match self.load.as_mut()?.next(context, &self.table, is_running, &mut self.rng) {
+            LoadStep::Compare(peer) => return Some(peer),
             LoadStep::PushPull(seed) => self.needs.push_back(MapNeed::PushPull(seed)),
             LoadStep::Wait => {}
-            LoadStep::Done(joins, result) => {
-                self.follow_members(context);
+            LoadStep::Done(result) => {
+                if result.is_err() {
+                    self.failed_until = context.now() + context.config.tcp_timeout * 3;
+                }
+                // This node doesn't know which members went away before it joined.
+                self.table.note_absence();
                 self.totals.begin_rounds(context.now());
-                self.needs.extend(
-                    joins.into_iter().map(|(task, addr)| MapNeed::EndJoin(task, addr, result.clone())),
-                );
+                for (task, addr) in self.load.take()?.joins {
+                    self.needs.push_back(MapNeed::EndJoin(task, addr, result.clone()));
+                }
             }
         }
+        None
     }
 
     /// Up to `count` different members that take part.
@@ -429,7 +493,15 @@ impl SharedMap {
     /// For members that know each other from the start.
     #[cfg(feature = "sim")]
     pub(crate) fn skip_loading(&mut self) {
-        (self.loading, self.must_advance) = (Loading::finished(), true);
+        self.first_event.is_active = true;
+        self.first_event.has_looked_up = true;
+        self.met = Some(Time::ZERO);
+        self.load = None;
+    }
+
+    #[cfg(feature = "sim")]
+    pub(crate) fn is_settled(&self) -> bool {
+        self.table.is_settled()
     }
 
     #[cfg(feature = "sim")]

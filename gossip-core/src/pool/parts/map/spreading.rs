@@ -7,7 +7,7 @@ use tracing::debug;
 
 use super::SharedMap;
 use super::format::{ENTRY_HEAD, MapMessage, TOTAL_LEN};
-use super::table::EntryFate;
+use super::rules::EntryFate;
 use crate::base::ids::ExchangeId;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
@@ -67,19 +67,19 @@ impl SharedMap {
     }
 
     fn on_total(&mut self, context: &mut Context, from: SocketAddr, total: u64) {
-        if !self.totals.differs(context.now(), total) && self.loading.is_complete() {
+        if total == self.table.total() {
+            self.history.on_confirmed(context.now());
+        }
+        if !self.totals.differs(context.now(), total) {
             // What this node has dropped may be gone everywhere.
-            self.overflow.take_if(|overflow| overflow.until <= context.now());
+            self.must_advance |= self.overflow.take_if(|overflow| overflow.until <= context.now()).is_some();
             return;
         }
         let sender = context.peer_at(from).map(|(node, _)| Arc::clone(node));
         // Behind a NAT, datagrams don't come from the advertised address.
-        let Some(peer) = sender.or_else(|| self.random_members(context, 1).pop()) else { return };
-        if self.loading.is_complete() {
+        if let Some(peer) = sender.or_else(|| self.random_members(context, 1).pop()) {
             self.totals.propose(context.now(), peer, total);
             self.must_advance = true;
-        } else {
-            self.loading.on_total(&peer);
         }
     }
 
@@ -104,17 +104,17 @@ impl SharedMap {
     }
 
     pub(super) fn gossip_total(&mut self, context: &mut Context) {
-        if self.loading.is_complete() {
+        if self.load.is_none() {
             let members = self.random_members(context, context.config.gossip_nodes.max(1));
             self.outbox.extend(members.into_iter().map(|to| (to, MapMessage::Total(self.table.total()))));
         }
     }
 
-    /// Adds the total to a ping of the member `to`.
+    /// Adds the total to a ping of the member `to`. The total of a part of the map would only cause comparisons.
     pub(crate) fn add_total(&self, context: &Context, packer: &mut Packer, to: &NodeName) {
         let framing = COMPOUND_OVERHEAD + (packer.parts() + 1) * COMPOUND_PART_OVERHEAD;
         let fits = framing + packer.bytes() + TOTAL_LEN <= context.packet_room();
-        if fits && self.loading.is_complete() && takes_part(context, to) {
+        if fits && self.load.is_none() && self.overflow.is_none() && takes_part(context, to) {
             pack(context.now(), to, &MapMessage::Total(self.table.total()), packer);
         }
     }

@@ -4,22 +4,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tracing::{debug, info};
+use tracing::debug;
 
-use super::comparison::{self, Comparison};
-use super::format::{Holding, MapMessage, MapResponse};
-use super::loading::{self, Compared};
-use super::table::EntryFate;
-use super::{HEIRS_SILENT_MAX, MapNeed, RunningComparison, SharedMap};
+use super::comparison::{self, Comparison, ComparisonStage};
+use super::format::{EntryBatch, Holding, MapMessage, MapResponse};
+use super::loading::Compared;
+use super::rules::EntryFate;
+use super::{MapNeed, SharedMap};
 use crate::base::ids::ExchangeId;
 use crate::base::time::Time;
 use crate::pool::api::action::Action;
+use crate::pool::api::map_entry::MapEntry;
 use crate::pool::context::{Context, Purpose, target};
 use crate::pool::exchange::Opening;
 use crate::swim::node::Node;
 
-/// Comparisons that this node runs at a time. It only begins another while the peers of the others are silent.
-const COMPARISONS_MAX: usize = 4;
+/// Comparisons that this node runs at a time. Unless they are short, it only begins another while the peers of the
+/// others are silent.
+const COMPARISONS_MAX: usize = 8;
 
 /// Comparisons that this node serves at a time; each holds a response of up to 2 MiB.
 const SERVED_MAX: usize = 8;
@@ -30,16 +32,30 @@ const PUSHES_MAX: usize = 32;
 /// A peer that has been silent in a comparison for this long no longer holds up other comparisons.
 const SILENCE: Duration = Duration::from_secs(2);
 
+#[derive(Debug)]
+pub(super) struct RunningComparison {
+    pub(super) peer: Arc<Node>,
+    pub(super) rest: Comparison,
+    /// What to report if it runs to its end.
+    result: Compared,
+    has_news: bool,
+    begun: Time,
+    /// When the last message was sent.
+    asked: Time,
+}
+
 impl SharedMap {
     /// When another comparison may begin.
-    pub(super) fn free_at(&self, context: &Context) -> Time {
+    pub(super) fn free_at(&self, context: &Context, are_short: bool) -> Time {
+        if self.comparisons.len() >= COMPARISONS_MAX {
+            return Time::FAR;
+        }
         // The first response is short, so it takes little longer than an ack.
-        let patience = |running: &RunningComparison| match running.rest {
-            None => running.asked + context.config.probe_timeout,
-            Some(_) => running.asked + SILENCE,
+        let patience = |running: &RunningComparison| match running.rest.responses {
+            0 => running.asked + context.config.probe_timeout,
+            _ => running.asked + SILENCE,
         };
-        let is_full = self.comparisons.len() >= COMPARISONS_MAX;
-        if is_full { Time::FAR } else { self.comparisons.values().map(patience).max().unwrap_or_default() }
+        self.comparisons.values().filter(|_| !are_short).map(patience).max().unwrap_or_default()
     }
 
     pub(super) fn compare(&mut self, context: &mut Context, peer: Arc<Node>) {
@@ -50,7 +66,16 @@ impl SharedMap {
         context.stats.map_comparisons += 1;
         let timeout = (context.config.probe_timeout * 4).max(SILENCE).min(context.config.tcp_timeout);
         let id = open(context, &peer, &MapMessage::Sums(self.table.sums().collect()), timeout);
-        let running = RunningComparison { peer, rest: None, result: Compared::Failed, asked: context.now() };
+        let now = context.now();
+        let rest = Comparison::default();
+        let running = RunningComparison {
+            peer,
+            rest,
+            result: Compared::Failed,
+            has_news: false,
+            begun: now,
+            asked: now,
+        };
         self.comparisons.insert(id, running);
     }
 
@@ -81,7 +106,7 @@ impl SharedMap {
             }
             Err(result) => {
                 context.act(Action::Finish { id });
-                self.end_comparison(context, running.peer, result);
+                self.end_comparison(context, RunningComparison { result, ..running });
             }
         }
     }
@@ -93,79 +118,124 @@ impl SharedMap {
         running: &mut RunningComparison,
         bytes: &[u8],
     ) -> Result<MapMessage, Compared> {
-        match (MapResponse::decode(context.now(), bytes), &mut running.rest) {
-            (Some(MapResponse::Differences { holding, members, buckets }), None) => {
-                running.result = loading::prospect(context, holding, &members);
-                if holding == Holding::Leaving && context.swim.has_left() {
-                    return Err(Compared::Absent);
-                }
-                running.rest = Some(Comparison::of(buckets));
+        let is_leaving = context.swim.has_left();
+        match (MapResponse::decode(context.now(), bytes), running.rest.stage) {
+            (Some(MapResponse::Differences { holding: Holding::Leaving, .. }), _) if is_leaving => {
+                return Err(Compared::Absent);
             }
-            (Some(MapResponse::Batch { finished, after, wanted, entries }), Some(rest)) => {
-                for entry in &entries {
-                    if self.merge(context, entry) == EntryFate::NoRoom {
-                        running.result = Compared::Overflowed;
-                    }
+            (Some(MapResponse::Differences { holding, details, buckets }), ComparisonStage::Sums) => {
+                if running.rest.responses == 0 {
+                    let offers_retired =
+                        matches!(holding, Holding::Whole | Holding::Leaving) && !details.is_empty();
+                    running.rest.retired_after =
+                        (offers_retired && self.lacks_retired && !is_leaving).then(Vec::new);
+                    running.result = match holding {
+                        Holding::Whole => Compared::Whole,
+                        Holding::Loading => Compared::Loading(details),
+                        Holding::Joining => Compared::Early,
+                        Holding::Full => Compared::Full,
+                        Holding::Leaving => Compared::Absent,
+                    };
                 }
-                let wanted = if running.result == Compared::Leaving { Vec::new() } else { wanted };
-                if !rest.on_batch(&self.table, finished, after, wanted) {
+                running.rest.on_differences(&self.table, buckets);
+                if self.overflow.is_some() {
+                    // It will end early, and each bucket needs its turn.
+                    running.rest.buckets.rotate_left(self.rng.below(running.rest.buckets.len()));
+                }
+            }
+            (Some(MapResponse::Batch { finished, after, wanted, entries }), ComparisonStage::Fetch) => {
+                let is_futile = self.merge_batch(context, running, &entries);
+                let wanted = if running.result == Compared::Absent { Vec::new() } else { wanted };
+                if !running.rest.on_batch(&self.table, finished, after, wanted) {
                     return Err(Compared::Failed);
                 }
+                if is_futile {
+                    running.rest.buckets.clear();
+                    running.rest.retired_after = None;
+                }
             }
-            (Some(MapResponse::Merged), Some(rest)) if rest.is_sending() => {}
+            (Some(MapResponse::Retired(entries)), ComparisonStage::Retired) => {
+                self.merge_batch(context, running, &entries);
+                let last = entries.last().map(|entry| entry.id().to_vec());
+                running.rest.retired_after =
+                    last.filter(|last| Some(last) > running.rest.retired_after.as_ref());
+            }
+            (Some(MapResponse::Merged), ComparisonStage::Send) => {}
             // The peer accepts no more entries, but still sends its own.
-            (Some(MapResponse::Absent), Some(rest)) if rest.is_sending() && !context.swim.has_left() => {}
+            (Some(MapResponse::Absent), ComparisonStage::Send) if !is_leaving => {}
             (Some(MapResponse::Busy), _) => return Err(Compared::Busy),
-            (Some(MapResponse::Absent), None) => return Err(Compared::Absent),
-            (Some(MapResponse::Absent), Some(_)) => return Err(Compared::Failed),
+            (Some(MapResponse::Absent), ComparisonStage::Sums) => return Err(Compared::Absent),
+            (Some(MapResponse::Absent), _) => return Err(Compared::Failed),
             _ => {
                 context.stats.map_invalid += 1;
                 return Err(Compared::Failed);
             }
         }
-        running.rest.as_mut().and_then(|rest| rest.next(&self.table)).ok_or(running.result)
+        running.rest.next(&self.table).ok_or_else(|| running.result.clone())
+    }
+
+    /// Returns whether fetching more is futile, because this node had no room for any of the new entries.
+    fn merge_batch(
+        &mut self,
+        context: &mut Context,
+        running: &mut RunningComparison,
+        entries: &[MapEntry],
+    ) -> bool {
+        let mut has_merged = false;
+        let mut has_dropped = false;
+        for entry in entries {
+            match self.merge(context, entry) {
+                EntryFate::New => has_merged = true,
+                EntryFate::Known => {}
+                EntryFate::Deleted(tombstone) => running.rest.wanted.push(tombstone),
+                // A node that leaves only compares to send its own entries.
+                EntryFate::NoRoom => has_dropped = !context.swim.has_left(),
+            }
+        }
+        running.has_news |= has_merged;
+        if has_dropped {
+            running.result = Compared::Overflowed;
+        }
+        has_dropped && !has_merged
     }
 
     /// A connection that this node opened has ended.
     pub(crate) fn on_end(&mut self, context: &mut Context, id: ExchangeId) {
         self.pushes.remove(&id);
         if let Some(running) = self.comparisons.remove(&id) {
-            self.end_comparison(context, running.peer, Compared::Failed);
+            self.end_comparison(context, RunningComparison { result: Compared::Failed, ..running });
         }
     }
 
-    fn end_comparison(&mut self, context: &mut Context, peer: Arc<Node>, result: Compared) {
+    fn end_comparison(&mut self, context: &mut Context, ended: RunningComparison) {
+        let RunningComparison { peer, result, begun, has_news, .. } = ended;
         debug!(member = %peer.name, ?result, "maps compared");
         self.must_advance = true;
-        self.loading.on_compared(context, &peer.name, result, &mut self.rng);
-        let has_succeeded =
-            matches!(result, Compared::Whole | Compared::Part { is_full: false, .. } | Compared::Overflowed);
-        match (result, &mut self.overflow) {
-            (Compared::Whole, overflow) => *overflow = None,
-            (Compared::Overflowed | Compared::Part { .. }, Some(overflow)) => overflow.pause(context.now()),
-            _ => {}
-        }
-        let record = context.swim.roster().get(peer.name.as_bytes());
-        if result == Compared::Failed && record.is_some_and(|record| record.state.is_live()) {
-            self.heirs_silent += 1;
-            self.heirs.iter_mut().filter(|_| self.heirs_silent >= HEIRS_SILENT_MAX).for_each(Vec::clear);
-        }
-        match &mut self.heirs {
-            Some(heirs) if has_succeeded => {
-                heirs.clear();
-                self.close_comparisons(context);
+        match result {
+            Compared::Whole => {
+                self.overflow = None;
+                self.lacks_retired = false;
+                self.failed_until = Time::ZERO;
+                self.totals.adapt(has_news);
+                self.history.on_confirmed(begun);
+                if context.swim.roster().get(peer.name.as_bytes()).is_some_and(|record| !record.has_map()) {
+                    self.needs.push_back(MapNeed::PushPull(Arc::clone(&peer)));
+                }
             }
-            Some(heirs) if result == Compared::Busy => {
-                heirs.insert(0, peer);
-                self.next_heir = context.now() + self.pace.period() / 4;
-            }
-            Some(heirs) if heirs.is_empty() && self.comparisons.is_empty() => {
-                info!("no member has confirmed that it has this node's shared map");
-            }
-            None if has_succeeded && record.is_some_and(|record| !record.has_map()) => {
-                self.needs.push_back(MapNeed::PushPull(peer));
+            Compared::Full => {
+                self.totals.adapt(has_news);
+                self.table.note_absence();
             }
             _ => {}
+        }
+        if let (Compared::Overflowed | Compared::Full, Some(overflow)) = (&result, &mut self.overflow) {
+            overflow.pause(context.now());
+        }
+        if let Some(handover) = &mut self.handover {
+            handover.on_compared(context, &self.history, &peer.name, &result);
+        }
+        if let Some(load) = &mut self.load {
+            load.on_compared(context, &peer.name, result, begun, &mut self.rng);
         }
     }
 
@@ -173,29 +243,35 @@ impl SharedMap {
     pub(crate) fn respond(&mut self, context: &mut Context, id: ExchangeId, bytes: &[u8]) -> Bytes {
         let now = context.now();
         let response = match MapMessage::decode(now, context.swim.name(), bytes) {
-            Some(MapMessage::Fetch { after, buckets }) if self.admits(context, id) => {
+            Some(MapMessage::Fetch { .. } | MapMessage::Retired(_)) if !self.admits(context, id) => {
+                MapResponse::Busy
+            }
+            Some(MapMessage::Fetch { after, buckets }) => {
                 // After a leave it still lists what it lacks, or a peer would assume that it has everything.
                 comparison::fetch(&self.table, after, buckets, self.overflow.is_none())
             }
-            Some(MapMessage::Fetch { .. }) => MapResponse::Busy,
-            Some(MapMessage::Sums(sums)) if context.swim.has_left() => {
-                let buckets = comparison::differences(&self.table, &sums);
-                MapResponse::Differences { holding: Holding::Leaving, members: Vec::new(), buckets }
+            Some(MapMessage::Retired(after)) => {
+                let mut batch = EntryBatch::default();
+                batch.fill(self.table.retired.after(&after).cloned());
+                MapResponse::Retired(batch.entries)
             }
-            // Another node that leaves must not take this one for its heir.
-            Some(_) if context.swim.has_left() => MapResponse::Absent,
             Some(MapMessage::Sums(sums)) => {
                 self.follow_members(context);
-                let buckets = comparison::differences(&self.table, &sums);
-                let holding =
-                    if self.overflow.is_some() { Holding::Full } else { self.loading.holding(context) };
-                let lists = holding == Holding::Full || !self.loading.is_complete();
-                let members = if lists { loading::members(context) } else { Vec::new() };
-                MapResponse::Differences { holding, members, buckets }
+                let (holding, mut details) = self.holding(context);
+                if matches!(holding, Holding::Whole | Holding::Leaving) && self.table.retired.bytes() > 0 {
+                    details.push(self.table.retired.bytes() as u64);
+                }
+                MapResponse::Differences {
+                    holding,
+                    details,
+                    buckets: comparison::differences(&self.table, &sums),
+                }
             }
             Some(MapMessage::Entries(range, entries)) => {
                 self.on_entries(context, range, &entries);
-                if self.overflow.is_some() { MapResponse::Absent } else { MapResponse::Merged }
+                // Another node that leaves must not take this one for its heir.
+                let accepts = self.overflow.is_none() && !context.swim.has_left();
+                if accepts { MapResponse::Merged } else { MapResponse::Absent }
             }
             Some(MapMessage::Total(_)) | None => {
                 context.stats.map_invalid += 1;

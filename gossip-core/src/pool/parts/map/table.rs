@@ -1,11 +1,4 @@
-//! The entries of a node's map, and the rules by which they replace each other and age.
-//!
-//! ```text
-//! value --deleted or expired--> tombstone --`kept`--> retired --two minutes--> forgotten
-//! ```
-//!
-//! A tombstone is kept for as long as an entry that it replaced could still come back from a member that was cut off.
-//! So an entry with a time to live that replaced nothing is retired as soon as it expires.
+//! The entries of a node's map: sorted into buckets for comparisons, by owner, and by the time at which they age.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher;
@@ -14,27 +7,23 @@ use std::time::Duration;
 
 use siphasher::sip::SipHasher13;
 
+use super::retired::RetiredTombstones;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::config::PoolConfig;
-use crate::pool::api::error::CommandError;
 use crate::pool::api::map::{MapChange, MapView};
-use crate::pool::api::map_entry::{EntryFields, EntryVersion, MapEntry, own_id};
+use crate::pool::api::map_entry::{EntryFields, EntryVersion, MapEntry};
 
 pub(super) const BUCKETS: usize = 256;
 
-/// Entries that are merged, sent or aged in one step, so that no ack waits for more than a few milliseconds.
-pub(super) const BATCH: usize = 2048;
+/// Entries that are aged, hidden or shown in one step, so that no ack waits for more than a few milliseconds.
+const STEP: usize = 1024;
 
-/// A retired tombstone keeps older copies out for this long. For as long again, writes of this node still exceed its
-/// version: other members may have retired it a little later.
-const GRACE: Duration = Duration::from_secs(60);
+/// How long the own entries of a process that isn't a member are kept. If it returns later, it sends them again.
+const HIDDEN_KEPT: Duration = Duration::from_secs(180);
 
-/// The times of one entry differ between members by the time that the entry travelled. Smaller differences than this
-/// are ignored, or two members would prolong a tombstone in turns.
-const TRAVEL: Duration = Duration::from_secs(1);
-
-/// How long deletions are remembered in a pool without a `reconnect_timeout`.
+/// How long deletions are remembered at least, and in a pool without a `reconnect_timeout`.
+const MINUTE: Duration = Duration::from_secs(60);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
 /// The name of a member and the random number of its start. A restarted member is another owner.
@@ -42,46 +31,64 @@ type OwnerId = (NodeName, u64);
 
 #[derive(Debug)]
 pub(super) struct MapTable {
-    /// All entries except the hidden ones, by a hash of their ids.
+    /// All entries except the hidden and the retired ones, by a hash of their ids.
     buckets: Vec<MapBucket>,
     /// The sum of the sums of all buckets.
     total: u64,
+    pub(super) retired: RetiredTombstones,
     owners: BTreeMap<OwnerId, OwnEntries>,
-    /// The owners that aren't live members, and since when. After a leave, this node has the time [`Time::FAR`]: it
-    /// never drops its own entries, because it must send them again if it returns.
-    hidden: BTreeSet<(Time, OwnerId)>,
+    /// The owners that aren't live members, by the time at which their entries are dropped. This node never drops its
+    /// own entries after a leave, because it must send them again if it returns.
+    departed: BTreeSet<(Time, OwnerId)>,
+    /// The owners with entries that have yet to be hidden or shown.
+    unsettled: BTreeSet<OwnerId>,
+    /// How many more entries may be hidden or shown in this step.
+    moves_left: usize,
     this_node: OwnerId,
     /// When entries age next. The start number distinguishes own entries of the same id.
     deadlines: BTreeSet<(Time, u64, MapEntry)>,
     view: MapView,
     changes: Vec<MapChange>,
-    /// The cost of the entries in the buckets, and of all entries.
-    used: usize,
-    held: usize,
-    limit: usize,
-    /// How long deletions and hidden entries are remembered.
-    memory: Duration,
+    usage: MapUsage,
+    /// The highest stamp so far, and when a member last went away.
+    highest_stamp: u64,
+    absent_stamp: u64,
+    pub(super) limit: usize,
+    /// How long deletions are remembered.
+    pub(super) memory: Duration,
+}
+
+/// The cost of the entries, without the retired ones.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct MapUsage {
+    pub(super) values: usize,
+    pub(super) deletions: usize,
+    pub(super) hidden: usize,
 }
 
 #[derive(Debug, Clone, Default)]
 struct MapBucket {
     entries: BTreeSet<MapEntry>,
-    /// Of the fingerprints of the entries that aren't retired.
+    /// Of their fingerprints.
     sum: u64,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct OwnEntries {
-    entries: BTreeSet<MapEntry>,
-    hidden_since: Option<Time>,
+    shown: BTreeSet<MapEntry>,
+    hidden: BTreeSet<MapEntry>,
+    /// `None` while the owner is a live member.
+    dropped_at: Option<Time>,
 }
 
-/// What became of another member's entry.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum EntryFate {
-    New,
-    Known,
-    NoRoom,
+impl MapUsage {
+    pub(super) fn shown(self) -> usize {
+        self.values + self.deletions
+    }
+
+    fn of_shown(&mut self, entry: &MapEntry) -> &mut usize {
+        if entry.fields().value.is_some() { &mut self.values } else { &mut self.deletions }
+    }
 }
 
 impl MapTable {
@@ -89,19 +96,23 @@ impl MapTable {
         Self {
             buckets: vec![MapBucket::default(); BUCKETS],
             total: 0,
+            retired: RetiredTombstones::default(),
             owners: BTreeMap::new(),
-            hidden: BTreeSet::new(),
+            departed: BTreeSet::new(),
+            unsettled: BTreeSet::new(),
+            moves_left: STEP,
             this_node,
             deadlines: BTreeSet::new(),
             view: MapView::default(),
             changes: Vec::new(),
-            used: 0,
-            held: 0,
+            usage: MapUsage::default(),
+            highest_stamp: 0,
+            absent_stamp: 0,
             limit: config.map_size,
             memory: if config.reconnect_timeout.is_zero() {
                 DAY
             } else {
-                config.reconnect_timeout.max(GRACE)
+                config.reconnect_timeout.max(MINUTE)
             },
         }
     }
@@ -114,175 +125,194 @@ impl MapTable {
         self.total
     }
 
-    /// Bytes that count towards `map_size`.
-    pub(super) fn used(&self) -> usize {
-        self.used
+    pub(super) fn usage(&self) -> MapUsage {
+        self.usage
     }
 
     pub(super) fn sums(&self) -> impl Iterator<Item = u64> {
         self.buckets.iter().map(|bucket| bucket.sum)
     }
 
-    /// The entries of a bucket that are compared, from the first one after the id `after`.
-    pub(super) fn bucket<'a>(&'a self, bucket: u8, after: &'a [u8]) -> impl Iterator<Item = &'a MapEntry> {
-        let bucket = self.buckets.get(usize::from(bucket)).into_iter();
-        let entries =
-            bucket.flat_map(move |bucket| bucket.entries.range::<[u8], _>((Excluded(after), Unbounded)));
-        entries.filter(|entry| !entry.fields().is_retired)
+    /// The entries of a bucket, from the first one after the id `after`.
+    pub(super) fn bucket(&self, bucket: u8, after: &[u8]) -> impl Iterator<Item = &MapEntry> {
+        self.buckets[usize::from(bucket)].entries.range::<[u8], _>((Excluded(after), Unbounded))
     }
 
-    pub(super) fn take_changes(&mut self) -> Vec<MapChange> {
+    pub(super) fn bucket_len(&self, bucket: u8) -> usize {
+        self.buckets[usize::from(bucket)].entries.len()
+    }
+
+    /// Ends a step, and returns the changes for the application.
+    pub(super) fn end_step(&mut self, is_partial: bool) -> Vec<MapChange> {
+        self.moves_left = STEP;
+        self.view.set_partial(is_partial);
         std::mem::take(&mut self.changes)
     }
 
     /// From now on the application is notified of changes.
     pub(super) fn announce(&mut self) {
-        if !self.view.is_complete() {
-            self.change(MapChange::Reload);
-        }
+        self.change(MapChange::Reload);
     }
 
-    /// Writes an entry of this node, with a version above that of the entry that it replaces.
-    pub(super) fn write(&mut self, now: Time, mut new: EntryFields<'_>) -> Result<MapEntry, CommandError> {
-        let id = if new.is_own { own_id(new.key, new.writer) } else { new.key.to_vec() };
-        let old = self.find(&id, &new);
-        new.kept = if new.value.is_some() { new.expires } else { now + self.memory };
-        if let Some(old) = old.as_ref().map(MapEntry::fields) {
-            new.version.stamp = new.version.stamp.max(old.version.stamp.saturating_add(1));
-            new.kept = new.kept.max(self.horizon(now, &old));
-        }
-        let entry = new.at(now);
-        let growth = entry.cost().saturating_sub(old.as_ref().map_or(0, MapEntry::cost));
-        if growth > 0 && (self.used + growth > self.limit || !self.make_room(growth, &new)) {
-            return Err(CommandError::MapFull { limit: self.limit });
-        }
-        self.add_owner(now, &new, true);
-        self.replace(old, Some(entry.clone()));
-        Ok(entry)
+    /// A member may hold the entries that this node has had so far, and miss their deletion.
+    pub(super) fn note_absence(&mut self) {
+        self.absent_stamp = self.highest_stamp;
     }
 
-    /// Merges an entry that another member sent. `is_live`: the owner of an own entry is a live member.
-    pub(super) fn merge(&mut self, now: Time, entry: &MapEntry, is_live: bool) -> EntryFate {
-        let new = entry.fields();
-        let old = self.find(entry.id(), &new);
-        let mut entry = entry.clone();
-        if let Some(known) = old.as_ref().map(MapEntry::fields) {
-            let is_same = known.version == new.version;
-            if is_same || known.version > new.version && now < known.kept + GRACE {
-                // The sender still has its entry, so the tombstone that beats it is still needed.
-                let kept = self.horizon(now, &new);
-                if kept > known.kept.max(now) + TRAVEL {
-                    let longer = EntryFields { kept, ..known }.at(now);
-                    self.replace(old, Some(longer));
-                }
-                return EntryFate::Known;
+    /// Whether a member that is away may hold this entry, or one that it has replaced.
+    pub(super) fn may_be_missed(&self, entry: &EntryFields<'_>) -> bool {
+        entry.is_missed || entry.version.stamp <= self.absent_stamp
+    }
+
+    pub(super) fn is_local(&self, entry: &EntryFields<'_>) -> bool {
+        entry.is_own && entry.version.start == self.this_node.1 && entry.writer == self.this_node.0.as_bytes()
+    }
+
+    pub(super) fn find(&self, id: &[u8], like: &EntryFields<'_>) -> Option<MapEntry> {
+        let found = match owner_of(like) {
+            Some(owner) => {
+                self.owners.get(&owner).and_then(|own| own.shown.get(id).or_else(|| own.hidden.get(id)))
             }
-            let kept = self.horizon(now, &known);
-            if kept > new.kept + TRAVEL {
-                entry = EntryFields { kept, ..new }.at(now);
-            }
-        }
-        let growth = entry.cost().saturating_sub(old.as_ref().map_or(0, MapEntry::cost));
-        if !self.make_room(growth, &new) {
-            return EntryFate::NoRoom;
-        }
-        self.add_owner(now, &new, is_live);
-        self.replace(old, Some(entry));
-        EntryFate::New
-    }
-
-    /// Until when a member that was cut off may bring this entry back.
-    fn horizon(&self, now: Time, entry: &EntryFields<'_>) -> Time {
-        entry.kept.min(now + self.memory)
-    }
-
-    fn find(&self, id: &[u8], like: &EntryFields<'_>) -> Option<MapEntry> {
-        let entries = match owner_of(like) {
-            Some(owner) => &self.owners.get(&owner)?.entries,
-            None => &self.buckets.get(bucket_of(id))?.entries,
+            None => self.buckets[bucket_of(id)].entries.get(id),
         };
-        entries.get(id).cloned()
+        let has_owner =
+            |entry: &&MapEntry| !like.is_own || entry.fields().version.start == like.version.start;
+        found.or_else(|| self.retired.get(id).filter(has_owner)).cloned()
     }
 
-    /// Both sides of a partition may have filled their maps, so the table holds twice the limit. Hidden entries make
-    /// room for others: their owners send them again if they return.
-    fn make_room(&mut self, growth: usize, new: &EntryFields<'_>) -> bool {
-        while self.held + growth > self.limit.saturating_mul(2) {
+    /// Both sides of a partition may have filled their maps, so the table holds twice the limit. The entries of
+    /// departed owners make room for others.
+    pub(super) fn make_room(&mut self, growth: usize, new: &EntryFields<'_>) -> bool {
+        while growth > 0 && self.usage.shown() + self.usage.hidden + growth > self.limit.saturating_mul(2) {
             let spared = owner_of(new);
-            let oldest = self
-                .hidden
-                .iter()
-                .find(|(since, owner)| *since != Time::FAR && Some(owner) != spared.as_ref());
-            let Some(entry) = oldest.and_then(|(_, owner)| self.first_of(owner)) else { return false };
-            self.replace(Some(entry), None);
+            let mut others = self.departed.iter().filter(|(at, _)| *at != Time::FAR).map(|(_, owner)| owner);
+            let Some(owner) = others.find(|owner| Some(*owner) != spared.as_ref()) else { return false };
+            self.replace(self.first_of(owner), None);
         }
         true
     }
 
     fn first_of(&self, owner: &OwnerId) -> Option<MapEntry> {
-        self.owners.get(owner)?.entries.first().cloned()
+        let own = self.owners.get(owner)?;
+        own.shown.first().or_else(|| own.hidden.first()).cloned()
     }
 
-    fn add_owner(&mut self, now: Time, entry: &EntryFields<'_>, is_live: bool) {
-        let Some(owner) = owner_of(entry) else { return };
-        self.owners.entry(owner.clone()).or_insert_with(|| {
-            self.hidden.insert((now, owner.clone()));
-            OwnEntries { entries: BTreeSet::new(), hidden_since: Some(now) }
-        });
-        if is_live {
-            self.follow(now, &owner.0, Some(owner.1));
-        }
-    }
-
-    /// The members that have own entries.
-    pub(super) fn owners(&self) -> impl Iterator<Item = (&NodeName, u64, bool)> {
-        self.owners.iter().map(|((name, start), own)| (name, *start, own.hidden_since.is_none()))
-    }
-
-    /// The members whose own entries were hidden at `time` or later.
-    pub(super) fn hidden_since(&self, time: Time) -> impl Iterator<Item = &OwnerId> {
-        self.hidden.iter().rev().take_while(move |(since, _)| *since >= time).map(|(_, owner)| owner)
-    }
-
-    /// Shows the own entries that the member `name` has written since this `start`, and hides all its others.
-    pub(super) fn follow(&mut self, now: Time, name: &NodeName, start: Option<u64>) {
-        let starts = self.owners.range((name.clone(), 0)..=(name.clone(), u64::MAX));
-        let wrong = starts.filter(|((_, its), own)| own.hidden_since.is_none() != (start == Some(*its)));
-        let mut wrong: Vec<_> = wrong.map(|(owner, own)| (own.hidden_since, owner.clone())).collect();
-        // Hide first: the entries of two starts can have the same ids.
-        wrong.sort();
-        for (hidden_since, owner) in wrong {
-            let Some(own) = self.owners.get_mut(&owner) else { continue };
-            let from = if owner == self.this_node { Time::FAR } else { now };
-            own.hidden_since = hidden_since.xor(Some(from));
-            let entries: Vec<_> = own.entries.iter().cloned().collect();
-            if let Some(since) = hidden_since {
-                self.hidden.remove(&(since, owner));
-                entries.into_iter().for_each(|entry| self.replace_in_bucket(None, Some(entry)));
-            } else {
-                self.hidden.insert((from, owner));
-                entries.into_iter().for_each(|entry| self.replace_in_bucket(Some(entry), None));
+    /// Replaces `old`, which has the same id and owner. `is_live`: the owner is a live member.
+    pub(super) fn store(&mut self, now: Time, old: Option<MapEntry>, new: MapEntry, is_live: bool) {
+        let fields = new.fields();
+        self.highest_stamp = self.highest_stamp.max(fields.version.stamp);
+        if let Some(owner) = owner_of(&fields).filter(|_| !fields.is_retired) {
+            if !self.owners.contains_key(&owner) {
+                self.owners.insert(owner.clone(), OwnEntries::default());
+                self.set_drop_time(&owner, Some(now + HIDDEN_KEPT));
+            }
+            if is_live {
+                self.follow(now, &owner.0, Some(owner.1), false);
             }
         }
+        self.replace(old, Some(new));
+    }
+
+    /// The processes that have own entries, and whether these are shown.
+    pub(super) fn owners(&self) -> impl Iterator<Item = (&NodeName, u64, bool)> {
+        self.owners.iter().map(|((name, start), own)| (name, *start, own.dropped_at.is_none()))
+    }
+
+    /// The processes whose own entries were hidden at `time` or later.
+    pub(super) fn hidden_since(&self, time: Time) -> impl Iterator<Item = &OwnerId> {
+        self.departed
+            .iter()
+            .rev()
+            .take_while(move |(at, _)| *at >= time + HIDDEN_KEPT)
+            .map(|(_, owner)| owner)
+    }
+
+    /// Whether exactly the own entries of the live members are shown.
+    pub(super) fn is_settled(&self) -> bool {
+        self.unsettled.is_empty()
+    }
+
+    /// Shows the own entries that the member `name` has written since this `start`, and hides those of its other
+    /// processes. If these `have_ended`, their entries are dropped.
+    pub(super) fn follow(&mut self, now: Time, name: &NodeName, start: Option<u64>, have_ended: bool) {
+        let mut changed = Vec::new();
+        for (owner, own) in self.owners.range((name.clone(), 0)..=(name.clone(), u64::MAX)) {
+            let dropped_at = match own.dropped_at {
+                _ if start == Some(owner.1) => None,
+                _ if *owner == self.this_node => Some(Time::FAR),
+                _ if have_ended => Some(now),
+                Some(at) => Some(at),
+                None => Some(now + HIDDEN_KEPT),
+            };
+            if dropped_at != own.dropped_at {
+                changed.push((owner.clone(), dropped_at));
+            }
+        }
+        for (owner, dropped_at) in &changed {
+            self.set_drop_time(owner, *dropped_at);
+        }
+        for (owner, _) in changed {
+            self.settle(now, owner);
+        }
+    }
+
+    fn set_drop_time(&mut self, owner: &OwnerId, dropped_at: Option<Time>) {
+        let Some(own) = self.owners.get_mut(owner) else { return };
+        if let Some(at) = std::mem::replace(&mut own.dropped_at, dropped_at) {
+            self.departed.remove(&(at, owner.clone()));
+        }
+        self.departed.extend(dropped_at.map(|at| (at, owner.clone())));
+    }
+
+    /// Shows, hides or drops as many entries of an owner as this step allows.
+    fn settle(&mut self, now: Time, owner: OwnerId) {
+        while let Some(own) = self.owners.get(&owner) {
+            let is_dropped = own.dropped_at.is_some_and(|at| at <= now);
+            let next = match own.dropped_at {
+                None => own.hidden.first().cloned(),
+                Some(_) if is_dropped => self.first_of(&owner),
+                Some(_) => own.shown.first().cloned(),
+            };
+            if next.is_none() {
+                break;
+            }
+            if self.moves_left == 0 {
+                self.unsettled.insert(owner);
+                return;
+            }
+            self.moves_left -= 1;
+            self.replace(next.clone(), next.filter(|_| !is_dropped));
+        }
+        self.unsettled.remove(&owner);
     }
 
     /// When [`age`](Self::age) has something to do.
     pub(super) fn next_deadline(&self) -> Option<Time> {
-        let hidden = self.hidden.first().map(|(since, _)| *since + self.memory);
-        self.deadlines.first().map(|(due, ..)| *due).into_iter().chain(hidden).min()
+        let deadlines = [
+            self.deadlines.first().map(|(due, ..)| *due),
+            self.retired.first().map(|(due, _)| *due),
+            self.departed.first().map(|(due, _)| *due),
+            self.unsettled.first().map(|_| Time::ZERO),
+        ];
+        deadlines.into_iter().flatten().min()
     }
 
-    /// Expires, retires or forgets a batch of entries whose time has come.
+    /// Expires, retires or forgets some entries whose time has come.
     pub(super) fn age(&mut self, now: Time) {
-        for _ in 0..BATCH {
+        while self.moves_left > 0 {
+            self.moves_left -= 1;
             if let Some((_, _, entry)) = self.deadlines.first().filter(|(due, ..)| *due <= now).cloned() {
-                let older =
-                    Some(entry.fields()).filter(|fields| !fields.is_retired).map(|fields| fields.at(now));
-                self.replace(Some(entry), older);
-            } else if let Some((_, owner)) =
-                self.hidden.first().filter(|(since, _)| *since + self.memory <= now)
-            {
-                self.replace(self.first_of(owner), None);
+                let fields = entry.fields();
+                // A member that has just gone away may have missed this deletion.
+                let is_missed = fields.is_missed || fields.value.is_none() && self.may_be_missed(&fields);
+                let older = EntryFields { is_missed, ..fields }.at(now);
+                self.replace(Some(entry), Some(older));
+            } else if let Some(owner) = self.unsettled.first() {
+                self.settle(now, owner.clone());
+            } else if let Some((_, owner)) = self.departed.first().filter(|(due, _)| *due <= now) {
+                self.settle(now, owner.clone());
+            } else if let Some((_, entry)) = self.retired.first().filter(|(due, _)| *due <= now).cloned() {
+                self.retired.remove(entry.id());
             } else {
                 return;
             }
@@ -291,42 +321,78 @@ impl MapTable {
 
     /// The only place where entries enter and leave the table. Both have the same id and owner.
     fn replace(&mut self, old: Option<MapEntry>, new: Option<MapEntry>) {
-        let Some(entry) = new.as_ref().or(old.as_ref()) else { return };
-        if let Some(deadline) = old.as_ref().and_then(deadline_of) {
+        let owner = new.as_ref().or(old.as_ref()).and_then(|entry| owner_of(&entry.fields()));
+        let old = old.filter(|old| self.take_out(old, owner.as_ref()));
+        let new = new.filter(|new| self.put_in(new, owner.as_ref()));
+        self.replace_in_bucket(old, new);
+        if let Some(owner) = owner
+            && self.owners.get(&owner).is_some_and(|own| own.shown.is_empty() && own.hidden.is_empty())
+        {
+            self.set_drop_time(&owner, None);
+            self.owners.remove(&owner);
+        }
+    }
+
+    /// Removes an entry from all but its bucket. Returns whether it is in the bucket.
+    fn take_out(&mut self, entry: &MapEntry, owner: Option<&OwnerId>) -> bool {
+        if entry.fields().is_retired {
+            self.retired.remove(entry.id());
+            return false;
+        }
+        if let Some(deadline) = deadline_of(entry) {
             self.deadlines.remove(&deadline);
         }
-        self.deadlines.extend(new.as_ref().and_then(deadline_of));
-        self.held =
-            self.held + new.as_ref().map_or(0, MapEntry::cost) - old.as_ref().map_or(0, MapEntry::cost);
-        if let Some(owner) = owner_of(&entry.fields())
-            && let Some(own) = self.owners.get_mut(&owner)
-        {
-            own.entries.remove(entry);
-            own.entries.extend(new.clone());
-            let hidden_since = own.hidden_since;
-            if own.entries.is_empty() {
-                self.owners.remove(&owner);
-                self.hidden.remove(&(hidden_since.unwrap_or_default(), owner));
-            }
-            if hidden_since.is_some() {
-                return;
-            }
+        let Some(own) = owner.and_then(|owner| self.owners.get_mut(owner)) else { return true };
+        if own.hidden.remove(entry) {
+            self.usage.hidden -= entry.cost();
         }
-        self.replace_in_bucket(old, new);
+        own.shown.remove(entry)
+    }
+
+    /// Adds an entry to all but its bucket. Returns whether it belongs there.
+    fn put_in(&mut self, entry: &MapEntry, owner: Option<&OwnerId>) -> bool {
+        let fields = entry.fields();
+        if fields.is_retired {
+            self.retired.insert(entry.clone(), self.limit);
+            return false;
+        }
+        self.deadlines.extend(deadline_of(entry));
+        let Some(own) = owner.and_then(|owner| self.owners.get_mut(owner)) else { return true };
+        if own.dropped_at.is_some() {
+            own.hidden.insert(entry.clone());
+            self.usage.hidden += entry.cost();
+            return false;
+        }
+        own.shown.insert(entry.clone());
+        // An entry of the member's former process may not have been hidden yet.
+        let former = self.buckets[bucket_of(entry.id())].entries.get(entry);
+        if let Some(former) = former.filter(|former| former.fields().version.start != fields.version.start) {
+            self.replace(Some(former.clone()), None);
+        }
+        true
     }
 
     fn replace_in_bucket(&mut self, old: Option<MapEntry>, new: Option<MapEntry>) {
         let Some(entry) = new.as_ref().or(old.as_ref()) else { return };
-        let Some(bucket) = self.buckets.get_mut(bucket_of(entry.id())) else { return };
-        _ = if new.is_some() { bucket.entries.replace(entry.clone()) } else { bucket.entries.take(entry) };
-        let difference = new.as_ref().map_or(0, summand).wrapping_sub(old.as_ref().map_or(0, summand));
+        let bucket = &mut self.buckets[bucket_of(entry.id())];
+        let mut difference = 0_u64;
+        if let Some(old) = &old {
+            bucket.entries.remove(old);
+            difference = difference.wrapping_sub(fingerprint(old));
+            *self.usage.of_shown(old) -= old.cost();
+        }
+        if let Some(new) = &new {
+            bucket.entries.insert(new.clone());
+            difference = difference.wrapping_add(fingerprint(new));
+            *self.usage.of_shown(new) += new.cost();
+        }
         bucket.sum = bucket.sum.wrapping_add(difference);
         self.total = self.total.wrapping_add(difference);
-        self.used =
-            self.used + new.as_ref().map_or(0, MapEntry::cost) - old.as_ref().map_or(0, MapEntry::cost);
         match [old, new].map(|entry| entry.filter(|entry| entry.fields().value.is_some())) {
-            // Only the time for which its tombstone will be kept has changed.
-            [Some(_), Some(new)] if difference == 0 => self.view.apply(&MapChange::Written(new)),
+            // Only the way in which its tombstone will be kept has changed.
+            [Some(_), Some(new)] if difference == 0 => {
+                self.view.apply(&MapChange::Written(new), self.this_node.0.as_bytes());
+            }
             [_, Some(new)] => self.change(MapChange::Written(new)),
             [Some(old), None] => self.change(MapChange::Removed(old)),
             [None, None] => {}
@@ -334,8 +400,8 @@ impl MapTable {
     }
 
     fn change(&mut self, change: MapChange) {
-        self.view.apply(&change);
-        if self.view.is_complete() {
+        self.view.apply(&change, self.this_node.0.as_bytes());
+        if self.view.is_announced() {
             self.changes.push(change);
         }
     }
@@ -343,21 +409,25 @@ impl MapTable {
     /// Computes again all that the table keeps up to date, and names the first difference.
     #[cfg(feature = "sim")]
     pub(super) fn audit(&self) -> Result<(), &'static str> {
-        let sum = |bucket: &MapBucket| bucket.entries.iter().map(summand).fold(0, u64::wrapping_add);
+        let sum = |bucket: &MapBucket| bucket.entries.iter().map(fingerprint).fold(0, u64::wrapping_add);
         let shown = || self.buckets.iter().flat_map(|bucket| &bucket.entries);
-        let hidden = self.owners.values().filter(|own| own.hidden_since.is_some());
-        let all = || shown().chain(hidden.clone().flat_map(|own| &own.entries));
+        let hidden = || self.owners.values().flat_map(|own| &own.hidden);
         let values = shown().filter(|entry| entry.fields().value.is_some());
         let visible = self.view.entries("").map(fingerprint).fold(0, u64::wrapping_add);
+        let mut usage = MapUsage { hidden: hidden().map(MapEntry::cost).sum(), ..MapUsage::default() };
+        shown().for_each(|entry| *usage.of_shown(entry) += entry.cost());
+        let departed = self.owners.values().filter(|own| own.dropped_at.is_some());
         let checks = [
             (self.buckets.iter().all(|bucket| bucket.sum == sum(bucket)), "a sum is wrong"),
             (self.total == self.sums().fold(0, u64::wrapping_add), "the total is wrong"),
             (visible == values.map(fingerprint).fold(0, u64::wrapping_add), "readers see other entries"),
-            (self.used == shown().map(MapEntry::cost).sum::<usize>(), "the bytes in use are miscounted"),
-            (self.held == all().map(MapEntry::cost).sum::<usize>(), "the bytes held are miscounted"),
-            (self.held <= self.limit.saturating_mul(2), "it exceeds its limit"),
-            (self.deadlines.len() == all().filter_map(deadline_of).count(), "the deadlines are wrong"),
-            (self.hidden.len() == hidden.clone().count(), "the hidden owners are wrong"),
+            (self.usage == usage, "the bytes in use are miscounted"),
+            (usage.values + usage.hidden <= self.limit.saturating_mul(2), "it exceeds its limit"),
+            (
+                self.deadlines.len() == shown().chain(hidden()).filter_map(deadline_of).count(),
+                "a deadline is wrong",
+            ),
+            (self.departed.len() == departed.count(), "the departed owners are wrong"),
         ];
         checks.into_iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, what)| Err(what))
     }
@@ -369,12 +439,7 @@ fn owner_of(entry: &EntryFields<'_>) -> Option<OwnerId> {
 
 fn deadline_of(entry: &MapEntry) -> Option<(Time, u64, MapEntry)> {
     let fields = entry.fields();
-    let due = match fields.value {
-        Some(_) => fields.expires,
-        None if fields.is_retired => fields.kept + GRACE * 2,
-        None => fields.kept,
-    };
-    (due != Time::FAR).then(|| (due, fields.version.start, entry.clone()))
+    (fields.expires != Time::FAR).then(|| (fields.expires, fields.version.start, entry.clone()))
 }
 
 fn bucket_of(id: &[u8]) -> usize {
@@ -387,8 +452,4 @@ pub(super) fn fingerprint(entry: &MapEntry) -> u64 {
     let mut hasher = SipHasher13::new_with_keys(stamp, start);
     hasher.write(entry.id());
     hasher.finish()
-}
-
-fn summand(entry: &MapEntry) -> u64 {
-    if entry.fields().is_retired { 0 } else { fingerprint(entry) }
 }

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::pool::api::config::PoolConfig;
-use crate::pool::context::{HashRange, Purpose};
-use format::{Holding, MapResponse};
+use crate::pool::context::HashRange;
+use format::MapResponse;
 
 fn entry(rng: &mut Rng, now: Time) -> MapEntry {
     let expires = [now, now + rng.up_to(Duration::from_secs(100)), Time::FAR][rng.below(3)];
@@ -15,7 +15,7 @@ fn entry(rng: &mut Rng, now: Time) -> MapEntry {
         value: Some(&[7; 60][rng.below(60)..]),
         expires,
         kept: expires,
-        is_retired: false,
+        ..EntryFields::default()
     };
     fields.at(now)
 }
@@ -55,13 +55,13 @@ fn the_table_stays_consistent_whatever_peers_send() {
             map.compare(context, Arc::clone(&peer));
             let (&id, running) = map.comparisons.first_key_value().unwrap();
             let entries = vec![entry(rng, now), entry(rng, now)];
-            let response = match running.rest {
-                None => MapResponse::Differences {
+            let response = match running.rest.responses {
+                0 => MapResponse::Differences {
                     holding: Holding::Loading,
-                    members: vec![1],
+                    details: vec![1],
                     buckets: vec![1, 2, 3],
                 },
-                Some(_) => MapResponse::Batch { finished: 1, after: Vec::new(), wanted: vec![1], entries },
+                _ => MapResponse::Batch { finished: 1, after: Vec::new(), wanted: vec![1], entries },
             };
             map.on_response(context, id, &damaged(rng, &response.encode(now)));
 
@@ -85,7 +85,7 @@ fn an_entry_travels_with_the_time_that_it_has_left() {
         value: Some(b"v"),
         expires: Time::from_nanos(107),
         kept: Time::from_nanos(108),
-        is_retired: false,
+        ..EntryFields::default()
     };
     let message = MapMessage::Entries(HashRange { from: 3, to: 4 }, vec![fields.at(Time::ZERO)]);
 

@@ -11,20 +11,26 @@ use crate::swim::node::Node;
 /// all others with a probability of e⁻⁹; it then gets one with a ping.
 const ROUNDS: u32 = 3;
 
+/// Totals seldom match while members write, so the pause after a comparison that brings nothing doubles, up to this
+/// many periods.
+const PERIODS_MAX: u32 = 4;
+
 /// Earlier totals that are remembered.
 const RECENT_MAX: usize = 64;
 
 #[derive(Debug)]
 pub(super) struct Totals {
-    /// The time between two rounds, and between two comparisons.
+    /// The time between two rounds.
     period: Duration,
+    /// The time between two comparisons.
+    pause: Duration,
     rounds: u32,
     next_round: Time,
     own: u64,
     /// Earlier totals of this node, and until when it had them. A member that sends one of these is only a moment behind.
     recent: VecDeque<(Time, u64)>,
     partner: Option<Partner>,
-    next_comparison: Time,
+    last_comparison: Option<Time>,
     /// A total has arrived since this was last asked.
     has_arrived: bool,
 }
@@ -42,12 +48,13 @@ impl Totals {
     pub(super) fn new(period: Duration) -> Self {
         Self {
             period,
+            pause: period,
             rounds: 0,
             next_round: Time::ZERO,
             own: 0,
             recent: VecDeque::new(),
             partner: None,
-            next_comparison: Time::ZERO,
+            last_comparison: None,
             has_arrived: false,
         }
     }
@@ -99,12 +106,18 @@ impl Totals {
         self.partner = Some(Partner { node, total: None, due: now });
     }
 
+    /// A comparison has ended, or members have arrived, which may have news.
+    pub(super) fn adapt(&mut self, has_news: bool) {
+        self.pause = if has_news { self.period } else { (self.pause * 2).min(self.period * PERIODS_MAX) };
+    }
+
     pub(super) fn due(&self) -> Option<Time> {
-        self.partner.as_ref().map(|partner| partner.due.max(self.next_comparison))
+        let earliest = self.last_comparison.map_or(Time::ZERO, |last| last + self.pause);
+        self.partner.as_ref().map(|partner| partner.due.max(earliest))
     }
 
     pub(super) fn take_partner(&mut self, now: Time) -> Option<Arc<Node>> {
-        self.next_comparison = now + self.period;
+        self.last_comparison = Some(now);
         self.partner.take().map(|partner| partner.node)
     }
 }

@@ -1,0 +1,141 @@
+//! The rules by which entries replace each other and age.
+//!
+//! ```text
+//! value --deleted or expired--> tombstone --three minutes--> retired --`kept`--> forgotten
+//! ```
+//!
+//! A tombstone is kept for as long as an entry that it replaced could still come back from a member that was away.
+//! So an entry with a time to live that replaced nothing is retired as soon as it expires.
+
+use std::time::Duration;
+
+use super::table::MapTable;
+use crate::base::time::Time;
+use crate::pool::api::error::CommandError;
+use crate::pool::api::map_entry::{DELETION_COMPARED, EntryFields, MapEntry, own_id};
+
+/// The times of one entry differ between members by the time that the entry travelled. Smaller differences than this
+/// are ignored, or two members would prolong a tombstone in turns.
+const TRAVEL: Duration = Duration::from_secs(1);
+
+/// What became of another member's entry.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum EntryFate {
+    New,
+    Known,
+    /// This tombstone replaces it. It was retired, and is compared again.
+    Deleted(MapEntry),
+    NoRoom,
+}
+
+impl MapTable {
+    /// Writes an entry of this node, with a version above that of the entry that it replaces.
+    pub(super) fn write(&mut self, now: Time, mut new: EntryFields<'_>) -> Result<MapEntry, CommandError> {
+        let id = if new.is_own { own_id(new.key, new.writer) } else { new.key.to_vec() };
+        let old = self.find(&id, &new);
+        let known = old.as_ref().map(MapEntry::fields);
+        let freed = old.as_ref().filter(|old| old.fields().value.is_some()).map(MapEntry::cost);
+        let (limit, usage) = (self.limit, self.usage());
+        new.kept = new.expires;
+        if new.value.is_none() {
+            new.expires = now + DELETION_COMPARED.min(self.memory);
+            // An entry that this node doesn't have may be on the other side of a partition.
+            new.kept = if freed.is_some() { new.expires } else { now + self.memory };
+            if known.is_none_or(|known| known.is_retired) && usage.deletions >= limit / 2 {
+                new.expires = now;
+            }
+        }
+        if let Some(known) = known {
+            new.version.stamp = new.version.stamp.max(known.version.stamp.saturating_add(1));
+            new.kept = new.kept.max(known.kept.min(now + self.memory));
+            new.is_missed = self.may_be_missed(&known);
+        }
+        let entry = new.at(now);
+        let growth = entry.cost().saturating_sub(freed.unwrap_or(0));
+        if new.value.is_some() && growth > 0 {
+            // Recent deletions can't give way, because they may not have reached the other members yet.
+            let excess = usage.deletions.saturating_sub(limit / 2);
+            if usage.values + excess + growth > limit || !self.make_room(growth, &new) {
+                return Err(CommandError::MapFull { limit });
+            }
+        }
+        self.store(now, old, entry.clone(), true);
+        Ok(entry)
+    }
+
+    /// Merges an entry that another member sent. `is_live`: the owner of an own entry is a live member.
+    pub(super) fn merge(&mut self, now: Time, entry: &MapEntry, is_live: bool) -> EntryFate {
+        let received = entry.fields();
+        let old = self.find(entry.id(), &received);
+        let mut new = received;
+        if new.value.is_none() {
+            new.expires = new.expires.min(now + self.memory);
+        }
+        new.kept = new.kept.min(new.expires.max(now + self.memory));
+        match old.as_ref().map(MapEntry::fields) {
+            Some(known) if !replaces(now, &new, &known) => {
+                let longer = self.outlasting(now, known, &new);
+                if !differs(&longer, &known) {
+                    return EntryFate::Known;
+                }
+                let longer = longer.at(now);
+                let is_revived = known.is_retired && !longer.fields().is_retired;
+                let is_outdated = is_revived && known.version != new.version;
+                self.store(now, old, longer.clone(), is_live);
+                return if is_outdated { EntryFate::Deleted(longer) } else { EntryFate::Known };
+            }
+            Some(known) => new = self.outlasting(now, new, &known),
+            // This node knows best which own entries it has, even if it has forgotten the deletion.
+            None if is_live && new.value.is_some() && self.is_local(&new) => {
+                new.version.stamp += 1;
+                let Ok(tombstone) = self.write(now, EntryFields { value: None, ..new }) else {
+                    return EntryFate::Known;
+                };
+                return EntryFate::Deleted(tombstone);
+            }
+            None => {}
+        }
+        let entry = if differs(&new, &received) { new.at(now) } else { entry.clone() };
+        let held = |entry: &MapEntry| if entry.fields().is_retired { 0 } else { entry.cost() };
+        if !self.make_room(held(&entry).saturating_sub(old.as_ref().map_or(0, held)), &new) {
+            return EntryFate::NoRoom;
+        }
+        self.store(now, old, entry, is_live);
+        EntryFate::New
+    }
+
+    /// The `winner` with times that cover those of the `loser`, of which other members may have copies.
+    fn outlasting<'a>(
+        &self,
+        now: Time,
+        mut winner: EntryFields<'a>,
+        loser: &EntryFields<'_>,
+    ) -> EntryFields<'a> {
+        let kept = loser.kept.min(now + self.memory);
+        if kept > winner.kept.max(now) + TRAVEL {
+            winner.kept = kept;
+        }
+        let is_same = winner.version == loser.version;
+        if winner.value.is_none() && !loser.is_retired && (is_same || winner.is_retired) {
+            let compared = winner.kept.min(if is_same { loser.expires } else { now + DELETION_COMPARED });
+            if compared > winner.expires.max(now) + TRAVEL {
+                winner.expires = compared;
+            }
+        }
+        winner.is_missed |= if is_same { loser.is_missed } else { self.may_be_missed(loser) };
+        winner
+    }
+}
+
+/// The higher version wins, unless it has expired and the other entry is the write of another process that outlives it.
+/// That write may be the later one: the clock of the first writer may have been ahead.
+fn replaces(now: Time, new: &EntryFields<'_>, known: &EntryFields<'_>) -> bool {
+    let yields = |high: &EntryFields<'_>, low: &EntryFields<'_>| {
+        high.kept <= now && low.kept > now + TRAVEL && high.version.start != low.version.start
+    };
+    if new.version > known.version { !yields(new, known) } else { yields(known, new) }
+}
+
+fn differs(one: &EntryFields<'_>, other: &EntryFields<'_>) -> bool {
+    (one.expires, one.kept, one.is_missed) != (other.expires, other.kept, other.is_missed)
+}

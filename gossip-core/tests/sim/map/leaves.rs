@@ -1,0 +1,154 @@
+//! A successful leave has lost nothing.
+
+use gossip_core::State;
+use gossip_core::sim::link::Quality;
+use gossip_core::sim::seed::for_each_seed;
+
+use super::*;
+
+fn leave_within(world: &mut World, node: HostId, timeout: Duration) -> TaskId {
+    world.task(node, |machine, now| machine.leave(now, Some(timeout)))
+}
+
+#[test]
+fn what_a_member_writes_just_before_it_leaves_survives() {
+    for_each_seed(10, |world| {
+        let nodes = pool(world, 4, &config());
+        world.crash(nodes[1]);
+        fill(world, nodes[0], "key", 3000);
+
+        let leave = world.leave(nodes[0]);
+        exit_after(world, vec![(nodes[0], leave)]);
+
+        world.run_until(SECOND * 2, |world| nodes[2..].iter().all(|&node| map(world, node).len() == 3000));
+    });
+}
+
+#[test]
+fn members_that_leave_together_hand_their_writes_to_the_one_that_stays() {
+    for_each_seed(5, |world| {
+        let nodes = pool(world, 12, &config());
+        for &node in &nodes[1..] {
+            fill(world, node, &format!("{node:?}"), 300);
+        }
+
+        let leaves = nodes[1..].iter().map(|&node| (node, world.leave(node))).collect();
+        exit_after(world, leaves);
+
+        assert_eq!(map(world, nodes[0]).len(), 11 * 300);
+    });
+}
+
+#[test]
+fn a_member_that_leaves_during_a_hand_over_is_not_taken_for_the_heir() {
+    for_each_seed(20, |world| {
+        let [stays, writer, other] = pool(world, 3, &config())[..] else { unreachable!() };
+        world.set_quality(Quality::wan().with_loss(0.0));
+        fill(world, writer, "key", 400);
+
+        let (first, later) = (world.leave(writer), world.rng().up_to(SECOND / 3));
+        world.run_for(later);
+        let second = world.leave(other);
+        exit_after(world, vec![(writer, first), (other, second)]);
+
+        assert_eq!(map(world, stays).len(), 400);
+    });
+}
+
+#[test]
+fn a_leave_outlasts_an_outage_or_fails() {
+    for seconds in [3, 20] {
+        for_each_seed(3, |world| {
+            let [heir, writer] = pool(world, 2, &config())[..] else { unreachable!() };
+            let outage = world.isolate(heir);
+            world.put(writer, "key", b"1", SHARED).unwrap();
+
+            for _ in 0..2 {
+                let leave = leave_within(world, writer, SECOND * seconds / 2);
+                world.run_until(SECOND * seconds, |world| world.outcome(writer, leave).is_some());
+                assert!(matches!(world.outcome(writer, leave), Some(Outcome::TimedOut)));
+            }
+            let leave = leave_within(world, writer, SECOND * 30);
+            world.run_for(SECOND);
+            drop(outage);
+            exit_after(world, vec![(writer, leave)]);
+
+            assert_eq!(value(world, heir, "key"), Some(&b"1"[..]));
+        });
+    }
+}
+
+#[test]
+fn a_whole_cluster_stops_without_waiting_for_timeouts() {
+    for_each_seed(5, |world| {
+        let nodes = pool(world, 20, &config());
+        world.crash(nodes[0]);
+        world.run_until(SECOND * 60, |world| world.all_see(nodes[0], State::Dead));
+        let begun = world.now();
+
+        let mut leaves = Vec::new();
+        for &node in &nodes[1..] {
+            fill(world, node, &format!("{node:?}"), 1);
+            leaves.push((node, leave_within(world, node, SECOND * 30)));
+        }
+        exit_after(world, leaves);
+
+        assert!(world.now().since(begun) < SECOND * 3);
+    });
+}
+
+#[test]
+fn the_last_member_does_not_wait_for_a_dead_one_that_had_its_writes() {
+    for_each_seed(3, |world| {
+        let [last, other] = pool(world, 2, &config())[..] else { unreachable!() };
+        fill(world, last, "key", 10);
+        world.run_for(SECOND * 3);
+        world.crash(other);
+        world.run_until(SECOND * 60, |world| world.state(last, other) == Some(State::Dead));
+
+        let leave = leave_within(world, last, SECOND);
+
+        exit_after(world, vec![(last, leave)]);
+    });
+}
+
+#[test]
+fn large_own_entries_reach_every_member_before_the_notice_of_the_leave() {
+    for_each_seed(3, |world| {
+        let nodes = pool(world, 25, &config());
+        for key in ["first", "too much for this period"] {
+            world.put(nodes[0], key, &[7; 100_000], OWN).unwrap();
+        }
+
+        world.leave(nodes[0]);
+
+        let mut waiting = nodes[1..].to_vec();
+        while !waiting.is_empty() {
+            assert!(!world.run_some(world.now() + SECOND, 1));
+            waiting.retain(|&node| map(world, node).len() < 2);
+            assert!(waiting.iter().all(|&node| world.state(node, nodes[0]) == Some(State::Alive)));
+        }
+    });
+}
+
+#[test]
+fn many_own_entries_go_in_small_steps_and_free_their_memory() {
+    for_each_seed(1, |world| {
+        let [stays, leaves] = pool(world, 2, &config())[..] else { unreachable!() };
+        for number in 0..5000 {
+            world.put(leaves, &number.to_string(), b"", OWN).unwrap();
+        }
+        world.run_until(SECOND * 2, |world| map(world, stays).len() == 5000);
+        assert_eq!([stays, leaves].map(|node| map(world, node).local_len()), [0, 5000]);
+
+        world.leave(leaves);
+
+        while !map(world, stays).is_empty() {
+            let before = map(world, stays).len();
+            assert!(!world.run_some(world.now() + SECOND, 1));
+            assert!(before - map(world, stays).len() <= 2048);
+        }
+        let stats = world.machine(stays).stats();
+        assert_eq!((stats.map_bytes, stats.map_departed_bytes), (0, 0));
+    });
+}
