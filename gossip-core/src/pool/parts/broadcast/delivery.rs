@@ -5,7 +5,6 @@
 //! they acknowledge several pings in a row and request nothing. A member that stays silent is left to the others, as
 //! soon as any member has the last message.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,8 +18,8 @@ use super::gaps::room_for_entries;
 use super::message_store::within;
 use super::outbox::RelayPacket;
 use super::receiving::{ENTRIES_MAX, SECTION_PART};
+use super::unconfirmed::{Addressed, FinalDelivery};
 use crate::base::ids::TaskId;
-use crate::base::time::Time;
 use crate::pool::context::Context;
 use crate::swim::node::Node;
 
@@ -41,50 +40,6 @@ const QUIET_ACKS: u32 = 4;
 
 /// Entries that a receipt has besides those of the digest: the membership, and how far the digest went.
 const RECEIPT_ENTRIES: usize = 2;
-
-#[derive(Debug, Default)]
-pub(super) struct FinalDelivery {
-    /// The next round. The first one begins when no message is pending any more.
-    due: Time,
-    has_begun: bool,
-    unasked: Vec<Arc<Node>>,
-    asked: BTreeMap<SocketAddr, Addressed>,
-    pings: BTreeMap<TaskId, SocketAddr>,
-    /// Members that are to be tried by a push/pull.
-    unreached: Vec<Arc<Node>>,
-}
-
-/// A member that has not confirmed all messages yet.
-#[derive(Debug)]
-struct Addressed {
-    node: Arc<Node>,
-    /// It has confirmed the messages up to this sequence number.
-    confirmed: u64,
-    /// The last sequence number in the latest digest.
-    listed: u64,
-    silent_rounds: u32,
-    quiet_acks: u32,
-    sends_receipts: bool,
-    responds_on_streams: bool,
-}
-
-impl FinalDelivery {
-    fn is_over(&self) -> bool {
-        self.has_begun && self.asked.is_empty() && self.unasked.is_empty()
-    }
-
-    pub(super) fn next_round(&self) -> Option<Time> {
-        (!self.is_over()).then_some(self.due)
-    }
-
-    /// The member at `from` has requested messages.
-    pub(super) fn on_request(&mut self, from: SocketAddr) {
-        if let Some(member) = self.asked.get_mut(&from) {
-            member.silent_rounds = 0;
-            member.quiet_acks = 0;
-        }
-    }
-}
 
 impl Broadcast {
     /// This node begins to leave.

@@ -4,19 +4,17 @@
 //! it, or it was sent before this node joined. Older releases give no such explanation. A replaced message is then
 //! reported as lost, and those before the first one that arrived are not.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::Broadcast;
 use super::catalogue::Catalogue;
 use super::envelope::{DigestEntry, ENTRY_OVERHEAD, Envelope, Id, MARK};
+use super::gap_records::{OpenGap, OpenGaps};
 use super::message_store::within;
 use super::missing_messages::MISSING_MAX;
 use super::outbox::RelayPacket;
 use super::receiving::ENTRIES_MAX;
-use crate::base::name::NodeName;
-use crate::base::time::Time;
 use crate::pool::context::Context;
 
 /// The pause between two requests about one origin doubles up to this.
@@ -24,55 +22,6 @@ const PAUSE_MAX: Duration = Duration::from_secs(4);
 
 /// Requests after which this node stops asking which of an origin's messages was the first for it.
 const TRIES_FOR_FIRST: u32 = 8;
-
-/// The shortest time between two marks of a [`SendingHistory`], and the most marks.
-const MARK_PAUSE: Duration = Duration::from_secs(1);
-const MARKS_MAX: usize = 1024;
-
-/// The origins whose gaps need an explanation, by instance.
-#[derive(Debug, Default)]
-pub(super) struct OpenGaps {
-    origins: BTreeMap<u64, OpenGap>,
-    /// No request is due earlier.
-    first_due: Option<Time>,
-}
-
-#[derive(Debug)]
-struct OpenGap {
-    origin: NodeName,
-    due: Time,
-    tries: u32,
-}
-
-impl OpenGaps {
-    pub(super) fn first_due(&self) -> Option<Time> {
-        self.first_due
-    }
-}
-
-/// When this node sent some of its messages, the earliest first.
-#[derive(Debug, Default)]
-pub(super) struct SendingHistory {
-    marks: Vec<(Time, u64)>,
-}
-
-impl SendingHistory {
-    pub(super) fn note(&mut self, now: Time, sequence: u64) {
-        if self.marks.last().is_some_and(|(at, _)| now.since(*at) < MARK_PAUSE) {
-            return;
-        }
-        if self.marks.len() == MARKS_MAX {
-            self.marks = self.marks.iter().copied().step_by(2).collect();
-        }
-        self.marks.push((now, sequence));
-    }
-
-    /// The first message that is known to have been sent within the last `age`.
-    fn first_within(&self, now: Time, age: Duration) -> Option<u64> {
-        let place = self.marks.partition_point(|(at, _)| now.since(*at) > age);
-        self.marks.get(place).map(|(_, sequence)| *sequence)
-    }
-}
 
 impl Broadcast {
     /// A new message has arrived. Asks about its origin's gaps later, because repairs close most of them.
@@ -197,26 +146,4 @@ impl Broadcast {
 /// Bytes of a datagram that are left for entries, after `others` that have no bits.
 pub(super) fn room_for_entries(context: &Context, others: usize) -> usize {
     context.message_limit().saturating_sub(MARK.len() + 1 + others * (ENTRY_OVERHEAD + 1))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_history_is_bounded_and_never_names_a_message_from_before_a_join() {
-        let at = |seconds| Time::ZERO + Duration::from_secs(seconds);
-        let mut history = SendingHistory::default();
-        for sequence in 1..=10_000 {
-            history.note(at(sequence), sequence);
-        }
-
-        assert!(history.marks.len() <= MARKS_MAX);
-        assert_eq!(history.first_within(at(10_000), Duration::MAX), Some(1));
-        assert_eq!(history.first_within(at(20_000), Duration::from_secs(5)), None);
-        for joined in [2, 700, 9000, 9990] {
-            let first = history.first_within(at(10_000), Duration::from_secs(10_000 - joined));
-            assert!(first.is_some_and(|first| first >= joined), "{first:?} after {joined}");
-        }
-    }
 }

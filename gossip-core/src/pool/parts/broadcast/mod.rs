@@ -15,6 +15,7 @@
 mod catalogue;
 mod delivery;
 pub(crate) mod envelope;
+mod gap_records;
 mod gaps;
 pub(crate) mod message_store;
 pub(crate) mod missing_messages;
@@ -23,6 +24,7 @@ mod pending;
 mod receiving;
 mod restarts;
 mod seen_messages;
+mod unconfirmed;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -43,14 +45,14 @@ use crate::swim::node::{Node, State};
 use crate::swim::scale::push_pull_period;
 use crate::wire::limits::{COMPOUND_OVERHEAD, COMPOUND_PART_OVERHEAD};
 use crate::wire::message::MessageType;
-use delivery::FinalDelivery;
 use envelope::{Envelope, Id, MESSAGE_OVERHEAD, RelayedBody, TEXT_MAX};
-use gaps::{OpenGaps, SendingHistory};
+use gap_records::{OpenGaps, SendingHistory};
 use message_store::{MessageStore, NewMessage};
 use missing_messages::MissingMessages;
 use outbox::{Outbox, RelayPacket};
 use pending::{Pending, PendingBroadcast};
 use seen_messages::SeenMessages;
+use unconfirmed::FinalDelivery;
 
 /// Messages are stored for two periods of push/pull, within these limits.
 const STORED_LEAST: Duration = Duration::from_secs(60);
@@ -303,7 +305,7 @@ impl Broadcast {
         let pending = (!self.pending.is_empty()).then(|| self.pace.next());
         let round = self.delivery.as_ref().and_then(|delivery| delivery.next_round());
         if let Some(due) =
-            [pending, round, self.missing.first_due(), self.gaps.first_due()].into_iter().flatten().min()
+            [pending, round, self.missing.first_due(), self.gaps.first_due].into_iter().flatten().min()
             && context.timers.get(Timer::Relay).is_none_or(|set| set > due)
         {
             context.timers.set(due, Timer::Relay);
