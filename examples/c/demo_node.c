@@ -406,15 +406,6 @@ static void open_node(void)
 
 static void open_pool(int index)
 {
-    static const struct {
-        const char *key, *value;
-    } choices[] = {
-        {"probe_interval_ms", "300"},
-        {"probe_timeout_ms", "100"},
-        {"gossip_interval_ms", "50"},
-        {"suspicion_mult", "3"},
-        {"meta", "lang=C"},
-    };
     static int ids[POOLS];
     gossip_pool_config_t *config;
     gossip_error_t *err;
@@ -427,11 +418,10 @@ static void open_pool(int index)
     };
 
     ids[index] = index + 1;
-    if (gossip_pool_config_new(ids[index], GOSSIP_PRESET_LOCAL, &config, &err) != GOSSIP_OK)
+    if (gossip_pool_config_new(ids[index], GOSSIP_PRESET_LAN, &config, &err) != GOSSIP_OK)
         die(pool_names[index], err);
-    for (size_t i = 0; i < sizeof choices / sizeof choices[0]; i++)
-        if (gossip_pool_config_set(config, choices[i].key, choices[i].value, &err) != GOSSIP_OK)
-            die(pool_names[index], err);
+    if (gossip_pool_config_set(config, "meta", "lang=C", &err) != GOSSIP_OK)
+        die(pool_names[index], err);
     if (gossip_register_pool(node, config, &delegate, &pools[index], &err) != GOSSIP_OK)
         die(pool_names[index], err);
     gossip_pool_config_free(config);

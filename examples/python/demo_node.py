@@ -56,16 +56,9 @@ class Reporter(gossip.Delegate):
 
 
 def register_pools(node: gossip.Gossip) -> None:
-    """Two pools that find a dead member within seconds."""
+    """Two pools with the default settings."""
     for id in POOLS:
-        config = gossip.PoolConfig.local(
-            id,
-            meta=b"lang=Python",
-            probe_interval=0.3,
-            probe_timeout=0.1,
-            gossip_interval=0.05,
-            suspicion_mult=3,
-        )
+        config = gossip.PoolConfig.lan(id, meta=b"lang=Python")
         node.register_pool(config, Reporter(id))
 
 

@@ -49,14 +49,7 @@ impl Delegate for Reporter {
 }
 
 fn pool_config(id: u8) -> PoolConfig {
-    PoolConfig {
-        meta: "lang=Rust".into(),
-        probe_interval: Duration::from_millis(300),
-        probe_timeout: Duration::from_millis(100),
-        gossip_interval: Duration::from_millis(50),
-        suspicion_mult: 3,
-        ..PoolConfig::local(id)
-    }
+    PoolConfig { meta: "lang=Rust".into(), ..PoolConfig::lan(id) }
 }
 
 /// Answers one line on each connection to the muxed service.

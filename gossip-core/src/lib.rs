@@ -113,7 +113,7 @@ pub use pool::migration::{
     Migrated, Migration, MigrationKind, MigrationOptions, MigrationProgress, MigrationReport, Missing,
     RemoteMigration, Step, StepRefusal, Trouble,
 };
-pub use swim::evidence::{ProbeEnd, StreamPing};
+pub use swim::evidence::{Death, ProbeEnd, StreamPing};
 pub use swim::explanation::{Acked, Explanation, PathState, Refutations, UnansweredProbe};
 pub use swim::node::{Member, Node, State, Versions};
 pub use wire::keyring::{Key, Keyring, KeyringError};

@@ -71,7 +71,8 @@ fn structs() -> Vec<Struct> {
             notify_conflict notify_msg merge_remote_state notify_ping_complete notify_overflow notify_shutdown
             local_state notify_merge
             notify_alive allow_tcp_ping notify_isolated notify_healed notify_migrated notify_restart notify_suspect
-            notify_broadcast_room notify_broadcasts_lost merge_remote_state_from notify_entry),
+            notify_broadcast_room notify_broadcasts_lost merge_remote_state_from notify_entry
+            notify_declared_dead),
     ]
 }
 

@@ -1538,6 +1538,9 @@ public:
     /// The shared map has changed. If `changed` converts to false, read the whole map.
     virtual void notify_entry(map_entry changed) { (void)changed; }
 
+    /// Other members had declared this node dead. Drop any data that they may have taken over.
+    virtual void notify_declared_dead() {}
+
     /// `other` claims the name of `existing`, and was refused.
     virtual void notify_conflict(member existing, member other) { (void)existing, (void)other; }
 
@@ -1649,6 +1652,7 @@ struct callbacks {
     std::function<void()> notify_broadcasts_lost = {};
     std::function<void(bytes state, bool join, state_sender)> merge_remote_state_from = {};
     std::function<void(map_entry)> notify_entry = {};
+    std::function<void()> notify_declared_dead = {};
 };
 
 namespace detail {
@@ -1753,6 +1757,11 @@ template <class Cell> struct trampolines {
     static void notify_suspect(void *user_data, const gossip_member_t *who) noexcept
     {
         run(user_data, "notify_suspect", [&](auto &to) { to.notify_suspect(member(who)); });
+    }
+
+    static void notify_declared_dead(void *user_data) noexcept
+    {
+        run(user_data, "notify_declared_dead", [&](auto &to) { to.notify_declared_dead(); });
     }
 
     static void notify_broadcast_room(void *user_data) noexcept
@@ -1878,6 +1887,7 @@ template <class Cell> struct trampolines {
         table.notify_broadcasts_lost = notify_broadcasts_lost;
         table.merge_remote_state_from = merge_remote_state_from;
         table.notify_entry = notify_entry;
+        table.notify_declared_dead = notify_declared_dead;
         return table;
     }
 };
@@ -1924,6 +1934,7 @@ inline gossip_delegate_t table_of(const callbacks &cell) noexcept
     keep_if(table.notify_broadcasts_lost, bool(cell.notify_broadcasts_lost));
     keep_if(table.merge_remote_state_from, bool(cell.merge_remote_state_from));
     keep_if(table.notify_entry, bool(cell.notify_entry));
+    keep_if(table.notify_declared_dead, bool(cell.notify_declared_dead));
     return table;
 }
 
@@ -2122,6 +2133,7 @@ enum class event_type : std::int32_t {
     suspect = GOSSIP_EVENT_SUSPECT,
     broadcast_room = GOSSIP_EVENT_BROADCAST_ROOM,
     entry = GOSSIP_EVENT_ENTRY,
+    declared_dead = GOSSIP_EVENT_DECLARED_DEAD,
 };
 
 /// `join`, `ask_merge` and so on. The string is static.

@@ -211,7 +211,7 @@ def run(commands: dict[str, list[str]], nodes: list[Node]) -> None:
             took = time.monotonic() - killed
             if gone["state"] != "dead":
                 raise Unseen(f"{node.name} says that {linus.name} {gone['state']}")
-            seen(f"{node.name} declares {linus.name} dead in pool {pool} after {took:.1f} s")
+            seen(f"{node.name} declares {linus.name} dead in pool {pool} after {took * 1000:.0f} ms")
     show_table(1, wait_members(ada, 1, {ada.name, grace.name}))
 
     step(f"{grace.name} leaves gracefully and is reported as left; {ada.name} warns that no other member remains")

@@ -146,6 +146,8 @@ pub struct App {
     pub events: Vec<MemberEvent>,
     /// When it was told that broadcasts are lost.
     pub broadcasts_lost: Vec<Time>,
+    /// When it learned that it had been declared dead.
+    pub declared_dead: Vec<Time>,
     /// When it was told to be isolated or healed.
     pub connectivity: Vec<(Time, Connectivity)>,
     pub messages: Vec<UserMessage>,
@@ -199,6 +201,7 @@ impl App {
             Notice::Healed { returned, missing } => {
                 return self.connectivity.push((at, Connectivity::Healed { returned, missing }));
             }
+            Notice::DeclaredDead => return self.declared_dead.push(at),
             Notice::BroadcastsLost => return self.broadcasts_lost.push(at),
             Notice::Migrated(migrated) => return self.migrated.push(migrated),
             // Nothing is dropped here, and the end is the test's own doing.

@@ -23,8 +23,10 @@ impl Host {
         let Some(machine) = self.machine() else { return };
         let wire = machine.wire_of(id, to.addr).clone();
         let timeout = self.pool.tuning().stream_timeout;
-        let exchange = Exchange::outbound(fabric.now, wire, self.next_nonces(), opening, deadline, timeout);
+        let mut exchange =
+            Exchange::outbound(fabric.now, wire, self.next_nonces(), opening, deadline, timeout);
         let stream = fabric.dial(self.id, self.life, id, self.addr(), to.addr);
+        exchange.set_source_port(|| fabric.streams.get(&stream).map_or(0, |stream| stream.dialer.port()));
         self.begin_conversation(fabric, id, exchange, stream, Side::Dialer, deadline);
     }
 
@@ -96,11 +98,12 @@ impl Host {
             }
         }
         if talk.exchange.is_over() {
+            let resets = failed || talk.exchange.is_watch();
             let stream = talk.stream;
             let side = talk.side;
             machine.handle_traffic(talk.exchange.traffic());
             self.conversations.remove(&id);
-            return if failed { fabric.abort(stream, side) } else { fabric.close(stream, side) };
+            return if resets { fabric.abort(stream, side) } else { fabric.close(stream, side) };
         }
         if talk.exchange.rests() {
             talk.begun = fabric.now;
@@ -136,9 +139,13 @@ impl Host {
             return fabric.abort(stream, Side::Acceptor);
         };
         let wire = machine.wire().clone();
+        let allows_watch = machine.detects_crashes();
         let timeout = self.pool.tuning().stream_timeout;
         let name = self.identity.name.clone();
         let mut exchange = Exchange::inbound(fabric.now, wire, self.next_nonces(), name, timeout);
+        if allows_watch {
+            exchange.allow_watch();
+        }
         exchange.handle_bytes(fabric.now, first);
         fabric.adopt(stream, id);
         self.begin_conversation(fabric, id, exchange, stream, Side::Acceptor, fabric.now);

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
+use crate::pool::machine::crashes::WatchTable;
 use crate::sim::app::GuestEvent;
 use crate::sim::link::{Link, Quality};
 use crate::sim::ports::{HostId, Ports};
@@ -97,6 +98,8 @@ pub(super) struct Fabric {
     pub(super) now: Time,
     pub(super) fingerprint: Fingerprint,
     pub(super) events: u64,
+    /// The watches of each process, by its computer.
+    pub(super) watches: BTreeMap<HostId, WatchTable>,
     pub(super) traffic: Vec<HostTraffic>,
     pub(super) streams: BTreeMap<StreamId, SimStream>,
     pub(super) streams_dialed: u64,

@@ -61,6 +61,15 @@ impl World {
         }
     }
 
+    /// Ends a host's process as `SIGKILL` does. Unlike after a [`crash`](Self::crash), its kernel closes the idle
+    /// connections normally, so the other members notice it at once.
+    pub fn kill(&mut self, host: HostId) {
+        for id in self.process(host) {
+            self.hosts[id.index()].hang_up(&mut self.fabric);
+        }
+        self.crash(host);
+    }
+
     /// Starts a process on a crashed host, which knows nothing of the one before but has
     /// its name and address.
     pub fn restart(&mut self, host: HostId) {

@@ -173,6 +173,7 @@ impl Host {
         match machine {
             Ok(mut machine) => {
                 machine.report_details();
+                machine.detect_crashes(self.watcher());
                 self.hosted = Some(HostedPool::new(Box::new(machine)));
             }
             Err(error) => self.break_promise(format!("the machine was not made: {error}")),
@@ -192,6 +193,7 @@ impl Host {
         self.asks.clear();
         self.latest_ask = None;
         self.timer = None;
+        fabric.watches.remove(&fabric.ports.computer(self.id));
         fabric.abort_all(self.id);
     }
 
@@ -336,6 +338,7 @@ impl Host {
         match answer {
             HostReply::Seeds { targets, unresolved } => machine.set_seeds(now, targets, unresolved),
             HostReply::AddedSeeds(attempt, targets) => self.begin_attempt(now, *attempt, targets),
+            HostReply::Watch(signal) => machine.handle_watch_signal(now, signal),
             HostReply::Verdict(id, verdict) => machine.handle_verdict(now, id, verdict),
             HostReply::Reply(id, reply) => {
                 self.asks.remove(&id);
@@ -374,7 +377,7 @@ impl Host {
                 self.act(fabric, action);
             } else if let Some((id, result)) = hosted.poll_broadcast() {
                 self.calls.broadcasts.insert(id, result);
-            } else if !hosted.retry_broadcasts(fabric.now) {
+            } else if !hosted.retry_broadcasts(fabric.now) && !self.serve_crashes(fabric) {
                 break;
             }
         }

@@ -81,9 +81,9 @@ impl Host {
         let round = tuning.probe_interval * tuning.awareness_max;
         let patience = (timeout * 3 + self.pool.config().query_timeout * 2).max(round + LATENESS);
         for (id, talk) in &self.conversations {
-            // An exchange that rests waits for the next message, and takes no time.
+            // An exchange that rests waits for the next message, and takes no time. A watch has no deadline.
             let limit = (talk.begun + patience).max(talk.deadline + timeout);
-            if !talk.exchange.rests() && now > limit {
+            if !talk.exchange.rests() && talk.exchange.poll_timeout().is_some() && now > limit {
                 return Some(format!("{id:?} ({:?}) should have ended by {limit:?}", talk.side));
             }
         }

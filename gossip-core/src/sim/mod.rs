@@ -95,6 +95,7 @@ pub mod seed;
 mod stream;
 mod summary;
 mod tcp;
+mod watches;
 pub mod world;
 
 pub use crate::pool::hosted::BroadcastId;

@@ -9,6 +9,7 @@ use crate::base::time::Time;
 use crate::pool::api::action::Reply;
 use crate::pool::api::joined::SeedError;
 use crate::pool::exchange::Verdict;
+use crate::pool::machine::crashes::WatchSignal;
 use crate::sim::ports::HostId;
 use crate::sim::random::Fingerprint;
 use crate::sim::stream::{Piece, Side, StreamId};
@@ -54,6 +55,8 @@ pub(super) enum HostReply {
     Refusal(AskId, String),
     /// The application is done with a reliable message.
     Verdict(ExchangeId, Verdict),
+    /// From another pool of the process.
+    Watch(WatchSignal),
 }
 
 /// The first attempt to join added seeds.

@@ -29,6 +29,7 @@ impl Swim {
                 }
                 self.inquiry_answered(now, ack.seq, Some(from));
             }
+            Some(PingFor::DeathNotice(_)) => self.end_death_notice(ack.seq),
             Some(PingFor::Leave { .. }) => self.leave_acked(now, ack.seq),
             Some(&PingFor::Member { requester, seq, .. }) => {
                 self.pings.remove(ack.seq);
@@ -54,6 +55,7 @@ impl Swim {
     pub(super) fn ping_timed_out(&mut self, now: Time, seq: u32, purpose: PingFor) {
         match purpose {
             PingFor::Probe => self.probe_due(now),
+            PingFor::DeathNotice(notice) => self.send_death_notice(now, seq, notice),
             PingFor::Report(name) => self.report_due(now, &name),
             PingFor::Inquiry(inquiry) => self.inquiry_due(now, seq, inquiry),
             PingFor::Member { requester, seq, nack: true } => self.post(requester, false, Body::Nack { seq }),

@@ -157,6 +157,8 @@ impl Swim {
 
     /// Stores the announcement, gossips it and notifies the application.
     pub(super) fn accept(&mut self, now: Time, alive: &Alive<'_>, addr: NodeAddr, waiter: Option<TaskId>) {
+        self.notify_if_returned(now, alive);
+        let is_quick_restart = self.is_quick_restart(now, alive, addr);
         self.drop_suspicion(&alive.node);
         self.settle_silence(&alive.node);
         self.newcomer_accepted(addr.socket_addr());
@@ -204,6 +206,9 @@ impl Swim {
         }
         if !was_live {
             self.tell(Effect::Joined, &alive.node);
+            if is_quick_restart {
+                self.tell(Effect::Restarted, &alive.node);
+            }
         } else if new_meta {
             self.tell(Effect::Updated, &alive.node);
         }

@@ -42,6 +42,10 @@ pub enum Body {
     Suspect { node: NodeName, incarnation: u32 },
     /// A ping and the message that this node leaves, without broadcasts, so that both fit.
     Goodbye { seq: u32, node: NodeName },
+    /// The report that the process of `node` has ended, without broadcasts.
+    Crashed { node: NodeName, incarnation: u32, start: u64 },
+    /// A ping and the message that its receiver was declared dead, without broadcasts.
+    WasDead { seq: u32, node: NodeName, incarnation: u32 },
     /// Asks a member to ping `node`, and with `nack` to say if that does not answer.
     IndirectPing { seq: u32, node: Arc<Node>, nack: bool },
     /// `payload` has bytes of the application, if it gives any.
@@ -78,6 +82,8 @@ pub enum Effect {
     /// Another process has replaced the member before it was declared dead.
     Restarted(Member),
     Suspected(Member),
+    /// Other members had declared this node dead.
+    DeclaredDead,
     /// Two nodes have the same name. The existing member keeps it.
     Conflict {
         existing: Member,

@@ -49,6 +49,8 @@ pub struct Case {
     pub(super) accusers: Vec<NodeName>,
     /// The member that declared it dead.
     pub(super) buried_by: Option<NodeName>,
+    /// How its last death was established.
+    pub(super) death: Death,
     /// How often it refuted a suspicion, and when it last did.
     pub(super) refuted: (u32, Time),
     /// Its last known start number, while its record has none.
@@ -61,6 +63,19 @@ impl Case {
     pub(super) fn count_refutation(&mut self, now: Time) {
         self.refuted = (self.refuted.0.saturating_add(1), now);
     }
+}
+
+/// How a node found out that a member is dead.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Death {
+    /// The member responded to no probe, and did not refute the suspicion.
+    #[default]
+    Silence,
+    /// No member responded to this node for a long time.
+    Isolation,
+    /// The member's kernel closed its connections and accepted no new ones.
+    Crash,
 }
 
 /// A probe without a direct ack in time.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::base::name::NodeName;
 use crate::base::time::{Span, Time};
-use crate::swim::evidence::{ProbeEnd, Silence, StreamPing};
+use crate::swim::evidence::{Death, ProbeEnd, Silence, StreamPing};
 use crate::swim::line::Line;
 use crate::swim::named::named;
 use crate::swim::node::{Member, State};
@@ -36,6 +36,8 @@ pub struct Explanation {
     pub more_accusers: u32,
     /// Once dead: the member that said so.
     pub buried_by: Option<NodeName>,
+    /// Once dead: how that was established.
+    pub death: Option<Death>,
     pub refutations: Refutations,
     /// What the probes show of the network between this node and the member.
     pub path: PathState,
@@ -175,9 +177,23 @@ impl fmt::Display for Explanation {
 impl Explanation {
     fn write_suspicions(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(by) = &self.buried_by {
-            match *by == self.observer {
-                true => writeln!(f, "declared dead by this node: it did not refute the suspicion in time")?,
-                false => writeln!(f, "declared dead by {}", Line(by))?,
+            match (self.death, *by == self.observer) {
+                (Some(Death::Crash), true) => writeln!(
+                    f,
+                    "declared dead by this node: its kernel closed a connection, and accepted no new one"
+                )?,
+                (Some(Death::Crash), false) => writeln!(
+                    f,
+                    "declared dead by {}: its kernel closed a connection, and this node could not connect either",
+                    Line(by)
+                )?,
+                (Some(Death::Isolation), _) => {
+                    writeln!(f, "declared dead by this node: no member responded for a long time")?
+                }
+                (_, true) => {
+                    writeln!(f, "declared dead by this node: it did not refute the suspicion in time")?
+                }
+                (_, false) => writeln!(f, "declared dead by {}", Line(by))?,
             }
         }
         if !self.accusers.is_empty() {
@@ -244,6 +260,9 @@ impl Explanation {
         }
         if self.member.state == State::Left {
             return "it left the pool";
+        }
+        if self.death == Some(Death::Crash) {
+            return "its process has ended: it crashed, was killed, or exited without a shutdown";
         }
         let silence = self.silence.as_ref();
         // Helpers wait as long as this node before they report.

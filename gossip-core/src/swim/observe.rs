@@ -69,6 +69,7 @@ impl Swim {
             more_accusers: suspicion
                 .map_or(0, |suspicion| suspicion.terms.expected.saturating_sub(suspicion.confirmations())),
             buried_by: case.and_then(|case| case.buried_by.clone()).filter(|_| record.state == State::Dead),
+            death: record.death(),
             refutations: Refutations { count: refuted.0, ago: ago(refuted.1) },
             path: match PathState::to(now, record) {
                 PathState::Direct | PathState::Slow if known.is_none() => PathState::Unknown,

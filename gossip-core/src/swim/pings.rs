@@ -33,6 +33,7 @@ pub(super) enum PingFor {
         sent: Time,
     },
     Inquiry(Inquiry),
+    DeathNotice(DeathNotice),
     /// It notifies a node that this one is leaving.
     Leave {
         node: Arc<Node>,
@@ -123,4 +124,12 @@ pub(super) enum About {
     /// The node that claimed the name has left meanwhile, with this incarnation.
     Withdrawn(u32),
     Lost,
+}
+
+/// A message of its death for a member that has returned.
+#[derive(Debug)]
+pub(super) struct DeathNotice {
+    pub(super) node: Arc<Node>,
+    pub(super) incarnation: u32,
+    pub(super) tries: u32,
 }

@@ -14,7 +14,7 @@ use hashbrown::HashTable;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
-use crate::swim::evidence::{Case, ProbeEnd, Rtt};
+use crate::swim::evidence::{Case, Death, ProbeEnd, Rtt};
 use crate::swim::node::{Member, Node, State};
 use crate::swim::suspicion::Suspicion;
 use crate::wire::message::feature;
@@ -86,6 +86,12 @@ impl Record {
             && silence.is_some_and(|silence| {
                 silence.end == ProbeEnd::Silent && silence.ended >= self.since && silence.sent > self.acked
             })
+    }
+
+    /// How its death was established, if it is dead.
+    pub(super) fn death(&self) -> Option<Death> {
+        let death = self.case.as_ref().map(|case| case.death);
+        (self.state == State::Dead).then(|| death.unwrap_or_default())
     }
 
     pub(super) fn case_mut(&mut self) -> &mut Case {

@@ -177,6 +177,7 @@ impl Swim {
 
     /// Another node has become known, so the suspended timers run again, in their phase.
     pub(crate) fn wake_tickers(&mut self, now: Time) {
+        self.note_membership(now);
         for (due, ticker) in self.resting.drain(..) {
             let period = match ticker {
                 SwimTimer::PushPullTick => self.tuning.push_pull_interval,

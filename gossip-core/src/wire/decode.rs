@@ -6,6 +6,7 @@ use super::message::{
     PushPullHeader, Suspect, UserHeader,
 };
 use super::msgpack::read::Reader;
+use super::watch::WatchRequest;
 
 /// Reads a message in a datagram, without layers. Its first byte is the type.
 pub fn decode(bytes: &[u8]) -> Result<Message<'_>, Refused> {
@@ -17,11 +18,40 @@ pub fn decode(bytes: &[u8]) -> Result<Message<'_>, Refused> {
         Some(MessageType::Nack) => decode_nack(body).map(Message::Nack),
         Some(MessageType::Suspect) => decode_suspect(body).map(Message::Suspect),
         Some(MessageType::Alive) => decode_alive(body).map(Message::Alive),
-        Some(MessageType::Dead) => decode_dead(body).map(Message::Dead),
+        Some(MessageType::Dead) => decode_death(body),
         Some(MessageType::User) => Ok(Message::User(body)),
         Some(MessageType::Map) => Ok(Message::Map(body)),
         _ => Err(Refused::UnknownType(first)),
     }
+}
+
+fn decode_death(bytes: &[u8]) -> Result<Message<'_>, Refused> {
+    let mut dead = Dead::default();
+    let mut crashed = None;
+    Reader::new(bytes).record(Dead::FIELDS, |key, value| {
+        if key != b"Crashed" {
+            return dead.read(key, value);
+        }
+        crashed = Some(value.unsigned()?);
+        Ok(())
+    })?;
+    Ok(match crashed {
+        Some(start) => Message::Crashed(dead, start),
+        None => Message::Dead(dead),
+    })
+}
+
+/// The key `Watch` of a ping on a stream, if it is there and valid.
+pub(super) fn decode_watch(ping: &[u8]) -> Result<Option<WatchRequest>, Refused> {
+    let mut request = None;
+    Reader::new(ping).record(&[], |key, value| {
+        if key != b"Watch" {
+            return value.skip();
+        }
+        request = WatchRequest::decode(&value.text()?);
+        Ok(())
+    })?;
+    Ok(request)
 }
 
 trait Decode<'a>: Default {

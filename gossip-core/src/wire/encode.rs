@@ -5,6 +5,7 @@ use super::message::{
     Source, Suspect, UserHeader, blob_bytes,
 };
 use super::msgpack::write::Writer;
+use super::watch::WatchRequest;
 
 /// Appends a message for a datagram, without layers.
 pub fn encode(message: &Message<'_>, out: &mut Vec<u8>) {
@@ -16,6 +17,7 @@ pub fn encode(message: &Message<'_>, out: &mut Vec<u8>) {
         Message::Suspect(suspect) => encode_suspect(suspect, out),
         Message::Alive(alive) => encode_alive(alive, out),
         Message::Dead(dead) => encode_dead(dead, out),
+        Message::Crashed(dead, start) => encode_crashed(dead, *start, out),
         Message::Map(payload) => {
             out.push(MessageType::Map as u8);
             out.extend_from_slice(payload);
@@ -90,6 +92,21 @@ pub fn encode_dead(dead: &Dead<'_>, out: &mut Vec<u8>) {
         .text("From", &dead.from)
         .unsigned("Incarnation", dead.incarnation)
         .text("Node", &dead.node);
+}
+
+pub fn encode_crashed(dead: &Dead<'_>, start: u64, out: &mut Vec<u8>) {
+    out.push(MessageType::Dead as u8);
+    Writer::record(out, 4)
+        .long("Crashed", start)
+        .text("From", &dead.from)
+        .unsigned("Incarnation", dead.incarnation)
+        .text("Node", &dead.node);
+}
+
+/// A ping for a stream that asks to keep the connection as a watch.
+pub fn encode_watch(seq: u32, node: &[u8], request: &WatchRequest, out: &mut Vec<u8>) {
+    out.push(MessageType::Ping as u8);
+    Writer::record(out, 3).text("Node", node).unsigned("SeqNo", seq).text("Watch", &request.encode());
 }
 
 /// Without a type byte.

@@ -302,6 +302,8 @@ pub enum Message<'a> {
     Suspect(Suspect<'a>),
     Alive(Alive<'a>),
     Dead(Dead<'a>),
+    /// A `Dead` with the key `Crashed`: the process with this start number has ended. 0 is an unknown number.
+    Crashed(Dead<'a>, u64),
     User(&'a [u8]),
     Map(&'a [u8]),
 }

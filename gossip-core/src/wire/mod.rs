@@ -80,3 +80,5 @@ pub mod step;
 pub mod stream;
 #[cfg(target_arch = "x86_64")]
 mod vaes;
+#[doc(hidden)]
+pub mod watch;

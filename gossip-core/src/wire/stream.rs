@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use super::budget::Reservation;
 use super::compress::{self, Coder};
-use super::decode::{decode_ack, decode_error_reply, decode_ping, decode_user_header};
+use super::decode::{decode_ack, decode_error_reply, decode_ping, decode_user_header, decode_watch};
 use super::error::Refused;
 use super::frame::{ENCRYPT, UNIT_HEAD_LEN, unit_aad};
 use super::label::{self, Under};
@@ -25,6 +25,7 @@ use super::onion::Wire;
 use super::push_pull::{RemoteState, StateReader, checked};
 use super::seal;
 use super::step::StepRequest;
+use super::watch::WatchRequest;
 use crate::base::name::NodeName;
 
 pub use super::frame::{encode_map, encode_step, encode_user, frame, frame_pieces};
@@ -33,6 +34,8 @@ pub use super::frame::{encode_map, encode_step, encode_user, frame, frame_pieces
 pub enum Frame {
     /// A request. An empty name is for any node.
     Ping { seq: u32, node: NodeName },
+    /// A ping that asks to keep the connection as a watch.
+    Watch { seq: u32, node: NodeName, request: WatchRequest },
     /// The response to a ping, or to a user message with a ticket. The payload then says why the message was
     /// not accepted; empty if it was.
     Ack { seq: u32, payload: Bytes },
@@ -53,7 +56,7 @@ pub enum Frame {
 impl Frame {
     pub fn message_type(&self) -> MessageType {
         match self {
-            Self::Ping { .. } => MessageType::Ping,
+            Self::Ping { .. } | Self::Watch { .. } => MessageType::Ping,
             Self::Ack { .. } => MessageType::Ack,
             Self::PushPull(_) => MessageType::PushPull,
             Self::User { .. } | Self::Map { .. } | Self::Step { .. } | Self::UnknownStep { .. } => {
@@ -371,7 +374,11 @@ impl FrameReader {
         Ok(Some(ReadStep::Found(match kind {
             MessageType::Ping => {
                 let ping = decode_ping(record)?;
-                Frame::Ping { seq: ping.seq, node: ping.node.as_ref().into() }
+                let node = ping.node.as_ref().into();
+                match decode_watch(record)? {
+                    Some(request) => Frame::Watch { seq: ping.seq, node, request },
+                    None => Frame::Ping { seq: ping.seq, node },
+                }
             }
             MessageType::Ack => {
                 let ack = decode_ack(record)?;

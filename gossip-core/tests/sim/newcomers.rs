@@ -364,12 +364,16 @@ fn late_acks_cause_few_tcp_pings() {
         for &node in &nodes[1..] {
             world.set_quality_between(node, newcomer, Quality::lan().with_latency(Latency::Fixed(SECOND)));
         }
+        world.run_for(SECOND / 10);
+        let accepted = |world: &World| -> u64 {
+            nodes.iter().map(|&node| world.machine(node).stats().streams_accepted).sum()
+        };
+        let watches = accepted(world);
 
         world.join(newcomer, nodes[0]);
         world.run_until(SECOND * 2, |world| world.machine(newcomer).stats().members[0] == 61);
 
-        let accepted = |&node| world.machine(node).stats().streams_accepted;
-        assert!(nodes.iter().map(accepted).sum::<u64>() < 30);
+        assert!(accepted(world) - watches < 30);
     });
 }
 

@@ -108,6 +108,7 @@ impl Delegate for OwnedDelegate {
             (table.notify_broadcasts_lost.is_some(), EventKind::BroadcastsLost),
             (table.merge_remote_state_from.is_some(), EventKind::RemoteStateFrom),
             (table.notify_entry.is_some(), EventKind::Entry),
+            (table.notify_declared_dead.is_some(), EventKind::DeclaredDead),
             // Reliable messages are acknowledged even without a callback.
             (true, EventKind::Message),
             (true, EventKind::Ended),
@@ -133,6 +134,10 @@ impl Delegate for OwnedDelegate {
 
     fn notify_suspect(&self, member: &Member) {
         self.notify_of(self.table().notify_suspect, member);
+    }
+
+    fn notify_declared_dead(&self) {
+        self.notify(self.table().notify_declared_dead);
     }
 
     fn notify_broadcast_room(&self) {

@@ -143,6 +143,8 @@ pub struct gossip_delegate_t {
     >,
     /// The shared map has changed. If `entry` is NULL, read the whole map: see GOSSIP_EVENT_ENTRY.
     pub notify_entry: Option<unsafe extern "C" fn(user_data: *mut c_void, entry: *const gossip_entry_t)>,
+    /// Other members had declared this node dead: see GOSSIP_EVENT_DECLARED_DEAD.
+    pub notify_declared_dead: Option<unsafe extern "C" fn(user_data: *mut c_void)>,
 }
 
 /// The return value of `local_state`.

@@ -143,6 +143,7 @@ impl gossip_event_t {
             Notice::Restarted(member) => Self::about(GOSSIP_EVENT_RESTART, member),
             Notice::Suspected(member) => Self::about(GOSSIP_EVENT_SUSPECT, member),
             Notice::BroadcastRoom => Self::new(GOSSIP_EVENT_BROADCAST_ROOM),
+            Notice::DeclaredDead => Self::new(GOSSIP_EVENT_DECLARED_DEAD),
             Notice::Conflict { existing, other } => Self {
                 other_member: Some(Box::new(gossip_member_t::claimant(other))),
                 ..Self::about(GOSSIP_EVENT_CONFLICT, existing)

@@ -70,6 +70,9 @@ pub enum gossip_event_type_t {
     /// An `entry` of the shared map was written or is gone. If `entry` is NULL, read the whole map.
     /// That event comes first, when the map is complete, and again after events were dropped.
     GOSSIP_EVENT_ENTRY = 24,
+    /// Other members had declared this node dead while it was paused or cut off. Drop any data that
+    /// they may have taken over. Never dropped.
+    GOSSIP_EVENT_DECLARED_DEAD = 25,
 }
 
 use gossip_event_type_t::*;
@@ -101,6 +104,7 @@ const TYPES: &[(gossip_event_type_t, &CStr, Option<EventKind>)] = &[
     (GOSSIP_EVENT_SUSPECT, c"suspect", Some(EventKind::Suspected)),
     (GOSSIP_EVENT_BROADCAST_ROOM, c"broadcast_room", Some(EventKind::BroadcastRoom)),
     (GOSSIP_EVENT_ENTRY, c"entry", Some(EventKind::Entry)),
+    (GOSSIP_EVENT_DECLARED_DEAD, c"declared_dead", Some(EventKind::DeclaredDead)),
 ];
 
 impl gossip_event_type_t {

@@ -20,6 +20,7 @@ from ._delegate import Delegate
 from ._events import (
     BroadcastRoom,
     BroadcastsLost,
+    DeclaredDead,
     EntryChanged,
     Event,
     Healed,
@@ -115,6 +116,7 @@ __all__ = [
     "ClosedError",
     "Config",
     "ConfigError",
+    "DeclaredDead",
     "Delegate",
     "Delivery",
     "Diagnosis",

@@ -52,6 +52,7 @@ class PresetChanges(TypedDict, total=False):
     probe_timeout: Seconds
     indirect_checks: int
     disable_tcp_pings: bool
+    crash_detection: bool
     awareness_max_multiplier: int
     suspicion_mult: int
     suspicion_max_timeout_mult: int

@@ -257,6 +257,8 @@ class PoolConfig:
     """How many members are asked to probe a member that doesn't respond."""
     disable_tcp_pings: bool = False
     """Never ping silent members over TCP."""
+    crash_detection: bool = True
+    """Notice the end of a member's process within milliseconds, through idle TCP connections."""
     awareness_max_multiplier: int = 8
     """The largest factor by which an unhealthy node slows down its probes."""
     suspicion_mult: int = 4

@@ -123,6 +123,15 @@ class BroadcastsLost:
 
 @final
 @record()
+class DeclaredDead:
+    """Other members had declared this node dead while it was paused or cut off, and may have taken over its work."""
+
+    pool_id: int
+    """The pool in which it was declared dead."""
+
+
+@final
+@record()
 class BroadcastRoom:
     """The broadcast queue has room again after a `QueueFullError`."""
 
@@ -239,6 +248,7 @@ Kept: TypeAlias = (
     | Healed
     | BroadcastsLost
     | BroadcastRoom
+    | DeclaredDead
     | EntryChanged
     | Migrated
     | SeedsTried
@@ -282,6 +292,7 @@ KINDS: dict[str, tuple[Any, dict[str, Callable[[Any], object]]]] = {
     "notify_healed": (Healed, {}),
     "notify_broadcasts_lost": (BroadcastsLost, {}),
     "notify_broadcast_room": (BroadcastRoom, {}),
+    "notify_declared_dead": (DeclaredDead, {}),
     "notify_migrated": (Migrated, {"kind": MigrationKind, "step": Step}),
     "notify_entry": (EntryChanged, {}),
     "notify_seeds": (SeedsTried, {"result": JoinResult._from_core}),

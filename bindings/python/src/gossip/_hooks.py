@@ -152,6 +152,7 @@ def _meant(name: str, own: dict[str, Any]) -> str | None:
 _LATER = (
     "notify_broadcasts_lost",
     "notify_broadcast_room",
+    "notify_declared_dead",
     "notify_entry",
     "notify_restart",
     "notify_suspect",

@@ -125,6 +125,9 @@ pub enum Notice {
     BroadcastRoom,
     /// The shared map has changed.
     Entry(MapChange),
+    /// Other members had declared this node dead while it was paused or cut off, and may have taken over its work.
+    /// This event is never dropped.
+    DeclaredDead,
 }
 
 /// The application state of another node, and who sent it.

@@ -90,6 +90,8 @@ pool_config! {
     indirect_checks: usize = 3,
     /// Never ping silent members over TCP.
     disable_tcp_pings: bool = false,
+    /// Keep idle TCP connections to a few members, so that the end of their processes is noticed within milliseconds.
+    crash_detection: bool = true,
     /// The largest factor by which a node slows down its probes when they keep failing (Lifeguard).
     awareness_max_multiplier: u32 = 8,
     /// A suspect has `suspicion_mult · max(1, log10 N) · probe_interval` to refute once

@@ -134,8 +134,16 @@ pub struct Stats {
     pub members_returned: u64,
     /// Lost members forgotten because too many were remembered.
     pub lost_overflowed: u64,
-    /// Items dropped because a table was full: the sum of `verdicts_overflowed`, `lost_overflowed` and the overflows in
-    /// `swim`.
+    /// Members that were pinged because they may have crashed.
+    pub crash_checks: u64,
+    /// Those of them that were declared dead.
+    pub crashes: u64,
+    /// Such checks that were left out because too many were pending.
+    pub crash_checks_overflowed: u64,
+    /// Open watches, in both directions (gauge).
+    pub watches: u64,
+    /// Items dropped because a table was full: the sum of `verdicts_overflowed`, `lost_overflowed`,
+    /// `crash_checks_overflowed` and the overflows in `swim`.
     pub overflows: u64,
     pub swim: Counters,
 
@@ -238,6 +246,7 @@ impl Stats {
             messages_taken messages_not_taken messages_repeated streams_resting messages_open steps_taken steps_refused
             push_pulls local_state_bytes sources_refused push_pulls_refused merges_incompatible
             merges_refused merges_abandoned asks_expired replies_late verdicts_overflowed
+            crash_checks crashes crash_checks_overflowed watches
             broadcasts_unheard rejoins rejoins_failed members_returned lost_overflowed members_lost seeds_unresolved
             isolated relay_sent relay_received relay_duplicates relay_repaired relay_superseded
             relay_dropped relay_lost relay_invalid overflows broadcasts_queued broadcasts_user asks_open verdicts_waiting

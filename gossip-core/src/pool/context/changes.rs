@@ -43,6 +43,7 @@ impl Context {
                 }
                 Effect::Suspected(_) if !self.reports_details => continue,
                 Effect::Suspected(member) => Notice::Suspected(member),
+                Effect::DeclaredDead => Notice::DeclaredDead,
                 Effect::Conflict { existing, other } => {
                     self.warn_of_conflict(&existing, &other);
                     Notice::Conflict { existing, other }

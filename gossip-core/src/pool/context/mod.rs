@@ -9,7 +9,7 @@ mod packet;
 mod peers;
 mod timers;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +19,7 @@ use tracing::info;
 use crate::base::addr::Target;
 use crate::base::ids::{AskId, ExchangeId, TaskId};
 use crate::base::limit::Limiter;
+use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::api::action::{Action, Asks, Notice, Outcome, Question, UserMessage};
@@ -42,7 +43,7 @@ pub(crate) use in_progress::{Purpose, Stream, TaskKind, Topic};
 use layers::Layers;
 pub(crate) use pace::Pace;
 pub(crate) use packet::Packer;
-pub(crate) use peers::{HashRange, PeerIndex, Share};
+pub(crate) use peers::{HashRange, PeerIndex, Share, hash as name_hash};
 use timers::Deadlines;
 pub(crate) use timers::Timer;
 
@@ -66,6 +67,8 @@ pub(crate) struct Context {
     /// Questions that the application has not answered yet, and how much time it was given for each.
     pub(crate) questions: BTreeMap<AskId, (Topic, Duration)>,
     pub(crate) peers: PeerIndex,
+    /// Nodes that are never pinged over TCP.
+    pub(crate) tcp_pings_disabled: BTreeSet<NodeName>,
     pub(crate) timers: Deadlines,
     /// The counters; the gauges are filled in when they are read.
     pub(crate) stats: Stats,
@@ -114,6 +117,7 @@ impl Context {
             tasks: Tasks::default(),
             questions: BTreeMap::new(),
             peers: PeerIndex::default(),
+            tcp_pings_disabled: BTreeSet::new(),
             timers: Deadlines::default(),
             stats: Stats::default(),
             limiter: Limiter::default(),
@@ -147,6 +151,15 @@ impl Context {
     /// A random wait that doesn't affect any other random choice.
     pub(crate) fn random_wait(&mut self, longest: Duration) -> Duration {
         Rng::from_seed(self.instance ^ self.next_id()).up_to(longest)
+    }
+
+    /// A number for a ping. It doesn't affect any other random choice either.
+    pub(crate) fn random_seq(&mut self) -> u32 {
+        Rng::from_seed(self.instance ^ self.next_id()).child_seed() as u32
+    }
+
+    pub(crate) fn allows_tcp_ping(&self, name: &NodeName) -> bool {
+        !self.tcp_pings_disabled.contains(name)
     }
 
     pub(crate) fn next_ticket(&mut self) -> Ticket {

@@ -20,6 +20,7 @@ pub(crate) enum Timer {
     Doctor,
     Migration,
     Map,
+    Crashes,
 }
 
 /// Each timer has one deadline, except those that were [added](Self::add).

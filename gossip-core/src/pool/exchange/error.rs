@@ -129,10 +129,19 @@ pub struct Broken {
 impl Broken {
     /// Whether the host refused the connection because nothing listens on the port.
     pub(in crate::pool) fn is_refusal(&self) -> bool {
-        match self.os_error {
-            Some(errno) => io::Error::from_raw_os_error(errno).kind() == io::ErrorKind::ConnectionRefused,
+        match self.kind() {
+            Some(kind) => kind == io::ErrorKind::ConnectionRefused,
             None => self.text.contains("refused"),
         }
+    }
+
+    /// Whether the network reported that it has no way to the host.
+    pub(in crate::pool) fn is_unreachable(&self) -> bool {
+        matches!(self.kind(), Some(io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable))
+    }
+
+    fn kind(&self) -> Option<io::ErrorKind> {
+        self.os_error.map(|errno| io::Error::from_raw_os_error(errno).kind())
     }
 }
 
@@ -159,6 +168,16 @@ impl ExchangeError {
 
     pub fn is_timeout(&self) -> bool {
         matches!(self, Self::Timeout | Self::ConnectTimeout)
+    }
+
+    /// Whether the peer accepted the connection, and ended it without a response.
+    pub(in crate::pool) fn is_hangup(&self) -> bool {
+        match self {
+            Self::Closed | Self::Reset(_) => true,
+            // The reset came before `connect` had reported its result.
+            Self::Connect(broken) => broken.kind() == Some(io::ErrorKind::ConnectionReset),
+            _ => false,
+        }
     }
 
     /// Whether the peer responded at all, even incorrectly.

@@ -13,11 +13,12 @@ use crate::pool::exchange::news::{ExchangeInput, ExchangeNews, Opening};
 use crate::pool::exchange::own_state::OwnState;
 use crate::pool::exchange::stage::{AckFor, ExchangeStage, Expected, REST, REST_INBOUND, VERDICT_WAIT_MAX};
 use crate::pool::exchange::traffic::Traffic;
-use crate::wire::encode::{encode, encode_error_reply};
+use crate::wire::encode::{encode, encode_error_reply, encode_watch};
 use crate::wire::message::{Ack, ErrorReply, Message, MessageType, Ping, Ticket};
 use crate::wire::nonce::Nonces;
 use crate::wire::onion::Wire;
 use crate::wire::stream::{self, Frame, FrameReader, StreamRefused};
+use crate::wire::watch::WatchResponse;
 
 /// A request or state gets more time than the timeout if it arrives at this many bytes per second on average. At this
 /// rate, 32 messages at a time fit a link of 1 Mbit/s.
@@ -46,6 +47,10 @@ pub struct Exchange {
     gave_up: bool,
     /// The latest request was a message of the shared map.
     is_map: bool,
+    /// The host can keep an inbound connection as a watch.
+    allows_watch: bool,
+    /// The peer may take this connection for a watch.
+    is_watch: bool,
     traffic: Traffic,
 }
 
@@ -75,6 +80,25 @@ impl Exchange {
         Self::new(nonces, reader, name, ExchangeStage::Reading, now + timeout, timeout)
     }
 
+    /// Lets the peer of an inbound exchange ask for a watch. Otherwise it gets an ordinary ack.
+    pub(crate) fn allow_watch(&mut self) {
+        self.allows_watch = true;
+    }
+
+    /// Sets the local port of an outbound connection. Call it before [`handle_connected`](Self::handle_connected).
+    /// `port` is called only if the number is needed.
+    pub(crate) fn set_source_port(&mut self, port: impl FnOnce() -> u16) {
+        if let ExchangeStage::Connecting(Opening::Watch { request, .. }) = &mut self.stage {
+            request.port = port();
+        }
+    }
+
+    /// Whether the peer would take a FIN for the end of this process. The host must reset such a connection when it
+    /// closes it, but must not set `SO_LINGER` earlier.
+    pub(crate) fn is_watch(&self) -> bool {
+        self.is_watch
+    }
+
     /// The number of bytes that [`handle_connected`](Self::handle_connected) will encode.
     pub fn weight(&self) -> usize {
         match &self.stage {
@@ -102,6 +126,13 @@ impl Exchange {
                 self.news.push_back(ExchangeNews::Connected);
                 self.put(true, &encode_ping(seq, &node));
                 Expected::Ack { seq, of: AckFor::Ping }
+            }
+            Opening::Watch { seq, node, request } => {
+                let mut plain = Vec::new();
+                encode_watch(seq, node.as_bytes(), &request, &mut plain);
+                self.put(true, &plain);
+                self.is_watch = true;
+                Expected::Ack { seq, of: AckFor::Watch }
             }
             Opening::User { payload, ticket } => {
                 self.put(true, &stream::encode_user(&payload, Some(&ticket)));
@@ -151,15 +182,28 @@ impl Exchange {
         self.acknowledge(now, why.as_deref(), rests);
     }
 
-    /// Responds to a migration step, which ends the exchange, or to a map message. For a push/pull, `answer` is the
-    /// reason why it is refused.
+    /// Responds to a migration step, which ends the exchange, to a map message or to a request for a watch. For a
+    /// push/pull, `answer` is the reason why it is refused.
     pub fn handle_reply(&mut self, now: Time, answer: &[u8]) {
+        if let ExchangeStage::WatchOffered { seq } = self.stage {
+            self.send_last(&encode_ack(seq, Some(answer)), Ok(()));
+            if WatchResponse::decode(answer) == WatchResponse::Accepted {
+                self.begin_watch();
+            }
+            return;
+        }
         if let ExchangeStage::Parked { .. } = self.stage {
             self.deadline = now + self.timeout;
             return self.send_error(answer, Ok(()));
         }
         self.message_due = now + self.timeout;
         self.acknowledge(now, Some(answer), self.is_map);
+    }
+
+    fn begin_watch(&mut self) {
+        self.is_watch = true;
+        self.stage = ExchangeStage::Watching;
+        self.deadline = Time::FAR;
     }
 
     fn acknowledge(&mut self, now: Time, payload: Option<&[u8]>, rests: bool) {
@@ -192,6 +236,8 @@ impl Exchange {
             ExchangeStage::Asking(_) | ExchangeStage::Awaiting(_) | ExchangeStage::Reading => {
                 self.reader.push(chunk)
             }
+            // No member sends anything on a watch.
+            ExchangeStage::Watching => return self.end(Ok(())),
             // One message in each direction at a time: whatever else comes is ignored.
             _ => return,
         };
@@ -219,15 +265,19 @@ impl Exchange {
         match self.stage {
             ExchangeStage::Reading if !self.reader.has_begun() => self.end(Ok(())),
             ExchangeStage::Idle => self.end(Ok(())),
+            ExchangeStage::Watching => {
+                self.news.push_back(ExchangeNews::HungUp);
+                self.end(Ok(()));
+            }
             ExchangeStage::Awaiting(_) if self.ends_well_by_eof() => self.end(Ok(())),
             ExchangeStage::Reading | ExchangeStage::Awaiting(_) | ExchangeStage::Asking(_) => {
                 let why = self.reader.eof().why;
                 self.end(Err(why.into()));
             }
             // The peer has given up: it does not wait for the verdict.
-            ExchangeStage::Connecting(_) | ExchangeStage::AwaitingVerdict { .. } => {
-                self.end(Err(ExchangeError::Closed))
-            }
+            ExchangeStage::Connecting(_)
+            | ExchangeStage::AwaitingVerdict { .. }
+            | ExchangeStage::WatchOffered { .. } => self.end(Err(ExchangeError::Closed)),
             ExchangeStage::Parked { .. }
             | ExchangeStage::Acknowledging
             | ExchangeStage::Ending(_)
@@ -318,9 +368,10 @@ impl Exchange {
         self.news.pop_front()
     }
 
-    /// When [`handle_timeout`](Self::handle_timeout) must be called; `None` once over.
+    /// When [`handle_timeout`](Self::handle_timeout) must be called; `None` for a watch, and once over.
     pub fn poll_timeout(&self) -> Option<Time> {
-        (!self.is_over()).then_some(self.deadline)
+        let is_timed = !matches!(self.stage, ExchangeStage::Watching | ExchangeStage::Over);
+        is_timed.then_some(self.deadline)
     }
 
     /// The traffic so far. When the exchange has ended or is dropped, pass it to
@@ -349,7 +400,7 @@ impl Exchange {
     /// Whether a normal close by the peer would mean that it has the message. Go nodes close without a response.
     pub fn ends_well_by_eof(&self) -> bool {
         let ExchangeStage::Awaiting(Expected::Ack { of, .. }) = self.stage else { return false };
-        of != AckFor::Ping && !self.reader.has_begun()
+        !matches!(of, AckFor::Ping | AckFor::Watch) && !self.reader.has_begun()
     }
 
     /// Whether the request is still unanswered, and can safely be sent twice.
@@ -388,6 +439,8 @@ impl Exchange {
             rests: false,
             gave_up: false,
             is_map: false,
+            allows_watch: false,
+            is_watch: false,
             traffic: Traffic::default(),
         }
     }
@@ -422,7 +475,14 @@ impl Exchange {
                 self.stage = ExchangeStage::Parked { join: state.join };
                 self.news.push_back(ExchangeNews::RemoteState(state));
             }
-            Frame::Ping { seq, node } if node.is_empty() || node == self.name => {
+            Frame::Watch { seq, node, request } if self.allows_watch && node == self.name => {
+                self.deadline = now + self.timeout;
+                self.stage = ExchangeStage::WatchOffered { seq };
+                self.news.push_back(ExchangeNews::WatchAsked(request));
+            }
+            Frame::Ping { seq, node } | Frame::Watch { seq, node, .. }
+                if node.is_empty() || node == self.name =>
+            {
                 self.deadline = now + self.timeout;
                 self.send_last(&encode_ack(seq, None), Ok(()));
             }
@@ -456,7 +516,7 @@ impl Exchange {
                 self.send_last(&encode_ack(ticket.seq(), None), Ok(()));
             }
             Frame::UnknownStep { ticket: None } => self.end(Ok(())),
-            Frame::Ping { .. } => {
+            Frame::Ping { .. } | Frame::Watch { .. } => {
                 self.traffic.misdirected = true;
                 self.end(Ok(()));
             }
@@ -486,12 +546,16 @@ impl Exchange {
     fn handle_ack(&mut self, now: Time, of: AckFor, payload: Bytes) {
         let news = match of {
             AckFor::Ping => ExchangeNews::Acked,
+            AckFor::Watch => ExchangeNews::WatchAnswered(WatchResponse::decode(&payload)),
             AckFor::Step => ExchangeNews::StepAnswered(payload),
             AckFor::Map => ExchangeNews::MapAnswered(payload),
             AckFor::Message => ExchangeNews::Verdict(Refusal::decode(&payload).map_or(Ok(()), Err)),
         };
+        let begins_watch = matches!(news, ExchangeNews::WatchAnswered(WatchResponse::Accepted));
         self.news.push_back(news);
-        if let AckFor::Message | AckFor::Map = of {
+        if begins_watch {
+            self.begin_watch();
+        } else if let AckFor::Message | AckFor::Map = of {
             (self.deadline, self.rests, self.stage) = (now + REST, true, ExchangeStage::Idle);
         } else {
             self.end(Ok(()));

@@ -9,6 +9,7 @@ use crate::pool::exchange::own_state::OwnState;
 use crate::wire::message::Ticket;
 use crate::wire::push_pull::RemoteState;
 use crate::wire::step::StepRequest;
+use crate::wire::watch::{WatchRequest, WatchResponse};
 
 /// The first request of an outbound exchange.
 #[derive(Debug, Clone)]
@@ -23,6 +24,8 @@ pub enum Opening {
     Step { request: StepRequest, ticket: Ticket },
     /// A message of the shared map. Later messages on this connection belong to the map too.
     Map { message: Bytes, ticket: Ticket },
+    /// A TCP ping that asks the peer to keep the connection as a watch.
+    Watch { seq: u32, node: NodeName, request: WatchRequest },
 }
 
 /// An input that a machine has for an [`Exchange`](super::Exchange). Keep this type small: each connection has room for
@@ -79,6 +82,12 @@ pub enum ExchangeNews {
     Verdict(Verdict),
     /// The peer answered the ping.
     Acked,
+    /// The peer asks for a watch. The exchange waits for [`Exchange::handle_reply`](super::Exchange::handle_reply).
+    WatchAsked(WatchRequest),
+    /// The peer's response to such a request. Unless it has accepted, the exchange ends next.
+    WatchAnswered(WatchResponse),
+    /// The peer has closed a watch with a FIN. The exchange ends next.
+    HungUp,
     /// The exchange is complete.
     Finished,
     /// The exchange has failed.

@@ -23,6 +23,10 @@ pub(super) enum ExchangeStage {
     Acknowledging,
     /// Outbound, the latest message was acknowledged.
     Idle,
+    /// Inbound, the response to a request for a watch is outstanding.
+    WatchOffered { seq: u32 },
+    /// The connection is a watch. Neither side sends anything more.
+    Watching,
     /// The last message is being written; then this is the end.
     Ending(Result<(), ExchangeError>),
     /// It has ended.
@@ -43,6 +47,7 @@ pub(super) enum AckFor {
     Message,
     Step,
     Map,
+    Watch,
 }
 
 /// How long a node keeps an idle connection that it opened, for the next message.

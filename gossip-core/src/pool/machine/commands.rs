@@ -256,7 +256,8 @@ impl Machine {
 
     /// Disables TCP pings for these nodes, replacing the previous list. They are then probed only over UDP.
     pub fn disable_tcp_pings_for(&mut self, names: BTreeSet<NodeName>) {
-        self.tcp_pings.disable_for(names);
+        self.context.tcp_pings_disabled = names;
+        self.wake_crashes();
     }
 
     /// Why the member of that name is in its state.

@@ -43,7 +43,14 @@ impl Machine {
     pub fn handle_exchange(&mut self, now: Time, id: ExchangeId, news: ExchangeNews) {
         let now = self.at(now);
         let context = &mut self.context;
+        let news = match &mut self.crashes {
+            Some(crashes) => crashes.on_news(context, id, news),
+            None => Some(news),
+        };
+        let Some(news) = news else { return };
         match news {
+            // The watch has been closed meanwhile.
+            ExchangeNews::WatchAsked(_) | ExchangeNews::WatchAnswered(_) | ExchangeNews::HungUp => {}
             ExchangeNews::PushPullBegun => self.push_pull.on_begun(context, id),
             ExchangeNews::NextBegun => self.receiving.on_begun(context, id),
             ExchangeNews::RemoteState(state) => self.remote_state(id, state),
@@ -365,7 +372,12 @@ impl Machine {
         let context = &mut self.context;
         match topic {
             Topic::Alive => self.admission.on_reply(context, id, reply == Reply::Admit),
-            Topic::TcpPing => self.tcp_pings.on_reply(context, id, reply == Reply::Admit),
+            Topic::TcpPing => {
+                self.tcp_pings.on_reply(context, id, reply == Reply::Admit);
+                if let Some(crashes) = &mut self.crashes {
+                    crashes.on_reply(context, id, reply == Reply::Admit);
+                }
+            }
             Topic::LocalState | Topic::Merge => self.push_pull.on_reply(context, id, reply, reason),
         }
     }

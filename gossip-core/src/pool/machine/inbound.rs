@@ -83,11 +83,13 @@ impl Machine {
                 context.swim.hear_ping(now, from, &ping, self.ack_payload.clone());
             }
             Message::IndirectPing(ping) => context.swim.hear_indirect_ping(now, from, &ping),
+            Message::Ack(ack) if self.crashes.as_mut().is_some_and(|crashes| crashes.on_ack(ack.seq)) => {}
             Message::Ack(ack) if self.doctor.on_ack(context, received, ack.seq) => {}
             Message::Nack(nack) if self.doctor.on_nack(context, nack.seq) => {}
             Message::Ack(ack) => context.swim.hear_ack(now, received, from, &ack),
             Message::Nack(nack) => context.swim.hear_nack(now, from, nack),
-            Message::Suspect(_) | Message::Alive(_) | Message::Dead(_) if self.doctor.ignores(now, from) => {}
+            Message::Suspect(_) | Message::Alive(_) | Message::Dead(_) | Message::Crashed(..)
+                if self.doctor.ignores(now, from) => {}
             Message::Suspect(suspect) => context.swim.hear_accused(now, from, &suspect),
             Message::Alive(alive) => self.admission.on_datagram(context, from, alive),
             Message::Dead(dead) => {
@@ -96,6 +98,13 @@ impl Machine {
                 if dead.node == dead.from {
                     self.rejoin.on_leave_message(context, &dead.node, dead.incarnation);
                 }
+            }
+            Message::Crashed(dead, start) => {
+                if let Some(crashes) = &mut self.crashes {
+                    crashes.on_report(context, &dead, start);
+                }
+                // The usual rules apply too, in case the check comes to no conclusion.
+                self.on_message(now, received, from, Message::Dead(dead));
             }
             Message::Map(message) => match &mut self.map {
                 Some(map) => map.on_datagram(context, from, message),

@@ -2,6 +2,7 @@
 //! to the parts that it concerns, and passes results from one part to another.
 
 mod commands;
+pub(crate) mod crashes;
 mod exchanges;
 mod inbound;
 mod layers;
@@ -25,6 +26,7 @@ use crate::pool::api::error::CommandError;
 use crate::pool::context::{Context, Packer, Timer, target};
 use crate::pool::parts::admission::Admission;
 use crate::pool::parts::broadcast::Broadcast;
+use crate::pool::parts::crashes::Crashes;
 use crate::pool::parts::doctor::Doctor;
 use crate::pool::parts::map::SharedMap;
 use crate::pool::parts::messages::receiving::Receiving;
@@ -76,6 +78,8 @@ pub struct Machine {
     context: Box<Context>,
     admission: Admission,
     broadcast: Broadcast,
+    /// `None` unless the host has turned crash detection on.
+    crashes: Option<Box<Crashes>>,
     doctor: Doctor,
     /// `None` without a `map_size`.
     map: Option<Box<SharedMap>>,
@@ -120,6 +124,7 @@ impl Machine {
             context: Context::new(pool, identity, asks, seed, nonces, broadcast.instance(), now)?,
             admission: Admission::default(),
             broadcast,
+            crashes: None,
             doctor: Doctor::default(),
             map: None,
             coordinator: None,
@@ -179,6 +184,7 @@ impl Machine {
             Timer::LostEnd => self.rejoin.expire_lost(context),
             Timer::Healed => self.rejoin.on_healed(context),
             Timer::Map => self.with_map(SharedMap::tick),
+            Timer::Crashes => self.wake_crashes(),
             Timer::Doctor => self.doctor.tick(context),
             Timer::Migration => {
                 coordinator::tick(context);
@@ -211,7 +217,10 @@ impl Machine {
             self.sending.close_idle(&mut self.context, None);
             self.receiving.close_idle(&mut self.context);
         }
-        self.context.poll_action()
+        match &mut self.crashes {
+            Some(crashes) => crashes.poll_action(&mut self.context),
+            None => self.context.poll_action(),
+        }
     }
 
     /// Passes on what the parts have queued for each other. It runs before every input, timer and output, so the code
@@ -256,7 +265,11 @@ impl Machine {
             }
             Effect::Restarted(member) => self.sending.close_idle(context, Some(member.addr())),
             // Only the application is concerned.
-            Effect::Updated(_) | Effect::Suspected(_) | Effect::Conflict { .. } | Effect::Pinged { .. } => {}
+            Effect::Updated(_)
+            | Effect::Suspected(_)
+            | Effect::DeclaredDead
+            | Effect::Conflict { .. }
+            | Effect::Pinged { .. } => {}
             Effect::HearAgain(alive) => self.admission.on_alive(context, *alive),
             Effect::Found(node) => {
                 let targets = self.rejoin.on_found(context, &node);

@@ -160,6 +160,18 @@ impl Machine {
                 say(ping(*seq, node.as_bytes().into()));
                 say(left());
             }
+            Body::Crashed { node, incarnation, start } => {
+                let dead = Dead { incarnation: *incarnation, node: node.as_bytes().into(), from: own() };
+                say(Message::Crashed(dead, *start));
+            }
+            Body::WasDead { seq, node, incarnation } => {
+                say(Message::Dead(Dead {
+                    incarnation: *incarnation,
+                    node: node.as_bytes().into(),
+                    from: own(),
+                }));
+                say(ping(*seq, node.as_bytes().into()));
+            }
             Body::User(payload) => say(Message::User(payload)),
         }
     }

@@ -68,7 +68,10 @@ impl Machine {
         let Context { swim, streams, tasks, questions, stats, .. } = &*self.context;
         let inbound = streams.values().filter(|stream| stream.purpose.is_inbound()).count();
         let mut stats = Stats {
-            overflows: stats.verdicts_overflowed + stats.lost_overflowed + swim.counters().overflows(),
+            overflows: stats.verdicts_overflowed
+                + stats.crash_checks_overflowed
+                + stats.lost_overflowed
+                + swim.counters().overflows(),
             swim: *swim.counters(),
             broadcasts_queued: (swim.queued() + self.broadcast.waiting()) as u64,
             asks_open: questions.len() as u64,
@@ -86,6 +89,9 @@ impl Machine {
         self.broadcast.fill_gauges(&mut stats);
         if let Some(map) = &self.map {
             map.fill_gauges(&mut stats);
+        }
+        if let Some(crashes) = &self.crashes {
+            crashes.fill_gauges(&mut stats);
         }
         self.rejoin.fill_gauges(&mut stats);
         for record in swim.roster().iter() {

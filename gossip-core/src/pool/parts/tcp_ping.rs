@@ -1,10 +1,9 @@
 //! TCP pings of members that don't respond over UDP. If datagrams are lost, a member may still respond over TCP.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::base::ids::{AskId, ExchangeId};
-use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::action::Question;
 use crate::pool::context::{Context, Purpose, target};
@@ -14,8 +13,6 @@ use crate::swim::node::Node;
 
 #[derive(Debug, Default)]
 pub(crate) struct TcpPings {
-    /// Nodes that are never pinged over TCP.
-    disabled: BTreeSet<NodeName>,
     /// Pings that wait for the consent of the application.
     waiting: BTreeMap<AskId, TcpPing>,
     /// The numbers of pings in progress.
@@ -30,12 +27,8 @@ struct TcpPing {
 }
 
 impl TcpPings {
-    pub(crate) fn disable_for(&mut self, names: BTreeSet<NodeName>) {
-        self.disabled = names;
-    }
-
     pub(crate) fn begin(&mut self, context: &mut Context, seq: u32, node: Arc<Node>, deadline: Time) {
-        if self.disabled.contains(&node.name) {
+        if !context.allows_tcp_ping(&node.name) {
             return context.swim.stream_ping_ended(seq, StreamPing::NotTried);
         }
         let ping = TcpPing { seq, node, deadline };

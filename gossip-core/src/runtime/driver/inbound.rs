@@ -63,8 +63,11 @@ impl Driver {
         let Some(id) = self.hosted.machine.accept(now, inbound.peer) else { return };
         let name = self.shared.site.identity.name.clone();
         let timeout = self.shared.config.tuning().stream_timeout;
-        let exchange =
+        let mut exchange =
             Exchange::inbound(now, Arc::clone(self.hosted.machine.wire()), nonces(), name, timeout);
+        if self.hosted.machine.detects_crashes() {
+            exchange.allow_watch();
+        }
         self.streams.serve(id, exchange, inbound.stream);
     }
 }

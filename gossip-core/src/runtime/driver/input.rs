@@ -18,6 +18,7 @@ use crate::pool::exchange::traffic::Traffic;
 use crate::pool::exchange::{ExchangeNews, Verdict};
 use crate::pool::hosted::Task;
 use crate::pool::machine::Machine;
+use crate::pool::machine::crashes::WatchSignal;
 use crate::runtime::error::Error;
 use crate::runtime::events::subscriber::Subscriber;
 use crate::runtime::node::lookup::Resolved;
@@ -33,6 +34,8 @@ pub(crate) enum Input {
     News(ExchangeId, ExchangeNews),
     /// The byte counts of an exchange that has ended.
     Traffic(Traffic),
+    /// Another pool of the node has news about a watch.
+    Watch(WatchSignal),
     /// The application answered a question.
     Reply(AskId, Reply),
     /// The application refused, for this reason.

@@ -50,6 +50,7 @@ use crate::runtime::entropy;
 use crate::runtime::events::subscriber::PendingNotice;
 use crate::runtime::node::address::OwnAddress;
 use crate::runtime::node::shared::Shared;
+use crate::runtime::node::watches::PoolWatches;
 use crate::runtime::stats::TurnStats;
 use crate::wire::nonce::Nonces;
 
@@ -99,6 +100,7 @@ pub(crate) struct Driver {
     address: OwnAddress,
     sleep: Sleep,
     streams: Streams,
+    watches: PoolWatches,
     calls: WaitingCalls,
     /// They are cancelled together at the end of the turn, so that one doesn't make room for the next to begin.
     abandoned: Vec<CallId>,
@@ -121,13 +123,15 @@ pub(crate) struct Driver {
 
 impl Driver {
     pub(crate) fn new(
-        machine: Box<Machine>,
+        mut machine: Box<Machine>,
         shared: Arc<Shared>,
         control: UnboundedReceiver<Input>,
         port: PoolPort,
         sender: UdpSender,
     ) -> Self {
         let streams = Streams::new(Arc::clone(&shared.site));
+        let watches = PoolWatches::register(Arc::clone(&shared.site.watches), shared.site.inputs.clone());
+        machine.detect_crashes(watches.watcher());
         let sleep = Sleep::new(shared.site.clock);
         let told = machine.local().map_or(shared.site.identity.addr, |member| member.node.addr);
         let now = shared.site.clock.now();
@@ -154,6 +158,7 @@ impl Driver {
             address,
             sleep,
             streams,
+            watches,
             calls: WaitingCalls::default(),
             abandoned: Vec::new(),
             told: Vec::new(),
@@ -324,10 +329,13 @@ impl Driver {
                 }
                 if matches!(news, ExchangeNews::Finished | ExchangeNews::Failed(_)) {
                     self.streams.close(id);
+                } else if let ExchangeNews::WatchAsked(_) | ExchangeNews::WatchAnswered(_) = news {
+                    self.streams.exempt(id);
                 }
                 self.hosted.machine.handle_exchange(now, id, news);
             }
             Input::Traffic(traffic) => return self.hosted.machine.handle_traffic(traffic),
+            Input::Watch(signal) => self.hosted.machine.handle_watch_signal(now, signal),
             Input::Reply(id, reply) => self.hosted.machine.handle_reply(now, id, reply),
             Input::Refusal(id, reason) => self.hosted.machine.handle_refusal(now, id, &reason),
             Input::Seeds(resolved) => self.take_seeds(now, resolved),
@@ -379,6 +387,10 @@ impl Driver {
             self.drain(now);
         }
         if self.hosted.retry_broadcasts(now) {
+            self.drain(now);
+        }
+        while self.hosted.machine.has_crash_work() {
+            self.watches.with_table(|table| self.hosted.machine.serve_crashes(now, table));
             self.drain(now);
         }
         self.note_queued();

@@ -57,8 +57,9 @@ const RESET_WITHIN: [Duration; 2] = [Duration::from_millis(2), Duration::from_mi
 /// The driver's handles to the connections of a pool.
 pub(crate) struct Streams {
     open: BTreeMap<ExchangeId, StreamHandle>,
-    /// How many of them are inbound.
+    /// How many of them are inbound and outbound, not counting watches.
     inbound: usize,
+    outbound: usize,
     /// Each accepted connection holds a clone until its task has had its first turn.
     unread: Arc<()>,
     site: Arc<Site>,
@@ -67,12 +68,19 @@ pub(crate) struct Streams {
 #[derive(Debug)]
 struct StreamHandle {
     instructions: UnboundedSender<Box<ExchangeInput>>,
-    inbound: bool,
+    /// `None` for a watch.
+    counted: Option<Opener>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Opener {
+    Peer,
+    ThisNode,
 }
 
 impl Streams {
     pub(crate) fn new(site: Arc<Site>) -> Self {
-        Self { open: BTreeMap::new(), inbound: 0, unread: Arc::default(), site }
+        Self { open: BTreeMap::new(), inbound: 0, outbound: 0, unread: Arc::default(), site }
     }
 
     /// Whether one more inbound connection may be served.
@@ -80,20 +88,20 @@ impl Streams {
         self.inbound < INBOUND_MAX
     }
 
-    /// The number of inbound connections, and of all connections.
+    /// The number of inbound connections, and of all connections, not counting watches.
     pub(crate) fn count(&self) -> (usize, usize) {
-        (self.inbound, self.open.len())
+        (self.inbound, self.inbound + self.outbound)
     }
 
     /// Connects to `to` and runs `exchange` there.
     pub(crate) fn connect(&mut self, id: ExchangeId, exchange: Exchange, to: SocketAddr) {
-        let mut conversation = self.hold(id, exchange, false);
+        let mut conversation = self.hold(id, exchange, Opener::ThisNode);
         tokio::spawn(async move { conversation.connect(to).await });
     }
 
     /// Runs `exchange` on an accepted connection.
     pub(crate) fn serve(&mut self, id: ExchangeId, exchange: Exchange, stream: TcpStream) {
-        let mut conversation = self.hold(id, exchange, true);
+        let mut conversation = self.hold(id, exchange, Opener::Peer);
         let mut unread = Some(Arc::clone(&self.unread));
         tokio::spawn(async move {
             let mut conversing = pin!(conversation.converse(stream, Duration::ZERO));
@@ -121,16 +129,40 @@ impl Streams {
         self.open.contains_key(&id)
     }
 
-    /// Ends an exchange and closes its connection.
-    pub(crate) fn close(&mut self, id: ExchangeId) {
-        self.inbound -= usize::from(self.open.remove(&id).is_some_and(|held| held.inbound));
+    /// A connection is to become a watch. It no longer counts, because the node has a separate limit for watches.
+    pub(crate) fn exempt(&mut self, id: ExchangeId) {
+        let Some(held) = self.open.get_mut(&id) else { return };
+        let counted = held.counted.take();
+        self.uncount(counted);
     }
 
-    fn hold(&mut self, id: ExchangeId, exchange: Exchange, inbound: bool) -> Conversation {
+    /// Ends an exchange and closes its connection.
+    pub(crate) fn close(&mut self, id: ExchangeId) {
+        let counted = self.open.remove(&id).and_then(|held| held.counted);
+        self.uncount(counted);
+    }
+
+    fn uncount(&mut self, counted: Option<Opener>) {
+        match counted {
+            Some(Opener::Peer) => self.inbound -= 1,
+            Some(Opener::ThisNode) => self.outbound -= 1,
+            None => {}
+        }
+    }
+
+    fn hold(&mut self, id: ExchangeId, exchange: Exchange, opener: Opener) -> Conversation {
         let (instructions, receiver) = unbounded_channel();
-        self.open.insert(id, StreamHandle { instructions, inbound });
-        self.inbound += usize::from(inbound);
-        let request = if inbound { FirstRequest::Settled } else { FirstRequest::Made(Bytes::new()) };
+        self.open.insert(id, StreamHandle { instructions, counted: Some(opener) });
+        let request = match opener {
+            Opener::Peer => {
+                self.inbound += 1;
+                FirstRequest::Settled
+            }
+            Opener::ThisNode => {
+                self.outbound += 1;
+                FirstRequest::Made(Bytes::new())
+            }
+        };
         let site = Arc::clone(&self.site);
         Conversation { id, exchange, request, instructions: receiver, is_reported: false, site }
     }
@@ -178,8 +210,19 @@ struct OpenSocket {
     unwritten: Bytes,
     at_eof: bool,
     resets_on_close: bool,
+    /// The peer would take a FIN for the end of this process.
+    is_watch: bool,
     /// Time spent on received bytes since other tasks had a turn.
     worked: Duration,
+}
+
+impl Drop for OpenSocket {
+    /// This runs however the task ends, but not if the process does.
+    fn drop(&mut self) {
+        if self.is_watch {
+            let _ = set_reset_on_close(&self.stream, true);
+        }
+    }
 }
 
 /// Why a conversation is done with its socket.
@@ -239,6 +282,7 @@ impl Conversation {
             Ok(stream) => {
                 // A failure only costs time, and the exchange has a deadline.
                 let _ = set_stream_options(&stream);
+                self.exchange.set_source_port(|| stream.local_addr().map_or(0, |addr| addr.port()));
                 Some((stream, now.since(begun)))
             }
             Err(error) => {
@@ -259,9 +303,11 @@ impl Conversation {
             unwritten: self.request.repeated(),
             at_eof: false,
             resets_on_close: false,
+            is_watch: false,
             worked: Duration::ZERO,
         };
         let end = loop {
+            socket.is_watch = self.exchange.is_watch();
             if socket.resets_on_close != self.exchange.ends_by_reset() {
                 socket.resets_on_close = !socket.resets_on_close;
                 let _ = set_reset_on_close(&socket.stream, socket.resets_on_close);
@@ -275,7 +321,7 @@ impl Conversation {
                 break end;
             }
         };
-        if end == SocketEnd::Over && !socket.resets_on_close {
+        if end == SocketEnd::Over && !socket.resets_on_close && !socket.is_watch {
             // Closing is not enough: a forked child may hold the connection open.
             let _ = SockRef::from(&socket.stream).shutdown(Shutdown::Both);
         }

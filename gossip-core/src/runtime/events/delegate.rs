@@ -76,6 +76,9 @@ pub trait Delegate: Send + Sync {
     /// This node is no longer isolated, or lost members have returned; see [`Notice::Healed`].
     fn notify_healed(&self, returned: usize, missing: usize) {}
 
+    /// Other members had declared this node dead. Drop any data that they may have taken over.
+    fn notify_declared_dead(&self) {}
+
     /// This node may have missed relayed broadcasts for good. Fetch any state that depends on them again.
     fn notify_broadcasts_lost(&self) {}
 
@@ -156,6 +159,7 @@ pub trait Delegate: Send + Sync {
             Notice::Restarted(member) => self.notify_restart(&member),
             Notice::Suspected(member) => self.notify_suspect(&member),
             Notice::BroadcastRoom => self.notify_broadcast_room(),
+            Notice::DeclaredDead => self.notify_declared_dead(),
             Notice::Entry(change) => self.notify_entry(&change),
             Notice::Isolated => self.notify_isolated(),
             Notice::Healed { returned, missing } => self.notify_healed(returned, missing),

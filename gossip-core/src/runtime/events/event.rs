@@ -97,6 +97,7 @@ pub(crate) enum NoticeTopic {
     Map,
     Isolation,
     Broadcasts,
+    OwnDeath,
     Migration(MigrationKind),
     Seeds,
 }
@@ -164,6 +165,7 @@ impl Notice {
             Self::BroadcastRoom => latest(NoticeTopic::BroadcastRoom),
             Self::Isolated | Self::Healed { .. } => latest(NoticeTopic::Isolation),
             Self::BroadcastsLost => latest(NoticeTopic::Broadcasts),
+            Self::DeclaredDead => latest(NoticeTopic::OwnDeath),
             Self::Migrated(migrated) => latest(NoticeTopic::Migration(migrated.kind)),
             Self::SeedsTried(_) => latest(NoticeTopic::Seeds),
             Self::Ended => Keep::Last(source),

@@ -58,6 +58,9 @@ const POOL: &[Metric] = &[
     metric!(pool Counter gossip_pool_migration_steps_total by outcome {
         taken: machine.steps_taken, refused: machine.steps_refused,
     }, "Steps of migrations to another key, to encryption or to another label that this node took or refused."),
+    metric!(pool Gauge gossip_pool_watches machine.watches, "Idle connections that this pool keeps open to notice crashes. Pools of a node share them."),
+    metric!(pool Counter gossip_pool_crash_checks_total machine.crash_checks, "Members that were pinged because a connection or another member showed that their process may have ended."),
+    metric!(pool Counter gossip_pool_crashes_total machine.crashes, "Members that were declared dead at once, because their process had ended."),
     metric!(pool Gauge gossip_pool_streams_resting machine.streams_resting, "Idle connections to other nodes, kept open for the next reliable message."),
     metric!(pool Counter gossip_pool_streams_crowded_out_total machine.streams_crowded_out, "Connections from other nodes closed to make room: idle ones, ones that waited for the application, or ones that had not sent a complete message."),
     metric!(pool Counter gossip_pool_relay_copies_total by copy {
@@ -158,7 +161,7 @@ fn failures(pool: &PoolStats) -> impl IntoIterator<Item = (&'static str, u64)> {
 }
 
 /// Everything that a pool drops, each once, by reason.
-fn drops(pool: &PoolStats) -> [(&'static str, u64); 35] {
+fn drops(pool: &PoolStats) -> [(&'static str, u64); 36] {
     let (machine, swim) = (&pool.machine, &pool.machine.swim);
     [
         ("inbox_full", pool.inbox_dropped),
@@ -182,6 +185,7 @@ fn drops(pool: &PoolStats) -> [(&'static str, u64); 35] {
         ("relays_full", swim.relays_refused),
         ("inquiries_full", swim.inquiries_refused),
         ("lost_full", machine.lost_overflowed),
+        ("crash_checks_full", machine.crash_checks_overflowed),
         ("news_too_long", swim.broadcasts_too_long),
         ("broadcast_refused", pool.broadcasts_refused),
         ("broadcast_unheard", machine.broadcasts_unheard),

@@ -14,6 +14,7 @@ pub(crate) mod lookup;
 pub(crate) mod outcome;
 pub(crate) mod shared;
 pub(crate) mod site;
+pub(crate) mod watches;
 
 use std::mem;
 use std::net::SocketAddr;
@@ -56,6 +57,7 @@ use crate::runtime::node::address::{LatestCheck, first_addr, is_chosen};
 use crate::runtime::node::launch::launch;
 use crate::runtime::node::shared::{Pools, Shared};
 use crate::runtime::node::site::Site;
+use crate::runtime::node::watches::NodeWatches;
 use crate::runtime::stats::RuntimeCounters;
 use crate::runtime::threads::callers::{CallbackSite, ShutdownWait, in_callback};
 use crate::runtime::threads::network;
@@ -81,6 +83,7 @@ pub(crate) struct SharedNode {
     pub(crate) workers: Arc<Workers>,
     /// Limits concurrent long steps of TCP exchanges to the number of network threads.
     pub(crate) heavy: Arc<Semaphore>,
+    watches: Arc<NodeWatches>,
     /// The memory that the TCP messages of all pools may use.
     budget: Budget,
     latest_check: Arc<LatestCheck>,
@@ -137,6 +140,7 @@ impl SharedNode {
         Ok(Arc::new(Self {
             number,
             heavy: Arc::new(Semaphore::new(config.threads)),
+            watches: Arc::default(),
             budget: Budget::default(),
             latest_check: Arc::default(),
             config,
@@ -281,6 +285,7 @@ impl SharedNode {
             scope,
             workers: Arc::clone(&self.workers),
             heavy: Arc::clone(&self.heavy),
+            watches: Arc::clone(&self.watches),
         };
         (site, control)
     }

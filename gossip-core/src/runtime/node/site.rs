@@ -16,6 +16,7 @@ use crate::runtime::clock::Clock;
 use crate::runtime::driver::input::Input;
 use crate::runtime::events::answer::Asker;
 use crate::runtime::node::address::LatestCheck;
+use crate::runtime::node::watches::NodeWatches;
 use crate::runtime::stats::RuntimeCounters;
 use crate::runtime::threads::callers::CallbackSite;
 use crate::runtime::threads::wait_group::WaitGroup;
@@ -43,6 +44,7 @@ pub(crate) struct Site {
     pub(crate) workers: Arc<Workers>,
     /// Limits the long steps of TCP exchanges, for all pools of the node together.
     pub(crate) heavy: Arc<Semaphore>,
+    pub(crate) watches: Arc<NodeWatches>,
 }
 
 impl Site {

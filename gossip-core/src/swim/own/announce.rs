@@ -49,6 +49,7 @@ impl Swim {
         }
         if alive.start != 0 && alive.start != self.start {
             // It describes an earlier process, which says nothing about the health of this one.
+            self.note_earlier_process(alive.incarnation);
             self.raise_incarnation(alive.incarnation);
         } else if !is_true {
             self.refute(now, alive.incarnation);
@@ -57,6 +58,9 @@ impl Swim {
 
     /// Refutes a message about this node by raising the incarnation above that of the message.
     pub(crate) fn refute(&mut self, now: Time, incarnation: u32) {
+        if incarnation > self.own.incarnation {
+            self.note_earlier_process(incarnation);
+        }
         self.counters.refutations += 1;
         self.change_health(1);
         debug!(incarnation, "refuting an update about this node");

@@ -1,10 +1,12 @@
 //! What this node says about itself: announcements, refutations and its leave.
 
 mod announce;
+mod deaths;
 mod leave;
 
 use std::sync::Arc;
 
+use crate::base::time::Time;
 use crate::swim::node::Node;
 
 #[derive(Debug, Default)]
@@ -16,4 +18,15 @@ pub(super) struct Presence {
     unaware: Vec<Arc<Node>>,
     /// Every member has acknowledged the leave, or doesn't respond.
     is_leave_known: bool,
+    deaths: OwnDeaths,
+}
+
+#[derive(Debug, Default)]
+struct OwnDeaths {
+    /// When this node first listed another member.
+    member_since: Option<Time>,
+    /// Deaths up to this incarnation have been reported, or are those of an earlier process.
+    settled: u32,
+    /// The members that haven't acknowledged the message of their death yet.
+    notifying: usize,
 }

@@ -21,6 +21,7 @@ use tracing::{debug, info};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::swim::effect::{Body, Effect};
+use crate::swim::evidence::Death;
 use crate::swim::node::State;
 use crate::swim::pings::PingFor;
 use crate::swim::roster::Record;
@@ -214,6 +215,7 @@ impl Swim {
         record.state = State::Dead;
         record.since = now;
         record.case_mut().buried_by = Some(own);
+        record.case_mut().death = Death::Isolation;
         self.suspicions.contact.silent.insert(name.clone());
         self.counters.deaths += 1;
         self.version += 1;

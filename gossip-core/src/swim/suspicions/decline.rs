@@ -9,6 +9,7 @@ use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::swim::effect::Effect;
+use crate::swim::evidence::Death;
 use crate::swim::node::State;
 use crate::swim::scale::suspicion_timeout;
 use crate::swim::suspicion::{Suspicion, Terms};
@@ -164,6 +165,7 @@ impl Swim {
         record.state = if dead.node == dead.from { State::Left } else { State::Dead };
         if record.state == State::Dead {
             record.case_mut().buried_by = Some(from);
+            record.case_mut().death = Death::Silence;
             if was_suspect {
                 let lasted = now.since(record.case_mut().suspected);
                 self.effects.push_back(Effect::SuspicionEnded { lasted, is_refuted: false });

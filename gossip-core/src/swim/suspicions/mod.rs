@@ -1,6 +1,7 @@
 //! Decides when a member is suspect, dead or gone.
 
 mod contact;
+mod crash;
 mod decline;
 mod reports;
 

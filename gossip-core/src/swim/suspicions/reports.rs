@@ -40,6 +40,8 @@ impl Swim {
         if is_leave {
             self.withdraw_claim(now, dead);
             self.newcomer_left(now, dead);
+        } else if *dead.node == *self.name.as_bytes() {
+            self.hear_own_death(now, dead.incarnation);
         }
         if !self.needs_check(from, dead) {
             return self.hear_dead(now, dead);
@@ -133,6 +135,13 @@ impl Swim {
     /// node is only suspected, so that it can still refute.
     pub fn hear_record(&mut self, now: Time, record: &NodeRecord<'_>) {
         let (incarnation, node) = (record.incarnation, Cow::Borrowed(&*record.name));
+        if record.state == State::Dead as i64 && *node == *self.name.as_bytes() {
+            if [0, self.start].contains(&record.start) {
+                self.hear_own_death(now, incarnation);
+            } else {
+                self.note_earlier_process(incarnation);
+            }
+        }
         match State::from_wire(record.state) {
             Some(State::Alive) => self.hear_alive(now, alive_from(record)),
             Some(State::Left) => self.hear_gone(now, None, &Dead { incarnation, from: node.clone(), node }),

@@ -40,10 +40,15 @@ impl<'a> Writer<'a> {
     /// A start number, unless it is 0.
     #[inline]
     pub(in crate::wire) fn start(self, start: u64) -> Self {
-        match u32::try_from(start) {
-            Ok(0) => self,
-            Ok(short) => self.unsigned("Start", short),
-            Err(_) => self.key("Start").byte(0xcf).append(&start.to_be_bytes()),
+        if start == 0 { self } else { self.long("Start", start) }
+    }
+
+    /// An unsigned number of up to 64 bits.
+    #[inline]
+    pub(in crate::wire) fn long(self, key: &str, value: u64) -> Self {
+        match u32::try_from(value) {
+            Ok(short) => self.unsigned(key, short),
+            Err(_) => self.key(key).byte(0xcf).append(&value.to_be_bytes()),
         }
     }
 

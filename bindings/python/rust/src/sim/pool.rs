@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use gossip_core::runtime::metrics;
+use gossip_core::sim::world::World;
 use gossip_core::{
     CommandError, Joined, Machine, MapChange, NodeName, Notice, Outcome, PoolId, PoolStats, Response,
     SeedError, Step, Target, TaskId, Time,
@@ -116,7 +117,7 @@ impl SimulatedPool {
     fn shutdown(&self) -> PyResult<()> {
         self.world.awake(self.host, |scene, id| {
             scene.notify(id, Notice::Ended);
-            scene.stop(self.host);
+            scene.stop(self.host, World::crash);
         })
     }
 

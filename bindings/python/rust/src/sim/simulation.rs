@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use gossip_core::sim::bounds;
 use gossip_core::sim::host::HostId;
+use gossip_core::sim::world::World;
 use gossip_core::{AskId, EventKind, EventKinds, NodeName, Reply, Time};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
@@ -62,7 +63,11 @@ impl Simulation {
     }
 
     fn crash(&self, host: usize) -> PyResult<()> {
-        self.0.act(|scene| scene.stop(host))
+        self.0.act(|scene| scene.stop(host, World::crash))
+    }
+
+    fn kill(&self, host: usize) -> PyResult<()> {
+        self.0.act(|scene| scene.stop(host, World::kill))
     }
 
     fn restart(&self, host: usize, elsewhere: bool, hooks: Vec<String>) -> PyResult<()> {

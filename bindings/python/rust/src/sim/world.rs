@@ -148,11 +148,11 @@ impl Scene {
     }
 
     /// Stops the pool of a host, if it is running, and closes its subscriptions.
-    pub(crate) fn stop(&mut self, host: usize) {
+    pub(crate) fn stop(&mut self, host: usize, end: fn(&mut World, HostId)) {
         self.router.take_from(&mut self.world);
         self.router.close(host);
         if self.world.is_up(self.hosts[host]) {
-            self.world.crash(self.hosts[host]);
+            end(&mut self.world, self.hosts[host]);
         }
     }
 }

@@ -47,6 +47,9 @@ class Delegate:
     async def notify_broadcasts_lost(self) -> None:
         """This node has missed broadcasts for good. Reload any data that you keep up to date with them."""
 
+    async def notify_declared_dead(self) -> None:
+        """Other members had declared this node dead. Drop any data that they may have taken over."""
+
     async def notify_broadcast_room(self) -> None:
         """The broadcast queue has room again after a `QueueFullError`."""
 

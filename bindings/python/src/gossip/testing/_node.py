@@ -89,9 +89,17 @@ class Node(SimulatedPool):
         return self._loop.is_paused
 
     def crash(self) -> None:
-        """Kills the process. Its state, connections and timers are lost, and its tasks are cancelled."""
+        """Ends the process so that only probes find out, as when a container loses its network first.
+
+        Its state, connections and timers are lost, and its tasks are cancelled.
+        """
         self._check_up()
-        self._kill()
+        self._end(self._clock.core.crash)
+
+    def kill(self) -> None:
+        """Ends the process as `SIGKILL` does: like `crash`, but the other members know within milliseconds."""
+        self._check_up()
+        self._end(self._clock.core.kill)
 
     def restart(self, *, elsewhere: bool = False) -> None:
         """Starts a new process, after killing the old one if necessary.
@@ -104,7 +112,7 @@ class Node(SimulatedPool):
         if elsewhere and self._moves == MOVES_MAX:
             raise ValueError(f"{self.name} has used all {MOVES_MAX} of its addresses; spawn another node")
         self._moves += elsewhere
-        self._kill()
+        self._end(self._clock.core.crash)
         self._start(partial(self._clock.core.restart, self._index, elsewhere))
 
     def pause(self) -> None:
@@ -187,8 +195,8 @@ class Node(SimulatedPool):
         if isinstance(coroutine := main(self), Coroutine):
             self.run(coroutine)
 
-    def _kill(self) -> None:
-        self._host.stop(partial(self._clock.core.crash, self._index), f"{self.name} crashed before the task was done")
+    def _end(self, how: Callable[[int], None]) -> None:
+        self._host.stop(partial(how, self._index), f"{self.name} crashed before the task was done")
         self._is_open = False
         self._loop.close()
 

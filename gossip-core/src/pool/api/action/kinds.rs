@@ -42,6 +42,8 @@ pub enum EventKind {
     BroadcastRoom,
     /// [`Notice::Entry`].
     Entry,
+    /// [`Notice::DeclaredDead`].
+    DeclaredDead,
 }
 
 /// A set of event kinds. Overflow is always reported.
@@ -113,6 +115,7 @@ impl EventKinds {
             Notice::Restarted(_) => EventKind::Restarted,
             Notice::Suspected(_) => EventKind::Suspected,
             Notice::Entry(_) => EventKind::Entry,
+            Notice::DeclaredDead => EventKind::DeclaredDead,
             Notice::BroadcastRoom => EventKind::BroadcastRoom,
             Notice::Pinged { .. } => EventKind::Pinged,
             Notice::Isolated => EventKind::Isolated,

@@ -1,0 +1,100 @@
+//! The watches that other members have opened to this node.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use bytes::Bytes;
+use tracing::debug;
+
+use crate::base::ids::ExchangeId;
+use crate::pool::api::action::Action;
+use crate::pool::context::Context;
+use crate::pool::exchange::ExchangeNews;
+use crate::pool::parts::crashes::table::{WatchTable, Watcher};
+use crate::swim::roster::Record;
+use crate::wire::watch::{WatchRequest, WatchResponse};
+
+#[derive(Debug, Default)]
+pub(super) struct AcceptedWatches {
+    /// Requests without a response yet, and the peers of their connections.
+    requests: BTreeMap<ExchangeId, (WatchRequest, SocketAddr)>,
+    open: BTreeMap<ExchangeId, WatchRequest>,
+}
+
+impl AcceptedWatches {
+    pub(super) fn has(&self, id: ExchangeId) -> bool {
+        self.open.contains_key(&id) || self.requests.contains_key(&id)
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.open.len()
+    }
+
+    pub(super) fn on_request(&mut self, context: &mut Context, id: ExchangeId, request: WatchRequest) {
+        // A watch never ends by itself, so it doesn't count as an exchange in progress.
+        if let Some(stream) = context.streams.remove(&id) {
+            self.requests.insert(id, (request, stream.peer));
+        }
+    }
+
+    /// Returns the member's address if it has hung up.
+    pub(super) fn on_news(
+        &mut self,
+        context: &Context,
+        id: ExchangeId,
+        news: &ExchangeNews,
+    ) -> Option<SocketAddr> {
+        self.requests.remove(&id);
+        let request = self.open.remove(&id)?;
+        let record = opener(context, &request)?;
+        matches!(news, ExchangeNews::HungUp).then(|| record.node.addr.socket_addr())
+    }
+
+    /// Closes the watches that are of no use any more, and responds to requests.
+    pub(super) fn update(&mut self, context: &mut Context, table: &mut WatchTable, watcher: Watcher) {
+        self.close_if(context, |context, request| !is_welcome(context, request));
+        table.set_accepted(watcher, self.open.len());
+        while let Some((id, (request, peer))) = self.requests.pop_first() {
+            let response = if request.port != peer.port() {
+                debug!(member = %request.from, %peer, "no watch, because a proxy or a NAT changes the source port");
+                WatchResponse::Declined
+            } else if !is_welcome(context, &request) {
+                WatchResponse::Busy
+            } else {
+                // The member has lost its former watch, or it would not ask again.
+                self.close_if(context, |_, former| {
+                    former.from == request.from && former.start == request.start
+                });
+                table.set_accepted(watcher, self.open.len());
+                if table.can_accept() { WatchResponse::Accepted } else { WatchResponse::Busy }
+            };
+            if response == WatchResponse::Accepted {
+                self.open.insert(id, request);
+                table.set_accepted(watcher, self.open.len());
+            }
+            context.act(Action::Reply { id, answer: Bytes::from_static(response.encode()) });
+        }
+    }
+
+    fn close_if(&mut self, context: &mut Context, is_meant: impl Fn(&Context, &WatchRequest) -> bool) {
+        self.open.retain(|&id, request| {
+            let closes = is_meant(context, request);
+            if closes {
+                context.act(Action::Drop { id });
+            }
+            !closes
+        });
+    }
+}
+
+/// The record of the process that has asked for a watch.
+fn opener<'c>(context: &'c Context, request: &WatchRequest) -> Option<&'c Record> {
+    let record = context.swim.roster().get(request.from.as_bytes())?;
+    [0, request.start].contains(&record.last_start()).then_some(record)
+}
+
+/// A node that has only just joined is welcome, although it may not be listed yet.
+fn is_welcome(context: &Context, request: &WatchRequest) -> bool {
+    let is_gone = opener(context, request).is_some_and(|record| !record.state.is_live());
+    !is_gone && !context.swim.has_announced_leave() && context.allows_tcp_ping(&request.from)
+}

@@ -1,0 +1,78 @@
+//! Lets a node know that it was declared dead while it kept running, because others may have taken over its work.
+//!
+//! The node usually receives the message of its death. After a long absence it doesn't, so each member that lists it
+//! again sends it that message, until it is acknowledged.
+
+use tracing::info;
+
+use crate::base::time::Time;
+use crate::swim::effect::{Body, Effect};
+use crate::swim::evidence::Death;
+use crate::swim::pings::{DeathNotice, PingFor};
+use crate::swim::swim::Swim;
+use crate::wire::message::Alive;
+
+/// How often the message is sent to a member that doesn't acknowledge it.
+const TRIES: u32 = 5;
+
+/// The members that are sent it at a time. When more return, each gets it from enough other members.
+const NOTIFIED_MAX: usize = 64;
+
+impl Swim {
+    /// Another node is a member.
+    pub(in crate::swim) fn note_membership(&mut self, now: Time) {
+        self.own.deaths.member_since.get_or_insert(now);
+    }
+
+    /// Others knew an earlier process of this name under `incarnation`.
+    pub(in crate::swim) fn note_earlier_process(&mut self, incarnation: u32) {
+        self.own.deaths.settled = self.own.deaths.settled.max(incarnation);
+    }
+
+    /// Whether a suspicion of this node can't have expired yet.
+    fn is_new_member(&self, now: Time) -> bool {
+        self.own.deaths.member_since.is_none_or(|since| now.since(since) < self.suspicion_terms().min)
+    }
+
+    /// Another node lists this node's name as dead. It counts even if the suspicion has been refuted meanwhile.
+    pub(in crate::swim) fn hear_own_death(&mut self, now: Time, incarnation: u32) {
+        if incarnation <= self.own.deaths.settled {
+            return;
+        }
+        self.own.deaths.settled = incarnation;
+        if incarnation <= self.own.incarnation && !self.has_left() && !self.is_new_member(now) {
+            info!(incarnation, "other members had declared this node dead");
+            self.effects.push_back(Effect::DeclaredDead);
+        }
+    }
+
+    /// Call this before an announcement is accepted. If the same process was listed as dead, it is notified. A node
+    /// that was cut off itself notifies no member, or one bad host would disturb the whole pool.
+    pub(in crate::swim) fn notify_if_returned(&mut self, now: Time, alive: &Alive<'_>) {
+        let Some(record) = self.roster.last_known(&alive.node) else { return };
+        let is_same = record.last_start() != 0 && [0, record.last_start()].contains(&alive.start);
+        let was_dead = record.death().is_some_and(|death| death != Death::Isolation);
+        if is_same && was_dead && self.own.deaths.notifying < NOTIFIED_MAX {
+            let Some(node) = self.described(alive) else { return };
+            let notice = DeathNotice { node: node.into(), incarnation: record.incarnation, tries: 0 };
+            self.own.deaths.notifying += 1;
+            let seq = self.fresh_seq();
+            self.send_death_notice(now, seq, notice);
+        }
+    }
+
+    pub(in crate::swim) fn send_death_notice(&mut self, now: Time, seq: u32, mut notice: DeathNotice) {
+        if notice.tries == TRIES {
+            return self.end_death_notice(seq);
+        }
+        notice.tries += 1;
+        let body = Body::WasDead { seq, node: notice.node.name.clone(), incarnation: notice.incarnation };
+        self.post_to(&notice.node, body);
+        self.pings.insert(seq, PingFor::DeathNotice(notice), Some(now + self.tuning.probe_timeout));
+    }
+
+    pub(in crate::swim) fn end_death_notice(&mut self, seq: u32) {
+        self.pings.remove(seq);
+        self.own.deaths.notifying -= 1;
+    }
+}

@@ -1,0 +1,64 @@
+//! Records that a member's process has ended. `pool/parts/crashes` finds that out.
+
+use std::borrow::Cow;
+
+use tracing::debug;
+
+use crate::base::addr::NodeAddr;
+use crate::base::name::NodeName;
+use crate::base::time::Time;
+use crate::swim::evidence::Death;
+use crate::swim::roster::Record;
+use crate::swim::swim::Swim;
+use crate::wire::encode::encode_crashed;
+use crate::wire::message::{Alive, Dead};
+
+impl Swim {
+    /// The live member that a report of a crash is about. The start number identifies the process, so the incarnation
+    /// matters only if that number is unknown.
+    pub(crate) fn reported_process(&mut self, dead: &Dead<'_>, start: u64) -> Option<&Record> {
+        if dead.node == dead.from || !self.is_possible_report(&dead.node, dead.incarnation, &dead.from) {
+            return None;
+        }
+        let record = self.roster.get(&dead.node)?;
+        let is_meant = if start == 0 || record.last_start() == 0 {
+            dead.incarnation >= record.incarnation
+        } else {
+            start == record.last_start()
+        };
+        (is_meant && record.state.is_live() && record.node.name != self.name).then_some(record)
+    }
+
+    /// Declares a live member dead, without a suspicion.
+    pub(crate) fn declare_crashed(
+        &mut self,
+        now: Time,
+        name: &NodeName,
+        incarnation: u32,
+        witness: &NodeName,
+    ) {
+        debug!(member = %name, %witness, "the member's process has ended");
+        let dead = Dead {
+            incarnation,
+            node: Cow::Borrowed(name.as_bytes()),
+            from: Cow::Borrowed(witness.as_bytes()),
+        };
+        self.drop_suspicion(name.as_bytes());
+        self.decline(now, &dead, None);
+        let Some(record) = self.roster.get_mut(name.as_bytes()) else { return };
+        record.case_mut().death = Death::Crash;
+        // This replaces the ordinary message, so that a member that missed the report checks at once too.
+        let start = record.last_start();
+        self.broadcast(name.as_bytes(), None, |out| encode_crashed(&dead, start, out));
+    }
+
+    /// Whether a new process at the address of a crashed member has come so soon that probes would have missed the
+    /// crash. Programs that wait for the event *restarted* then get it with and without crash detection.
+    pub(in crate::swim) fn is_quick_restart(&self, now: Time, alive: &Alive<'_>, addr: NodeAddr) -> bool {
+        let Some(record) = self.roster.get(&alive.node) else { return false };
+        record.death() == Some(Death::Crash)
+            && addr == record.node.addr
+            && alive.start != record.last_start()
+            && now.since(record.since) <= self.suspicion_terms().min + self.tuning.probe_interval
+    }
+}
