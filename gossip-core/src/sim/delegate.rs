@@ -94,7 +94,8 @@ impl Program for DelegateProgram {
     fn start(&mut self, life: u32) -> Asks {
         self.handle.life = life;
         let delegate = (self.make)(self.handle.clone());
-        let (asks, wants) = (delegate.asks(), delegate.wants());
+        let asks = delegate.asks();
+        let wants = delegate.wants();
         self.running = Some((delegate, wants));
         asks
     }

@@ -183,7 +183,8 @@ mod tests {
 
     #[test]
     fn a_tail_has_its_least_and_its_mean() {
-        let (least, mean) = (Duration::from_millis(40), Duration::from_millis(10));
+        let least = Duration::from_millis(40);
+        let mean = Duration::from_millis(10);
         let times = fates(&Quality::lan().with_latency(Latency::Tail { least, mean }), 10_000);
 
         let total: Duration = times.iter().flatten().sum();

@@ -105,7 +105,9 @@ impl World {
     fn compare(&self, is_like: impl Fn(&Summary, &Summary) -> bool) -> bool {
         let mut truth = BTreeMap::<_, Summary>::new();
         for (host, machine) in self.staying() {
-            machine.local().iter().for_each(|local| truth.entry(host.pool_id()).or_default().add(local));
+            if let Some(local) = &machine.local() {
+                truth.entry(host.pool_id()).or_default().add(local);
+            }
         }
         self.staying().all(|(host, machine)| {
             truth.get(&host.pool_id()).is_some_and(|truth| is_like(&host.summary(machine), truth))

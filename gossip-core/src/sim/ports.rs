@@ -76,7 +76,9 @@ impl Ports {
         if port.computer != computer {
             *port = new();
         }
-        let (id, framing, other) = (pool.config().id, pool.config().framing.clone(), pool.other_framing());
+        let id = pool.config().id;
+        let framing = pool.config().framing.clone();
+        let other = pool.other_framing();
         match port.pools.insert(id, host) {
             Some(_) => port.routes.set_framing(id, framing, other),
             None => port.routes.add_pool_under(id, framing, other),

@@ -74,7 +74,9 @@ mod tests {
     fn a_fingerprint_sees_every_byte_and_every_length() {
         let print = |parts: &[&[u8]]| {
             let mut fingerprint = Fingerprint::default();
-            parts.iter().for_each(|part| fingerprint.bytes(part));
+            for part in parts {
+                fingerprint.bytes(part);
+            }
             fingerprint.value()
         };
 

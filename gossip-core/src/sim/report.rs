@@ -81,7 +81,9 @@ impl fmt::Display for Report {
         )?;
         writeln!(f, "  bytes            {:.0} per node-second", self.bytes_per_node_second())?;
         for crash in &self.detections {
-            let (first, median, last) = (crash.first(), crash.median(), crash.last());
+            let first = crash.first();
+            let median = crash.median();
+            let last = crash.last();
             writeln!(
                 f,
                 "  crash of {} at {:?}: first {first:?}, median {median:?}, last {last:?}",

@@ -15,7 +15,9 @@ pub(super) struct Summary {
 impl Summary {
     pub(super) fn of(members: impl Iterator<Item = Member>) -> Self {
         let mut summary = Self::default();
-        members.filter(|member| member.state.is_live()).for_each(|member| summary.add(&member));
+        for member in members.filter(|member| member.state.is_live()) {
+            summary.add(&member);
+        }
         summary
     }
 

@@ -298,7 +298,8 @@ impl World {
     /// Fails the scenario, saying how to repeat it.
     pub fn fail(&self, what: &str) -> ! {
         self.failed.set(true);
-        let (seed, now) = (self.seed, self.fabric.now);
+        let seed = self.seed;
+        let now = self.fabric.now;
         if self.quiet {
             panic::resume_unwind(Box::new(Failure { seed, at: now, what: what.to_owned() }));
         }
@@ -439,7 +440,8 @@ impl Drop for World {
     /// A scenario that fails by an assertion of its own also says how to repeat it.
     fn drop(&mut self) {
         if std::thread::panicking() && !self.failed.get() {
-            let (seed, now) = (self.seed, self.fabric.now);
+            let seed = self.seed;
+            let now = self.fabric.now;
             eprintln!("seed {seed}, at {now:?}; repeat with: {}", self.repeat());
         }
     }

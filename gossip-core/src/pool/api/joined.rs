@@ -62,7 +62,8 @@ impl Joined {
         let is_new = |seed: &String| !known.contains(seed) && !told.contains(seed);
         let reached = self.reached.iter().filter(|addr| is_new(&addr.to_string())).copied();
         let failed = self.failed.iter().filter(|failed| is_new(&failed.seed)).cloned();
-        let (reached, failed) = (reached.collect::<Vec<_>>(), failed.collect::<Vec<_>>());
+        let reached = reached.collect::<Vec<_>>();
+        let failed = failed.collect::<Vec<_>>();
         Self {
             reached: [reached, later.reached].concat(),
             failed: [failed, later.failed].concat(),

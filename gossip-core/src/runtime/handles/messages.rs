@@ -194,7 +194,8 @@ impl AsyncPool {
         id: Option<u16>,
         timeout: Duration,
     ) -> Result<TcpStream, Error> {
-        let (pool, to) = (self.clone(), to.to_owned());
+        let pool = self.clone();
+        let to = to.to_owned();
         let dial = async move {
             let stream = pool.dial(&to, id, timeout).await?.into_std();
             let stream = stream.and_then(|stream| stream.set_nonblocking(false).map(|()| stream));

@@ -181,8 +181,8 @@ impl OwnAddress {
         }
         self.checked = now;
         let ip = self.advertised.ip.ip();
-        let (was_here, is_here) =
-            (self.is_here, mem::take(&mut self.is_reached) || self.latest.is_here(now, ip));
+        let was_here = self.is_here;
+        let is_here = mem::take(&mut self.is_reached) || self.latest.is_here(now, ip);
         self.is_here = if is_here { Some(true) } else { was_here.map(|_| false) };
         let is_back = is_here && was_here != Some(true);
         if (is_back || now >= self.source_until)
@@ -234,7 +234,8 @@ impl OwnAddress {
 
     /// Advertises `ip`. Returns false if the machine refuses it.
     fn change(&mut self, now: Time, machine: &mut Machine, ip: IpAddr) -> bool {
-        let (was, addr) = (self.advertised, NodeAddr { ip: ip.into(), port: self.advertised.port });
+        let was = self.advertised;
+        let addr = NodeAddr { ip: ip.into(), port: self.advertised.port };
         if addr == was {
             return true;
         }
@@ -255,7 +256,8 @@ mod tests {
     /// The driver would mistake an overdue check for a pause of the process.
     #[test]
     fn the_first_check_of_a_pool_that_starts_late_is_not_overdue() {
-        let (now, addr) = (Time::ZERO + Duration::from_secs(3600), SocketAddr::from(([127, 0, 0, 1], 7946)));
+        let now = Time::ZERO + Duration::from_secs(3600);
+        let addr = SocketAddr::from(([127, 0, 0, 1], 7946));
 
         assert!(OwnAddress::new(now, addr.into(), false, &[addr], Arc::default()).due() > now);
     }
@@ -297,7 +299,8 @@ mod tests {
 
     #[test]
     fn a_datagram_saves_no_check_of_an_address_that_no_check_has_found() {
-        let (routed, any) = (SocketAddr::from(([192, 0, 2, 1], 7946)), SocketAddr::from(([0; 4], 7946)));
+        let routed = SocketAddr::from(([192, 0, 2, 1], 7946));
+        let any = SocketAddr::from(([0; 4], 7946));
         let mut address = OwnAddress::new(Time::ZERO, routed.into(), false, &[any], Arc::default());
         address.is_here = None;
 

@@ -67,7 +67,8 @@ async fn catch_panic<T>(future: impl Future<Output = T>) -> Result<T, Box<dyn An
 
 fn log_start(pool: &Shared) {
     let config = pool.config.config();
-    let (addr, is_encrypted) = (pool.site.identity.addr, !config.keyring.is_empty());
+    let addr = pool.site.identity.addr;
+    let is_encrypted = !config.keyring.is_empty();
     info!(target: LOG, %addr, framing = ?config.framing, encrypted = is_encrypted, "pool started");
     warn_about(addr, config, pool.site.port.local_addrs());
 }

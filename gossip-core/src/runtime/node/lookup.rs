@@ -64,10 +64,11 @@ impl Lookup {
     /// Resolves all seeds at once, each within `timeout`. With `by_name`, a seed that
     /// does not resolve may be a member. DNS comes first because it knows earlier where a restarted host is.
     pub(crate) fn seeds(&self, seeds: Vec<String>, timeout: Duration, by_name: bool) -> Lookups {
-        let (mut tasks, default_port) = (JoinSet::new(), self.default_port);
+        let mut tasks = JoinSet::new();
+        let default_port = self.default_port;
         for (index, seed) in seeds.iter().cloned().enumerate() {
-            let (dns_config, member) =
-                (self.dns_config.clone(), by_name.then(|| self.member(&seed)).flatten());
+            let dns_config = self.dns_config.clone();
+            let member = if by_name { self.member(&seed) } else { None };
             tasks.spawn(async move {
                 // Leave time to reach the member.
                 let timeout = if member.is_some() { LOOKUP_GRACE.min(timeout / 2) } else { timeout };

@@ -207,7 +207,8 @@ impl SharedNode {
                 "this host has no reachable address yet"
             );
         }
-        let (asked, granted) = (self.config.udp_recv_buffer, self.port.recv_buffer());
+        let asked = self.config.udp_recv_buffer;
+        let granted = self.port.recv_buffer();
         if granted < asked && asked == Config::default().udp_recv_buffer {
             // The default exceeds what most Linux systems allow, and a first program should not start with a warning.
             info!(asked, granted, "udp receive buffer is smaller than requested");
@@ -229,9 +230,12 @@ impl SharedNode {
     ) -> Result<Arc<Shared>, Error> {
         // These calls run application code, so no lock may be held. The same goes for the delegate's destructor if the
         // pool is refused, which `_hold` delays.
-        let (asks, subscribers) =
-            delegate.as_ref().map(|delegate| (delegate.asks(), delegate.subscribers())).unwrap_or_default();
-        let wants = delegate.as_ref().filter(|_| subscribers.is_empty()).map(|delegate| delegate.wants());
+        let asks = delegate.as_ref().map(|delegate| delegate.asks()).unwrap_or_default();
+        let subscribers = delegate.as_ref().map(|delegate| delegate.subscribers()).unwrap_or_default();
+        let wants = match &delegate {
+            Some(delegate) if subscribers.is_empty() => Some(delegate.wants()),
+            _ => None,
+        };
         let _hold = delegate.clone();
         let checked = config.check()?;
         with_stack(|| self.add(checked, asks, (delegate, wants), subscribers)).map_err(Error::System)?
@@ -322,7 +326,9 @@ impl SharedNode {
     /// The machine of a registered pool, with what was published before the start.
     fn machine_of(&self, pool: &Shared) -> Result<Box<Machine>, Error> {
         let mut machine = self.machine(&pool.config, pool.asks)?;
-        pool.parked().into_iter().try_for_each(|change| change(&mut machine))?;
+        for change in pool.parked() {
+            change(&mut machine)?;
+        }
         Ok(machine)
     }
 
@@ -374,7 +380,9 @@ impl SharedNode {
                     self.log.close(self.clock, self.clock.now());
                     let runtime = lock(&self.state).runtime.take();
                     self.workers.end(Duration::ZERO);
-                    runtime.into_iter().for_each(Runtime::shutdown_background);
+                    if let Some(runtime) = runtime {
+                        runtime.shutdown_background();
+                    }
                 }
             }
         }
@@ -405,7 +413,9 @@ impl SharedNode {
             self.all_pools()
         };
         self.port.close();
-        pools.iter().for_each(|pool| pool.stop());
+        for pool in &pools {
+            pool.stop();
+        }
     }
 
     /// Waits for the stopped pools and frees all resources. Returns false if `deadline` comes first.
@@ -458,10 +468,17 @@ fn end(runtime: Runtime, timeout: Duration) {
     }
     let mut runtime = Some(runtime);
     thread::scope(|scope| {
-        let end = || runtime.take().into_iter().for_each(|runtime| runtime.shutdown_timeout(timeout));
-        gossip_fork::thread("gossip-reap").spawn_scoped(scope, end).map(drop)
-    })
-    .unwrap_or_else(|_| runtime.into_iter().for_each(Runtime::shutdown_background));
+        let end = || {
+            if let Some(runtime) = runtime.take() {
+                runtime.shutdown_timeout(timeout);
+            }
+        };
+        let _ = gossip_fork::thread("gossip-reap").spawn_scoped(scope, end);
+    });
+    // It is still there if the thread could not be started.
+    if let Some(runtime) = runtime {
+        runtime.shutdown_background();
+    }
 }
 
 fn own_name(config: &Config) -> Result<NodeName, ConfigError> {

@@ -112,7 +112,8 @@ impl Shared {
         subscribers: Vec<Subscriber>,
     ) -> Result<Arc<Self>, Error> {
         let PoolConfig { framing, handoff_queue_depth, message_queue_depth, .. } = config.config();
-        let (framing, other) = (framing.clone(), config.other_framing());
+        let framing = framing.clone();
+        let other = config.other_framing();
         let port =
             site.port.add_pool_with(site.id, framing, other, *handoff_queue_depth).map_err(from_net)?;
         let port_counters = Arc::clone(&port.counters);
@@ -283,7 +284,8 @@ impl Shared {
         self: &Arc<Self>,
         work: impl Future<Output = Result<T, Error>> + Send + 'static,
     ) -> Result<T, Error> {
-        let (pool, mut tasks) = (Arc::clone(self), JoinSet::new());
+        let pool = Arc::clone(self);
+        let mut tasks = JoinSet::new();
         let work = async move {
             tokio::select! {
                 done = work => done,
@@ -333,8 +335,9 @@ impl Shared {
     /// Combines the driver's counters with those kept outside it.
     pub(crate) fn stats(&self, driver_stats: DriverStats) -> PoolStats {
         let DriverStats { machine, turns, .. } = driver_stats;
-        let (port, counters, config) =
-            (self.port_counters.snapshot(), &self.site.counters, self.config.config());
+        let port = self.port_counters.snapshot();
+        let counters = &self.site.counters;
+        let config = self.config.config();
         let (delegate, questions) = self.callbacks.depth();
         let queue = |waiting: usize, limit: usize| Level { now: waiting as u64, limit: limit as u64 };
         PoolStats {
