@@ -86,7 +86,7 @@ class Program:
 def build_quick() -> list[Program]:
     """Builds the tests that need no network and no other language."""
     together = ["-p", "gossip-core", "-p", "gossip-ffi", "-p", "gossip-python", "-p", "gossip-examples"]
-    tests = [f"--test={name}" for name in ("sim", "protocol", "layers", "docs", "config_keys")]
+    tests = [f"--test={name}" for name in ("sim", "protocol", "pair", "layers", "docs", "config_keys")]
     return cargo("test", "--no-run", "--locked", *together, "--lib", *tests)
 
 
