@@ -238,10 +238,23 @@ def test_a_coroutine_waits_for_room_for_its_broadcasts() -> None:
 
     with Simulation(11) as sim:
         a, b = joined(sim, 2, LOCAL.replace(broadcast_queue_depth=2))
-        room = a.events(gossip.BroadcastRoom)
         sim.wait(flood(a))
         sim.run_until(lambda: len(b.messages) == 200)
-        assert room.drain()[0] == gossip.BroadcastRoom(pool_id=1)
+
+
+@pytest.mark.parametrize("stop", [Node.crash, Node.restart, Node.shutdown])
+def test_a_broadcast_that_waits_for_room_fails_when_its_node_stops(stop: Callable[[Node], object]) -> None:
+    async def flood(pool: aio.Pool) -> None:
+        while True:
+            await pool.broadcast(bytes(1000), timeout=None)
+
+    with Simulation(11) as sim:
+        a, _ = joined(sim, 2, LOCAL.replace(broadcast_queue_depth=2))
+        task = sim.run(asyncio.wait_for(flood(a), 60))
+        sim.run_until(lambda: a.stats().counters["broadcasters_waiting"] == 1)
+        stop(a)
+        with pytest.raises(gossip.ClosedError, match="before the task was done"):
+            sim.wait(task)
 
 
 def test_a_node_has_the_whole_api_of_a_pool() -> None:

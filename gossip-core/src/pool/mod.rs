@@ -51,6 +51,8 @@ pub mod fuzz;
 pub mod hosted;
 pub mod machine;
 mod parts;
+#[doc(hidden)]
+pub mod samples;
 
 // Released programs use these paths.
 pub use api::{action, config, diagnosis, error, joined, keys, metric_label, migration, stats};

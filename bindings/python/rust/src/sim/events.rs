@@ -61,7 +61,9 @@ impl Router {
     /// Closes the subscriptions of a host.
     pub(crate) fn close(&mut self, host: usize) {
         let queues = std::mem::take(&mut self.receivers(host).queues);
-        queues.iter().filter_map(|(queue, ..)| queue.upgrade()).for_each(|queue| queue.close());
+        for queue in queues.iter().filter_map(|(queue, ..)| queue.upgrade()) {
+            queue.close();
+        }
         self.outbox.push(Item { host, life: 0, content: Content::Readable });
     }
 

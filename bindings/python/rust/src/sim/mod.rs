@@ -2,6 +2,7 @@
 
 mod events;
 pub(crate) mod pool;
+mod samples;
 pub(crate) mod simulation;
 mod values;
 mod world;

@@ -3,15 +3,12 @@
 //! Methods that don't wait have the same signatures as those of `_core.Pool`, so `gossip.BasePool` works with both.
 //! The others return the number of a task.
 
-use std::time::Duration;
-
-use gossip_core::runtime::metrics;
+use gossip_core::pool::hosted::{BroadcastId, HostedPool, Task};
+use gossip_core::runtime::{OutcomeReader, metrics};
 use gossip_core::sim::world::World;
 use gossip_core::{
-    CommandError, Joined, Machine, MapChange, NodeName, Notice, Outcome, PoolId, PoolStats, Response,
-    SeedError, Step, Target, TaskId, Time,
+    CommandError, Joined, Machine, NodeName, Notice, PoolId, PoolStats, SeedError, Step, Target, TaskId, Time,
 };
-use pyo3::exceptions::PyTimeoutError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyTuple};
 
@@ -39,37 +36,40 @@ type Members<'py> = (Version, Option<bool>, Vec<Bound<'py, PyAny>>);
 
 #[pymethods]
 impl SimulatedPool {
-    fn join(&self, seeds: Vec<Peer>, timeout: Option<f64>) -> PyResult<u64> {
-        let seeds: Vec<Target> = seeds.into_iter().map(Target::from).collect();
-        self.world.begin(self.host, |machine, now| machine.join(now, seeds, limit(timeout)))
+    /// A leave cancels the join if there were only `leaves` before it.
+    fn join(&self, seeds: Vec<Peer>, leaves: usize, timeout: Option<f64>) -> PyResult<u64> {
+        let seeds = seeds.into_iter().map(Target::from).collect();
+        self.begin(Task::Join { seeds, leaves }, timeout)
     }
 
     fn leave(&self, timeout: Option<f64>) -> PyResult<u64> {
-        self.world.begin(self.host, |machine, now| machine.leave(now, limit(timeout)))
+        self.begin(Task::Leave, timeout)
+    }
+
+    /// The number of leaves in this life. The host may be about to start.
+    fn leaves(&self) -> PyResult<usize> {
+        self.world.see(|scene| scene.running(self.host).map_or(0, |id| scene.world.hosted(id).leaves()))
     }
 
     fn update_node(&self, meta: Payload, timeout: Option<f64>) -> PyResult<u64> {
-        self.world.begin(self.host, |machine, now| machine.update(now, meta.0.into(), limit(timeout)))
+        self.begin(Task::Update(meta.0.into()), timeout)
     }
 
     fn send_reliable(&self, to: Peer, message: Payload, timeout: Option<f64>) -> PyResult<u64> {
-        self.world.begin(self.host, |machine, now| {
-            machine.send_reliable(now, to.into(), message.0.into(), limit(timeout))
-        })
+        self.begin(Task::Send(to.into(), message.0.into()), timeout)
     }
 
     fn ping(&self, to: Peer, timeout: Option<f64>) -> PyResult<u64> {
-        self.world.begin(self.host, |machine, now| machine.ping(now, to.into(), limit(timeout)))
+        self.begin(Task::Ping(to.into()), timeout)
     }
 
     fn doctor(&self, to: Peer, timeout: f64) -> PyResult<u64> {
-        self.world
-            .begin(self.host, |machine, now| machine.doctor(now, to.into(), convert::limit(Some(timeout))))
+        self.begin(Task::Doctor(to.into()), Some(timeout))
     }
 
     fn migrate(&self, wanted: Wanted, timeout: Option<f64>) -> PyResult<u64> {
         let (to, options) = wanted.read()?;
-        self.world.begin(self.host, |machine, now| machine.migrate(now, to, options, limit(timeout)))
+        self.begin(Task::Migrate(to, options), timeout)
     }
 
     /// The progress reports of this life's migrations, without the first `since`.
@@ -93,15 +93,24 @@ impl SimulatedPool {
     fn result<'py>(&self, py: Python<'py>, task: u64) -> PyResult<Bound<'py, PyAny>> {
         let response = self.world.see(|scene| {
             let outcome = scene.world.outcome(scene.running(self.host)?, TaskId(task));
-            response(outcome.ok_or_else(|| errors::internal("a task has not ended"))?)
+            match (scene.readers.get(&(self.host, task)), outcome) {
+                (Some(reader), Some(outcome)) => reader.read(outcome).map_err(errors::to_python),
+                _ => Err(errors::internal("a task has not ended")),
+            }
         })??;
         calls::to_python(py, response)
     }
 
-    /// Replaces the seeds, and reports the first attempt to join the new ones.
+    /// The timeout of the first attempt to join added seeds.
+    fn added_seeds_timeout(&self) -> PyResult<f64> {
+        self.look(|machine| HostedPool::added_seeds_timeout(machine.config().tcp_timeout).as_secs_f64())
+    }
+
+    /// Keeps added seeds, and reports the first attempt to join them.
     fn seeds_tried(
         &self,
         seeds: Vec<String>,
+        leaves: usize,
         reached: Vec<Address>,
         failed: Vec<(String, String)>,
     ) -> PyResult<()> {
@@ -109,8 +118,8 @@ impl SimulatedPool {
         let failed =
             failed.into_iter().map(|(seed, reason)| SeedError { seed, reason, exchange: None }).collect();
         self.world.awake(self.host, |scene, id| {
-            scene.world.command(id, |machine, now| machine.change_seeds(now, seeds));
-            scene.notify(id, Notice::SeedsTried(Joined { reached, failed, untried: 0 }));
+            let tried = Joined { reached, failed, untried: 0 };
+            scene.world.with_hosted(id, |hosted, now| hosted.handle_seeds_tried(now, seeds, leaves, tried));
         })
     }
 
@@ -123,20 +132,18 @@ impl SimulatedPool {
 
     /// Subscribes a queue, which closes with the pool. The host may be about to start.
     fn subscribe(&self, events: PyRef<'_, Events>, kinds: Vec<String>, snapshot: bool) -> PyResult<()> {
-        let (queue, kinds) = (events.queue()?, kinds::named(&kinds)?);
+        let queue = events.queue()?;
+        let kinds = kinds::named(&kinds)?;
         self.world.act(|scene| {
             // Earlier events are part of the snapshot.
             scene.router.take_from(&mut scene.world);
             scene.router.subscribe(self.host, queue, self.id, kinds);
             let Ok(id) = scene.running(self.host) else { return };
-            let machine = scene.world.machine(id);
-            let mut members: Vec<_> = machine.members().filter(|member| member.state.is_live()).collect();
-            members.sort_by(|one, other| one.name().cmp(other.name()));
-            let isolated = (machine.stats().isolated > 0).then_some(Notice::Isolated);
-            let present = members.into_iter().map(Notice::Joined).chain(isolated).filter(|_| snapshot);
-            let has_map = machine.map().is_ok_and(|map| map.is_complete());
-            let present = present.chain(has_map.then_some(Notice::Entry(MapChange::Reload)));
-            present.filter(|notice| kinds.want(notice)).for_each(|notice| queue.tell(self.id, notice));
+            for notice in scene.world.hosted(id).first_events(snapshot) {
+                if kinds.want(&notice) {
+                    queue.tell(self.id, notice);
+                }
+            }
         })
     }
 
@@ -146,10 +153,39 @@ impl SimulatedPool {
             .map_err(refused)
     }
 
-    fn broadcast(&self, name: Payload, message: Payload) -> PyResult<()> {
-        self.world
-            .awake(self.host, |scene, id| scene.world.broadcast_named(id, &name.0, &message.0))?
-            .map_err(refused)
+    /// Returns a number if the broadcast waits for room.
+    fn broadcast(&self, name: Payload, message: Payload, timeout: Option<f64>) -> PyResult<Option<u64>> {
+        let timeout = convert::limit(timeout);
+        let sent = self
+            .world
+            .awake(self.host, |scene, id| scene.world.broadcast_within(id, &name.0, &message.0, timeout))?;
+        Ok(sent.map_err(refused)?.map(|BroadcastId(number)| number))
+    }
+
+    /// Whether a broadcast of the current life has stopped waiting.
+    fn is_broadcast_done(&self, number: u64) -> PyResult<bool> {
+        self.world.see(|scene| {
+            scene
+                .running(self.host)
+                .map_or(true, |id| scene.world.broadcast_result(id, BroadcastId(number)).is_some())
+        })
+    }
+
+    /// Raises the error of a broadcast that has stopped waiting, if it has failed.
+    fn broadcast_result(&self, number: u64) -> PyResult<()> {
+        self.world.see(|scene| {
+            match scene.world.broadcast_result(scene.running(self.host)?, BroadcastId(number)) {
+                Some(result) => result.clone().map_err(refused),
+                None => Err(errors::internal("a broadcast is still waiting")),
+            }
+        })?
+    }
+
+    fn cancel_broadcast(&self, number: u64) -> PyResult<()> {
+        self.world.act(|scene| {
+            scene.world.cancel_broadcast(scene.running(self.host)?, BroadcastId(number));
+            Ok(())
+        })?
     }
 
     /// The live members; `None` if the list is still the `known` one.
@@ -265,7 +301,7 @@ impl SimulatedPool {
     }
 
     fn stats<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
-        stats::pool(py, &self.look(pool_stats)?)
+        stats::pool(py, &self.pool_stats()?)
     }
 
     fn counters(&self) -> PyResult<Vec<(String, u64)>> {
@@ -273,13 +309,37 @@ impl SimulatedPool {
     }
 
     fn metrics(&self) -> PyResult<String> {
-        self.look(|machine| metrics::pool_text(machine.config(), pool_stats(machine)))
+        let stats = self.pool_stats()?;
+        self.look(|machine| metrics::pool_text(machine.config(), stats))
     }
 }
 
 impl SimulatedPool {
     pub(crate) fn new(world: SharedWorld, host: usize, id: u8) -> Self {
         Self { world, host, id: PoolId(id) }
+    }
+
+    /// Without a timeout, the pool's configuration applies.
+    fn begin(&self, task: Task, timeout: Option<f64>) -> PyResult<u64> {
+        let reader = OutcomeReader::new(&task, convert::limit(timeout));
+        let timeout = timeout.map(|seconds| convert::limit(Some(seconds)));
+        self.world.awake(self.host, |scene, id| {
+            let TaskId(task) = scene.world.begin_task(id, task, timeout).map_err(refused)?;
+            scene.readers.insert((self.host, task), reader);
+            Ok(task)
+        })?
+    }
+
+    /// A simulated pool has no threads and sockets, so their counters stay 0.
+    fn pool_stats(&self) -> PyResult<PoolStats> {
+        self.world.see(|scene| {
+            let hosted = scene.world.hosted(scene.running(self.host)?);
+            let mut stats = PoolStats::default();
+            stats.machine = hosted.machine().stats();
+            stats.broadcasts_refused = hosted.broadcasts_refused();
+            stats.broadcasters_waiting = hosted.broadcasters_waiting() as u64;
+            Ok(stats)
+        })?
     }
 
     fn look<T>(&self, look: impl FnOnce(&Machine) -> T) -> PyResult<T> {
@@ -295,37 +355,4 @@ impl SimulatedPool {
             self.world.awake(self.host, |scene, id| scene.world.relabel(id, step, label.0.into()))?;
         result.map_err(|reason| errors::new("ConfigError", ("label", None::<&str>, reason)))
     }
-}
-
-/// Without a timeout, the pool's configuration applies.
-fn limit(timeout: Option<f64>) -> Option<Duration> {
-    timeout.map(|seconds| convert::limit(Some(seconds)))
-}
-
-/// A simulated pool has no threads and sockets, so their counters stay 0.
-fn pool_stats(machine: &Machine) -> PoolStats {
-    let mut stats = PoolStats::default();
-    stats.machine = machine.stats();
-    stats
-}
-
-fn response(outcome: &Outcome) -> PyResult<Response> {
-    Ok(match outcome {
-        Outcome::Join(report) => {
-            let failed = report.failed.iter().map(|(addr, error)| SeedError {
-                seed: addr.to_string(),
-                reason: error.to_string(),
-                exchange: None,
-            });
-            Response::Joined(Joined { reached: report.reached.clone(), failed: failed.collect(), untried: 0 })
-        }
-        Outcome::Left | Outcome::Updated => Response::Done,
-        Outcome::Pinged(rtt) => Response::Pinged(*rtt),
-        Outcome::Sent(delivery) => Response::Sent(*delivery),
-        Outcome::Examined(diagnosis) => Response::Examined(diagnosis.clone()),
-        Outcome::Migrated(report) => Response::Migrated((**report).clone()),
-        Outcome::TimedOut => return Err(PyTimeoutError::new_err("no answer in time")),
-        Outcome::Failed(error) => return Err(errors::send(error, error.to_string())),
-        Outcome::Cancelled => return Err(errors::new("ClosedError", "cancelled by a later leave or join")),
-    })
 }

@@ -11,13 +11,14 @@ use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
 use gossip_core::{AskId, EventKind, EventKinds, NodeName, Reply, Time};
 use pyo3::prelude::*;
-use pyo3::types::PyTuple;
+use pyo3::types::{PyString, PyTuple};
 
 use crate::convert::{self, Payload};
 use crate::errors;
 use crate::kinds;
 use crate::sim::events::{self, Row};
 use crate::sim::pool::SimulatedPool;
+use crate::sim::samples::{self, Sample};
 use crate::sim::values::{self, QualityRow, ReportRow, TrafficRow};
 use crate::sim::world::{self, Scene, SharedWorld};
 use crate::tables::{self, Values};
@@ -130,19 +131,20 @@ impl Simulation {
 
     fn set_quality_between(&self, source: usize, target: usize, quality: QualityRow) -> PyResult<()> {
         self.0.act(|scene| {
-            let (source, target) = (scene.hosts[source], scene.hosts[target]);
+            let source = scene.hosts[source];
+            let target = scene.hosts[target];
             scene.world.set_quality_between(source, target, values::quality(quality));
         })
     }
 
-    /// Answers a question: with a state, or yes or no.
-    fn reply(&self, host: usize, life: u32, ask: u64, admit: bool, state: Option<Payload>) -> PyResult<()> {
-        let reply = match state {
-            Some(state) => Reply::State(state.0.into()),
-            None if admit => Reply::Admit,
-            None => Reply::Refuse,
-        };
+    /// Answers a question with a state, or with yes.
+    fn reply(&self, host: usize, life: u32, ask: u64, state: Option<Payload>) -> PyResult<()> {
+        let reply = state.map_or(Reply::Admit, |state| Reply::State(state.0.into()));
         self.0.act(|scene| scene.world.reply(scene.hosts[host], life, AskId(ask), reply))
+    }
+
+    fn refuse(&self, host: usize, life: u32, ask: u64, reason: &str) -> PyResult<()> {
+        self.0.act(|scene| scene.world.refuse(scene.hosts[host], life, AskId(ask), reason))
     }
 
     // Time
@@ -172,6 +174,18 @@ impl Simulation {
     /// Reports a violated invariant, for tests.
     fn fail(&self, what: &str) -> PyResult<()> {
         self.0.act(|scene| scene.world.fail(what))
+    }
+
+    /// One event of each kind, for tests.
+    #[staticmethod]
+    fn sample_events(py: Python<'_>) -> PyResult<Vec<Sample<'_>>> {
+        samples::events(py)
+    }
+
+    /// The hook for each kind of question, for tests.
+    #[staticmethod]
+    fn sample_questions(py: Python<'_>) -> PyResult<Vec<Bound<'_, PyString>>> {
+        samples::questions(py)
     }
 
     // Looking

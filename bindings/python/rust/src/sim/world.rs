@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use gossip_core::runtime::OutcomeReader;
 use gossip_core::sim::fabric::RuleGuard;
 use gossip_core::sim::guest::Failure;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::world::World;
-use gossip_core::{CommandError, Error, Machine, Notice, TaskId, Time};
+use gossip_core::{CommandError, Error, Machine, Notice, Time};
 use parking_lot::Mutex;
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::prelude::*;
@@ -24,6 +25,8 @@ pub(crate) struct Scene {
     pub(crate) world: World,
     pub(crate) hosts: Vec<HostId>,
     pub(crate) router: Router,
+    /// For each command, by host and number. The commands of a new life replace those of the old one.
+    pub(crate) readers: BTreeMap<(usize, u64), OutcomeReader>,
     pub(crate) cuts: BTreeMap<u64, RuleGuard>,
     cuts_made: u64,
     failure: Option<Failure>,
@@ -42,6 +45,7 @@ impl SharedWorld {
             world: World::new(seed).quiet(),
             hosts: Vec::new(),
             router: Router::default(),
+            readers: BTreeMap::new(),
             cuts: BTreeMap::new(),
             cuts_made: 0,
             failure: None,
@@ -83,15 +87,6 @@ impl SharedWorld {
 
     pub(crate) fn command<T>(&self, host: usize, run: impl FnOnce(&mut Machine, Time) -> T) -> PyResult<T> {
         self.awake(host, |scene, id| scene.world.command(id, run))
-    }
-
-    pub(crate) fn begin(
-        &self,
-        host: usize,
-        run: impl FnOnce(&mut Machine, Time) -> Result<TaskId, CommandError>,
-    ) -> PyResult<u64> {
-        let TaskId(task) = self.awake(host, |scene, id| scene.world.begin(id, run))?.map_err(refused)?;
-        Ok(task)
     }
 }
 

@@ -93,13 +93,13 @@ class Answer:
         self._deadline = clock.now + timeout
 
     def admit(self) -> None:
-        self._clock.core.reply(*self._question, True, None)
+        self._clock.core.reply(*self._question, None)
 
     def refuse(self, reason: str) -> None:
-        self._clock.core.reply(*self._question, False, None)
+        self._clock.core.refuse(*self._question, reason)
 
     def state(self, state: Buffer) -> None:
-        self._clock.core.reply(*self._question, True, state)
+        self._clock.core.reply(*self._question, state)
 
     def time_left(self) -> float:
         # Rounded, so that it is exactly 0 at the deadline.

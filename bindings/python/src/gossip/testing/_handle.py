@@ -1,5 +1,6 @@
 """The compiled pool of a simulated host, and the results that outlive its process."""
 
+from asyncio import CancelledError
 from collections.abc import Callable
 from functools import partial
 from typing import Any, TypeVar
@@ -17,11 +18,25 @@ READABLE = ("health_score", "local_node", "map", "max_broadcast_size", "metrics"
 
 
 class Operation:
-    """A task of the core. Its number is valid only until the pool stops."""
+    """A command or a waiting broadcast of the core. Its number is valid only until the pool stops."""
 
-    def __init__(self, pool: _core.SimulatedPool, number: int) -> None:
-        self.is_done: Callable[[], bool] = partial(pool.is_done, number)
-        self.result: Callable[[], Any] = partial(pool.result, number)
+    def __init__(
+        self, is_done: Callable[[], bool], result: Callable[[], Any], drop: Callable[[], None] | None = None
+    ) -> None:
+        self.is_done: Callable[[], bool] = is_done
+        self.result: Callable[[], Any] = result
+        self._drop = drop
+
+    def settle(self, result: Callable[[], Any]) -> None:
+        """Ends the operation with a result that doesn't depend on the core."""
+        self.is_done = lambda: True
+        self.result = result
+
+    def cancel(self) -> None:
+        """Drops a broadcast that is still waiting. Commands continue."""
+        if self._drop is not None and not self.is_done():
+            self._drop()
+            self.settle(partial(_raise, CancelledError()))
 
 
 class Handle:
@@ -37,7 +52,18 @@ class Handle:
 
     def operation(self, number: int) -> Operation:
         """Follows a task of the core."""
-        self._operations.add(operation := Operation(self._pool, number))
+        operation = Operation(partial(self._pool.is_done, number), partial(self._pool.result, number))
+        self._operations.add(operation)
+        return operation
+
+    def waiting_broadcast(self, number: int) -> Operation:
+        """Follows a broadcast that waits for room."""
+        operation = Operation(
+            partial(self._pool.is_broadcast_done, number),
+            partial(self._pool.broadcast_result, number),
+            partial(self._pool.cancel_broadcast, number),
+        )
+        self._operations.add(operation)
         return operation
 
     def stop(self, stop: Callable[[], None], reason: str) -> None:
@@ -46,7 +72,7 @@ class Handle:
         results = {each: _kept(each.result) if each.is_done() else failure for each in self._operations}
         stop()
         for operation, result in results.items():
-            operation.is_done, operation.result = lambda: True, result
+            operation.settle(result)
         self._operations.clear()
         self._last = {}
 
@@ -67,5 +93,5 @@ def _kept(call: Callable[[], T]) -> Callable[[], T]:
     return lambda: value
 
 
-def _raise(error: Exception) -> Any:
+def _raise(error: BaseException) -> Any:
     raise error.with_traceback(None)

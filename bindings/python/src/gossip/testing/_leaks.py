@@ -5,6 +5,7 @@ import threading
 import time
 from collections.abc import Callable
 
+from .._wait import monotonic
 from ..errors import GossipError
 
 __all__ = ["LeakError", "check_leaks", "resources", "wait_until"]
@@ -61,6 +62,6 @@ def _listed(folder: str) -> list[str]:
 
 def wait_until(condition: Callable[[], bool], timeout: float) -> None:
     """Waits until the condition is true, or the timeout expires."""
-    end = time.monotonic() + timeout
-    while not condition() and time.monotonic() < end:
+    end = monotonic() + timeout
+    while not condition() and monotonic() < end:
         time.sleep(0.005)

@@ -13,7 +13,6 @@ from .._delegate import Delegate
 from .._late import Late
 from .._types import Member, Message
 from ..errors import UnknownMemberError
-from ._broadcasts import Broadcasts
 from ._dispatcher import Answer, Dispatcher
 from ._loop import new_loop
 from ._pool import SimulatedPool
@@ -173,8 +172,8 @@ class Node(SimulatedPool):
         """Creates the next process, and calls `start_host` with the hooks of its delegate."""
         self._life += 1
         self._random = Random(name_of(f"{self._clock.seed}/{self.name}/{self._life}"))
-        self._loop, self._is_open, self._added_seeds = new_loop(self._clock, self.name), True, []
-        self._broadcasts = Broadcasts(self._loop, self.config.broadcast_queue_depth)
+        self._loop = new_loop(self._clock, self.name)
+        self._is_open = True
         try:
             with self._loop.entered():
                 self._delegate = None if self._make_delegate is None else self._make_delegate(self)

@@ -6,7 +6,6 @@
 import asyncio
 import socket
 from collections.abc import Callable, Iterable, Mapping
-from functools import partial
 from ipaddress import ip_address
 from typing import Any, Literal, NoReturn, TypeAlias, TypeVar, cast, overload
 
@@ -20,10 +19,9 @@ from .._events import Call
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._requests import complete, seed_of, wanted
 from .._subscription import Subscription
-from .._types import Buffer, Delivery, HostPort, JoinResult, Member, MemberState
+from .._types import Buffer, Delivery, HostPort, JoinResult, Member
 from ..errors import ClosedError, JoinError
 from ._blocking import BlockingPool
-from ._broadcasts import Broadcasts
 from ._clock import POLL, Clock
 from ._dispatcher import Dispatcher
 from ._handle import Handle
@@ -36,9 +34,6 @@ __all__ = ["SimulatedPool"]
 T = TypeVar("T")
 
 Target: TypeAlias = "SimulatedPool | Member | Endpoint"
-
-ADDED_SEEDS_MAX = 64
-"""As in a real pool."""
 
 
 class UnresolvedError(JoinError, ValueError):
@@ -61,10 +56,7 @@ class SimulatedPool(aio.Pool):
         self._pool = cast(_core.SimulatedPool, self._host)
         self._loop = new_loop(clock, name)
         self._hooks = Dispatcher(self._loop, config.id, None)
-        self._broadcasts = Broadcasts(self._loop, config.broadcast_queue_depth)
         self._readers = Readers()
-        self._added_seeds: list[str] = []
-        self._leaves = 0
         self._is_open = True
         self._shut_down_at: float | None = None
         # The two compiled classes have the same methods, as far as `BasePool` uses them.
@@ -94,9 +86,14 @@ class SimulatedPool(aio.Pool):
 
     def join(self, seeds: "Iterable[Target]", *, timeout: Seconds | None = None) -> Task[JoinResult]:
         """Joins the pool through nodes, their names or addresses. Fails with `JoinError` if no seed responds."""
-        peers, unresolved = self._resolve_all(self._seeds(seeds))
+        return self._join(self._seeds(seeds), self._pool.leaves(), timeout)
+
+    def _join(self, seeds: list[str], leaves: int, timeout: Seconds | None) -> Task[JoinResult]:
+        """Joins, unless there have been more than `leaves` leaves."""
+        peers, unresolved = self._resolve_all(seeds)
         if limit(timeout) == 0:
-            return self._timed_out("join")
+            self._check_up()
+            return Task(f"join of {self.name}", lambda: True, _time_out)
         if unresolved and not peers:
             raise _join_error(UnresolvedError, unresolved)
         if not peers:
@@ -110,7 +107,8 @@ class SimulatedPool(aio.Pool):
                 raise _join_error(JoinError, failed)
             return JoinResult(result.joined, failed)
 
-        exchange, hooks = self._task("join", self._pool.join(peers, limit(timeout)), read), self._hooks
+        exchange = self._task("join", self._pool.join(peers, leaves, limit(timeout)), read)
+        hooks = self._hooks
         if serving.get() is hooks:
             return exchange
         deadline = self._clock.now + seconds(self.config.tcp_timeout if timeout is None else timeout)
@@ -128,12 +126,11 @@ class SimulatedPool(aio.Pool):
         added = self._seeds(seeds)
         self.config.replace(seeds=added)  # checks them
         self._check_up()
-        leaves = self._leaves
+        leaves = self._pool.leaves()
 
         async def attempt() -> JoinResult:
             try:
-                if leaves == self._leaves:
-                    return await self.join(added, timeout=3 * seconds(self.config.tcp_timeout))
+                return await self._join(added, leaves, self._pool.added_seeds_timeout())
             except JoinError as error:
                 return JoinResult((), error.failed)
             except TimeoutError as error:
@@ -144,20 +141,13 @@ class SimulatedPool(aio.Pool):
 
         async def add_seeds() -> None:
             reached, failed, _ = await attempt()
-            # If no seed had an address, no join has undone an earlier leave.
-            if added and leaves == self._leaves and self.local_node.state is MemberState.LEFT:
-                self._pool.join([], None)
-            self._added_seeds = [*(seed for seed in self._added_seeds if seed not in added), *added][-ADDED_SEEDS_MAX:]
-            standing = [*map(str, self.config.seeds), *self._added_seeds]
-            self._pool.seeds_tried(standing, list(reached), list(failed.items()))
+            self._pool.seeds_tried(added, leaves, list(reached), list(failed.items()))
 
         CoroutineTask(self._loop, add_seeds(), quiet=True)
 
     def leave(self, timeout: Seconds | None = 5.0) -> Task[None]:
         """Leaves the pool. The process keeps running, and can `join` again."""
-        number = self._pool.leave(limit(timeout))
-        self._leaves += 1
-        return self._task("leave", number, lambda _: None)
+        return self._task("leave", self._pool.leave(limit(timeout)), lambda _: None)
 
     def shutdown(self, timeout: Seconds | None = 5.0) -> Task[None]:
         """Stops the pool without notifying the other members. The application's tasks and timers keep running.
@@ -214,10 +204,7 @@ class SimulatedPool(aio.Pool):
 
     def doctor(self, target: Target, *, timeout: Seconds = 5.0) -> Task[Diagnosis]:
         """Tests UDP, TCP, label, keys and versions between this node and a peer."""
-        peer = self._resolve(target)
-        if seconds(timeout) == 0:
-            return self._timed_out("doctor")
-        return self._task("doctor", self._pool.doctor(peer, seconds(timeout)), Diagnosis._from_core)
+        return self._task("doctor", self._pool.doctor(self._resolve(target), seconds(timeout)), Diagnosis._from_core)
 
     def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> Task[None]:
         """Announces new metadata. The task is done when it has been gossiped."""
@@ -277,16 +264,15 @@ class SimulatedPool(aio.Pool):
         operation = self._host.operation(number)
         return Task(f"{what} of {self.name}", lambda: operation.is_done(), lambda: convert(operation.result()))
 
-    def _timed_out(self, what: str) -> Task[Any]:
-        self._check_up()
-        return Task(f"{what} of {self.name}", lambda: True, _time_out)
-
     def _finished(self, what: str) -> Task[None]:
         return Task(f"{what} of {self.name}", lambda: True, lambda: None)
 
     def _broadcast(self, name: Buffer, message: Buffer, timeout: float | None) -> Task[None]:
-        send = partial(self._pool.broadcast, name, message)
-        return self._broadcasts.send(send, timeout) or self._finished("broadcast")
+        number = self._pool.broadcast(name, message, timeout)
+        if number is None:
+            return self._finished("broadcast")
+        waiting = self._host.waiting_broadcast(number)
+        return Task(f"broadcast of {self.name}", lambda: waiting.is_done(), lambda: waiting.result(), waiting.cancel)
 
     def _subscribe(
         self, make: Callable[[Call], T | None], hooks: list[str], maxsize: int, snapshot: bool

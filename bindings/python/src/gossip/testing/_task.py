@@ -21,10 +21,13 @@ class Task(Coroutine[Any, Any, T], Generic[T]):
     A test waits for it with `Simulation.wait`. A simulated application uses it like a coroutine.
     """
 
-    def __init__(self, what: str, is_done: Callable[[], bool], read: Callable[[], T]) -> None:
+    def __init__(
+        self, what: str, is_done: Callable[[], bool], read: Callable[[], T], cancel: Callable[[], None] | None = None
+    ) -> None:
         self._what = what
         self._is_done = is_done
         self._read = read
+        self._cancel = cancel
         self._delay = 0.001
 
     @property
@@ -42,7 +45,12 @@ class Task(Coroutine[Any, Any, T], Generic[T]):
         return self._read()
 
     def cancel(self) -> None:
-        """Cancels a coroutine that `run` has started. Network operations, such as a join, continue."""
+        """Cancels a coroutine that `run` has started, or a broadcast that waits for room.
+
+        Network operations, such as a join, continue.
+        """
+        if self._cancel is not None:
+            self._cancel()
 
     def __await__(self) -> Generator[Any, None, T]:
         try:
