@@ -437,3 +437,48 @@ pub extern "C" fn gossip_event_free(event: Option<Box<gossip_event_t>>) {
         Ok(())
     });
 }
+
+#[cfg(test)]
+mod tests {
+    use gossip_core::pool::samples;
+
+    use super::*;
+    use crate::values::event_type::kinds_of;
+
+    const C_HEADER: &str = include_str!("../../../include/gossip/gossip.h");
+    const CPP_HEADER: &str = include_str!("../../../include/gossip/gossip.hpp");
+    const MANUAL: &str = include_str!("../../../docs/events.md");
+
+    fn assert_is_declared(kind: gossip_event_type_t, sample: &dyn std::fmt::Debug) {
+        assert_ne!(kind, GOSSIP_EVENT_NONE, "{sample:?} has no event type");
+        let enumerator = format!("{} = {kind:?},", kind.name().to_string_lossy());
+        assert!(CPP_HEADER.contains(&enumerator), "gossip.hpp lacks `{enumerator}`");
+    }
+
+    #[test]
+    fn every_notice_has_an_event_type_a_callback_and_a_row_in_the_manual() {
+        for notice in samples::notices() {
+            let kind = gossip_event_t::from_notice(notice.clone()).kind;
+            assert_is_declared(kind, &notice);
+            assert!(kinds_of(1 << kind as u64).want(&notice), "{kind:?} does not select {notice:?}");
+
+            let cell = format!("| {} |", kind.name().to_string_lossy().to_uppercase());
+            let Some(row) = MANUAL.lines().find(|line| line.contains(&cell)) else {
+                panic!("events.md has no row for {kind:?}");
+            };
+            let callback = row.split('`').nth(1).expect("the row names a callback");
+            // The manual says that this event is only available from a queue.
+            if kind != GOSSIP_EVENT_SEEDS_TRIED {
+                assert!(C_HEADER.contains(&format!("(*{callback})(")), "gossip.h lacks {callback}");
+                assert!(CPP_HEADER.contains(&format!("table.{callback} = ")), "gossip.hpp lacks {callback}");
+            }
+        }
+    }
+
+    #[test]
+    fn every_question_has_an_event_type() {
+        for question in samples::questions() {
+            assert_is_declared(gossip_event_t::from_question(question.clone()).kind, &question);
+        }
+    }
+}

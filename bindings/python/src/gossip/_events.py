@@ -244,6 +244,7 @@ Kept: TypeAlias = (
     | MemberLeft
     | MemberUpdated
     | MemberRestarted
+    | MemberSuspected
     | Isolated
     | Healed
     | BroadcastsLost
@@ -256,7 +257,7 @@ Kept: TypeAlias = (
 )
 """Events that are never dropped. A subscription to only these has no `Overflow`."""
 
-Dropped: TypeAlias = MemberConflict | MemberSuspected | Message | RemoteState | PingCompleted
+Dropped: TypeAlias = MemberConflict | Message | RemoteState | PingCompleted
 """Events that a full subscription drops."""
 
 Event: TypeAlias = Kept | Dropped | Overflow
