@@ -195,6 +195,7 @@ typedef enum {
     GOSSIP_EVENT_SUSPECT = 22,
     GOSSIP_EVENT_BROADCAST_ROOM = 23,
     GOSSIP_EVENT_ENTRY = 24,
+    GOSSIP_EVENT_DECLARED_DEAD = 25,
 } gossip_event_type_t;
 typedef enum {
     GOSSIP_MAP_KEY_MAX = 255,
@@ -278,6 +279,7 @@ typedef struct gossip_delegate_t {
                                     size_t name_len,
                                     const gossip_addr_t *addr);
     void (*notify_entry)(void *user_data, const gossip_entry_t *entry);
+    void (*notify_declared_dead)(void *user_data);
 } gossip_delegate_t;
 typedef int gossip_fd_t;
 typedef void (*gossip_log_cb_t)(void *user_data, const gossip_record_t *record);

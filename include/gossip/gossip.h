@@ -549,6 +549,9 @@ typedef enum {
     /// An `entry` of the shared map was written or is gone. If `entry` is NULL, read the whole map.
     /// That event comes first, when the map is complete, and again after events were dropped.
     GOSSIP_EVENT_ENTRY = 24,
+    /// Other members had declared this node dead while it was paused or cut off. Drop any data that
+    /// they may have taken over. Never dropped.
+    GOSSIP_EVENT_DECLARED_DEAD = 25,
 } gossip_event_type_t;
 
 /// The limits of the shared map.
@@ -761,6 +764,8 @@ typedef struct gossip_delegate_t {
                                     const gossip_addr_t *addr);
     /// The shared map has changed. If `entry` is NULL, read the whole map: see GOSSIP_EVENT_ENTRY.
     void (*notify_entry)(void *user_data, const gossip_entry_t *entry);
+    /// Other members had declared this node dead: see GOSSIP_EVENT_DECLARED_DEAD.
+    void (*notify_declared_dead)(void *user_data);
 } gossip_delegate_t;
 
 /// A file descriptor.
