@@ -52,24 +52,23 @@ pub fn first_owners<'a>(
     let key_hash = fnv1a(key);
     let place_of = |index| OwnerPlace::new(key_hash, name_at(index), index);
     let wanted = order.len().min(count);
-    if wanted == 0 {
-        return 0;
-    }
 
     // A heap of the best candidates so far, with the worst of them on top.
-    let heap = &mut order[..wanted];
+    let (heap, _) = order.split_at_mut(wanted);
     for (index, slot) in heap.iter_mut().enumerate() {
         *slot = index;
     }
     for parent in (0..wanted / 2).rev() {
         sift_down(heap, parent, place_of);
     }
-    let mut worst = place_of(heap[0]);
+    let mut worst = heap.first().copied().map(place_of);
     for index in wanted..count {
-        if place_of(index) < worst {
-            heap[0] = index;
+        if let Some(top) = heap.first_mut()
+            && Some(place_of(index)) < worst
+        {
+            *top = index;
             sift_down(heap, 0, place_of);
-            worst = place_of(heap[0]);
+            worst = heap.first().copied().map(place_of);
         }
     }
     heap.sort_unstable_by_key(|index| place_of(*index));
@@ -78,17 +77,17 @@ pub fn first_owners<'a>(
 
 /// Moves the index at `parent` down until none of its children comes later in the order.
 fn sift_down<'a>(heap: &mut [usize], mut parent: usize, place_of: impl Fn(usize) -> OwnerPlace<'a>) {
-    let place = place_of(heap[parent]);
     loop {
-        let children = 2 * parent + 1..heap.len().min(2 * parent + 3);
-        let Some((latest, child)) = children.map(|child| (place_of(heap[child]), child)).max() else {
-            return;
-        };
-        if latest < place {
+        // A position beyond the end has the place `None`, which sorts before all others.
+        let place_at = |position: usize| heap.get(position).copied().map(&place_of);
+        let left = 2 * parent + 1;
+        let right = left + 1;
+        let later = if place_at(right) > place_at(left) { right } else { left };
+        if place_at(later) <= place_at(parent) {
             return;
         }
-        heap.swap(parent, child);
-        parent = child;
+        heap.swap(parent, later);
+        parent = later;
     }
 }
 
