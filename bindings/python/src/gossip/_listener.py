@@ -98,6 +98,8 @@ class Listener(QueueSocket[tuple[int, Any]]):
     def accept(self) -> tuple[socket.socket, Any]:
         """Waits for a connection, within this socket's timeout."""
         if self._channel is not None and self.fileno() >= 0:
+            # Raises `ForkedError` in a child.
+            self.stats()
             # The channel's thread takes every connection, so this process accepts like a worker.
             with self._share() as shared:
                 shared.settimeout(self.gettimeout())
