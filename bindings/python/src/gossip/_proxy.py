@@ -6,7 +6,7 @@ See https://www.haproxy.org/download/3.0/doc/proxy-protocol.txt.
 import socket
 from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
-from typing import Any
+from typing import Any, Self
 
 from ._logging import nodes, safely
 from ._types import HostPort
@@ -41,11 +41,11 @@ class ProxiedSocket(socket.socket):
         """The address of the client."""
         return self._client
 
-    def dup(self) -> "ProxiedSocket":
+    def dup(self) -> Self:
         """Duplicates the socket."""
         copy = socket.fromfd(self.fileno(), self.family, self.type, self.proto)
         copy.settimeout(self.gettimeout())
-        return ProxiedSocket(copy, self._client)
+        return type(self)(copy, self._client)
 
 
 class Proxies:

@@ -23,9 +23,9 @@ from ..aio._queues import plain_socket
 
 __all__ = ["Relay"]
 
-log = logging.getLogger("gossip.relay")
+log: logging.Logger = logging.getLogger("gossip.relay")
 
-CHUNK = 256 << 10
+CHUNK: int = 256 << 10
 """The most bytes that are read at once. A slow reader holds back its sender, so buffers stay near this size."""
 
 CONNECT_TIMEOUT = 10.0
