@@ -26,9 +26,9 @@ ENVIRONMENT = {**os.environ, "PYTHONPATH": str(HERE / "src"), "PYTHONUNBUFFERED"
 class Process:
     """An example that runs, its input and its lines of output."""
 
-    def __init__(self, *arguments: str) -> None:
+    def __init__(self, *arguments: str, program: str = sys.executable) -> None:
         self.process = subprocess.Popen(
-            [sys.executable, *arguments],
+            [program, *arguments],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=ENVIRONMENT,
         )  # fmt: skip
         self.lines: Queue[str] = Queue()

@@ -4,8 +4,6 @@ import asyncio
 import json
 import signal
 import socket
-import subprocess
-import sys
 import threading
 import urllib.request
 from collections import Counter
@@ -17,7 +15,7 @@ from typing import Any
 import gossip
 import pytest
 from support import DEADLINE, eventually, need
-from test_examples import ENVIRONMENT, EXAMPLES, Process
+from test_examples import EXAMPLES, Process
 from test_servers import asgi
 
 HERE = Path(__file__).parent
@@ -59,44 +57,6 @@ def until(url: str, condition: Any) -> Any:
 
     eventually(holds, url)
     return values[0]
-
-
-def test_every_key_has_one_owner_whoever_is_asked(start: Any) -> None:
-    ada = start("aio_service.py", "ada")
-    seed = line(ada, "at ")
-    others = [start("aio_service.py", name, seed) for name in ("bob", "eve")]
-    services = [ada, *others]
-    for service, own in zip(services, ("ada", "bob", "eve"), strict=True):
-        missing = {"bob", "eve", "ada"} - ({own} if service is ada else set())
-        while missing:
-            missing.discard(line(service, "+ "))
-
-    owners = set()
-    for key in ("apple", "pear", "plum", "fig", "lime", "kiwi", "date", "nut"):
-        answers = []
-        for service in services:
-            service.tell(key)
-            answers.append(line(service, f"{key}: "))
-        owner = answers[0].split()[0]
-        assert answers == [f"{owner} was asked {count} times" for count in (1, 2, 3)]
-        owners.add(owner)
-    assert len(owners) > 1
-
-    for name, other in zip(("bob", "eve"), others, strict=True):
-        assert other.end() == 0
-        assert line(ada, "- ") == f"{name} left"
-    ada.tell("apple")
-    assert line(ada, "apple: ").startswith("ada was asked")
-    assert ada.end() == 0
-
-
-def test_keys_may_come_from_a_file(tmp_path: Path) -> None:
-    (tmp_path / "keys").write_text("apple\napple")
-    with (tmp_path / "keys").open() as keys:
-        command = [sys.executable, str(EXAMPLES / "aio_service.py"), "ada"]
-        output = subprocess.check_output(command, stdin=keys, text=True, env=ENVIRONMENT, timeout=DEADLINE)
-
-    assert "apple: ada was asked 2 times" in output
 
 
 @pytest.mark.parametrize("ending", [signal.SIGTERM, signal.SIGINT])

@@ -1,0 +1,386 @@
+// A cache whose keys are divided among its copies, with one thread for each connection.
+//
+//     ./sharded_cache ada                       prints its address
+//     ./sharded_cache bob 127.0.0.1:PORT        further copies, also of examples/python/sharded_cache.py
+//     printf 'SET colour blue\nGET colour\n' | nc -N 127.0.0.1 PORT
+//
+// Any copy forwards a request to the key's owner, or to the next one if that fails. The response
+// starts with the name of the copy that served it. While members disagree about an owner, a client
+// may miss a value, or get an older one until that expires.
+#include <gossip/gossip.hpp>
+
+#include <algorithm>
+#include <cerrno>
+#include <condition_variable>
+#include <csignal>
+#include <functional>
+#include <iostream>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <thread>
+
+#include <sys/socket.h>
+#include <sys/time.h>
+
+using namespace std::chrono_literals;
+
+namespace {
+
+using steady = std::chrono::steady_clock;
+
+// The listener for requests from other copies. They aren't forwarded again, so they can't circulate.
+constexpr std::int32_t forwarded = 0x0101;
+// The metadata of the members that own keys. An agent that joins to look at the cluster doesn't have it.
+constexpr std::string_view role = "role=cache";
+// How long an owner has to respond.
+constexpr auto response_timeout = 500ms;
+// How long an owner is skipped after a failure. It takes longer to declare a frozen process dead.
+constexpr auto skip_time = 2s;
+constexpr auto ttl = 60s;
+constexpr std::size_t most_values = 10000;
+constexpr std::size_t longest_line = 65536;
+
+// A blocking connection that carries lines.
+class lines {
+public:
+    lines(gossip::unique_fd fd, std::size_t limit) : fd_(std::move(fd)), limit_(limit) {}
+
+    int fd() const { return fd_.get(); }
+
+    bool write(std::string line)
+    {
+        line += '\n';
+        for (std::string_view rest = line; !rest.empty();) {
+            const ssize_t sent = ::send(fd(), rest.data(), rest.size(), MSG_NOSIGNAL);
+            if (sent < 0 && errno != EINTR)
+                return false;
+            if (sent > 0)
+                rest.remove_prefix(static_cast<std::size_t>(sent));
+        }
+        return true;
+    }
+
+    std::optional<std::string> read()
+    {
+        std::size_t end = buffer_.find('\n');
+        while (end == std::string::npos && buffer_.size() <= limit_) {
+            char data[4096];
+            const ssize_t size = ::recv(fd(), data, sizeof data, 0);
+            if (size < 0 && errno == EINTR)
+                continue;
+            if (size <= 0)
+                return std::nullopt;
+            const std::size_t searched = buffer_.size();
+            buffer_.append(data, static_cast<std::size_t>(size));
+            end = buffer_.find('\n', searched);
+        }
+        if (end > limit_)
+            return std::nullopt;
+        std::string line = buffer_.substr(0, end);
+        buffer_.erase(0, end + 1);
+        return line;
+    }
+
+private:
+    gossip::unique_fd fd_;
+    std::size_t limit_;
+    std::string buffer_;
+};
+
+// Removes the first word and the space after it, and returns the word.
+std::string take_word(std::string_view &text)
+{
+    const std::string word(text.substr(0, text.find(' ')));
+    text.remove_prefix(std::min(text.size(), word.size() + 1));
+    return word;
+}
+
+// The values of this copy.
+class shard {
+public:
+    explicit shard(std::string name) : name_(std::move(name)) {}
+
+    std::string respond(std::string_view request)
+    {
+        const auto spaces = std::count(request.begin(), request.end(), ' ');
+        const std::string command = take_word(request);
+        const std::string key = take_word(request);
+        const std::lock_guard<std::mutex> lock(mutex_);
+        if (command == "SET" && spaces >= 2) {
+            if (values_.size() == most_values && values_.count(key) == 0)
+                values_.erase(values_.begin());
+            values_[key] = {std::string(request), steady::now() + ttl};
+            return name_ + " OK";
+        }
+        if (command == "GET" && spaces == 1) {
+            const auto found = values_.find(key);
+            if (found == values_.end() || found->second.expiry <= steady::now())
+                return name_ + " MISS";
+            return name_ + " VALUE " + found->second.value;
+        }
+        return name_ + " ERROR send GET key, or SET key value";
+    }
+
+    void keep_if(const std::function<bool(const std::string &)> &is_kept)
+    {
+        const std::lock_guard<std::mutex> lock(mutex_);
+        for (auto at = values_.begin(); at != values_.end();)
+            at = is_kept(at->first) ? std::next(at) : values_.erase(at);
+    }
+
+private:
+    struct entry {
+        std::string value;
+        steady::time_point expiry;
+    };
+
+    const std::string name_;
+    std::mutex mutex_;
+    std::map<std::string, entry> values_;
+};
+
+// Sends each request to the owner of its key.
+class router {
+public:
+    router(std::string name, const gossip::pool &pool, shard &own) : name_(std::move(name)), pool_(pool), shard_(own) {}
+
+    std::string respond(std::string_view request)
+    {
+        std::string_view words = request;
+        take_word(words);
+        const std::string key = take_word(words);
+        const gossip::members members = pool_.members();
+        for (const gossip::member &owner : gossip::owners(key, candidates(members), 3)) {
+            if (owner.name() == name_)
+                break;
+            if (std::optional<std::string> response = forward(owner, request))
+                return *response;
+        }
+        return shard_.respond(request);
+    }
+
+    // Drops the values that another copy may replace. They would be outdated if their keys came back.
+    void follow(const gossip::event &event)
+    {
+        switch (event.type()) {
+        case gossip::event_type::declared_dead:
+            shard_.keep_if([](const std::string &) { return false; });
+            std::cout << "declared dead: dropped all values" << std::endl;
+            break;
+        case gossip::event_type::join:
+        case gossip::event_type::update:
+            forget(event.member());
+            drop_foreign_values();
+            break;
+        case gossip::event_type::leave:
+        case gossip::event_type::restart:
+            forget(event.member());
+            break;
+        default:
+            break;
+        }
+    }
+
+private:
+    struct peer {
+        std::vector<lines> idle;
+        steady::time_point skipped_until;
+    };
+
+    static std::vector<gossip::member> candidates(const gossip::members &members)
+    {
+        std::vector<gossip::member> found;
+        for (const gossip::member member : members) {
+            if (member.meta().text() == role)
+                found.push_back(member);
+        }
+        return found;
+    }
+
+    static std::optional<lines> connect(const gossip::member &owner)
+    {
+        std::error_code failed;
+        gossip::unique_fd fd = gossip::dial(owner.addr_text(), forwarded, response_timeout, gossip::blocking, failed);
+        if (failed)
+            return std::nullopt;
+        const timeval limit = {0, std::chrono::microseconds(response_timeout).count()};
+        ::setsockopt(fd.get(), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
+        ::setsockopt(fd.get(), SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
+        return lines(std::move(fd), 2 * longest_line);
+    }
+
+    std::optional<std::string> forward(const gossip::member &owner, std::string_view request)
+    {
+        const std::string name(owner.name());
+        std::optional<lines> connection;
+        {
+            const std::lock_guard<std::mutex> lock(mutex_);
+            peer &known = peers_[name];
+            if (steady::now() < known.skipped_until)
+                return std::nullopt;
+            if (!known.idle.empty()) {
+                connection = std::move(known.idle.back());
+                known.idle.pop_back();
+            }
+        }
+        if (!connection)
+            connection = connect(owner);
+        std::optional<std::string> response;
+        if (connection && connection->write(std::string(request)))
+            response = connection->read();
+
+        // After a failure the connection is closed: a late response must not be taken for that of the next request.
+        const std::lock_guard<std::mutex> lock(mutex_);
+        if (response)
+            peers_[name].idle.push_back(std::move(*connection));
+        else
+            peers_[name] = {{}, steady::now() + skip_time};
+        return response;
+    }
+
+    void forget(const gossip::member &member)
+    {
+        const std::lock_guard<std::mutex> lock(mutex_);
+        peers_.erase(std::string(member.name()));
+    }
+
+    void drop_foreign_values()
+    {
+        const gossip::members members = pool_.members();
+        const std::vector<gossip::member> all = candidates(members);
+        shard_.keep_if([&](const std::string &key) {
+            const std::vector<gossip::member> first = gossip::owners(key, all, 1);
+            return !first.empty() && first[0].name() == name_;
+        });
+    }
+
+    const std::string name_;
+    const gossip::pool &pool_;
+    shard &shard_;
+    std::mutex mutex_;
+    std::map<std::string, peer> peers_;
+};
+
+// Responds to each line on the connections of a listener.
+class server {
+public:
+    server(gossip::listener listener, std::function<std::string(std::string_view)> respond)
+        : listener_(std::move(listener)), respond_(std::move(respond)), accepting_([this] { accept_all(); })
+    {
+    }
+
+    ~server()
+    {
+        listener_.close();
+        if (accepting_.joinable())
+            accepting_.join();
+        std::unique_lock<std::mutex> lock(mutex_);
+        for (const int fd : open_)
+            ::shutdown(fd, SHUT_RDWR);
+        ended_.wait(lock, [this] { return open_.empty(); });
+    }
+
+    // After `stop_accepting`, waits for the clients to finish.
+    void drain(std::chrono::seconds timeout)
+    {
+        accepting_.join();
+        std::unique_lock<std::mutex> lock(mutex_);
+        ended_.wait_for(lock, timeout, [this] { return open_.empty(); });
+    }
+
+private:
+    void accept_all()
+    {
+        while (gossip::connection got = listener_.accept()) {
+            const std::lock_guard<std::mutex> lock(mutex_);
+            const int fd = got.fd.get();
+            try {
+                std::thread(&server::serve, this, lines(std::move(got.fd), longest_line)).detach();
+                open_.insert(fd);
+            } catch (const std::system_error &error) {
+                std::cerr << "closed a connection, because no thread can be started: " << error.what() << "\n";
+            }
+        }
+    }
+
+    void serve(lines connection)
+    {
+        while (std::optional<std::string> request = connection.read()) {
+            if (!request->empty() && request->back() == '\r')
+                request->pop_back();
+            if (!connection.write(respond_(*request)))
+                break;
+        }
+        const std::lock_guard<std::mutex> lock(mutex_);
+        open_.erase(connection.fd());
+        ended_.notify_all();
+    }
+
+    const gossip::listener listener_;
+    const std::function<std::string(std::string_view)> respond_;
+    std::mutex mutex_;
+    std::condition_variable ended_;
+    std::set<int> open_;
+    std::thread accepting_;
+};
+
+void run(const std::string &name, const std::vector<std::string> &seeds)
+{
+    // All threads inherit this mask, so only `sigwait` receives the signals.
+    sigset_t stop;
+    sigemptyset(&stop);
+    sigaddset(&stop, SIGINT);
+    sigaddset(&stop, SIGTERM);
+    pthread_sigmask(SIG_BLOCK, &stop, nullptr);
+
+    const gossip::queue events(10000, 64 << 20);
+    const gossip::node node(gossip::config().set("name", name).set("bind_addr", "127.0.0.1").set("bind_port", 0));
+    const gossip::pool pool = node.register_pool(gossip::pool_config(1).set_queue(events));
+    shard own(name);
+    router routes(name, pool, own);
+    server copies(node.listen(forwarded), [&](std::string_view request) { return own.respond(request); });
+    server clients(node.listen_tcp(), [&](std::string_view request) { return routes.respond(request); });
+    node.start();
+
+    // `add_seeds` keeps trying if the join fails, and metadata still spreads after a timeout.
+    std::error_code ignored;
+    if (!seeds.empty()) {
+        pool.add_seeds(seeds);
+        pool.join(seeds, 10s, ignored);
+    }
+    std::thread following([&] {
+        for (const gossip::event &event : events.events())
+            routes.follow(event);
+    });
+    // Only a copy that is ready announces its role.
+    pool.update_node(role, 2s, ignored);
+    std::cout << "at " << node.local_addr().str() << std::endl;
+    int number = 0;
+    sigwait(&stop, &number);
+
+    // The other copies stop sending requests before this one stops serving them.
+    pool.update_node("", 2s, ignored);
+    events.close();
+    following.join();
+    node.stop_accepting();
+    clients.drain(2s);
+    node.leave(5s);
+}
+
+} // namespace
+
+int main(int argc, char **argv)
+{
+    if (argc < 2) {
+        std::cerr << "usage: sharded_cache NAME [SEED...]\n";
+        return 2;
+    }
+    try {
+        run(argv[1], {argv + 2, argv + argc});
+    } catch (const gossip::error &error) {
+        std::cerr << error.what() << "\n";
+        return 1;
+    }
+}

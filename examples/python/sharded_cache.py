@@ -1,0 +1,180 @@
+"""A cache whose keys are divided among its copies: `sharded_cache.py NAME [SEED...]`.
+
+    sharded_cache.py ada                       prints its address
+    sharded_cache.py bob 127.0.0.1:PORT        further copies, also of examples/cpp/sharded_cache.cpp
+    printf 'SET colour blue\\nGET colour\\n' | nc -N 127.0.0.1 PORT
+
+Any copy forwards a request to the key's owner, or to the next one if that fails. The response starts with the name of
+the copy that served it. While members disagree about an owner, a client may miss a value, or get an older one until
+that expires.
+"""
+
+import asyncio
+import logging
+import signal
+import sys
+from collections import defaultdict
+from collections.abc import Awaitable, Callable
+from contextlib import closing, suppress
+from functools import partial
+from time import monotonic
+
+import gossip
+from gossip import aio
+
+FORWARDED = 0x0101
+"""The listener for requests from other copies. They aren't forwarded again, so they can't circulate."""
+
+ROLE = b"role=cache"
+"""The metadata of the members that own keys. An agent that joins to look at the cluster doesn't have it."""
+
+TIMEOUT = 0.5
+"""Seconds that an owner has to respond."""
+
+PAUSE = 2.0
+"""Seconds for which an owner is skipped after a failure. It takes longer to declare a frozen process dead."""
+
+TTL = 60.0
+MOST_VALUES = 10_000
+LONGEST_LINE = 65_536
+
+Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+
+
+class Shard:
+    """The values of this copy."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name.encode()
+        self.values: dict[bytes, tuple[bytes, float]] = {}
+
+    async def respond(self, request: bytes) -> bytes:
+        match request.split(b" ", 2):
+            case [b"SET", key, value]:
+                self.values.pop(key, None)
+                if len(self.values) == MOST_VALUES:
+                    del self.values[next(iter(self.values))]
+                self.values[key] = value, monotonic() + TTL
+                return self.name + b" OK"
+            case [b"GET", key]:
+                value, expiry = self.values.get(key, (b"", 0.0))
+                return self.name + (b" VALUE " + value if monotonic() < expiry else b" MISS")
+        return self.name + b" ERROR send GET key, or SET key value"
+
+
+class Router:
+    """Sends each request to the owner of its key."""
+
+    def __init__(self, node: aio.Gossip, pool: aio.Pool, shard: Shard) -> None:
+        self.node = node
+        self.pool = pool
+        self.shard = shard
+        self.idle: defaultdict[str, list[Connection]] = defaultdict(list)
+        self.skipped_until: dict[str, float] = {}
+
+    def candidates(self) -> list[gossip.Member]:
+        return [member for member in self.pool if member.meta == ROLE]
+
+    async def respond(self, request: bytes) -> bytes:
+        key = request.partition(b" ")[2].partition(b" ")[0]
+        for owner in gossip.owners(key, self.candidates(), 3):
+            if owner.name == self.node.node_name:
+                break
+            if monotonic() < self.skipped_until.get(owner.name, 0.0):
+                continue
+            try:
+                async with asyncio.timeout(TIMEOUT):
+                    return await self.forward(owner, request)
+            except (OSError, EOFError, asyncio.LimitOverrunError):
+                self.forget(owner.name)
+                self.skipped_until[owner.name] = monotonic() + PAUSE
+        return await self.shard.respond(request)
+
+    async def forward(self, owner: gossip.Member, request: bytes) -> bytes:
+        if idle := self.idle[owner.name]:
+            reader, writer = idle.pop()
+        else:
+            reader, writer = await self.node.open_connection(owner, FORWARDED, limit=2 * LONGEST_LINE)
+        try:
+            writer.write(request + b"\n")
+            response = await reader.readuntil(b"\n")
+        except BaseException:
+            # A late response must not be taken for that of the next request.
+            writer.transport.abort()
+            raise
+        self.idle[owner.name].append((reader, writer))
+        return response[:-1]
+
+    def forget(self, name: str) -> None:
+        self.skipped_until.pop(name, None)
+        for _, writer in self.idle.pop(name, []):
+            writer.close()
+
+    async def follow(self) -> None:
+        """Drops the values that another copy may replace. They would be outdated if their keys came back."""
+        kinds = gossip.MemberJoined, gossip.MemberUpdated, gossip.MemberLeft, gossip.MemberRestarted
+        async for event in self.pool.events(*kinds, gossip.DeclaredDead):
+            match event:
+                case gossip.DeclaredDead():
+                    self.shard.values.clear()
+                    print("declared dead: dropped all values", flush=True)
+                case gossip.MemberJoined(member=member) | gossip.MemberUpdated(member=member):
+                    self.forget(member.name)
+                    self.drop_foreign_values()
+                case gossip.MemberLeft(member=member) | gossip.MemberRestarted(member=member):
+                    self.forget(member.name)
+
+    def drop_foreign_values(self) -> None:
+        candidates = self.candidates()
+        for key in list(self.shard.values):
+            if [owner.name for owner in gossip.owners(key, candidates, 1)] != [self.node.node_name]:
+                del self.shard.values[key]
+
+
+async def serve(
+    respond: Callable[[bytes], Awaitable[bytes]], reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+) -> None:
+    """Responds to each line of a connection."""
+    with closing(writer), suppress(OSError, EOFError, asyncio.LimitOverrunError):
+        while True:
+            request = (await reader.readuntil(b"\n")).removesuffix(b"\n").removesuffix(b"\r")
+            writer.write(await respond(request) + b"\n")
+            await writer.drain()
+
+
+async def main(name: str, *seeds: str) -> None:
+    logging.basicConfig()
+    stop = asyncio.Event()
+    for number in (signal.SIGINT, signal.SIGTERM):
+        asyncio.get_running_loop().add_signal_handler(number, stop.set)
+
+    async with aio.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)) as node:
+        pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds))
+        shard = Shard(name)
+        router = Router(node, pool, shard)
+        following = asyncio.create_task(router.follow())
+        async with (
+            await aio.start_server(partial(serve, shard.respond), node.listen(FORWARDED), limit=LONGEST_LINE),
+            await aio.start_server(partial(serve, router.respond), node.listen_tcp(), limit=LONGEST_LINE) as clients,
+        ):
+            if seeds:
+                with suppress(gossip.JoinError):  # the setting `seeds` keeps trying
+                    await pool.join(seeds, timeout=10)
+            # Only a copy that is ready announces its role. After a timeout, the announcement still spreads.
+            with suppress(TimeoutError):
+                await pool.update_node(ROLE, timeout=2)
+            print("at {}:{}".format(*node.address), flush=True)
+            await stop.wait()
+
+            # The other copies stop sending requests before this one stops serving them.
+            with suppress(TimeoutError):
+                await pool.update_node(b"", timeout=2)
+            node.stop_accepting()
+            await clients.drain(timeout=2)
+        following.cancel()
+        for peer in list(router.idle):
+            router.forget(peer)
+
+
+if __name__ == "__main__":
+    asyncio.run(main(*sys.argv[1:]))
