@@ -1,0 +1,121 @@
+//! All writes to the map, and which of two must win according to the manual.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use gossip_core::{MapChange, MapEntry, Time};
+
+use crate::checks::leading_number;
+use crate::process::Pid;
+use crate::run::{Run, millis};
+
+/// The value of an entry begins with the number of its write.
+pub type WriteId = usize;
+
+#[derive(Default)]
+pub struct Writes {
+    pub all: Vec<Write>,
+    pub by_slot: BTreeMap<Slot, Vec<WriteId>>,
+    pub copies: BTreeMap<Pid, Copy>,
+}
+
+/// A key, and for an own entry its process.
+pub type Slot = (String, Option<Pid>);
+
+pub struct Write {
+    pub writer: Pid,
+    pub slot: Slot,
+    pub at: Time,
+    pub is_deletion: bool,
+    pub expires: Option<Time>,
+    /// The value that the writer saw.
+    pub replaced: Option<WriteId>,
+}
+
+/// What one process has had in its map.
+#[derive(Default)]
+pub struct Copy {
+    pub has_first_event: bool,
+    /// Its own writes, and those that it was notified of.
+    pub seen: BTreeSet<WriteId>,
+    /// Shared entries whose deletion it was notified of.
+    pub deleted: BTreeSet<WriteId>,
+    pub load: Option<Load>,
+}
+
+/// What a joining node must receive.
+#[derive(Clone)]
+pub struct Load {
+    pub begun: Time,
+    /// Each write, with the processes through which it has to come.
+    pub writes: Vec<(WriteId, Vec<Pid>)>,
+}
+
+pub fn id_of(entry: &MapEntry) -> WriteId {
+    leading_number(entry.value())
+}
+
+pub fn describe(change: &MapChange) -> String {
+    match change {
+        MapChange::Written(entry) => format!("{} is w{}", entry.key(), id_of(entry)),
+        MapChange::Removed(entry) => format!("{} is gone, was w{}", entry.key(), id_of(entry)),
+        MapChange::Reload => "the map is loaded".to_owned(),
+    }
+}
+
+impl Run {
+    /// The value that a process reads now.
+    pub fn read(&self, pid: Pid, (key, owner): &Slot) -> Option<WriteId> {
+        let map = self.world.machine(self.processes[pid].host).map().unwrap();
+        let entry = match owner {
+            Some(owner) => map.get_own(key, self.processes[*owner].name.as_bytes()),
+            None => map.get(key),
+        };
+        entry.map(id_of)
+    }
+
+    pub fn read_all(&self, pid: Pid) -> Vec<WriteId> {
+        self.world.machine(self.processes[pid].host).map().unwrap().entries("").map(id_of).collect()
+    }
+
+    /// Whether `new` must win over `old`, which has the same key.
+    pub fn must_win(&self, new: WriteId, old: WriteId) -> bool {
+        if old >= new {
+            return false;
+        }
+        let newer = &self.writes.all[new];
+        let older = &self.writes.all[old];
+        older.writer == newer.writer
+            || newer.replaced == Some(old)
+            || older.at + self.mix.clock_error + millis(1) < newer.at
+            || older.expires.is_some_and(|expires| expires + self.expiry_margin() < newer.at)
+    }
+
+    /// Whether a process shows a write, or the effect of another one that may have won over it.
+    pub fn has(&self, pid: Pid, id: WriteId) -> bool {
+        let slot = &self.writes.all[id].slot;
+        if let Some(shown) = self.read(pid, slot)
+            && !self.may_have_been_revived(shown)
+        {
+            return self.writes.all[shown].slot == *slot && !self.must_win(id, shown);
+        }
+        self.writes.by_slot[slot].iter().any(|&other| {
+            let write = &self.writes.all[other];
+            let is_gone =
+                write.is_deletion || write.expires.is_some_and(|expires| expires <= self.now() + millis(5));
+            is_gone && !self.must_win(id, other)
+        })
+    }
+
+    /// The manual's exception: a suspended member can bring back an entry that has expired meanwhile.
+    fn may_have_been_revived(&self, id: WriteId) -> bool {
+        let write = &self.writes.all[id];
+        write.expires.is_some_and(|expires| expires < self.now())
+            && self.processes.iter().any(|process| process.was_paused_since(write.at))
+    }
+
+    /// A time to live is passed on as the time that is left, so each hop adds its latency.
+    pub fn expiry_margin(&self) -> Duration {
+        if self.network.is_perfect_since(Time::ZERO) { self.round_trips() } else { super::RECOVERY }
+    }
+}

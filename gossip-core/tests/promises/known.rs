@@ -1,0 +1,14 @@
+//! The promises that the library is known to break. The campaign reports them, but doesn't fail.
+
+use crate::table::Promise;
+
+pub const KNOWN_FAILURES: &[Promise] = &[
+    Promise::JoinListsEverySeed,
+    Promise::DeclaredDeadIsNotified,
+    Promise::MoveIsNoticed,
+    Promise::NoFalseConflict,
+    Promise::ForgetEndsAttempts,
+    Promise::FailuresAreNoticed,
+    Promise::MembersAgree,
+    Promise::SimulatorInvariants,
+];

@@ -1,0 +1,132 @@
+//! What a seed chooses: the pool, its network, and the few kinds of traffic and episodes that occur in it.
+
+use std::time::Duration;
+
+use gossip_core::base::rng::Rng;
+
+use crate::episodes::Episode;
+use crate::traffic::Activity;
+
+#[derive(Debug, Clone)]
+pub struct Mix {
+    pub size: usize,
+    pub start_together: bool,
+    pub joining: Joining,
+    pub seed_list: SeedList,
+    /// The list of seeds also has a host that never responds.
+    pub has_silent_seed: bool,
+    /// Some hosts are up to 80 ms away.
+    pub has_far_hosts: bool,
+    /// The share of packets that is lost all the time.
+    pub loss: f64,
+    pub is_encrypted: bool,
+    pub has_map: bool,
+    pub has_large_values: bool,
+    /// Programs sometimes broadcast as fast as they can.
+    pub has_floods: bool,
+    pub is_compressed: bool,
+    /// Each host's clock is ahead by up to this much.
+    pub clock_error: Duration,
+    pub activities: Vec<Activity>,
+    pub episodes: Vec<Episode>,
+    /// The longest time between two episodes.
+    pub gap: Duration,
+    /// Keys come and go for this long after the episodes.
+    pub churn: Option<Duration>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Joining {
+    /// The setting `seeds`.
+    Setting,
+    /// The program passes the seeds to `add_seeds`.
+    AddedSeeds,
+    /// The program calls `join` until it has found another member.
+    Call,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SeedList {
+    /// The addresses of the first so many hosts.
+    Addresses(usize),
+    /// A DNS name for all hosts.
+    Name,
+}
+
+pub const DAY: Duration = Duration::from_secs(24 * 3600);
+
+impl Mix {
+    pub fn choose(seed: u64, rng: &mut Rng) -> Self {
+        let size = match rng.below(100) {
+            0..30 => 2,
+            30..60 => 3,
+            60..92 => 4 + rng.below(4),
+            92..99 => 8 + rng.below(9),
+            _ => 17 + rng.below(34),
+        };
+        let activities = some_of(Activity::ALL, 4, rng);
+        let kinds = some_of(Episode::ALL, 3, rng);
+        let mut episodes = Vec::new();
+        for _ in 0..=rng.below(4) {
+            episodes.push(pick(&kinds, rng));
+        }
+        let has_name = size <= 16 && rng.chance(0.5);
+        let mix = Self {
+            size,
+            start_together: rng.chance(0.5),
+            joining: pick(
+                &[Joining::Setting, Joining::Setting, Joining::AddedSeeds, Joining::Call, Joining::Call],
+                rng,
+            ),
+            seed_list: if has_name {
+                SeedList::Name
+            } else {
+                SeedList::Addresses(size.min(1 + rng.below(4)))
+            },
+            has_silent_seed: rng.chance(0.2),
+            has_far_hosts: rng.chance(0.3),
+            loss: pick(&[0.0, 0.0, 0.0, 0.02], rng),
+            is_encrypted: rng.chance(0.25),
+            has_map: activities.iter().any(|activity| activity.uses_map()),
+            has_large_values: rng.chance(0.1),
+            has_floods: size <= 3 && activities.contains(&Activity::Broadcasts) && rng.chance(0.25),
+            is_compressed: rng.chance(0.25),
+            clock_error: Duration::from_secs(pick(&[0, 0, 0, 2, 3600], rng)),
+            activities,
+            episodes,
+            gap: Duration::from_secs(pick(&[1, 8, 40], rng)),
+            churn: None,
+        };
+        // These runs cost as much as hundreds of others, so their share is fixed.
+        match seed % 1000 {
+            950 => mix.with_churn(DAY),
+            50 | 350 | 650 => mix.with_churn(Duration::from_secs(2400)),
+            _ => mix,
+        }
+    }
+
+    fn with_churn(self, time: Duration) -> Self {
+        Self {
+            size: 2,
+            seed_list: SeedList::Name,
+            has_map: true,
+            has_large_values: false,
+            activities: vec![Activity::SharedEntries],
+            episodes: vec![Episode::Outage, Episode::RollingUpdate],
+            churn: Some(time),
+            ..self
+        }
+    }
+}
+
+pub fn pick<T: Copy>(items: &[T], rng: &mut Rng) -> T {
+    items[rng.below(items.len())]
+}
+
+/// Between one and `most` of the items, in random order.
+pub fn some_of<T: Copy>(items: &[T], most: usize, rng: &mut Rng) -> Vec<T> {
+    let mut chosen = items.to_vec();
+    rng.shuffle(&mut chosen);
+    chosen.truncate(1 + rng.below(most));
+    chosen
+}

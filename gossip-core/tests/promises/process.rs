@@ -1,0 +1,110 @@
+//! The truth about one process, and what its program has been notified of.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::net::SocketAddr;
+
+use gossip_core::sim::HostId;
+use gossip_core::{NodeName, Time};
+
+/// The number of a process in its run.
+pub type Pid = usize;
+
+pub struct Process {
+    pub host: HostId,
+    pub life: u32,
+    pub name: NodeName,
+    pub addr: SocketAddr,
+    pub started: Time,
+    /// Its start, or its last join after a leave.
+    pub member_since: Time,
+    /// When it called `leave`, unless it has joined again.
+    pub left: Option<Time>,
+    /// Whether that call has succeeded.
+    pub has_left_well: bool,
+    pub ended: Option<Time>,
+    pub is_paused: bool,
+    /// When its last pause began and ended.
+    pub last_pause: Option<(Time, Time)>,
+    /// The other members, according to its events.
+    pub listed: BTreeMap<HostId, Listing>,
+    /// The processes that it has listed since both became members.
+    pub met: BTreeSet<Pid>,
+    /// The members that it has declared dead, and that haven't returned.
+    pub lost: BTreeSet<HostId>,
+    /// The processes that it has declared dead, and when.
+    pub declared_dead: BTreeMap<Pid, Time>,
+    /// When it was last notified that others had declared it dead.
+    pub learnt_of_death: Option<Time>,
+    /// Whether a member has reported a process of its name as gone since it started.
+    pub was_reported_gone: bool,
+    pub is_isolated: bool,
+    pub last_healed: Option<Time>,
+}
+
+pub struct Listing {
+    pub addr: SocketAddr,
+    /// The time of the last event *joined* or *restarted*.
+    pub since: Time,
+}
+
+/// How a process ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Ending {
+    /// Its kernel closes its connections, as after `SIGKILL`.
+    Kill,
+    /// Its connections are reset, and its host refuses new ones.
+    Crash,
+    /// Its host no longer responds.
+    Silence,
+}
+
+impl Process {
+    pub fn is_running(&self) -> bool {
+        self.ended.is_none()
+    }
+
+    /// Whether it runs and hasn't called `leave`.
+    pub fn is_staying(&self) -> bool {
+        self.is_running() && self.left.is_none()
+    }
+
+    pub fn has_stayed_since(&self, time: Time) -> bool {
+        self.is_staying() && self.member_since <= time
+    }
+
+    /// Whether its program can make a call now.
+    pub fn can_act(&self) -> bool {
+        self.is_staying() && !self.is_paused
+    }
+
+    pub fn was_paused_since(&self, time: Time) -> bool {
+        self.is_paused || self.last_pause.is_some_and(|(_, end)| end >= time)
+    }
+
+    /// Whether it lists the name and address of `other`.
+    pub fn lists(&self, other: &Self) -> bool {
+        self.listed.get(&other.host).is_some_and(|listing| listing.addr == other.addr)
+    }
+
+    /// Since when it has listed this very process, and not an earlier one of the same name.
+    pub fn knows_since(&self, other: &Self) -> Option<Time> {
+        let listing = self.listed.get(&other.host)?;
+        (listing.addr == other.addr && listing.since >= other.member_since).then_some(listing.since)
+    }
+
+    /// Whether both have been members and have listed each other from `time` until now.
+    pub fn is_with(&self, other: &Self, time: Time) -> bool {
+        self.has_stayed_since(time)
+            && other.has_stayed_since(time)
+            && self.knows_since(other).is_some_and(|since| since <= time)
+            && other.knows_since(self).is_some_and(|since| since <= time)
+    }
+}
+
+impl fmt::Display for Process {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // The first life of a host only installs it.
+        write!(f, "{}#{}", self.name, self.life - 1)
+    }
+}
