@@ -23,6 +23,7 @@ impl Swim {
             Some(PingFor::EndedProbe(name)) => self.late_response(now, received, from, &name.clone(), true),
             Some(PingFor::Contact) => {}
             Some(PingFor::Report(name)) => self.report_answered(now, &name.clone()),
+            Some(PingFor::RollCall(_)) => self.roll_call_answered(ack.seq),
             Some(PingFor::Inquiry(_)) => {
                 if ack.start != 0 {
                     self.announce_to_newcomer(ack.seq);
@@ -30,6 +31,7 @@ impl Swim {
                 self.inquiry_answered(now, ack.seq, Some(from));
             }
             Some(PingFor::DeathNotice(_)) => self.end_death_notice(ack.seq),
+            Some(PingFor::Forget(_)) => self.forget_acked(now, ack.seq),
             Some(PingFor::Leave { .. }) => self.leave_acked(now, ack.seq),
             Some(&PingFor::Member { requester, seq, .. }) => {
                 self.pings.remove(ack.seq);
@@ -58,9 +60,14 @@ impl Swim {
             PingFor::DeathNotice(notice) => self.send_death_notice(now, seq, notice),
             PingFor::Report(name) => self.report_due(now, &name),
             PingFor::Inquiry(inquiry) => self.inquiry_due(now, seq, inquiry),
+            PingFor::Forget(ping) => self.forget_due(now, ping),
             PingFor::Member { requester, seq, nack: true } => self.post(requester, false, Body::Nack { seq }),
             PingFor::Application { task, .. } => self.effects.push_back(Effect::PingDone { task, rtt: None }),
-            PingFor::Member { .. } | PingFor::EndedProbe(_) | PingFor::Contact | PingFor::Leave { .. } => {}
+            PingFor::Member { .. }
+            | PingFor::EndedProbe(_)
+            | PingFor::Contact
+            | PingFor::RollCall(_)
+            | PingFor::Leave { .. } => {}
         }
     }
 }

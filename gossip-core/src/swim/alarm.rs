@@ -13,12 +13,19 @@ const UNANSWERED: u32 = 3;
 /// Refuted suspicions within a minute that are worth a warning.
 const OFTEN: u32 = 3;
 
+/// Answered probes after which it is very unlikely that no member has probed this node in turn.
+const ONE_SIDED: u32 = 14;
+
 #[derive(Debug, Default)]
 pub(crate) struct Alarms {
     limiter: Limiter,
     /// This host no longer has the node's address. The runtime warns of that, and warnings about
     /// the network would only mislead.
     pub(super) address_lost: bool,
+    /// Another node has pinged this one, or has connected to it.
+    pub(super) is_reached: bool,
+    /// Probes that were answered before that.
+    one_sided: u32,
     /// Failed probes since a member last answered anything.
     unanswered: u32,
     /// The member of the first of them, and whether another followed.
@@ -31,7 +38,24 @@ pub(crate) struct Alarms {
 impl Alarms {
     /// A member answered anything.
     pub(super) fn on_answer(&mut self) {
-        (self.unanswered, self.silent, self.several) = (0, None, false);
+        self.unanswered = 0;
+        self.silent = None;
+        self.several = false;
+    }
+
+    /// A probe was answered, in any way. `own` is the advertised address.
+    pub(super) fn on_probe_answered(&mut self, now: Time, own: NodeAddr) {
+        if self.is_reached || self.address_lost {
+            return;
+        }
+        self.one_sided = self.one_sided.saturating_add(1);
+        if self.one_sided >= ONE_SIDED {
+            warn_limited!(
+                self.limiter, now, "no member reaches this node at its advertised address",
+                hint: "check advertise_addr and advertise_port, and that this port is published and open for udp and tcp",
+                addr = %own
+            );
+        }
     }
 
     /// Whether this node looks isolated: several members in a row did not answer.
@@ -42,10 +66,11 @@ impl Alarms {
     /// A member answered only over TCP.
     pub(super) fn on_stream_answer(&mut self, now: Time, node: &Node) {
         self.on_answer();
-        if !self.address_lost {
+        // Acks go to the advertised address. If that is wrong, they are lost although UDP works.
+        if self.is_reached && !self.address_lost {
             warn_limited!(
                 self.limiter, now, "a member answers over tcp but not over udp",
-                hint: "check the firewalls of both hosts: udp to or from that address is blocked or lossy",
+                hint: "check the firewalls of both hosts, and this node's advertised port: udp is blocked or lossy",
                 member = %node.name, addr = %node.addr
             );
         }
@@ -83,7 +108,8 @@ impl Alarms {
     fn count_refutation(&mut self, now: Time) -> u32 {
         let (since, count) = &mut self.refuted;
         if now.since(*since) > Limiter::PERIOD {
-            (*since, *count) = (now, 0);
+            *since = now;
+            *count = 0;
         }
         *count += 1;
         *count
@@ -98,7 +124,8 @@ impl Alarms {
     }
 
     fn check_health(&mut self, now: Time, awareness: &Awareness) {
-        let (score, max) = (awareness.score(), awareness.max());
+        let score = awareness.score();
+        let max = awareness.max();
         // With a maximum of 1, a single failed probe reaches it.
         if max > 1 && score * 2 > max {
             warn_limited!(
@@ -123,13 +150,17 @@ mod tests {
         let addr = SocketAddr::from(([10, 0, 0, 1], 7946));
         let (a, b) = (Node::at(addr, "a".into()), Node::at(addr, "b".into()));
 
-        (0..10).for_each(|_| alarms.on_silence(Time::ZERO, &a, &awareness));
+        for _ in 0..10 {
+            alarms.on_silence(Time::ZERO, &a, &awareness);
+        }
         assert!(!alarms.is_isolated());
         alarms.on_silence(Time::ZERO, &b, &awareness);
         assert!(alarms.is_isolated());
 
         alarms.on_answer();
-        (0..10).for_each(|_| alarms.on_silence(Time::ZERO, &b, &awareness));
+        for _ in 0..10 {
+            alarms.on_silence(Time::ZERO, &b, &awareness);
+        }
         assert!(!alarms.is_isolated());
     }
 

@@ -20,7 +20,7 @@ pub struct Counters {
     /// Addresses asked whether they answer to a name: of lost members, and of names that
     /// another address claims.
     pub inquiries: u64,
-    /// Name checks skipped because too many were running. They count as conflicts.
+    /// Name checks skipped because too many were running.
     pub inquiries_refused: u64,
     /// Updates ignored because of an invalid address, version, incarnation or size.
     pub facts_invalid: u64,

@@ -30,7 +30,7 @@ pub enum Body {
     Ping { seq: u32, node: NodeName },
     /// A ping with this node's announcement in it, without broadcasts.
     Greeting { seq: u32, node: NodeName },
-    /// A ping of the doctor, without broadcasts. `full`: as large as a datagram of this pool can be.
+    /// A ping of the doctor or of a roll call, without broadcasts. `full`: as large as a datagram of this pool can be.
     Check { seq: u32, node: NodeName, full: bool },
     /// A ping and the suspicion (Lifeguard's buddy system), without broadcasts, so that both fit.
     PingSuspect { seq: u32, node: NodeName, incarnation: u32 },
@@ -38,7 +38,7 @@ pub enum Body {
     Alive,
     /// The announcement that this node has of the receiver, which replaces it if it is that of a former process.
     Listed(NodeName),
-    /// A suspicion for its subject alone, which responds with an announcement.
+    /// A suspicion for one node alone. If that is its subject, it responds with an announcement.
     Suspect { node: NodeName, incarnation: u32 },
     /// A ping and the message that this node leaves, without broadcasts, so that both fit.
     Goodbye { seq: u32, node: NodeName },
@@ -46,6 +46,8 @@ pub enum Body {
     Crashed { node: NodeName, incarnation: u32, start: u64 },
     /// A ping and the message that its receiver was declared dead, without broadcasts.
     WasDead { seq: u32, node: NodeName, incarnation: u32 },
+    /// A ping and the message that `forgotten` has left, without broadcasts, so that both fit.
+    Forget { seq: u32, forgotten: NodeName, incarnation: u32 },
     /// Asks a member to ping `node`, and with `nack` to say if that does not answer.
     IndirectPing { seq: u32, node: Arc<Node>, nack: bool },
     /// `payload` has bytes of the application, if it gives any.

@@ -1,7 +1,7 @@
 //! Membership rules on typed messages: SWIM with Lifeguard, compatible with memberlist.
 //!
 //! Every node has a table of all nodes (the [`roster`]). In each probe interval it pings one of them, in
-//! random order (`probe`). If no ack comes in time, a few other members ping it too (`relay`), and a
+//! random order (`probe`). If no ack comes in time, a few other members ping it too (`responses`), and a
 //! stream is tried. A node that no ping reaches becomes *suspect*, and that is gossiped (`decline`). It
 //! then raises its *incarnation* and announces that it is alive ([`alive`]), which ends the suspicion
 //! everywhere. A suspect that does not do so until a timeout is dead.
@@ -16,6 +16,8 @@
 //! Beyond memberlist:
 //! - A node that leaves notifies every member (`leave`).
 //! - A node that gets no answer from any member gossips no suspicions (`contact`).
+//! - A failed probe makes a node ping more members, because they may have failed too (`roll_call`).
+//! - A node confirms the suspicion of a member that it doesn't list (`unlisted`).
 //! - A member that only others report as dead is pinged first (`reports`).
 //! - A node that only others report is pinged before it becomes a member (`newcomers`).
 //! - A name may move to another address once the known one does not answer (`takeover`, `inquiry`).

@@ -22,6 +22,8 @@ pub(super) enum PingFor {
     Contact,
     /// Only others say that this member is gone.
     Report(NodeName),
+    /// This member may have failed together with others.
+    RollCall(NodeName),
     /// Another member asked for it, under its own number.
     Member {
         requester: SocketAddr,
@@ -34,6 +36,7 @@ pub(super) enum PingFor {
     },
     Inquiry(Inquiry),
     DeathNotice(DeathNotice),
+    Forget(ForgetPing),
     /// It notifies a node that this one is leaving.
     Leave {
         node: Arc<Node>,
@@ -42,27 +45,55 @@ pub(super) enum PingFor {
     },
 }
 
+/// Notifies a member that another node is forgotten.
+#[derive(Debug)]
+pub(super) struct ForgetPing {
+    pub(super) to: Arc<Node>,
+    pub(super) forgotten: NodeName,
+    pub(super) incarnation: u32,
+    pub(super) tries: u32,
+}
+
 /// Pings by sequence number, each with its timeout if it has one.
 #[derive(Debug, Default)]
 pub(super) struct Pings {
     pending: BTreeMap<u32, (PingFor, Option<TimerKey>)>,
     timeouts: Timers<u32>,
     for_members: usize,
+    /// The numbers of the application's pings.
+    by_task: BTreeMap<TaskId, u32>,
 }
 
 impl Pings {
     /// Adds or replaces a ping.
     pub(super) fn insert(&mut self, seq: u32, purpose: PingFor, timeout: Option<Time>) {
         self.remove(seq);
-        self.for_members += usize::from(matches!(purpose, PingFor::Member { .. }));
-        self.pending.insert(seq, (purpose, timeout.map(|at| self.timeouts.set(at, seq))));
+        match purpose {
+            PingFor::Member { .. } => self.for_members += 1,
+            PingFor::Application { task, .. } => _ = self.by_task.insert(task, seq),
+            _ => {}
+        }
+        let timer = timeout.map(|at| self.timeouts.set(at, seq));
+        self.pending.insert(seq, (purpose, timer));
     }
 
     pub(super) fn remove(&mut self, seq: u32) -> Option<PingFor> {
         let (purpose, timer) = self.pending.remove(&seq)?;
-        timer.and_then(|timer| self.timeouts.cancel(timer));
-        self.for_members -= usize::from(matches!(purpose, PingFor::Member { .. }));
+        if let Some(timer) = timer {
+            self.timeouts.cancel(timer);
+        }
+        match purpose {
+            PingFor::Member { .. } => self.for_members -= 1,
+            PingFor::Application { task, .. } => _ = self.by_task.remove(&task),
+            _ => {}
+        }
         Some(purpose)
+    }
+
+    pub(super) fn remove_task(&mut self, task: TaskId) {
+        if let Some(&seq) = self.by_task.get(&task) {
+            self.remove(seq);
+        }
     }
 
     pub(super) fn remove_all(&mut self, is_meant: impl Fn(&PingFor) -> bool) -> Vec<(u32, PingFor)> {
@@ -119,6 +150,8 @@ pub(super) enum About {
     Claim(Box<Alive<'static>>),
     /// The address claims the name, and this node's address no longer answers to it.
     Move(Arc<Node>, Box<Alive<'static>>),
+    /// The address claims the name, and the known address answers to it too.
+    Rival(Box<Alive<'static>>),
     /// Others report the node. The number is its place in the order of reports.
     Newcomer(Box<Alive<'static>>, u64),
     /// The node that claimed the name has left meanwhile, with this incarnation.
@@ -132,4 +165,24 @@ pub(super) struct DeathNotice {
     pub(super) node: Arc<Node>,
     pub(super) incarnation: u32,
     pub(super) tries: u32,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ping_of_the_application_leaves_nothing_behind_however_it_ends() {
+        let mut pings = Pings::default();
+        for seq in 1..=3 {
+            let purpose = PingFor::Application { task: TaskId(seq.into()), sent: Time::ZERO };
+            pings.insert(seq, purpose, Some(Time::from_nanos(seq.into())));
+        }
+
+        pings.remove_task(TaskId(1));
+        assert_eq!(pings.pop_due(Time::FAR).map(|(seq, _)| seq), Some(2));
+        assert!(pings.remove(3).is_some());
+
+        assert!(pings.pending.is_empty() && pings.by_task.is_empty() && pings.first_timeout().is_none());
+    }
 }

@@ -4,7 +4,11 @@
 //! incarnations decide which is the latest: a node that is listed with another number raises its incarnation.
 //! memberlist and older releases drop the number when they pass an announcement on. A copy that still has it
 //! completes the record later.
+//!
+//! Gossip can miss a member, so a new process announces itself to each. If the member's record of the former process
+//! outranks that announcement, the member sends the record back, and the process responds with a higher incarnation.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use crate::swim::alive::announcement;
@@ -19,6 +23,13 @@ use crate::wire::message::{Alive, feature};
 const REQUESTS_MAX: u8 = 4;
 
 impl Record {
+    /// Whether the announcement is of another process than this record.
+    pub(super) fn is_replaced_by(&self, alive: &Alive<'_>) -> bool {
+        // A live member without a start number may just have been announced through a Go node.
+        let is_comparable = self.last_start() != 0 || !self.state.is_live();
+        is_comparable && alive.start != 0 && alive.start != self.last_start()
+    }
+
     /// Stores an announced start number. Returns whether it differs from the last one known of a live member.
     pub(super) fn set_start(&mut self, start: u64) -> bool {
         let former = self.case.as_mut().map_or(0, |case| std::mem::take(&mut case.former_start));
@@ -65,6 +76,37 @@ impl Swim {
     /// memberlist ignores.
     pub(super) fn request_announcement(&mut self, node: &Node) {
         self.post_to(node, Body::Suspect { node: node.name.clone(), incarnation: 0 });
+    }
+
+    /// If a new process has announced itself from `from`, and the record of its predecessor outranks that, sends it the
+    /// record and returns true.
+    pub(crate) fn show_former_record(&mut self, from: SocketAddr, alive: &Alive<'_>) -> bool {
+        let Some(record) = self.roster.get(&alive.node) else { return false };
+        let is_outranked = record.node.addr.socket_addr() == from
+            && record.is_replaced_by(alive)
+            && record.incarnation >= alive.incarnation
+            // The announcement completes a record that a Go node has stripped.
+            && !(record.is_stripped() && record.state.is_live() && record.incarnation == alive.incarnation)
+            && record.node.name != self.name
+            && self.addr_of(alive) == Some(from);
+        if !is_outranked {
+            return false;
+        }
+        let node = Arc::clone(&record.node);
+        // Only a suspicion makes it raise its incarnation above that of a record without a start number.
+        let incarnation = if record.start == 0 { record.incarnation } else { 0 };
+        if !self.is_posted(|packet| matches!(&packet.body, Body::Listed(name) if *name == node.name)) {
+            self.post_to(&node, Body::Listed(node.name.clone()));
+            self.post_to(&node, Body::Suspect { node: node.name.clone(), incarnation });
+        }
+        true
+    }
+
+    /// This node has merged the state of a seed. If that has raised its incarnation, the seed has yet to learn of it.
+    pub(crate) fn announce_to_seed(&mut self, seed: SocketAddr) {
+        if self.incarnation() > 1 && !self.has_left() {
+            self.post(seed, false, Body::Alive);
+        }
     }
 
     /// A member has announced itself. If it is a new process with the incarnation of the old one, it has joined

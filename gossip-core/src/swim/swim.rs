@@ -43,6 +43,8 @@ pub(super) enum SwimTimer {
     ProbeTick,
     AnswerEnds(NodeName),
     SuspicionEnd(NodeName),
+    RollCallLate,
+    RollCallEnd,
     PushPullTick,
     CatchUp,
     Leave,
@@ -151,6 +153,8 @@ impl Swim {
                         self.push_pull_tick();
                     }
                 }
+                SwimTimer::RollCallLate => self.roll_call_late(now),
+                SwimTimer::RollCallEnd => self.end_roll_call_round(now),
                 SwimTimer::CatchUp => self.catch_up(now),
                 SwimTimer::Leave => self.leave_due(now),
                 SwimTimer::NewcomerEnds(addr) => self.forget_newcomer(addr),
@@ -223,7 +227,8 @@ impl Swim {
     }
 
     pub(crate) fn set_addr(&mut self, addr: NodeAddr) {
-        (self.addr, self.alarms.address_lost) = (addr, false);
+        self.addr = addr;
+        self.alarms.address_lost = false;
     }
 
     pub(crate) fn is_address_lost(&self) -> bool {
@@ -396,7 +401,9 @@ impl Swim {
             State::Dead => now.since(record.since) <= remember,
             State::Left => false,
         });
-        chosen.iter().for_each(|node| self.post_to(node, Body::Gossip));
+        for node in &chosen {
+            self.post_to(node, Body::Gossip);
+        }
     }
 }
 

@@ -11,7 +11,7 @@ use crate::wire::message::feature;
 pub struct Guards {
     /// A ping to a suspect tells it of the suspicion: Lifeguard's buddy system.
     pub buddy: bool,
-    /// The checks in `contact.rs`, `reports.rs` and `newcomers.rs`, which memberlist does not have.
+    /// The checks in `suspicions` and `arrivals` that memberlist does not have.
     pub doubt: bool,
 }
 

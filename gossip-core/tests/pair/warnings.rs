@@ -50,7 +50,15 @@ fn alive(name: &str, number: u8) -> Message<'_> {
 fn claim(machine: &mut Machine, now: Time, name: &str) {
     machine.handle_timeout(now);
     hear(machine, now, &alive(name, 9));
-    let (mut bytes, mut pings) = (Vec::new(), Vec::new());
+    // The known address is pinged first, and then the new one.
+    answer_pings(machine, now);
+    answer_pings(machine, now);
+    while machine.poll_action().is_some() {}
+}
+
+fn answer_pings(machine: &mut Machine, now: Time) {
+    let mut bytes = Vec::new();
+    let mut pings = Vec::new();
     while machine.poll_transmit(now, &mut bytes).is_some() {
         let behind_prefix = &mut bytes[2..];
         packet::open(&Wire::plain(), &mut Scratch::default(), behind_prefix, &mut |message| {
@@ -64,7 +72,6 @@ fn claim(machine: &mut Machine, now: Time, name: &str) {
     for seq in pings {
         hear(machine, now, &Message::Ack(Ack { seq, payload: None, start: 0 }));
     }
-    while machine.poll_action().is_some() {}
 }
 
 fn keyring(byte: u8) -> Keyring {
@@ -205,6 +212,26 @@ fn a_source_outside_the_allowed_networks_is_told() {
     receive(&mut hosts.list[0].machine, now, b"");
 
     assert_warned(&["packets from outside of cidrs_allowed are refused", "10.0.0.66:7946", "cidrs_allowed"]);
+}
+
+#[test]
+fn a_node_with_a_wrong_advertised_address_is_warned_of_that_and_not_of_a_firewall() {
+    for wrong in ["10.0.0.2:7947", "10.0.0.9:7946"] {
+        let mut hosts = Hosts::new(&vec![PoolConfig::lan(1); 3]);
+        let advertised: std::net::SocketAddr = wrong.parse().unwrap();
+        assert!(hosts.list[2].machine.move_to(hosts.now, advertised.into()));
+        hosts.join(1, 0);
+        hosts.join(2, 0);
+        capture::begin();
+
+        hosts.run_for(SECOND * 20);
+
+        let lines = capture::take("WARN");
+        let about_address: Vec<_> =
+            lines.iter().filter(|line| line.contains("at its advertised address")).collect();
+        assert!(matches!(about_address[..], [line] if line.contains(wrong)), "{lines:#?}");
+        assert!(!lines.iter().any(|line| line.contains("not over udp")), "{lines:#?}");
+    }
 }
 
 #[test]

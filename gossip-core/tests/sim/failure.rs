@@ -1,5 +1,7 @@
 //! Finding what failed, and only that.
 
+mod together;
+
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -117,4 +119,24 @@ fn a_crash_is_found_in_the_usual_time_after_others_have_left() {
         println!("{leaving} of {count} have left: {median:?}, at most {:?}", took.last());
         assert!(median < SECOND * (suspicion_mult + 3), "{median:?}");
     }
+}
+
+/// The seed is the only node that lists it, so no other one probes it.
+#[test]
+fn a_node_that_fails_just_after_its_join_is_found_in_the_usual_time() {
+    for_each_seed(20, |world| {
+        let nodes = cluster(world, 6, &PoolConfig::lan(1));
+        world.run_for(5 * SECOND);
+        let newcomer = world.spawn(1, &PoolConfig::lan(1))[0];
+        let _cuts: Vec<_> = nodes[1..].iter().map(|&node| world.cut(newcomer, node)).collect();
+        world.join(newcomer, nodes[0]);
+        world.run_until(SECOND, |world| world.state(nodes[0], newcomer).is_some());
+
+        let _off = world.isolate(newcomer);
+        world.run_until(MINUTE, |world| world.state(nodes[0], newcomer) == Some(State::Suspect));
+        assert!(nodes[1..].iter().all(|&node| world.state(node, newcomer).is_none()));
+
+        let took = world.run_until(MINUTE, |world| world.state(nodes[0], newcomer) == Some(State::Dead));
+        assert!((SECOND * 39 / 10..6 * SECOND).contains(&took), "{took:?}");
+    });
 }

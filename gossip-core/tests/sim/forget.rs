@@ -6,6 +6,7 @@ use gossip_core::CommandError;
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::sim::app::News;
 use gossip_core::sim::host::HostId;
+use gossip_core::sim::link::Quality;
 use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
@@ -115,4 +116,27 @@ fn a_member_can_be_forgotten_on_a_node_that_has_stopped_reconnecting_to_it() {
 
         world.run_until(MINUTE, |world| lost(world, &nodes[..2]) == 0);
     });
+}
+
+#[test]
+fn old_members_learn_of_it_among_many_that_never_knew_the_node() {
+    for loss in [0.0, 0.2] {
+        for_each_seed(4, |world| {
+            let old = cluster(world, 5, &PoolConfig::lan(1));
+            world.crash(old[3]);
+            world.crash(old[4]);
+            world.run_for(2 * MINUTE);
+            for node in world.spawn(70, &PoolConfig::lan(1)) {
+                world.join(node, old[0]);
+            }
+            world.run_for(MINUTE / 12);
+            assert_eq!(lost(world, &old[..3]), 6);
+            world.set_quality(Quality::lan().with_loss(loss));
+
+            forget(world, old[0], old[3]).unwrap();
+            forget(world, old[0], old[4]).unwrap();
+
+            world.run_until(MINUTE / 6, |world| lost(world, &old[..3]) == 0);
+        });
+    }
 }

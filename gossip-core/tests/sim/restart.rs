@@ -221,3 +221,46 @@ fn a_stripped_record_is_completed_while_the_application_considers_its_node() {
         assert_eq!(received, [b"plain words"]);
     });
 }
+
+/// Without gossip and periodic push/pulls, only probes pass updates on, which takes seconds.
+fn without_gossip() -> PoolConfig {
+    PoolConfig { gossip_interval: Duration::ZERO, push_pull_interval: Duration::ZERO, ..PoolConfig::lan(1) }
+}
+
+#[test]
+fn each_member_learns_of_a_restart_from_the_node_itself() {
+    for_each_seed(20, |world| {
+        let nodes = world.spawn(12, &without_gossip());
+        world.acquaint(&nodes);
+        world.run_for(3 * SECOND);
+
+        world.restart(nodes[11]);
+        world.join(nodes[11], nodes[0]);
+        world.run_for(SECOND / 10);
+
+        for &node in &nodes[..11] {
+            assert_eq!(restarts(world, node, nodes[11]), 1, "{}", world.name(node));
+        }
+    });
+}
+
+#[test]
+fn a_node_that_left_is_listed_at_once_although_its_seed_does_not_remember_that() {
+    for_each_seed(20, |world| {
+        let nodes = cluster(world, 8, &PoolConfig::lan(1));
+        let forgetful = PoolConfig { gossip_to_the_dead_time: SECOND, ..PoolConfig::lan(1) };
+        let seed = world.spawn(1, &forgetful)[0];
+        world.join(seed, nodes[0]);
+        world.run_until_agreed();
+        world.leave(nodes[7]);
+        world.run_for(SECOND);
+        world.crash(nodes[7]);
+        world.run_until(20 * SECOND, |world| world.state(seed, nodes[7]).is_none());
+
+        world.restart(nodes[7]);
+        world.join(nodes[7], seed);
+        world.run_for(SECOND / 20);
+
+        assert!(world.all_see(nodes[7], State::Alive), "{}", world.describe());
+    });
+}

@@ -351,3 +351,38 @@ fn a_node_that_moves_leaves_and_joins_again_at_once_stays_a_member() {
         assert_eq!(world.state(seed, moved), Some(State::Alive));
     });
 }
+
+#[test]
+fn nodes_that_restart_at_new_addresses_one_after_another_cause_no_conflict() {
+    for_each_seed(10, |world| {
+        let nodes = cluster(world, 10, &PoolConfig::lan(1));
+
+        for &node in &nodes[5..] {
+            world.restart_elsewhere(node);
+            world.join(node, nodes[0]);
+            world.run_for(SECOND);
+        }
+        world.run_for(MINUTE);
+
+        for &node in &nodes[5..] {
+            assert!(all_follow(world, &nodes, node));
+            assert_eq!(conflicts(world, &nodes, node), 0);
+        }
+    });
+}
+
+#[test]
+fn a_claim_from_an_address_that_does_not_respond_is_no_conflict() {
+    for_each_seed(3, |world| {
+        let nodes = cluster(world, 80, &PoolConfig::lan(1));
+
+        // More than are checked at a time.
+        for &node in &nodes[1..] {
+            let name = world.name(node);
+            hear_elsewhere(world, nodes[0], &name, 7);
+        }
+        world.run_for(10 * SECOND);
+
+        assert_eq!(world.machine(nodes[0]).stats().swim.conflicts, 0);
+    });
+}

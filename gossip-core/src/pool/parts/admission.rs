@@ -62,7 +62,8 @@ impl Admission {
         context: &mut Context,
         ending: Option<TaskId>,
     ) -> Vec<(TaskId, SocketAddr)> {
-        let (now, is_answered) = (context.now(), self.waiting() == 0);
+        let now = context.now();
+        let is_answered = self.waiting() == 0;
         let is_over = |one: &mut Arrival| {
             let is_complete =
                 context.swim.are_newcomers_pinged(one.reported) && (is_answered || now >= one.until);
@@ -103,6 +104,9 @@ impl Admission {
 
     /// An alive message in a datagram of `from`.
     pub(crate) fn on_datagram(&mut self, context: &mut Context, from: SocketAddr, alive: Alive<'_>) {
+        if context.swim.show_former_record(from, &alive) {
+            return;
+        }
         if context.swim.speaks_for_itself(from, &alive) {
             context.swim.check_announced_start(&alive);
             self.consider(context, alive);
@@ -194,7 +198,8 @@ fn complete_announcement(known: &mut Alive<'_>, copy: &Alive<'_>) {
         && known.incarnation == copy.incarnation
         && (blob_bytes(&known.addr), known.port) == (blob_bytes(&copy.addr), copy.port)
     {
-        (known.relay, known.start) = (known.relay.max(copy.relay), copy.start);
+        known.relay = known.relay.max(copy.relay);
+        known.start = copy.start;
     }
 }
 

@@ -58,12 +58,16 @@ impl TcpPings {
 
     pub(crate) fn on_ack(&self, context: &mut Context, id: ExchangeId) {
         if let Some(&seq) = self.running.get(&id) {
+            if context.stats.streams_accepted > 0 {
+                context.swim.note_reached();
+            }
             context.swim.stream_ping_answered(context.now(), seq);
         }
     }
 
     pub(crate) fn on_end(&mut self, context: &mut Context, id: ExchangeId, error: Option<ExchangeError>) {
-        let (Some(seq), Some(error)) = (self.running.remove(&id), error) else { return };
+        let Some(seq) = self.running.remove(&id) else { return };
+        let Some(error) = error else { return };
         if matches!(&error, ExchangeError::Connect(broken) if broken.is_refusal()) {
             context.swim.stream_ping_refused(context.now(), seq);
         }

@@ -52,6 +52,7 @@ impl Swim {
             About::Lost => {}
             _ if inquiry.pings < CLAIM_PINGS => self.ping_again(now, seq, inquiry, CLAIM_PINGS),
             About::Claim(claim) => self.claim_unopposed(now, inquiry.node, claim),
+            About::Rival(_) => {}
             About::Move(from, _) => self.claim_outdated(&from.name),
             About::Withdrawn(_) => self.claimant_left(now, &inquiry.node),
         }
@@ -59,7 +60,8 @@ impl Swim {
 
     /// Sends the next of `pings`, also over TCP and through other members.
     pub(super) fn ping_again(&mut self, now: Time, seq: u32, mut inquiry: Inquiry, pings: u32) {
-        let (node, timeout) = (&inquiry.node, self.tuning.probe_timeout);
+        let node = &inquiry.node;
+        let timeout = self.tuning.probe_timeout;
         self.post_to(node, Body::Ping { seq, node: node.name.clone() });
         // This node has to reach a lost member itself, so the answers of others do not help.
         if !matches!(inquiry.about, About::Lost) {
@@ -99,7 +101,8 @@ impl Swim {
             {
                 self.has_moved(now, &inquiry.node, claim);
             }
-            About::Claim(claim) => self.claim_refuted(now, &claim),
+            About::Claim(claim) => self.claim_refuted(now, claim),
+            About::Rival(claim) => self.rival_answered(now, from, &claim),
             About::Move(from, claim) => self.has_moved(now, &from, claim),
             About::Withdrawn(_) => _ = self.arrivals.claims.contested.remove(&inquiry.node.name),
             About::Lost => self.effects.push_back(Effect::Found(inquiry.node)),

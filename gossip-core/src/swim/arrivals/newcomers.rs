@@ -229,7 +229,7 @@ impl Swim {
     }
 
     /// The announcement in a ping from `from`, if this node may rely on it. A former member must get an ack first: if
-    /// this node can't reach it, it would come and go.
+    /// this node can't reach it, it would come and go. That doesn't apply to a new process.
     pub(crate) fn greeting<'a>(&self, now: Time, from: SocketAddr, ping: &'a Ping<'_>) -> Option<Alive<'a>> {
         // Only a node with a running timer notices that it was suspended.
         let is_watchful = self.roster.len() > 1 && !self.tuning.probe_interval.is_zero();
@@ -241,9 +241,12 @@ impl Swim {
         {
             return None;
         }
-        decoded(&ping.alive).filter(|alive| {
-            self.roster.last_known(&alive.node).is_none() && self.speaks_for_itself(from, alive)
-        })
+        let alive = decoded(&ping.alive)?;
+        let is_news = match self.roster.last_known(&alive.node) {
+            None => self.speaks_for_itself(from, &alive),
+            Some(record) => record.is_replaced_by(&alive) && self.addr_of(&alive) == Some(from),
+        };
+        is_news.then_some(alive)
     }
 
     /// `silence` is the time since the previous input. If a timer is overdue, the datagrams that follow may be old.
@@ -328,7 +331,9 @@ impl Swim {
             _ => None,
         };
         let answered = self.arrivals.newcomers.at.iter().find_map(has_answered);
-        answered.into_iter().for_each(|addr| self.forget_newcomer(addr));
+        if let Some(addr) = answered {
+            self.forget_newcomer(addr);
+        }
         let is_meant = |ping: &PingFor| match ping {
             PingFor::Inquiry(Inquiry { about: About::Newcomer(claim, _), .. }) => {
                 claim.node == leave.node && claim.incarnation <= leave.incarnation

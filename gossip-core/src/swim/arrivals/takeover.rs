@@ -2,10 +2,9 @@
 //!
 //! memberlist accepts the new address only after the known node has left, has been dead for
 //! `dead_node_reclaim_time`, or is forgotten. Before that it reports a conflict (Go: `aliveNode`). This
-//! node pings the known address first ([`inquiry`](super::inquiry)). If that answers to the name, it
-//! reports a conflict. If not, it pings the address that claims the name. If that answers, the node has
-//! moved, and the claim is accepted with any incarnation, because a new process begins with 1. If neither
-//! answers, the claim may be outdated, and nothing changes.
+//! node pings the known address ([`inquiry`](super::inquiry)), and then the one that claims the name. If both answer to
+//! the name, it reports a conflict. If only the new one does, the node has moved, and the claim is accepted with any
+//! incarnation, because a new process begins with 1. Otherwise the claim may be outdated, and nothing changes.
 //!
 //! Each node checks for itself, so that it need not trust others. If a node's own name is announced at another
 //! address, it pings that address too. If it was the node's former address, the node raises its incarnation above the
@@ -87,7 +86,7 @@ impl Swim {
         }
         if self.arrivals.claims.contested.len() >= CONTESTED_MAX {
             self.counters.inquiries_refused += 1;
-            return self.conflict(now, alive);
+            return;
         }
         // If the name is this node's own, only the other address has to be pinged.
         let asked = if name == self.name { self.described(alive).map(Arc::new) } else { Some(known) };
@@ -130,12 +129,26 @@ impl Swim {
         self.described(alive).map(|node| node.addr.socket_addr())
     }
 
-    /// The known address answers to the name, so there are two nodes of that name.
-    pub(crate) fn claim_refuted(&mut self, now: Time, claim: &Alive<'_>) {
+    /// The known address answers to the name, so it keeps the name. The claim may be about a process that has ended.
+    pub(crate) fn claim_refuted(&mut self, now: Time, claim: Box<Alive<'static>>) {
         let name = self.roster.name(&claim.node);
         self.timers.set(now + ANSWER_HOLDS, SwimTimer::AnswerEnds(name.clone()));
+        // For this node's own name, it is the other address that has answered.
+        if name == self.name || !self.tuning.guards.doubt {
+            self.conflict(now, &claim);
+        } else if let Some(rival) = self.described(&claim) {
+            self.inquire(now, Arc::new(rival), About::Rival(claim));
+        }
         self.arrivals.claims.contested.insert(name, Contest::Answered(None));
-        self.conflict(now, claim);
+    }
+
+    /// Both addresses answer to the name. If the response is `from` the known one, they lead to the same node.
+    pub(super) fn rival_answered(&mut self, now: Time, from: Option<SocketAddr>, claim: &Alive<'_>) {
+        let Some(record) = self.roster.get(&claim.node) else { return };
+        let known = Some(record.node.addr.socket_addr());
+        if known != from && known != self.addr_of(claim) {
+            self.conflict(now, claim);
+        }
     }
 
     /// The node that claims a name from another address leaves. Nothing is left to be claimed, and if the known

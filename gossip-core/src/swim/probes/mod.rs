@@ -1,7 +1,7 @@
 //! Probes members, and responds to their pings.
 
 mod probe;
-mod relay;
+mod responses;
 
 use std::collections::VecDeque;
 use std::sync::Arc;

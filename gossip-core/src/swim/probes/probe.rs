@@ -27,6 +27,15 @@ use crate::wire::message::{Ack, blob_bytes};
 
 impl Swim {
     pub(in crate::swim) fn probe_tick(&mut self, now: Time) {
+        // A slow probe of a member that is gone by now would hold up the search for further failures.
+        let is_pointless = |probe: &mut Probe| {
+            self.roster.get(probe.node.name.as_bytes()).is_none_or(|it| !it.state.is_live())
+        };
+        if let Some(probe) = self.probes.running.take_if(is_pointless) {
+            self.pings.remove(probe.seq);
+            self.counters.probe_duration.time(now.since(probe.sent));
+            self.probes.tick_waiting = false;
+        }
         if self.probes.running.is_some() {
             self.probes.tick_waiting = true;
         } else if let Some((node, incarnation, state)) = self.next_to_probe(now) {
@@ -109,9 +118,12 @@ impl Swim {
         let (asked, nacks_expected) = self.ask_helpers(seq, &probe.node, true);
         let mut stream = StreamPing::NotTried;
         if self.tuning.stream_pings && probe.node.understands(3) && probe.ends > now {
-            let (node, deadline) = (probe.node.clone(), probe.ends);
             stream = StreamPing::Unanswered;
-            self.effects.push_back(Effect::StreamPing { seq, node, deadline });
+            self.effects.push_back(Effect::StreamPing {
+                seq,
+                node: probe.node.clone(),
+                deadline: probe.ends,
+            });
         }
         self.pings.insert(seq, PingFor::Probe, Some(probe.ends));
         let others_asked = self.ask_for_contact(now, probe.node.name.as_bytes());
@@ -147,6 +159,7 @@ impl Swim {
             self.counters.probes_saved_by_stream += 1;
             self.change_health(-1);
             self.alarms.on_stream_answer(now, &probe.node);
+            self.alarms.on_probe_answered(now, self.addr);
         } else {
             // A helper that sends no nack may be out of reach: then this node may be the one cut off.
             let missing = nacks_expected.saturating_sub(nacks.len());
@@ -160,6 +173,7 @@ impl Swim {
             }
             self.change_health(delta);
             self.alarms.on_silence(now, &probe.node, &self.awareness);
+            self.call_roll_after(now, name);
         }
         self.serve_waiting_tick(now);
     }
@@ -176,6 +190,7 @@ impl Swim {
         self.pings.remove(probe.seq);
         self.check_probed_start(&probe.node, ack.start);
         self.change_health(-1);
+        self.alarms.on_probe_answered(now, self.addr);
         let rtt = received.since(probe.sent);
         self.counters.probe_duration.time(rtt);
         // A node may answer from another of its addresses, so an ack of no helper is the node's own.
@@ -195,7 +210,8 @@ impl Swim {
 
     fn report_ack(&mut self, node: &Node, rtt: Duration, payload: &[u8]) {
         if let Some(record) = self.roster.get(node.name.as_bytes()) {
-            let (member, payload) = (record.member(), Bytes::copy_from_slice(payload));
+            let member = record.member();
+            let payload = Bytes::copy_from_slice(payload);
             self.effects.push_back(Effect::Pinged { member, rtt, payload });
         }
     }
@@ -213,10 +229,11 @@ impl Swim {
         }
     }
 
-    /// The stream ping of the probe or inquiry `seq` was answered.
+    /// The stream ping of the probe, roll call or inquiry `seq` was answered.
     pub fn stream_ping_answered(&mut self, now: Time, seq: u32) {
         self.stream_ping_ended(seq, StreamPing::Answered);
         self.answered(now);
+        self.roll_call_answered(seq);
         self.inquiry_answered(now, seq, None);
     }
 
@@ -237,7 +254,9 @@ impl Swim {
     /// A member acknowledged a probe itself.
     fn acked_by(&mut self, now: Time, name: &[u8], rtt: Duration) {
         if let Some(record) = self.roster.get_mut(name) {
-            (record.heard, record.acked, record.rtt) = (now, now, rtt.into());
+            record.heard = now;
+            record.acked = now;
+            record.rtt = rtt.into();
         }
     }
 
@@ -251,7 +270,9 @@ impl Swim {
                 case.silent_since = silence.sent;
             }
             case.silence = Some(silence);
-            self.probes.filed.replace(probe.seq).and_then(|older| self.pings.remove(older));
+            if let Some(older) = self.probes.filed.replace(probe.seq) {
+                self.pings.remove(older);
+            }
             self.pings.insert(probe.seq, PingFor::EndedProbe(probe.node.name.clone()), None);
         }
     }

@@ -71,8 +71,8 @@ impl Swim {
         if let Some(PingFor::Contact) = self.pings.get(self.suspicions.contact.seq) {
             self.pings.remove(self.suspicions.contact.seq);
         }
-        (self.suspicions.contact.seq, self.suspicions.contact.asked) =
-            (self.expect_ack(PingFor::Contact, None), now);
+        self.suspicions.contact.seq = self.expect_ack(PingFor::Contact, None);
+        self.suspicions.contact.asked = now;
         self.suspicions.contact.seq
     }
 
@@ -103,10 +103,16 @@ impl Swim {
         self.answered(now);
     }
 
-    /// The host of the probed member refuses the stream ping, so it is in reach.
+    /// The host of a probed or called member refuses the stream ping, so it is in reach.
     pub fn stream_ping_refused(&mut self, now: Time, seq: u32) {
-        if let Some(PingFor::Probe) = self.pings.get(seq) {
-            self.answered(now);
+        match self.pings.get(seq) {
+            Some(PingFor::Probe) => self.answered(now),
+            Some(PingFor::RollCall(name)) => {
+                let name = name.clone();
+                self.answered(now);
+                self.roll_call_refused(now, &name);
+            }
+            _ => {}
         }
     }
 
@@ -130,7 +136,8 @@ impl Swim {
     /// Suspects a member without gossiping it, because no member answers.
     fn silent_like_all(&mut self, now: Time, name: &NodeName) {
         let terms = self.suspicion_terms();
-        let patience = terms.initial().max(self.tuning.probe_interval * LOST_AFTER);
+        // A little less than an unconfirmed suspicion, because the silence began before the probe that has failed.
+        let patience = (terms.initial() * 9 / 10).max(terms.min).max(self.tuning.probe_interval * LOST_AFTER);
         let until = *self.suspicions.contact.lost_until.get_or_insert(now + patience);
         let own = self.name.clone();
         let Some(record) = self.roster.get_mut(name.as_bytes()).filter(|record| record.state == State::Alive)
@@ -159,7 +166,8 @@ impl Swim {
         }
         let round = self.awareness.scale(self.tuning.probe_interval.max(self.tuning.probe_timeout));
         let Contact { answered, asked, .. } = self.suspicions.contact;
-        let (ago, patience) = (now.since(asked), self.tuning.probe_timeout);
+        let ago = now.since(asked);
+        let patience = self.tuning.probe_timeout;
         if now.since(answered) <= round * 2 {
             self.suspicion_end(now, name);
         } else if asked > answered && ago >= patience && ago <= round * 2 {
@@ -184,16 +192,17 @@ impl Swim {
     }
 
     /// Others answer again, but this member does not: it is suspected as usual.
-    fn suspect_openly(&mut self, now: Time, name: &NodeName) {
+    pub(super) fn suspect_openly(&mut self, now: Time, name: &NodeName) {
         let was_private = self.suspicions.contact.silent.remove(name);
         if was_private {
             self.drop_suspicion(name.as_bytes());
         }
         let Some(record) = self.roster.get_mut(name.as_bytes()) else { return };
-        let (incarnation, own) = (record.incarnation, self.name.clone());
+        let incarnation = record.incarnation;
         if was_private && record.state == State::Suspect {
-            let (node, from) = (name.as_bytes().into(), own.as_bytes().into());
-            self.begin_suspicion(now, &Suspect { incarnation, node, from });
+            let own = self.name.clone();
+            let suspect = Suspect { incarnation, node: name.as_bytes().into(), from: own.as_bytes().into() };
+            self.begin_suspicion(now, &suspect);
         } else {
             self.suspect(now, name.as_bytes(), incarnation);
         }
@@ -204,7 +213,9 @@ impl Swim {
         let others =
             self.roster.iter().filter(|record| record.state.is_live() && record.node.name != self.name);
         let others: Vec<_> = others.map(|record| record.node.name.clone()).collect();
-        others.iter().for_each(|name| self.declare_dead(now, name));
+        for name in &others {
+            self.declare_dead(now, name);
+        }
     }
 
     /// Declares a member dead without gossiping it, because other members may still reach it.

@@ -28,7 +28,8 @@ impl Swim {
     /// Suspects a node in this node's name.
     pub(super) fn suspect(&mut self, now: Time, name: &[u8], incarnation: u32) {
         let own = self.name.clone();
-        let (node, from) = (Cow::Borrowed(name), Cow::Borrowed(own.as_bytes()));
+        let node = Cow::Borrowed(name);
+        let from = Cow::Borrowed(own.as_bytes());
         self.hear_suspect(now, &Suspect { incarnation, node, from });
     }
 
@@ -57,6 +58,9 @@ impl Swim {
         }
         self.begin_suspicion(now, suspect);
         self.tell(Effect::Suspected, &suspect.node);
+        if *suspect.from != *self.name.as_bytes() {
+            self.look_for_more_failures(now);
+        }
     }
 
     pub(super) fn begin_suspicion(&mut self, now: Time, suspect: &Suspect<'_>) {
@@ -129,7 +133,8 @@ impl Swim {
         if dead.incarnation < record.incarnation {
             return;
         }
-        let (is_self, is_live) = (record.node.name == self.name, record.state.is_live());
+        let is_self = record.node.name == self.name;
+        let is_live = record.state.is_live();
         self.drop_suspicion(&dead.node);
         if !is_live {
             return;

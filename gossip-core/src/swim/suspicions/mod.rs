@@ -3,19 +3,29 @@
 mod contact;
 mod crash;
 mod decline;
+mod forget;
 mod reports;
+mod roll_call;
+mod unlisted;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
+use crate::swim::node::Node;
 use crate::wire::message::Dead;
 
 #[derive(Debug, Default)]
 pub(super) struct Suspicions {
     contact: Contact,
     reports: BTreeMap<NodeName, DeathReport>,
+    roll_call: RollCall,
+    forgetting: Forgetting,
+    /// The unlisted nodes whose suspicion this node has confirmed lately, and when.
+    confirmed: BTreeMap<NodeName, Time>,
 }
 
 /// Pings to a member that only others report as dead or gone.
@@ -40,4 +50,44 @@ struct Contact {
     back: Time,
     /// Members that were silent while all were. Only this node lists them as suspect or dead.
     silent: BTreeSet<NodeName>,
+}
+
+/// The search for members that have failed together.
+#[derive(Debug, Default)]
+struct RollCall {
+    /// When the current round began. `None` if there is no roll call.
+    round_began: Option<Time>,
+    /// Members that haven't responded so far.
+    called: BTreeMap<NodeName, Called>,
+    /// How many more members are called in the next round.
+    wanted: usize,
+    /// A member was silent in addition to the one whose failure began the roll call.
+    has_found_more: bool,
+}
+
+#[derive(Debug)]
+struct Called {
+    /// The number of all its pings, so that a late ack counts too.
+    seq: u32,
+    node: Arc<Node>,
+    incarnation: u32,
+    /// Its silence has already caused further members to be called.
+    is_missed: bool,
+    /// The length of the rounds in which it was silent while other hosts responded.
+    silent_for: Duration,
+    /// When it was last pinged over TCP and through other members.
+    escalated: Option<Time>,
+    /// Its host has refused that connection.
+    is_refused: bool,
+}
+
+/// Forgotten nodes of which not all members have been notified.
+#[derive(Debug, Default)]
+struct Forgetting {
+    /// Their names and incarnations.
+    queued: VecDeque<(NodeName, u32)>,
+    /// The members that have not been notified of the first one.
+    unaware: Vec<Arc<Node>>,
+    /// Notifications that await an ack.
+    open: usize,
 }

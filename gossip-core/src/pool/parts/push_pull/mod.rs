@@ -321,10 +321,11 @@ impl PushPull {
             context.stats.push_pulls += 1;
             let by_join = merge.join.is_some() || merge.state.join;
             context.swim.state_merged(context.now(), by_join, merge.changes);
-            if let Some((task, _)) = merge.join
+            if let Some((task, seed)) = merge.join
                 && !has_own_name(context, &merge.state)
             {
                 self.on_member_responded(context, task);
+                context.swim.announce_to_seed(seed);
             }
             Some(merge)
         };

@@ -35,19 +35,25 @@ impl Swim {
         if *ping.source.node == *self.name.as_bytes() && self.has_come_back(now, ping.seq) {
             return;
         }
+        // A ping without a name may have been sent to the source of a datagram, and not to the advertised address.
+        if !ping.node.is_empty() {
+            self.note_reached();
+        }
         let to = self.reply_address(from, &ping.source);
         let start =
             if is_known || ping.node.is_empty() || ping.source.node.is_empty() { 0 } else { self.start };
         let seq = ping.seq;
-        self.post(
-            to,
-            false,
-            if ping.alive.is_empty() {
-                Body::Ack { seq, payload, start }
-            } else {
-                Body::Welcome { seq, start }
-            },
-        );
+        let ack = if ping.alive.is_empty() {
+            Body::Ack { seq, payload, start }
+        } else {
+            Body::Welcome { seq, start }
+        };
+        self.post(to, false, ack);
+    }
+
+    /// Another node has reached this one on its own initiative.
+    pub(crate) fn note_reached(&mut self) {
+        self.alarms.is_reached = true;
     }
 
     /// Whether a ping of the rules has reached this node itself. That answers none of their questions.
@@ -118,7 +124,7 @@ impl Swim {
 
     /// The caller of the application's ping has given up.
     pub(crate) fn cancel_ping(&mut self, task: TaskId) {
-        self.pings.remove_all(|ping| matches!(ping, PingFor::Application { task: of, .. } if *of == task));
+        self.pings.remove_task(task);
     }
 
     /// A new input begins, such as a datagram. `silence` is the time since the previous one.
