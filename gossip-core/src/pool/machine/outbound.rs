@@ -172,6 +172,11 @@ impl Machine {
                 }));
                 say(ping(*seq, node.as_bytes().into()));
             }
+            Body::Forget { seq, forgotten, incarnation } => {
+                let name = || forgotten.as_bytes().into();
+                say(ping(*seq, b"".as_slice().into()));
+                say(Message::Dead(Dead { incarnation: *incarnation, node: name(), from: name() }));
+            }
             Body::User(payload) => say(Message::User(payload)),
         }
     }

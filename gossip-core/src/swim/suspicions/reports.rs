@@ -128,6 +128,7 @@ impl Swim {
             // That node has not received the refutation.
             self.post(from, false, Body::Alive);
         }
+        self.confirm_if_unlisted(now, from, suspect);
         self.hear_suspect(now, suspect);
     }
 
