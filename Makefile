@@ -22,7 +22,7 @@ TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 
 .PHONY: demo readme library install check test test-core test-rust test-c test-install test-ffi test-python test-interop \
         test-demo test-bench test-hosts test-platforms
-.PHONY: wheel dist test-dist version former seeds soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
+.PHONY: wheel dist test-dist version former seeds promises soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
 .PHONY: header abi lifeguard crowd capacity licences docs lint clean
 
 demo: $(OUT)/demo_node
@@ -120,11 +120,15 @@ former: built
 	sh tests/abi/former.sh $(RELEASE)
 	sh tests/interop/former/run.sh $(RELEASE)
 
-# All faults at once in the simulator: make seeds SEEDS=20000 FIRST=5000. Every scenario: make seeds SCENARIO=
+# The manual's promises in simulated deployments: make promises SEEDS=10000
+promises:
+	GOSSIP_SIM_FIRST=$(FIRST) GOSSIP_SIM_SEEDS=$(SEEDS) $(CARGO) test --release --locked -p gossip-core --test promises -- --nocapture
+
+# The promises, and then all faults at once: make seeds SEEDS=20000 FIRST=5000. Every scenario: make seeds SCENARIO=
 SEEDS    ?= 200
 FIRST    ?= 0
 SCENARIO ?= survives_everything_at_once a_host_that_was_away members_that_reach_each_other a_quick_restart little_cpu_time
-seeds:
+seeds: promises
 	$(CARGO) test --release --locked -p gossip-core --test sim --no-run
 	awk 'BEGIN { for (at = $(FIRST); (left = $(FIRST) + $(SEEDS) - at) > 0; at += 20) print at, left < 20 ? left : 20 }' | \
 		xargs -P "$$(nproc)" -n 2 sh -c 'GOSSIP_SIM_FIRST=$$0 GOSSIP_SIM_SEEDS=$$1 \

@@ -357,7 +357,12 @@ impl Host {
             return;
         }
         hosted.machine.handle_timeout(fabric.now);
+        let seeds_tried = self.calls.seeds_tried.len();
         self.drain(fabric);
+        // The end of `add_seeds` is a new command, which may set a timer for this very moment.
+        if self.calls.seeds_tried.len() > seeds_tried {
+            return;
+        }
         let due = self.hosted.as_ref().and_then(HostedPool::poll_timeout);
         if let Some(due) = due
             && due <= fabric.now

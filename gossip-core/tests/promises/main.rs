@@ -34,7 +34,7 @@ use crate::known::KNOWN_FAILURES;
 use crate::table::Promise;
 
 /// Enough seeds for every check to apply.
-const SEEDS: u64 = 200;
+const SEEDS: u64 = 400;
 
 #[test]
 fn deployments_keep_the_promises() {

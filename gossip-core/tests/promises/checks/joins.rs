@@ -78,8 +78,12 @@ pub fn on_return(run: &mut Run, join: Join, returned: &Returned) {
     }
     let reached = match returned {
         Returned::Joined { reached, failed } => {
-            let is_complete =
-                join.addresses.iter().all(|addr| reached.contains(addr) != failed.contains(addr));
+            // A join that fails doesn't count the node's own address as reached.
+            let own = run.processes[joiner].addr;
+            let is_complete = join
+                .addresses
+                .iter()
+                .all(|addr| reached.contains(addr) != failed.contains(addr) || *addr == own);
             run.check(Promise::JoinListsEverySeed, is_complete, |_| {
                 format!("{returned:?} for {:?}", join.addresses)
             });

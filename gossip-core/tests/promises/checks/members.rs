@@ -60,6 +60,11 @@ fn check_that_it_responded(run: &mut Run, pid: Pid, member: &Member) {
 /// `pid` lists `subject` again, which it had declared dead at that time.
 fn expect_declared_dead(run: &mut Run, pid: Pid, subject: Pid, declared: Time) {
     let returned = run.now();
+    // A node that was alone has declared all others dead. That says nothing about members that stayed together.
+    let other = &run.processes[subject];
+    if run.processes[pid].is_isolated && !other.is_isolated && !other.was_paused_since(declared) {
+        return;
+    }
     run.after(secs(2) + run.round_trips(), move |run| {
         let process = &run.processes[subject];
         let both_stayed = process.has_stayed_since(declared) && run.processes[pid].has_stayed_since(declared);
