@@ -65,10 +65,17 @@ TESTS = PYTHON=$(PYTHON) CARGO=$(CARGO) $(PYTHON) tests/run.py
 check:
 	@$(TESTS) --quick
 
-# The programs of the README, of the page on the installation and of the tutorial.
+# The programs of the README, the guides and the tutorial.
 readme: $(OUT)/demo_node
 	@$(PYPATH) $(PYTHON) tests/demo/readme.py $(C99) -- $(CXX17) -- $(LINK)
+	@$(PYPATH) $(PYTHON) tests/demo/guides.py
 	@$(PYPATH) $(PYTHON) tests/demo/tutorial.py $(C99) -- $(LINK)
+
+# The reference of the Python package, as web pages in target/python-reference.
+.PHONY: python-reference
+python-reference: built
+	@sh tests/python.sh tools
+	@sh tests/python.sh reference
 
 # Redis, nginx and PostgreSQL with a node in them.
 test-hosts: built

@@ -161,6 +161,7 @@ def jobs(programs: Sequence[Program]) -> Iterator[Job]:
     for part, job_name, seconds in (("python", "tests", 200), ("types", "types", 60), ("package", "package", 50)):
         yield Job(part, job_name, ["sh", "tests/python.sh", job_name], seconds=seconds)
     yield Job("python", "newest", ["sh", "tests/python.sh", "newest"], seconds=100)
+    yield Job("types", "reference", ["sh", "tests/python.sh", "reference"], seconds=10)
     yield Job("hosts", "hosts", [PYTHON, "tests/hosts/run.py", TARGET / "debug"], seconds=10)
     yield Job("demo", "demo", ["make", "--no-print-directory", "demo", "readme"], environment={"MAKEFLAGS": ""})
     yield Job("bench", "harness", [PYTHON, "bench/test_harness.py"])

@@ -1,5 +1,5 @@
 #!/bin/sh
-# What `make test` does for Python: python.sh tools | tests | newest | types | package
+# What `make test` does for Python: python.sh tools | tests | newest | types | reference | package
 #
 # What can't be had is said and skipped; with CI=true it is a failure.
 set -eu
@@ -74,6 +74,12 @@ types)
             skip "pyright can't fetch Node; the types are checked by mypy alone"
         fi
     fi
+    ;;
+reference)
+    have pdoc || exit 0
+    PYTHONPATH=bindings/python/src "$venv/bin/pdoc" --no-show-source --output-directory "$target/python-reference" \
+        gossip gossip.aio gossip.testing gossip.contrib
+    echo "open $target/python-reference/gossip.html"
     ;;
 package)
     # What `pip install` does, from the source distribution, in an environment without anything else.

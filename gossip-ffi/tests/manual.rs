@@ -98,18 +98,18 @@ fn the_manual_lists_every_key_that_c_finds_with_its_range_and_meaning() {
     for (part, count, key_at) in tables {
         let (_, rest) = page.split_once(&format!("<!-- generated: {part} -->\n")).expect("it has the table");
         let (table, _) = rest.split_once("<!-- end -->").expect("the table ends");
-        let mut listed: BTreeSet<_> = table.lines().skip(2).collect();
+        let mut listed: BTreeSet<_> = table.lines().filter(|line| line.starts_with("| `")).collect();
         for index in 0..count {
             let (mut name, mut range, mut about) =
                 (MaybeUninit::uninit(), MaybeUninit::uninit(), MaybeUninit::uninit());
             assert_eq!(key_at(index, Some(&mut name), None, Some(&mut range), Some(&mut about)), 0);
             // SAFETY: written on success.
             let [name, range, about] = [name, range, about].map(|it| text(unsafe { it.assume_init() }));
-            // In C a duration has its unit in its name; the table has it in a column.
+            // In C a duration has its unit in its name; the table has it in the range.
             let key = name.strip_suffix("_ms").unwrap_or(name);
             let row = listed.iter().copied().find(|row| row.starts_with(&format!("| `{key}` |")));
             let row = row.unwrap_or_else(|| panic!("the manual does not list {name}"));
-            assert_eq!(name != key, row.contains("| duration | ms |"), "{name}: {row}");
+            assert_eq!(name != key, row.contains("| 1 ms to "), "{name}: {row}");
             assert!(row.contains(range) || range.is_empty(), "{name}: {range} is not in {row}");
             assert!(
                 row.replace("\\|", "|").ends_with(&format!("| {about} |")),

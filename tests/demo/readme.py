@@ -19,7 +19,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 SUFFIX = {"c": "c", "cpp": "cpp", "python": "py"}
 PAGES = ("README.md", "docs/install.md", "docs/map.md", "docs/cpp.md")
-BLOCK = re.compile(r"<!-- tested: (\w+) -->\n```\w+\n(.*?)```", re.DOTALL)
+BLOCK = re.compile(r"<!-- tested: (c|cpp|python) -->\n```\w+\n(.*?)```", re.DOTALL)
 
 
 def split(arguments: list[str]) -> list[list[str]]:

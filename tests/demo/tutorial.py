@@ -20,16 +20,14 @@ from pathlib import Path
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "tutorial.md"
 BLOCK = re.compile(r"<!-- tutorial: (\w+) -->\n```\w+\n(.*?)```", re.DOTALL)
-# A crash is noticed after 5 to 10 s.
 PATIENCE = 60
 
-# The page has two machines; here each program gets an address of its own, where no other test takes the port.
+# The programs get a free port instead of the default one, on addresses that no other test uses.
 ADDRS = ("127.0.0.36", "127.0.0.37")
 PLACES = {
-    "python": ("Config(name=name", 'Config(name=name, bind_addr="{addr}", bind_port={port}'),
+    "python": ("Config(name=name", "Config(bind_port={port}, name=name"),
     "c": (
         "check(gossip_new(config, &node, &err));",
-        'check(gossip_config_set(config, "bind_addr", "{addr}", &err));'
         'check(gossip_config_set(config, "bind_port", "{port}", &err));'
         "check(gossip_new(config, &node, &err));",
     ),
@@ -74,13 +72,13 @@ class Program:
             sys.exit(f"{self.name} ended with {self.process.returncode}")
 
 
-def build(folder: Path, language: str, text: str, addr: str, port: int, compiler: list[list[str]]) -> list[str]:
+def build(folder: Path, language: str, text: str, port: int, compiler: list[list[str]]) -> list[str]:
     """The command that runs a program of the page."""
     place, replacement = PLACES[language]
     if text.count(place) != 1:
         sys.exit(f"the {language} program has no single {place!r}")
-    source = folder / f"{language}-{addr}.{'py' if language == 'python' else 'c'}"
-    source.write_text(text.replace(place, replacement.format(addr=addr, port=port)), encoding="utf-8")
+    source = folder / f"{language}.{'py' if language == 'python' else 'c'}"
+    source.write_text(text.replace(place, replacement.format(port=port)), encoding="utf-8")
     if language == "python":
         return [sys.executable, "-u", str(source)]
     compile_c, link = compiler
@@ -98,11 +96,11 @@ def free_port() -> int:
 
 def follow(first: list[str], second: list[str], seed: str) -> None:
     """The steps of the page."""
-    ada = Program("ada", [*first, "ada"])
+    ada = Program("ada", [*first, "ada", ADDRS[0]])
     running = [ada]
     try:
         ada.expect("ada joined")
-        grace = Program("grace", [*second, "grace", seed])
+        grace = Program("grace", [*second, "grace", ADDRS[1], seed])
         running.append(grace)
         ada.expect("grace joined")
         grace.expect("ada joined")
@@ -110,7 +108,7 @@ def follow(first: list[str], second: list[str], seed: str) -> None:
         ada.expect("message: grace says hello")
         grace.process.kill()
         ada.expect("grace is gone: dead")
-        grace = Program("grace", [*second, "grace", seed])
+        grace = Program("grace", [*second, "grace", ADDRS[1], seed])
         running.append(grace)
         ada.expect("grace joined")
         grace.expect("ada joined")
@@ -127,7 +125,7 @@ def join_in_vain(command: list[str]) -> None:
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         seed = f"127.0.0.1:{closed.getsockname()[1]}"
-        run = subprocess.run([*command, "grace", seed], input="", capture_output=True, text=True, timeout=PATIENCE)
+        run = subprocess.run([*command, "grace", ADDRS[1], seed], input="", capture_output=True, text=True, timeout=PATIENCE)
     if run.returncode != 1 or "could not join" not in run.stderr:
         sys.exit(f"without a seed, {command} ended with {run.returncode}: {run.stderr!r}")
 
@@ -145,8 +143,7 @@ def main(arguments: list[str]) -> None:
         for first, second in (("python", "c"), ("c", "python")):
             port = free_port()
             commands = [
-                build(Path(folder), language, programs[language], addr, port, compiler)
-                for language, addr in zip((first, second), ADDRS, strict=True)
+                build(Path(folder), language, programs[language], port, compiler) for language in (first, second)
             ]
             follow(*commands, f"{ADDRS[0]}:{port}")
             join_in_vain(commands[1])

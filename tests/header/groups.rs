@@ -38,19 +38,41 @@ pub(crate) fn with_headings(header: &str, source: &Path) -> String {
     let (front, rest) = header.split_once(OPEN).expect("the header has functions");
     let (functions, back) = rest.split_once(CLOSE).expect("the functions end");
     let mut functions: Vec<_> = functions.split_inclusive("\n\n").collect();
-    let mut text = front.replacen("///", &(heading("Constants and types") + "///"), 1) + OPEN;
+    let mut contents = heading("Functions by group");
+    let mut text = String::new();
     for (title, files) in GROUPS {
         text += &heading(title);
+        let mut names = Vec::new();
         for file in *files {
             let code = fs::read_to_string(source.join(format!("{file}.rs"))).expect(file);
-            text.extend(
-                functions.extract_if(.., |function| code.contains(&format!("fn {}(", name(function)))),
-            );
+            for function in functions.extract_if(.., |function| code.contains(&format!("fn {}(", name(function)))) {
+                names.push(name(function));
+                text += function;
+            }
         }
+        contents += &listing(title, &names);
     }
+    let types = contents + "\n" + &heading("Constants and types") + "///";
     let left: Vec<_> = functions.into_iter().map(name).collect();
     assert!(left.is_empty(), "add the file of {left:?} to tests/header/groups.rs");
-    text + CLOSE + back
+    front.replacen("///", &types, 1) + OPEN + &text + CLOSE + back
+}
+
+/// A group in the table of contents.
+fn listing(title: &str, names: &[&str]) -> String {
+    const INDENT: &str = "//    ";
+    const WIDTH: usize = 100;
+
+    let mut text = format!("// {title}\n");
+    let mut line = INDENT.to_owned();
+    for name in names {
+        if line.len() + 1 + name.len() > WIDTH {
+            text += &(line + "\n");
+            line = INDENT.to_owned();
+        }
+        line += &format!(" {name}");
+    }
+    text + &line + "\n"
 }
 
 fn heading(title: &str) -> String {

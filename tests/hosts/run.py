@@ -16,6 +16,8 @@ from servers import Host, Member, Nginx, Node, PostgreSQL, Redis, Work, run, unt
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/embedding.md"
 HOSTS: tuple[type[Host], ...] = (Redis, Nginx, PostgreSQL)
+# For the page's function that joins.
+JOIN_MAIN = 'int main(void) { return join(NULL, "127.0.0.1") == GOSSIP_ERR_NULL_ARG ? 0 : 1; }\n'
 ODD = "odd \udcff\udc80 \x01 'quoted' \\ %s"  # no UTF-8, a control character, and what SQL or printf might take amiss
 
 
@@ -33,7 +35,7 @@ def manual(work: Work, report: Report) -> None:
     """Each program of the manual's page compiles, and ends with 0."""
     for number, text in enumerate(re.findall(r"```c\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)):
         source = work.folder / f"manual{number}.c"
-        source.write_text(text, encoding="utf-8")
+        source.write_text(text if "int main(" in text else text + JOIN_MAIN, encoding="utf-8")
         work.build(source, source.with_suffix(""))
         run(source.with_suffix(""))
         report.ok(f"program {number + 1} of {PAGE.name} runs")

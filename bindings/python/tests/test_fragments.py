@@ -31,7 +31,7 @@ DOCS = Path(__file__).parents[3] / "docs"
 FRAGMENTS: list[str] = [
     block
     for page in [*DOCS.glob("python*.md"), DOCS / "owners.md"]
-    for block in re.findall(r"(?<!<!-- tested -->\n)```python\n(.*?)```", page.read_text(), re.DOTALL)
+    for block in re.findall(r"(?<!-->\n)```python\n(.*?)```", page.read_text(), re.DOTALL)
 ]
 
 

@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::fs;
 use std::path::Path;
 
-use gossip_core::base::keys::Key;
+use gossip_core::base::keys::{Key, Kind};
 use gossip_core::pool::keys::KEYS as POOL_KEYS;
 use gossip_core::runtime::config::KEYS as NODE_KEYS;
 use gossip_core::runtime::metrics::table;
@@ -27,33 +27,71 @@ fn check(file: &str, name: &str, generated: &str) {
     }
 }
 
-/// The rows of a table of keys, with the value of each in some configurations.
-fn key_rows<C>(keys: &[Key<C>], configs: &[C]) -> String {
-    let cell = |text: &str| if text.is_empty() { "–".to_owned() } else { text.replace('|', "\\|") };
-    let mut rows = String::new();
-    for key in keys {
-        let mut cells = vec![format!("`{}`", key.name), key.kind.name().to_owned()];
-        cells.extend([cell(key.unit), cell(&key.range.to_string())]);
-        let values: Vec<_> = configs.iter().map(|config| (key.get)(config)).collect();
-        cells.extend(values.iter().enumerate().map(|(index, value)| match value.as_str() {
-            value if index > 0 && value == values[0] => "same".to_owned(),
-            "" => "empty".to_owned(),
-            value => format!("`{value}`"),
-        }));
-        cells.push(cell(key.about));
-        let _ = writeln!(rows, "| {} |", cells.join(" | "));
+/// The settings of a pool by subject, the usual ones first. Each row has the beginnings of their names.
+const GROUPS: [(&str, &[&str]); 6] = [
+    ("Usual settings", &["seeds", "meta", "framing", "label", "map_size", "name"]),
+    ("Failure detection", &["crash_", "probe_", "indirect_", "disable_tcp", "awareness_", "suspicion_"]),
+    ("Security", &["gossip_verify", "remote_", "next_label", "former_label", "skip_", "cidrs_", "require_"]),
+    ("Gossip and reconnecting", &["gossip_", "retransmit_", "push_pull", "tcp_", "reconnect_", "dead_", "dns_"]),
+    ("Messages and queues", &["broadcast_", "message_", "handoff_", "udp_", "enable_", "query_", "max_"]),
+    ("Versions and metrics", &["protocol_", "delegate_", "metric_", "queue_"]),
+];
+
+/// A number in the largest of `units` of which it is a whole multiple.
+fn with_unit(value: &str, units: &[(u64, &str)]) -> String {
+    let number: u64 = value.parse().unwrap();
+    match units.iter().find(|(size, _)| number > 0 && number.is_multiple_of(*size)) {
+        Some((size, unit)) => format!("{} {unit}", number / size),
+        None => number.to_string(),
     }
-    rows
+}
+
+fn shown<C>(key: &Key<C>, value: &str) -> String {
+    match key.kind {
+        _ if value.is_empty() => "empty".to_owned(),
+        Kind::Duration => with_unit(value, &[(3_600_000, "h"), (60_000, "min"), (1000, "s"), (1, "ms")]),
+        Kind::Count if key.unit == "bytes" => with_unit(value, &[(1 << 20, "MiB"), (1, "bytes")]),
+        _ => format!("`{value}`"),
+    }
+}
+
+/// The row of a key, with the values of other presets where they differ from the default.
+fn key_row<C>(key: &Key<C>, default: &C, presets: &[(&str, C)]) -> String {
+    let usual = (key.get)(default);
+    let mut defaults = shown(key, &usual);
+    for (name, preset) in presets {
+        let value = (key.get)(preset);
+        if value != usual {
+            let _ = write!(defaults, "; `{name}`: {}", shown(key, &value));
+        }
+    }
+    let cells = [format!("`{}`", key.name), defaults, key.range.to_string(), key.about.to_owned()];
+    format!("| {} |\n", cells.map(|cell| cell.replace('|', "\\|")).join(" | "))
 }
 
 #[test]
 fn the_configuration_reference_is_that_of_the_source() {
-    let head = |columns: &str, count: usize| format!("| {columns} |\n|{}\n", " --- |".repeat(count));
-    let node = head("key | kind | unit | range | default | meaning", 6);
-    check("configuration.md", "node", &(node + &key_rows(NODE_KEYS, &[Config::default()])));
-    let pool = head("key | kind | unit | range | lan | wan | local | meaning", 8);
-    let presets = [PoolConfig::lan(0), PoolConfig::wan(0), PoolConfig::local(0)];
-    check("configuration.md", "pool", &(pool + &key_rows(POOL_KEYS, &presets)));
+    const HEAD: &str = "| key | default | range | meaning |\n| --- | --- | --- | --- |\n";
+
+    let mut node = HEAD.to_owned();
+    for key in NODE_KEYS {
+        node += &key_row(key, &Config::default(), &[]);
+    }
+    check("configuration.md", "node", &node);
+
+    let presets = [("wan", PoolConfig::wan(0)), ("local", PoolConfig::local(0))];
+    let mut left: Vec<_> = POOL_KEYS.iter().collect();
+    let mut pool = String::new();
+    for (title, beginnings) in GROUPS {
+        let _ = write!(pool, "\n### {title}\n\n{HEAD}");
+        for beginning in beginnings {
+            for key in left.extract_if(.., |key| key.name.starts_with(beginning)) {
+                pool += &key_row(key, &PoolConfig::lan(0), &presets);
+            }
+        }
+    }
+    assert!(left.is_empty(), "add {left:?} to a group");
+    check("configuration.md", "pool", &(pool + "\n"));
 }
 
 #[test]

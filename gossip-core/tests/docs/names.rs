@@ -56,7 +56,8 @@ fn operators_read_of_warnings_metrics_and_settings_that_exist() {
         .chain(Finding::ALL.iter().map(|finding| finding.name()))
         .chain(PathState::ALL.iter().map(|path| path.name()))
         .collect();
-    let prose = prose(&troubleshooting) + &prose(&read("docs/operations.md"));
+    let limits = read("docs/limits.md").split("\n## Rare cases").next().unwrap().to_owned();
+    let prose = prose(&troubleshooting) + &prose(&read("docs/operations.md")) + &limits;
     let is_name =
         |name: &&str| name.contains('_') && name.chars().all(|c| c.is_ascii_lowercase() || c == '_');
     let names: Vec<_> =

@@ -13,6 +13,7 @@ fn pages() -> Vec<String> {
         "README.md",
         "CONTRIBUTING.md",
         "bench/README.md",
+        "examples/README.md",
         "gossip-core/WIRE.md",
         "bindings/python/README.md",
         "tests/interop/README.md",
@@ -116,10 +117,26 @@ fn links_work_in_the_installed_manual() {
 }
 
 #[test]
-fn the_readme_lists_every_page() {
+fn the_readme_and_the_index_list_every_page() {
     let readme = read("README.md");
-    for file in pages().iter().filter(|file| file.starts_with("docs/")) {
+    let index = read("docs/README.md");
+    for file in pages().iter().filter(|file| *file != "docs/README.md") {
+        let Some(name) = file.strip_prefix("docs/") else { continue };
         assert!(readme.contains(&format!("]({file}) |")), "README.md does not list {file}");
+        assert!(index.contains(&format!("]({name})")), "docs/README.md does not list {file}");
+    }
+}
+
+#[test]
+fn the_index_of_the_examples_lists_every_program() {
+    let index = read("examples/README.md");
+    for language in ["c", "cpp", "python", "rust"] {
+        for entry in fs::read_dir(root().join("examples").join(language)).unwrap() {
+            let name = entry.unwrap().file_name().into_string().unwrap();
+            if [".c", ".cpp", ".py", ".rs"].iter().any(|suffix| name.ends_with(suffix)) && name != "run.rs" {
+                assert!(index.contains(&format!("]({language}/{name})")), "{language}/{name} is not listed");
+            }
+        }
     }
 }
 

@@ -1,0 +1,64 @@
+#!/usr/bin/env python3
+"""Runs the blocks of the manual that follow `<!-- tested: guide -->`, with the names that `docs/README.md` introduces.
+
+If a line that prints ends with a comment, the comment must be what it prints.
+"""
+
+import contextlib
+import http.server
+import io
+import os
+import re
+import socket
+import sys
+import threading
+import urllib.request
+from pathlib import Path
+from typing import Any
+
+import gossip
+
+DOCS = Path(__file__).resolve().parents[2] / "docs"
+BLOCK = re.compile(r"<!-- tested: guide -->\n```python\n(.*?)```", re.DOTALL)
+PROMISED = re.compile(r"^ *print\(.*\)  # (.*)$", re.MULTILINE)
+PATIENCE = 60
+
+
+def start(name: str) -> gossip.Gossip:
+    return gossip.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0))
+
+
+def run(block: str) -> list[str]:
+    """Runs a block, and returns the lines that it has printed."""
+    with start("ada") as node, start("bob") as bob:
+        pool = node.register_pool(gossip.PoolConfig.lan(1))
+        bob.register_pool(gossip.PoolConfig.lan(1))
+        bob.register_pool(gossip.PoolConfig.lan(2))
+        # tests/interop has real Go nodes. This pool has their framing.
+        bob.register_pool(gossip.PoolConfig.lan(9, framing="bare"))
+        pool.join([bob.address], timeout=PATIENCE)
+        names: dict[str, Any] = {module.__name__: module for module in (gossip, http, os, socket, threading)}
+        names.update(node=node, pool=pool, go_address=bob.address, seeds=[bob.address])
+        with contextlib.redirect_stdout(io.StringIO()) as printed:
+            exec(compile(block, "the manual", "exec"), names)
+        if "httpd" in names:
+            with contextlib.redirect_stderr(io.StringIO()):
+                direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+                direct.open("http://{}:{}/".format(*node.address), timeout=PATIENCE).close()
+                names["httpd"].shutdown()
+        return printed.getvalue().splitlines()
+
+
+def main() -> None:
+    blocks = [(page.name, block) for page in sorted(DOCS.glob("*.md")) for block in BLOCK.findall(page.read_text())]
+    if not blocks:
+        sys.exit("the manual has no marked block")
+    for page, block in blocks:
+        printed, promised = run(block), PROMISED.findall(block)
+        if promised and printed != promised:
+            sys.exit(f"{page} promises {promised}, but its code prints {printed}")
+    print(f"guides: {len(blocks)} blocks run as the manual says")
+
+
+if __name__ == "__main__":
+    main()
