@@ -145,7 +145,7 @@ seeds: promises
 # and 13 GB. The setting of glibc keeps it from holding on to what is free.
 MEMBERS ?= 3000
 crowd:
-	GLIBC_TUNABLES=glibc.malloc.mmap_threshold=65536 GOSSIP_CROWD=$(MEMBERS) $(CARGO) test --release --locked -p gossip-core --test sim -- crowd::thousands map::scale --include-ignored --nocapture
+	GLIBC_TUNABLES=glibc.malloc.mmap_threshold=65536 GOSSIP_CROWD=$(MEMBERS) $(CARGO) test --release --locked -p gossip-core --test sim -- crowd::thousands crashes::thousands map::scale --include-ignored --nocapture
 
 # Writes the table of what a node needs, in docs/operations.md. The pool of 10,000 takes about 7 GB.
 capacity:

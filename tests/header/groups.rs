@@ -45,7 +45,9 @@ pub(crate) fn with_headings(header: &str, source: &Path) -> String {
         let mut names = Vec::new();
         for file in *files {
             let code = fs::read_to_string(source.join(format!("{file}.rs"))).expect(file);
-            for function in functions.extract_if(.., |function| code.contains(&format!("fn {}(", name(function)))) {
+            for function in
+                functions.extract_if(.., |function| code.contains(&format!("fn {}(", name(function))))
+            {
                 names.push(name(function));
                 text += function;
             }

@@ -32,7 +32,10 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Usual settings", &["seeds", "meta", "framing", "label", "map_size", "name"]),
     ("Failure detection", &["crash_", "probe_", "indirect_", "disable_tcp", "awareness_", "suspicion_"]),
     ("Security", &["gossip_verify", "remote_", "next_label", "former_label", "skip_", "cidrs_", "require_"]),
-    ("Gossip and reconnecting", &["gossip_", "retransmit_", "push_pull", "tcp_", "reconnect_", "dead_", "dns_"]),
+    (
+        "Gossip and reconnecting",
+        &["gossip_", "retransmit_", "push_pull", "tcp_", "reconnect_", "dead_", "dns_"],
+    ),
     ("Messages and queues", &["broadcast_", "message_", "handoff_", "udp_", "enable_", "query_", "max_"]),
     ("Versions and metrics", &["protocol_", "delegate_", "metric_", "queue_"]),
 ];

@@ -144,7 +144,10 @@ impl Run {
             | ExchangeNews::StepAsked { .. }
             | ExchangeNews::StepAnswered(_)
             | ExchangeNews::MapAsked(_)
-            | ExchangeNews::MapAnswered(_) => {}
+            | ExchangeNews::MapAnswered(_)
+            | ExchangeNews::WatchAsked(_)
+            | ExchangeNews::WatchAnswered(_)
+            | ExchangeNews::HungUp => {}
         }
     }
 }

@@ -175,7 +175,7 @@ impl Host {
                 let nonces = self.nonces();
                 self.asked.extend(match &opening {
                     Opening::PushPull { .. } => None,
-                    Opening::Ping { seq, .. } => Some((id, *seq)),
+                    Opening::Ping { seq, .. } | Opening::Watch { seq, .. } => Some((id, *seq)),
                     Opening::User { ticket, .. }
                     | Opening::Step { ticket, .. }
                     | Opening::Map { ticket, .. } => Some((id, ticket.seq())),

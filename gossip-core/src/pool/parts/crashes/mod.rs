@@ -110,6 +110,7 @@ impl Crashes {
         };
         context.stats.crashes += 1;
         context.swim.declare_crashed(context.now(), &process.node.name, incarnation, &witness);
+        context.swim.look_for_more_failures(context.now());
         if let Lead::Hangup = lead {
             self.reports.add(context, process, incarnation);
         }
