@@ -142,6 +142,107 @@
 
 
 // =================================================================================================
+// Functions by group
+// =================================================================================================
+
+// Statuses and errors
+//     gossip_status_name gossip_status_message gossip_status_is_retriable gossip_status_count
+//     gossip_status_at gossip_error_code gossip_error_message gossip_error_os_errno
+//     gossip_error_field gossip_error_problem_count gossip_error_problem_at gossip_error_free
+// Versions
+//     gossip_version_string gossip_version_number gossip_abi_version gossip_abi_check
+// Addresses
+//     gossip_addr_parse gossip_addr_format
+// Node configuration
+//     gossip_config_new gossip_config_set gossip_config_get gossip_config_free
+//     gossip_config_key_count gossip_config_key_at
+// Pool configuration
+//     gossip_pool_config_new gossip_pool_config_set gossip_pool_config_get
+//     gossip_pool_config_add_key gossip_pool_config_set_queue gossip_pool_config_set_queue_events
+//     gossip_pool_config_set_meta gossip_pool_config_set_label gossip_pool_config_free
+//     gossip_pool_config_key_count gossip_pool_config_key_at
+// Nodes
+//     gossip_new gossip_start gossip_stop_accepting gossip_leave gossip_shutdown gossip_free
+//     gossip_is_running gossip_node_name gossip_local_addr gossip_local_addrs gossip_advertise_addr
+//     gossip_udp_recv_buffer gossip_register_pool gossip_get_pool gossip_list_pools
+//     gossip_new_with_sockets gossip_sockets_from_systemd
+// Pools
+//     gossip_pool_id gossip_pool_get_config gossip_pool_protocol_version gossip_pool_leave
+//     gossip_pool_members gossip_pool_num_members gossip_pool_local_node gossip_pool_health_score
+//     gossip_pool_wall_clock gossip_pool_update_node gossip_pool_set_local_state
+//     gossip_pool_set_ack_payload gossip_pool_forget gossip_pool_disable_tcp_pings_for
+//     gossip_pool_shutdown gossip_pool_free
+// Joining
+//     gossip_pool_join gossip_pool_add_seeds gossip_joined_len gossip_joined_reached
+//     gossip_joined_untried gossip_joined_at gossip_joined_free
+// Members
+//     gossip_members_len gossip_members_version gossip_members_get gossip_members_find
+//     gossip_members_free gossip_member_clone gossip_member_name gossip_member_meta
+//     gossip_member_addr_text gossip_member_addr gossip_member_state gossip_member_incarnation
+//     gossip_member_versions gossip_state_name gossip_owners
+// Sending messages and pings
+//     gossip_pool_broadcast gossip_pool_broadcast_named gossip_pool_max_broadcast_size
+//     gossip_pool_send_best_effort gossip_pool_send_to_address gossip_pool_send_best_effort_to
+//     gossip_pool_send_reliable gossip_pool_send_reliable_to gossip_pool_ping gossip_pool_ping_to
+// Received messages
+//     gossip_message_from gossip_message_sender_name gossip_message_pool_id
+//     gossip_message_is_reliable gossip_message_is_encrypted gossip_message_received_ns
+//     gossip_message_origin_name gossip_message_broadcast_name gossip_message_origin
+// The shared map
+//     gossip_pool_put gossip_pool_get gossip_pool_entries gossip_entries_len gossip_entries_get
+//     gossip_entries_free gossip_entry_key gossip_entry_value gossip_entry_writer
+//     gossip_entry_is_own gossip_entry_written_ns gossip_entry_expires_ns
+// Callbacks
+//     gossip_delegate_init gossip_callback_failed gossip_buffer_append gossip_buffer_clear
+//     gossip_buffer_len gossip_buffer_limit
+// Event queues
+//     gossip_queue_new gossip_queue_fd gossip_queue_set_wake_fd gossip_queue_poll
+//     gossip_queue_poll_batch gossip_queue_stats gossip_queue_close gossip_queue_free
+// Events
+//     gossip_event_type_name gossip_event_type gossip_event_pool_id gossip_event_tag
+//     gossip_event_member gossip_event_other_member gossip_event_members
+//     gossip_event_migration_kind gossip_event_step gossip_event_data gossip_event_from
+//     gossip_event_is_reliable gossip_event_message gossip_event_is_join gossip_event_state_sender
+//     gossip_event_rtt_ns gossip_event_dropped gossip_event_returned gossip_event_missing
+//     gossip_event_joined gossip_event_entry gossip_event_record gossip_event_free
+//     gossip_event_deadline_ms gossip_event_reply_verdict gossip_event_reply_bytes
+// Asynchronous calls
+//     gossip_pool_join_async gossip_pool_leave_async gossip_pool_update_node_async
+//     gossip_pool_send_reliable_async gossip_pool_send_best_effort_async gossip_pool_ping_async
+//     gossip_pool_dial_async gossip_pool_doctor_async gossip_pool_migrate_async gossip_queue_cancel
+//     gossip_event_result gossip_event_delivery gossip_event_take_fd gossip_event_diagnosis
+//     gossip_event_migration
+// Interrupting blocked calls
+//     gossip_interrupt_new gossip_interrupt_attach gossip_interrupt_raise gossip_interrupt_free
+// Keys and labels
+//     gossip_pool_keyring_add gossip_pool_keyring_use gossip_pool_keyring_remove
+//     gossip_pool_keyring_list gossip_pool_set_gossip_verify gossip_pool_accept_label
+//     gossip_pool_speak_label gossip_pool_require_label gossip_pool_rotate_key gossip_pool_migrate
+//     gossip_migration_text gossip_migration_count gossip_migration_at gossip_migration_free
+// Your own TCP protocols
+//     gossip_listen gossip_listen_tcp gossip_listen_prefix gossip_listener_set_backlog
+//     gossip_listener_accept gossip_listener_fd gossip_listener_kind gossip_listener_name
+//     gossip_listener_local_addrs gossip_listener_stats gossip_listener_close gossip_listener_free
+//     gossip_listeners gossip_listeners_len gossip_listeners_at gossip_listeners_free gossip_dial
+//     gossip_pool_dial
+// Your own UDP protocols
+//     gossip_packets gossip_packets_recv gossip_packets_send gossip_packets_fd
+//     gossip_packets_local_addrs gossip_packets_stats gossip_packets_close gossip_packets_free
+// Troubleshooting
+//     gossip_pool_explain gossip_pool_doctor gossip_explanation_text gossip_explanation_member
+//     gossip_explanation_path gossip_explanation_times gossip_explanation_accuser_count
+//     gossip_explanation_accuser_at gossip_explanation_free gossip_diagnosis_text
+//     gossip_diagnosis_is_healthy gossip_diagnosis_finding_count gossip_diagnosis_finding_at
+//     gossip_diagnosis_check_count gossip_diagnosis_check_at gossip_diagnosis_free
+// Counters and metrics
+//     gossip_stats gossip_pool_stats gossip_metrics_text gossip_pool_metrics_text gossip_stats_len
+//     gossip_stats_at gossip_stats_find gossip_stats_free
+// Logging
+//     gossip_set_log gossip_log_stats gossip_set_log_queue gossip_log_level_name
+//     gossip_record_level gossip_record_target gossip_record_message gossip_record_fields
+//     gossip_record_pool gossip_record_time_ns
+
+// =================================================================================================
 // Constants and types
 // =================================================================================================
 
