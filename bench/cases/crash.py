@@ -136,9 +136,9 @@ class Local:
             raise Missing(f"its members did not list each other within {START_LIMIT:.0f} s")
 
     def lose(self, how: str, members: int) -> Callable[[], list[Figures]]:
-        """Kills or stops the newest members, and returns a function that waits until the others know."""
+        """Kills or stops the oldest members except the seed, and returns a function that waits until the others know."""
         cluster = self.cluster
-        victims = list(cluster.views)[-members:]
+        victims = list(cluster.views)[1 : 1 + members]
         begun = time.time()
         if how == "killed":
             cluster.kill(victims)

@@ -12,6 +12,7 @@ import sys
 import traceback
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, as_completed
+from contextlib import ExitStack
 from functools import partial
 from math import inf
 from queue import SimpleQueue
@@ -107,7 +108,9 @@ def main(options: argparse.Namespace) -> int:
 
     results: dict[str, table.Result] = {}
     failures = []
-    with ThreadPoolExecutor(NETWORKS) as threads:
+    with ThreadPoolExecutor(NETWORKS) as threads, ExitStack() as stack:
+        # After Ctrl-C, no further fault may begin.
+        stack.callback(threads.shutdown, cancel_futures=True)
         names = {threads.submit(measure, scenario): name for name, (_, scenario) in chosen.items()}
         for done in as_completed(names):
             name = names[done]

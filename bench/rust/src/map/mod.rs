@@ -14,6 +14,9 @@ use crate::node;
 use crate::serve::serve;
 use workload::{ENTRIES_EACH, LIMIT, READS, key, poll_after, read_at, value, writer};
 
+/// The threads that fill a seed. Each `put` waits for the pool, so one thread would take a minute for a million entries.
+const FILLERS: usize = 32;
+
 fn config() -> PoolConfig {
     PoolConfig { map_size: 512 << 20, ..PoolConfig::lan(1) }
 }
@@ -104,7 +107,16 @@ pub(crate) fn write(count: usize, writers: usize, entries: usize) {
 /// Writes `entries`, prints its address, and serves until standard input ends.
 pub(crate) fn seed(entries: usize) {
     let (node, pool) = node::start("seed", config());
-    (0..entries).for_each(|number| put(&pool, number));
+    thread::scope(|scope| {
+        for first in 0..FILLERS {
+            let pool = &pool;
+            scope.spawn(move || {
+                for number in (first..entries).step_by(FILLERS) {
+                    put(pool, number);
+                }
+            });
+        }
+    });
     serve(node.local_addr(), |_| Vec::new());
 }
 
