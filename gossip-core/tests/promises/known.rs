@@ -2,13 +2,4 @@
 
 use crate::table::Promise;
 
-pub const KNOWN_FAILURES: &[Promise] = &[
-    Promise::JoinListsEverySeed,
-    Promise::DeclaredDeadIsNotified,
-    Promise::MoveIsNoticed,
-    Promise::NoFalseConflict,
-    Promise::ForgetEndsAttempts,
-    Promise::FailuresAreNoticed,
-    Promise::MembersAgree,
-    Promise::SimulatorInvariants,
-];
+pub const KNOWN_FAILURES: &[Promise] = &[];

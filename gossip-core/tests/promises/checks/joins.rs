@@ -125,7 +125,10 @@ fn check_duration(run: &mut Run, join: &Join) {
     // Members that have just ended or moved must be checked, which takes time of its own.
     let is_settled =
         run.processes.iter().all(|process| process.ended.is_none_or(|ended| ended < join.begun - secs(40)));
-    if is_settled {
+    // A seed that is itself still loading the map delays the join as well.
+    let may_be_loading =
+        |seed: &Pid| run.mix.has_map && run.processes[*seed].member_since + secs(3) > join.begun;
+    if is_settled && !join.seeds.iter().any(may_be_loading) {
         let took = run.now().since(join.begun);
         run.check(Promise::SilentSeedDelaysLittle, took <= secs(3) + run.round_trips() * 2, |run| {
             format!("the join of {} took {took:?}", run.processes[join.joiner])
@@ -157,6 +160,11 @@ fn expect_mutual_listing(run: &mut Run, join: Join) {
         (false, false) => (Promise::AllListANewMember, secs(1)),
     };
     limit += run.round_trips();
+    // While news of an earlier move is still spreading, the name may have been checked within the last 5 s.
+    let moves = run.processes.iter().filter(|old| old.host == process.host && old.addr != process.addr);
+    if moves.count() > 1 {
+        limit += secs(5);
+    }
     // A lost packet costs a second, or three if it is a repeated attempt to connect.
     let is_lossy = !run.network.is_perfect_since(join.begun - RECOVERY);
     if is_lossy {

@@ -13,7 +13,7 @@ pub struct Leave {
     pub begun: Time,
     /// The processes that listed the leaver, and that it listed.
     pub members: Vec<Pid>,
-    /// Whether every member that it listed was running.
+    /// Whether every member that it listed was running, and none was lost. A lost one may be worth waiting for.
     all_respond: bool,
 }
 
@@ -21,7 +21,8 @@ pub fn begin(run: &Run, leaver: Pid) -> Leave {
     let process = &run.processes[leaver];
     let mut members = run.staying();
     members.retain(|&other| process.is_with(&run.processes[other], run.now()));
-    let all_respond = process.listed.values().all(|listing| run.running_at(listing.addr).is_some());
+    let all_respond = process.lost.is_empty()
+        && process.listed.values().all(|listing| run.running_at(listing.addr).is_some());
     Leave { leaver, begun: run.now(), members, all_respond }
 }
 

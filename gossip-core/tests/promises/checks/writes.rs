@@ -97,7 +97,12 @@ impl Run {
         if let Some(shown) = self.read(pid, slot)
             && !self.may_have_been_revived(shown)
         {
-            return self.writes.all[shown].slot == *slot && !self.must_win(id, shown);
+            // The later of two concurrent writes wins only until it expires.
+            let write = &self.writes.all[id];
+            let has_lapsed = write.replaced != Some(shown)
+                && write.writer != self.writes.all[shown].writer
+                && write.expires.is_some_and(|expires| expires <= self.now());
+            return self.writes.all[shown].slot == *slot && (has_lapsed || !self.must_win(id, shown));
         }
         self.writes.by_slot[slot].iter().any(|&other| {
             let write = &self.writes.all[other];
