@@ -17,6 +17,9 @@ use crate::pool::parts::broadcast::message_store::MESSAGES_MAX;
 /// Sequence numbers in a window: as many as other members may store, and send again.
 const SPAN: u64 = MESSAGES_MAX as u64;
 
+/// Gaps of one origin that are found within this time expire together, so that few have to be remembered.
+const GAPS_TOGETHER: Duration = Duration::from_secs(2);
+
 #[derive(Debug)]
 pub(crate) struct SeenMessages {
     windows: BTreeMap<u64, Window>,
@@ -58,8 +61,11 @@ impl SeenMessages {
         let follows_gap = window.last > 0 && id.sequence > window.last.saturating_add(1);
         let Some(lost) = window.insert(id.sequence) else { return Sighting::Repeated };
         window.has_names |= is_named;
-        if follows_gap && window.gap.is_none() {
-            window.gap = Some((now, id.sequence));
+        if follows_gap {
+            match window.gaps.back_mut() {
+                Some((at, end)) if now.since(*at) < GAPS_TOGETHER => *end = id.sequence,
+                _ => window.gaps.push_back((now, id.sequence)),
+            }
             self.oldest_gap = self.oldest_gap.or(Some(now));
         }
         Sighting::New { lost }
@@ -73,15 +79,14 @@ impl SeenMessages {
         }
         let mut lost = 0;
         for window in self.windows.values_mut() {
-            if let Some((_, end)) = window.gap.take_if(|(at, _)| is_old(*at)) {
+            while let Some((_, end)) = window.gaps.pop_front_if(|(at, _)| is_old(*at)) {
                 lost += window.missing(end);
                 window.unclear = window.unclear.max(end);
                 window.lacks_first = false;
-                // Another one may have opened meanwhile.
-                window.gap = (window.missing(window.last) > 0).then_some((now, window.last));
             }
         }
-        self.oldest_gap = self.windows.values().filter_map(|window| window.gap).map(|(at, _)| at).min();
+        self.oldest_gap =
+            self.windows.values().filter_map(|window| window.gaps.front()).map(|(at, _)| *at).min();
         lost
     }
 
@@ -99,7 +104,9 @@ impl SeenMessages {
     /// gap before each origin's next message, if it arrives by `until`.
     pub(crate) fn forget_gaps(&mut self, until: Time) {
         for window in self.windows.values_mut() {
-            (window.unclear, window.last, window.gap) = (window.unclear.max(window.last), 0, None);
+            window.unclear = window.unclear.max(window.last);
+            window.last = 0;
+            window.gaps.clear();
             window.lacks_first = false;
         }
         (self.oldest_gap, self.excused_until) = (None, until);
@@ -108,7 +115,7 @@ impl SeenMessages {
     /// Whether an origin may have gaps that aren't losses, or losses that aren't gaps.
     pub(crate) fn needs_explanation(&self, instance: u64) -> bool {
         let window = self.windows.get(&instance);
-        window.is_some_and(|window| window.lacks_first || window.has_names && window.gap.is_some())
+        window.is_some_and(|window| window.lacks_first || window.has_names && !window.gaps.is_empty())
     }
 
     /// The messages of an origin that will count as lost unless they arrive, ascending.
@@ -137,7 +144,9 @@ impl SeenMessages {
         window.lacks_first = false;
         if let Some(first) = first.filter(|first| *first < window.unclear) {
             window.unclear = first.saturating_sub(1);
-            window.gap.get_or_insert((now, window.last));
+            if window.gaps.is_empty() {
+                window.gaps.push_back((now, window.last));
+            }
             self.oldest_gap.get_or_insert(now);
         }
         true
@@ -214,8 +223,8 @@ struct Window {
     unclear: u64,
     /// The highest number that was seen.
     last: u64,
-    /// When numbers below this one were found to be missing.
-    gap: Option<(Time, u64)>,
+    /// When numbers below each of these were found to be missing, the earliest first.
+    gaps: VecDeque<(Time, u64)>,
 }
 
 impl Window {
@@ -368,6 +377,17 @@ mod tests {
         assert_eq!(insert(&mut seen, 120), NEW);
         let past = 128 + SPAN - 1;
         assert_eq!(insert(&mut seen, past), Sighting::New { lost: 128 - 112 - 1 });
+    }
+
+    #[test]
+    fn a_gap_that_was_repaired_does_not_delay_the_report_of_later_ones() {
+        let mut seen = SeenMessages::new(10);
+        let at = |seconds| Time::ZERO + Duration::from_secs(seconds);
+        for (second, sequence) in [(0, 1), (0, 3), (0, 2), (1, 5), (30, 8)] {
+            seen.insert(at(second), LONG, id(sequence), false);
+        }
+
+        assert_eq!([60, 61, 90, 91].map(|second| seen.take_lost(at(second), LONG)), [0, 1, 0, 2]);
     }
 
     #[test]
