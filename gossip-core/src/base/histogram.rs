@@ -125,9 +125,12 @@ mod tests {
 
     #[test]
     fn recording_many_equals_recording_one_by_one() {
-        let (mut singly, mut together) = (Histogram::<Items>::default(), Histogram::default());
+        let mut singly = Histogram::<Items>::default();
+        let mut together = Histogram::default();
 
-        (0..7).for_each(|_| singly.record(3));
+        for _ in 0..7 {
+            singly.record(3);
+        }
         together.record_many(3, 7);
 
         assert_eq!(together, singly);

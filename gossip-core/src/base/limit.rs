@@ -67,7 +67,8 @@ mod tests {
 
     #[test]
     fn each_reason_passes_once_a_minute_and_counts_the_suppressed() {
-        let (mut limiter, start) = (Limiter::default(), Time::ZERO);
+        let mut limiter = Limiter::default();
+        let start = Time::ZERO;
         let at = |seconds| start + Duration::from_secs(seconds);
 
         assert_eq!(limiter.pass(at(0), "full"), Some(0));
@@ -83,7 +84,8 @@ mod tests {
 
     #[test]
     fn a_time_that_runs_backwards_lets_nothing_pass() {
-        let (mut limiter, late) = (Limiter::default(), Time::ZERO + Duration::from_secs(100));
+        let mut limiter = Limiter::default();
+        let late = Time::ZERO + Duration::from_secs(100);
 
         limiter.pass(late, "full");
 

@@ -17,7 +17,8 @@ pub struct InvalidNetworks {
 
 /// Parses networks and ignores spaces around them. An empty list is valid. Go: `ParseCIDRs`.
 pub fn parse_cidrs<S: AsRef<str>>(texts: &[S]) -> Result<Vec<IpNet>, InvalidNetworks> {
-    let (mut valid, mut invalid) = (Vec::new(), Vec::new());
+    let mut valid = Vec::new();
+    let mut invalid = Vec::new();
     for text in texts.iter().map(AsRef::as_ref) {
         match text.trim().parse() {
             Ok(network) => valid.push(network),

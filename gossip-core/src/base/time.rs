@@ -67,7 +67,8 @@ pub struct Span(pub Duration);
 
 impl fmt::Display for Span {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (seconds, millis) = (self.0.as_secs(), self.0.as_secs_f64() * 1000.0);
+        let seconds = self.0.as_secs();
+        let millis = self.0.as_secs_f64() * 1000.0;
         match seconds {
             0 if millis >= 10.0 => write!(f, "{millis:.0} ms"),
             0 => write!(f, "{millis:.2} ms"),

@@ -85,7 +85,9 @@ impl Bound {
 
     /// Unlike `prepare`, this can shrink the buffers.
     pub(super) fn set_recv_buffers(&self, wanted: usize) {
-        self.udp.iter().for_each(|udp| set_recv_buffer(udp.into(), wanted));
+        for udp in &self.udp {
+            set_recv_buffer(udp.into(), wanted);
+        }
     }
 
     /// The smallest receive buffer of the UDP sockets.

@@ -165,7 +165,8 @@ impl DerefMut for PacketBuf {
 
 impl Drop for PacketBuf {
     fn drop(&mut self) {
-        let (buffers, slots) = (&self.account.buffers, self.storage.len().div_ceil(SLOT).max(1));
+        let buffers = &self.account.buffers;
+        let slots = self.storage.len().div_ceil(SLOT).max(1);
         self.account.held.fetch_sub(slots, Relaxed);
         let held = buffers.held.fetch_sub(slots, Relaxed) - slots;
         if slots == 1 {
@@ -206,7 +207,9 @@ mod tests {
             let bytes: Vec<u8> = (0..len).map(|i| i as u8).collect();
             let mut packet = account.copy(&bytes, Time::ZERO).unwrap();
             assert_eq!(*packet, *bytes);
-            packet.iter_mut().for_each(|byte| *byte = 0);
+            for byte in packet.iter_mut() {
+                *byte = 0;
+            }
         }
         assert_eq!(account.held.load(Relaxed), 0);
         assert_eq!(account.buffers.held.load(Relaxed), 0);

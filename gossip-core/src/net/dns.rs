@@ -32,7 +32,8 @@ pub(super) async fn lookup(path: &str, host: &str, limit: Duration) -> io::Resul
     let text = std::fs::read(path).map_err(in_file)?;
     let (config, _) = Config::parse_with_errors(&text);
     let mut failure = in_file(io::Error::new(io::ErrorKind::InvalidInput, "the file lists no name server"));
-    let (servers, names) = (servers(&text), Arc::<[String]>::from(names(&config, host)));
+    let servers = servers(&text);
+    let names = Arc::<[String]>::from(names(&config, host));
     // A timeout for one name must leave time for the others.
     let query_timeout = Duration::from_secs(u64::from(config.timeout.max(1)));
     let query_timeout = query_timeout.min(limit / u32::try_from(names.len() + 1).unwrap_or(u32::MAX));

@@ -49,7 +49,8 @@ impl Bound {
     pub(super) fn adopt(sockets: Sockets) -> Result<Self, NetError> {
         let addrs = sockets.addrs()?;
         let pause = Pause::begin();
-        let (tcp, udp) = (own(&pause, sockets.tcp, TCP)?, own(&pause, sockets.udp, UDP)?);
+        let tcp = own(&pause, sockets.tcp, TCP)?;
+        let udp = own(&pause, sockets.udp, UDP)?;
         Ok(Self { addrs, tcp, udp })
     }
 }

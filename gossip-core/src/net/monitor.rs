@@ -98,7 +98,8 @@ impl<S: Ready> Monitor<S> {
     ) -> Poll<T> {
         let mut held = lock(&self.held);
         let former = held.forget(number);
-        let (is_ready, may_continue) = (held.state.is_ready(), held.in_a_row < IN_A_ROW);
+        let is_ready = held.state.is_ready();
+        let may_continue = held.in_a_row < IN_A_ROW;
         let polled = if is_ready && may_continue {
             held.in_a_row += 1;
             let taken = take(&mut held.state);
@@ -180,7 +181,9 @@ impl<S> Guarded<S> {
 }
 
 fn wake(tasks: Vec<(u64, Waker)>) {
-    tasks.into_iter().for_each(|(_, waker)| waker.wake());
+    for (_, waker) in tasks {
+        waker.wake();
+    }
 }
 
 /// Something that a task takes from a monitor.

@@ -88,7 +88,8 @@ impl Packets {
             table.packets = Some(Arc::clone(&inbox));
             Ok(())
         })?;
-        let (asked, origin) = (Mutex::default(), Origin::here());
+        let asked = Mutex::default();
+        let origin = Origin::here();
         Ok(Self(Arc::new(PacketReceiver { inbox, sender, owners: Arc::clone(owners), asked, origin })))
     }
 

@@ -102,8 +102,11 @@ impl Endpoint {
     /// Unmaps IPv4 addresses and removes duplicates.
     fn found(&self, found: io::Result<Vec<SocketAddr>>) -> Result<Vec<SocketAddr>, NetError> {
         let failed = |reason| NetError::Resolve { text: self.host.clone(), reason };
-        let (mut addrs, mut seen) = (found.map_err(failed)?, BTreeSet::new());
-        addrs.iter_mut().for_each(|addr| addr.set_ip(addr.ip().to_canonical()));
+        let mut addrs = found.map_err(failed)?;
+        let mut seen = BTreeSet::new();
+        for addr in addrs.iter_mut() {
+            addr.set_ip(addr.ip().to_canonical());
+        }
         addrs.retain(|addr| seen.insert(*addr));
         if addrs.is_empty() {
             return Err(failed(io::Error::new(io::ErrorKind::NotFound, "no such host")));
@@ -191,7 +194,8 @@ mod tests {
 
     #[test]
     fn a_blocking_lookup_times_out_without_a_slot() {
-        let (slots, limit) = (Semaphore::new(1), Duration::from_millis(30));
+        let slots = Semaphore::new(1);
+        let limit = Duration::from_millis(30);
         let (slot, left) = wait_for_slot(&slots, limit).unwrap();
 
         assert_eq!(left, limit);

@@ -86,7 +86,8 @@ fn replace_temporary(ip: Ipv6Addr, table: &str) -> Option<Ipv6Addr> {
     let known = table.lines().filter_map(|line| {
         let fields: Vec<_> = line.split_whitespace().collect();
         let [addr, device, length, _, flags, _] = fields[..] else { return None };
-        let (length, flags) = (u8::from_str_radix(length, 16).ok()?, u8::from_str_radix(flags, 16).ok()?);
+        let length = u8::from_str_radix(length, 16).ok()?;
+        let flags = u8::from_str_radix(flags, 16).ok()?;
         let addr = Ipv6Addr::from_bits(u128::from_str_radix(addr, 16).ok()?);
         Some((Ipv6Net::new(addr, length).ok()?, device, flags))
     });

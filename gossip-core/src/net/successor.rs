@@ -77,7 +77,9 @@ pub(super) fn take(socket: &SocketId) -> Vec<Orphan> {
 fn start_watch() -> io::Result<()> {
     let mut others = SigSet::all();
     // The system kills a process that causes one of these while it is blocked, and calls no handler.
-    [SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP].into_iter().for_each(|fault| others.remove(fault));
+    for fault in [SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP] {
+        others.remove(fault);
+    }
     let own = others.thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
     let started = gossip_fork::thread("gossip-left").spawn(watch);
     own.thread_set_mask()?;

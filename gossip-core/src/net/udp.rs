@@ -137,14 +137,16 @@ impl PacketLoop {
         turn: usize,
     ) -> std::io::Result<bool> {
         let table = self.owners.table();
-        let (mut result, mut most) = (Ok(true), AT_FIRST);
+        let mut result = Ok(true);
+        let mut most = AT_FIRST;
         let mut count = 0;
         while count < turn {
             let mut received = None;
             let read = receive(socket, scratch, most, |datagram| {
                 count += 1;
                 let at = *received.get_or_insert_with(|| self.clock.now());
-                let (from, to) = (unmapped(datagram.from), self.destination.or(datagram.to));
+                let from = unmapped(datagram.from);
+                let to = self.destination.or(datagram.to);
                 self.deliver(&table, Received { from, to, ..datagram }, at, batch);
             });
             result = match read {

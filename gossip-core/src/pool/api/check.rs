@@ -83,7 +83,8 @@ impl PoolConfig {
     }
 
     fn check_versions(&self, problems: &mut Problems) {
-        let (min, max) = (self.delegate_protocol_min, self.delegate_protocol_max);
+        let min = self.delegate_protocol_min;
+        let max = self.delegate_protocol_max;
         let rule = format!("must be at most delegate_protocol_max ({max})");
         problems.refuse(min > max, "delegate_protocol_min", min, rule);
         let spoken = self.delegate_protocol_version;

@@ -60,9 +60,12 @@ impl Context {
 
     /// Two nodes have the same name. The pool keeps the first and refuses the other.
     fn warn_of_conflict(&mut self, existing: &Member, other: &Node) {
-        let (name, known, claimed) = (&other.name, existing.addr(), other.addr);
+        let name = &other.name;
+        let known = existing.addr();
+        let claimed = other.addr;
         debug!(%name, %known, %claimed, "name conflict");
-        let (now, limiter) = (self.now, &mut self.limiter);
+        let now = self.now;
+        let limiter = &mut self.limiter;
         if name == self.swim.name() {
             warn_limited!(
                 limiter, now, "another node claims this node's name",

@@ -212,7 +212,8 @@ impl Context {
         match (kind, &outcome) {
             (TaskKind::Rejoin, _) => return,
             (TaskKind::Join, Outcome::Join(report)) => {
-                let (reached, failed) = (report.reached.len(), report.failed.len());
+                let reached = report.reached.len();
+                let failed = report.failed.len();
                 info!(reached, failed, members = self.swim.roster().len(), "join ended");
             }
             (TaskKind::Leave { .. }, Outcome::Left) => info!("left"),
@@ -339,7 +340,8 @@ impl Context {
         encode_alive(&bare, &mut announcement);
         if !self.config.gossips() {
             // Updates are then sent only with pings.
-            let (node, source) = (bare.node, self.swim.source());
+            let node = bare.node;
+            let source = self.swim.source();
             encode(
                 &Message::Ping(Ping { seq: u32::MAX, node, source, ..Ping::default() }),
                 &mut announcement,
@@ -361,7 +363,8 @@ impl Context {
     /// The context of a node without other members.
     pub(crate) fn of(config: PoolConfig) -> Box<Self> {
         let identity = Identity { name: "n0".into(), addr: SocketAddr::from(([10, 0, 0, 1], 7946)).into() };
-        let (pool, nonces) = (config.check().unwrap(), Nonces::seeded(1));
+        let pool = config.check().unwrap();
+        let nonces = Nonces::seeded(1);
         let mut context = Self::new(pool, identity, Asks::default(), 1, nonces, 1, Time::ZERO).unwrap();
         // Drops the event of the node's own join.
         while context.poll_effect().is_some() || context.poll_action().is_some() {}

@@ -83,7 +83,8 @@ impl PeerIndex {
         let others =
             swim.roster().iter().filter(|record| record.state.is_live() && record.node.name != *swim.name());
         for record in others {
-            let (node, understands) = (&record.node, record.relay > 0);
+            let node = &record.node;
+            let understands = record.relay > 0;
             if record.has_map() {
                 self.with_map.hashes.push((hash(node.name.as_bytes()), Arc::clone(node)));
             }
@@ -133,7 +134,8 @@ impl Circle {
             return Vec::new();
         }
         let all = self.hashes.len();
-        let (first, last) = (self.place(range.from), self.place(range.to));
+        let first = self.place(range.from);
+        let last = self.place(range.to);
         let count = if range.from < range.to { last - first } else { all - first + last };
         let own = (hash(origin), origin);
         let origin = self.hashes.binary_search_by(|(hash, node)| (*hash, node.name.as_bytes()).cmp(&own));
@@ -158,7 +160,8 @@ impl Circle {
         let hash = |index: usize| member(index).map_or(end, |(hash, _)| *hash);
         let parts = FANOUT.min(count);
         let share = |part: usize| {
-            let (first, next) = (part * count / parts, (part + 1) * count / parts);
+            let first = part * count / parts;
+            let next = (part + 1) * count / parts;
             let (_, to) = member(first)?;
             let alone = first + 1 == next;
             let range =
@@ -190,7 +193,8 @@ mod tests {
 
     /// How often each member gets a message of `origin`, and after how many hops the last has it.
     fn spread(circle: &Circle, origin: usize, seed: u64) -> (Vec<usize>, usize) {
-        let (name, mut copies) = (format!("n{origin}"), vec![0; circle.hashes.len()]);
+        let name = format!("n{origin}");
+        let mut copies = vec![0; circle.hashes.len()];
         let own = Circle {
             hashes: circle.hashes.iter().filter(|(_, node)| node.name != *name.as_str()).cloned().collect(),
         };

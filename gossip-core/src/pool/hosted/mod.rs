@@ -115,7 +115,7 @@ impl HostedPool {
             Task::Send(to, message) => self.machine.send_reliable(now, to, message, timeout),
             Task::Ping(to) => self.machine.ping(now, to, timeout),
             Task::Doctor(to) => {
-                let timeout = timeout.unwrap_or(self.machine.config().tcp_timeout);
+                let timeout = timeout.unwrap_or_else(|| self.machine.config().tcp_timeout);
                 self.machine.doctor(now, to, timeout)
             }
             Task::Migrate(to, options) => self.machine.migrate(now, to, options, timeout),

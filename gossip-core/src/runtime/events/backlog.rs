@@ -61,7 +61,8 @@ impl Backlog {
 
     /// Appends or merges an entry. Returns false if it was dropped.
     pub(crate) fn push(&mut self, entry: Event) -> bool {
-        let (keep, bytes) = (entry.keep(), self.bytes.saturating_add(entry.weight()));
+        let keep = entry.keep();
+        let bytes = self.bytes.saturating_add(entry.weight());
         let has_room = match &keep {
             Keep::IfRoom => self.droppable < self.capacity && bytes - self.map_bytes <= self.bytes_max,
             Keep::OrReload(reload)
@@ -154,7 +155,9 @@ impl Backlog {
     /// Drops all entries and returns their number.
     pub(crate) fn clear(&mut self) -> usize {
         let waiting = self.queue.len();
-        let (dropped, states, depth) = (self.dropped, self.states, self.depth);
+        let dropped = self.dropped;
+        let states = self.states;
+        let depth = self.depth;
         *self = Self { dropped, states, depth, ..Self::new(self.capacity, self.bytes_max) };
         waiting
     }
@@ -260,7 +263,9 @@ mod tests {
         let mut queue = Backlog::new(10, BYTES);
 
         let reloads = (0..110).filter(|_| {
-            (0..20).for_each(|_| _ = queue.add(change()));
+            for _ in 0..20 {
+                let _ = queue.add(change());
+            }
             matches!(queue.next(), Some(Notice::Entry(MapChange::Reload)))
         });
 
@@ -319,7 +324,9 @@ mod tests {
 
         for (capacity, notices, expected) in cases {
             let mut queue = Backlog::new(capacity, BYTES);
-            notices.into_iter().for_each(|notice| _ = queue.add(notice));
+            for notice in notices {
+                let _ = queue.add(notice);
+            }
             assert_eq!(read_all(&mut queue), expected);
             assert!(queue.is_empty(), "an overflow is reported once");
             assert!(queue.add(message(1)), "room again");
@@ -330,7 +337,9 @@ mod tests {
     fn the_depth_shows_the_pending_entries_and_the_peak() {
         let mut queue = Backlog::new(2, BYTES);
 
-        (1..=4).for_each(|len| _ = queue.add(message(len)));
+        for len in 1..=4 {
+            let _ = queue.add(message(len));
+        }
         // The overflow report and one message.
         queue.next();
         queue.next();

@@ -110,7 +110,8 @@ impl Callbacks {
 
     /// Queues the notices that the delegate wants. For other reliable messages, the event queues' verdict applies.
     pub(crate) fn tell(self: &Arc<Self>, told: &mut Vec<PendingNotice>) {
-        let (wants, mut dropped) = (self.wants(), 0);
+        let wants = self.wants();
+        let mut dropped = 0;
         let mut wanted = told
             .drain(..)
             .filter_map(|told| match told.verdict {
@@ -254,7 +255,8 @@ impl Callbacks {
 
     /// Runs application code on a callback thread. A shutdown waits until the job has dropped its references.
     fn start(self: &Arc<Self>, run: impl FnOnce(&Self) + Send + 'static) {
-        let (callbacks, running) = (Arc::clone(self), self.site.wait_group.enter());
+        let callbacks = Arc::clone(self);
+        let running = self.site.wait_group.enter();
         self.site.workers.run(move || {
             run(&callbacks);
             drop(callbacks);
@@ -353,7 +355,9 @@ impl Callbacks {
         if enabled!(target: LOG, Level::ERROR) || tracing_feeds_logger() {
             // Not in the `if`, which would hold the lock while it is logged.
             let passed = self.limiter.lock().pass(now, "callback failed");
-            passed.into_iter().for_each(|suppressed| error!(target: LOG, why, suppressed, "callback failed"));
+            if let Some(suppressed) = passed {
+                error!(target: LOG, why, suppressed, "callback failed");
+            }
         }
     }
 }
@@ -401,7 +405,9 @@ mod tests {
     fn questions_do_not_pile_up_behind_one_that_is_never_answered() {
         let (release, node, callbacks) = stuck();
 
-        (0..3 * QUESTIONS_MAX as u64).for_each(|id| ask(&callbacks, id));
+        for id in 0..3 * QUESTIONS_MAX as u64 {
+            ask(&callbacks, id);
+        }
 
         // One question may have reached the application.
         assert!(callbacks.site.counters.questions_defaulted.get() >= 2 * QUESTIONS_MAX as u64 - 1);

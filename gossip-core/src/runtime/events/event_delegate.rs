@@ -66,7 +66,9 @@ impl Events {
         Arc::new(move |record| {
             let Some(events) = events.upgrade() else { return };
             let (_, waker) = events.fill(|queue| queue.push(Event::Logged { tag, record: record.clone() }));
-            waker.into_iter().for_each(|waker| waker.call());
+            if let Some(waker) = waker {
+                waker.call();
+            }
         })
     }
 }
@@ -93,18 +95,24 @@ impl Delegate for EventDelegate {
 
     fn tell(&self, pool: PoolId, notice: Notice) {
         let (_, waker) = self.0.tell(pool, [&mut notice.into()].into_iter(), true);
-        waker.into_iter().for_each(|waker| waker.call());
+        if let Some(waker) = waker {
+            waker.call();
+        }
     }
 
     fn take(&self, pool: PoolId, message: UserMessage) -> Verdict {
         let verdict = Some((ExchangeId(0), Err(Refusal::Unheard)));
         let mut told = PendingNotice { notice: Notice::Message(message), verdict };
         let (_, waker) = self.0.tell(pool, [&mut told].into_iter(), true);
-        waker.into_iter().for_each(|waker| waker.call());
+        if let Some(waker) = waker {
+            waker.call();
+        }
         told.verdict.map_or(Ok(()), |(_, verdict)| verdict)
     }
 
     fn ask(&self, pool: PoolId, question: Question, answer: Answer) {
-        self.0.ask(pool, question, answer).into_iter().for_each(|waker| waker.call());
+        if let Some(waker) = self.0.ask(pool, question, answer) {
+            waker.call();
+        }
     }
 }

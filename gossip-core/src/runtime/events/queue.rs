@@ -59,14 +59,17 @@ impl Events {
 
     /// Like [`new`](Self::new), with a limit of `bytes` for messages, states and questions.
     pub fn bounded(capacity: usize, bytes: usize) -> Arc<Self> {
-        let (queue, calls) = (Backlog::new(capacity.max(1), bytes), OpenCalls::new(capacity.max(1)));
+        let queue = Backlog::new(capacity.max(1), bytes);
+        let calls = OpenCalls::new(capacity.max(1));
         Arc::new(Self { state: Monitor::new(EventsState { queue, calls, waker: None }) })
     }
 
     /// Returns between one and `max` events, oldest first. It waits up to `timeout` for the first; `None` waits for
     /// ever.
     pub fn take(&self, max: usize, timeout: Option<Duration>) -> Result<Vec<Event>, WaitError> {
-        let (max, mut events, mut timeout) = (max.max(1), Vec::new(), timeout);
+        let max = max.max(1);
+        let mut events = Vec::new();
+        let mut timeout = timeout;
         loop {
             let enough = max.min(events.len() + AT_ONCE);
             let is_closed = self.state.take(timeout, |state| {
@@ -131,7 +134,9 @@ impl Events {
     /// Closes the queue and wakes all readers. Queued events can still be taken. New questions get their default
     /// answer.
     pub fn close(&self) {
-        self.end().into_iter().for_each(|waker| waker.call());
+        if let Some(waker) = self.end() {
+            waker.call();
+        }
     }
 
     /// Like `close`, but returns the waker instead of calling it.

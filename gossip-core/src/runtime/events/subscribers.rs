@@ -41,7 +41,8 @@ impl Subscribers {
     /// Notifies the queues and then the delegate, and removes queues that are closed or dropped.
     pub(crate) fn tell(&self, pool: PoolId, told: &mut Vec<PendingNotice>, callbacks: &Arc<Callbacks>) {
         let mut list = self.list.lock();
-        let (mut index, count) = (0, list.len());
+        let mut index = 0;
+        let count = list.len();
         list.retain(|subscriber| {
             index += 1;
             if !told.iter().any(|told| subscriber.wants(&told.notice)) {
@@ -49,7 +50,9 @@ impl Subscribers {
             }
             let wanted = told.iter_mut().filter(|told| subscriber.wants(&told.notice));
             let (is_open, waker) = subscriber.tell(pool, wanted, index == count && !callbacks.are_told());
-            waker.into_iter().for_each(|waker| callbacks.wake(waker));
+            if let Some(waker) = waker {
+                callbacks.wake(waker);
+            }
             subscriber.stays || is_open
         });
         drop(list);
@@ -61,7 +64,9 @@ impl Subscribers {
         let list = self.list.lock();
         match list.iter().find(|subscriber| subscriber.asks != Asks::default()) {
             Some(subscriber) => {
-                subscriber.ask(pool, question, answer).into_iter().for_each(|waker| callbacks.wake(waker));
+                if let Some(waker) = subscriber.ask(pool, question, answer) {
+                    callbacks.wake(waker);
+                }
             }
             None => callbacks.ask(question, answer),
         }
@@ -73,10 +78,14 @@ impl Subscribers {
         for subscriber in list {
             if subscriber.options.kinds.contains(EventKind::Ended) {
                 let mut ended = [Notice::Ended.into()];
-                subscriber.tell(pool, ended.iter_mut(), true).1.into_iter().for_each(&wake);
+                if let (_, Some(waker)) = subscriber.tell(pool, ended.iter_mut(), true) {
+                    wake(waker);
+                }
             }
-            if subscriber.options.closes_queue {
-                subscriber.end().into_iter().for_each(&wake);
+            if subscriber.options.closes_queue
+                && let Some(waker) = subscriber.end()
+            {
+                wake(waker);
             }
         }
     }
@@ -98,7 +107,9 @@ mod tests {
         let pool = node.register_pool(PoolConfig::local(1), None).unwrap();
         node.start().unwrap();
 
-        (0..10).for_each(|_| pool.subscribe(&Events::new(1), SubscribeOptions::default()).unwrap());
+        for _ in 0..10 {
+            pool.subscribe(&Events::new(1), SubscribeOptions::default()).unwrap();
+        }
 
         assert_eq!(pool.shared().subscribers.list.lock().len(), 1, "only the last queue is left");
     }

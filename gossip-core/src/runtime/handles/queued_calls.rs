@@ -71,7 +71,8 @@ impl Events {
         timeout: Duration,
         tag: u64,
     ) -> Result<(), Error> {
-        let (dialer, to) = (pool.to_async(), to.to_owned());
+        let dialer = pool.to_async();
+        let to = to.to_owned();
         let dial =
             async move { Ok((Response::Done, Some(dialer.dial_blocking_socket(&to, id, timeout).await?))) };
         self.begin(pool, timeout, tag, |reply| pool.begin(dial, move |result| reply.give(result)))
@@ -83,7 +84,11 @@ impl Events {
         let (tasks, waker) = self.change(|queue, calls| put_results(queue, calls.cancel(Some(tag))));
         let count = tasks.len();
         drop(tasks);
-        waker.into_iter().filter(|_| count > 0).for_each(|waker| waker.call());
+        if count > 0
+            && let Some(waker) = waker
+        {
+            waker.call();
+        }
         count
     }
 
@@ -136,6 +141,8 @@ impl ResultSlot {
         });
         let waker = waker.filter(|_| !tasks.is_empty());
         drop(tasks);
-        events.release().or(waker).into_iter().for_each(|waker| self.pool.shared().callbacks.wake(waker));
+        if let Some(waker) = events.release().or(waker) {
+            self.pool.shared().callbacks.wake(waker);
+        }
     }
 }

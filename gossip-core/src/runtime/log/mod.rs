@@ -181,7 +181,8 @@ impl Log {
             return Err(Error::Closed);
         }
         if sink.is_some() && !state.has_thread {
-            let (outlet, running) = (Arc::clone(&self.outlet), self.wait_group.enter());
+            let outlet = Arc::clone(&self.outlet);
+            let running = self.wait_group.enter();
             let run = move || {
                 outlet.run();
                 drop(running);

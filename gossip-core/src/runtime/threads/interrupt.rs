@@ -103,7 +103,8 @@ impl Wake for Unparker {
 /// future must not need a runtime.
 pub(crate) fn block_on<T>(future: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     let interrupt = Interrupt::current();
-    let (mut future, step) = (pin!(future), interrupt.as_ref().map(|_| STEP));
+    let mut future = pin!(future);
+    let step = interrupt.as_ref().map(|_| STEP);
     park_until(step, |cx| match future.as_mut().poll(cx) {
         Poll::Pending if interrupt.as_ref().is_some_and(Interrupt::is_raised) => {
             Poll::Ready(Err(Error::Cancelled))
@@ -143,7 +144,8 @@ mod tests {
 
     #[test]
     fn an_interrupt_cancels_only_the_calls_inside_it() {
-        let (outer, inner) = (Interrupt::new(), Interrupt::new());
+        let outer = Interrupt::new();
+        let inner = Interrupt::new();
         inner.raise();
 
         outer.during(|| {

@@ -114,7 +114,8 @@ mod tests {
         let mut runs = Vec::new();
         for number in 0..COUNT {
             if serial.put(|queue| queue.push_back(number)) == Then::Run {
-                let (serial, seen) = (Arc::clone(&serial), Arc::clone(&seen));
+                let serial = Arc::clone(&serial);
+                let seen = Arc::clone(&seen);
                 runs.push(thread::spawn(move || {
                     while let Some(number) = next(&serial) {
                         seen.lock().push(number);
@@ -122,7 +123,9 @@ mod tests {
                 }));
             }
         }
-        runs.into_iter().for_each(|run| run.join().unwrap());
+        for run in runs {
+            run.join().unwrap();
+        }
 
         assert!(seen.lock().iter().copied().eq(0..COUNT));
     }

@@ -102,7 +102,8 @@ impl Doctor {
             return Err(CommandError::DoctorBusy);
         }
         context.check_name(&to)?;
-        let (begun, swim) = (context.now(), &context.swim);
+        let begun = context.now();
+        let swim = &context.swim;
         let known = match &to.name {
             Some(name) => swim.roster().get(name.as_bytes()),
             // A member that is gone may have had the same address.
@@ -300,7 +301,8 @@ fn is_isolated(context: &Context, peer: SocketAddr) -> bool {
 
 impl DoctorRun {
     fn ask_helpers(&mut self, context: &mut Context) {
-        let (node, swim) = (&self.node, &mut context.swim);
+        let node = &self.node;
+        let swim = &mut context.swim;
         let eligible = |record: &Record| {
             record.state == State::Alive
                 && record.node.understands(4)
@@ -320,7 +322,8 @@ impl DoctorRun {
     }
 
     fn connect(&mut self, context: &mut Context, ask: Ask) {
-        let (to, seq) = (self.target.clone(), context.swim.fresh_seq());
+        let to = self.target.clone();
+        let seq = context.swim.fresh_seq();
         let node = to.name.clone().filter(|_| ask == Ask::Ordinary).unwrap_or_else(|| "".into());
         let opening = match ask {
             Ask::Members => Opening::PushPull { join: false, state: OwnState::default() },
@@ -356,7 +359,9 @@ impl DoctorRun {
 
     fn stop(&self, context: &mut Context) {
         context.timers.cancel(Timer::Doctor);
-        self.facts.tries.iter().for_each(|tried| context.close(tried.id));
+        for tried in &self.facts.tries {
+            context.close(tried.id);
+        }
     }
 }
 
@@ -367,7 +372,8 @@ mod tests {
 
     #[test]
     fn a_process_that_stood_still_waits_for_the_end_without_being_busy() {
-        let (mut context, mut doctor) = (Context::of(PoolConfig::lan(1)), Doctor::default());
+        let mut context = Context::of(PoolConfig::lan(1));
+        let mut doctor = Doctor::default();
         let peer = SocketAddr::from(([10, 0, 0, 2], 7946));
         let task = doctor.begin(&mut context, peer.into(), Duration::from_secs(20)).unwrap();
 
@@ -377,7 +383,9 @@ mod tests {
             doctor.tick(&mut context);
             ticks += 1;
             let next = context.timers.first();
-            next.into_iter().for_each(|next| _ = context.advance(next));
+            if let Some(next) = next {
+                let _ = context.advance(next);
+            }
             assert!(ticks < 5, "busy until {:?}", context.now());
         }
     }
@@ -388,7 +396,9 @@ mod tests {
         let at = |seconds: usize| Time::ZERO + Duration::from_secs(seconds as u64);
         let mut doctor = Doctor::default();
 
-        (0..CONNECTIONS_MAX).for_each(|number| doctor.on_accept(at(number), ip(number)));
+        for number in 0..CONNECTIONS_MAX {
+            doctor.on_accept(at(number), ip(number));
+        }
         doctor.on_accept(at(200), ip(0));
         doctor.on_accept(at(201), ip(200));
 

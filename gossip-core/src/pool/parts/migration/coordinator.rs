@@ -132,7 +132,9 @@ impl Coordinator {
         if room == 0 {
             return;
         }
-        let (floor, now, stage) = (self.floor(context), context.now(), self.stage);
+        let floor = self.floor(context);
+        let now = context.now();
+        let stage = self.stage;
         let may_be_asked = |name: &&NodeName| {
             self.peers.get(*name).is_some_and(|peer| {
                 let is_due = !peer.is_asked && !peer.blocks() && peer.again <= now;
@@ -163,7 +165,9 @@ impl Coordinator {
         lost: &BTreeSet<NodeName>,
     ) -> Option<Arc<Node>> {
         self.follow_members(context, lost);
-        let (stage, now, members_hash) = (self.stage, context.now(), self.members_hash);
+        let stage = self.stage;
+        let now = context.now();
+        let members_hash = self.members_hash;
         let sends_key = self.to.sends_key();
         let name = self.asked.get(&id)?.clone();
         let (is_done, disagrees) = self.change(&name, |peer| {
@@ -244,7 +248,9 @@ impl Coordinator {
 
     pub(crate) fn stop(&self, context: &mut Context) {
         context.timers.cancel(Timer::Migration);
-        self.asked.keys().for_each(|id| context.close(*id));
+        for id in self.asked.keys() {
+            context.close(*id);
+        }
     }
 }
 

@@ -120,7 +120,8 @@ impl Coordinator {
         }
         self.members_version = Some(context.swim.version());
         self.members_hash = members_hash(context);
-        let (mut live, mut lost) = (BTreeSet::new(), lost.clone());
+        let mut live = BTreeSet::new();
+        let mut lost = lost.clone();
         let own = context.swim.name();
         for record in context.swim.roster().iter().filter(|record| record.node.name != *own) {
             let name = record.node.name.clone();
