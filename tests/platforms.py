@@ -47,7 +47,7 @@ CORE_TESTS = {
     "node": [],
     "table": [],
     "port": [],
-    "protocol": ["golden::", "acknowledged::", "broadcast_queue::", "owners::", "pool_config::"],
+    "protocol": ["golden::", "acknowledged::", "broadcast_queue::", "pool_config::", "routing::"],
     "runtime": ["addresses::", "config::", "membership::"],
     "runtime_inherited": [],
 }

@@ -67,6 +67,7 @@
 //! To read the code, start with the module pages of [`pool`], [`swim`], [`wire`] and `runtime`.
 
 #![forbid(unsafe_code)]
+#![warn(clippy::needless_for_each)]
 
 // Some files import `sync` from here, so that the `loom` tests can replace it.
 #[cfg(feature = "net")]

@@ -54,8 +54,8 @@ fn allocations() {
 }
 
 #[test]
-fn company() {
-    passes("company");
+fn broadcast_and_heal() {
+    passes("broadcast_and_heal");
 }
 
 #[test]

@@ -352,7 +352,9 @@ impl Port {
     pub fn close(&self) {
         if let PortState::Running { accepts, kept, .. } = &mut *self.state.lock() {
             let kept = if accepts.is_some() { self.kept() } else { kept.take() };
-            kept.into_iter().for_each(|socket| self.owners.successor.expect(socket));
+            if let Some(socket) = kept {
+                self.owners.successor.expect(socket);
+            }
         }
         self.release();
         *self.state.lock() = PortState::Closed;

@@ -156,7 +156,9 @@ impl Fabric {
                 .collect::<Vec<_>>()
         };
         let held: Vec<_> = self.streams.iter().flat_map(ends).collect();
-        held.into_iter().for_each(|(id, side)| self.abort(id, side));
+        for (id, side) in held {
+            self.abort(id, side);
+        }
     }
 
     /// Tries again to send what waits on one side.

@@ -116,11 +116,15 @@ impl BroadcastQueue {
         match subject {
             Subject::Named(name) => {
                 let same = self.names.find(self.keys.hash_one(name), is_same).copied();
-                same.into_iter().for_each(|place| self.remove(place));
+                if let Some(place) = same {
+                    self.remove(place);
+                }
             }
             Subject::Plain(_) => {
                 let same: Vec<_> = (0..self.entries.len() as u32).filter(is_same).collect();
-                same.into_iter().for_each(|place| self.remove(place));
+                for place in same {
+                    self.remove(place);
+                }
             }
             Subject::Unique => {}
         }
@@ -193,7 +197,9 @@ impl BroadcastQueue {
             if last.get().is_empty() {
                 last.remove();
             }
-            oldest.into_iter().for_each(|place| self.finish(place));
+            if let Some(place) = oldest {
+                self.finish(place);
+            }
         }
     }
 
@@ -354,7 +360,9 @@ mod tests {
             [(vec![100, 10], 127, vec![10], 12), (vec![1; 10], 3, vec![1; 3], 9)]
         {
             let mut queue = BroadcastQueue::default();
-            lens.iter().for_each(|len| queue.queue(Subject::Unique, vec![0; *len].into(), None));
+            for len in lens.iter() {
+                queue.queue(Subject::Unique, vec![0; *len].into(), None);
+            }
 
             let mut taken = Vec::new();
             let used = queue.take(Room { overhead: 2, limit: 50, parts }, 8, |m| taken.push(m.len()));

@@ -79,7 +79,9 @@ impl Keyring {
     /// Without any key the ring is empty; with keys, one must be named as the primary.
     pub fn new(keys: impl IntoIterator<Item = Key>, primary: Option<Key>) -> Result<Self, KeyringError> {
         let mut ring = Self::default();
-        primary.into_iter().for_each(|key| ring.add(key));
+        if let Some(key) = primary {
+            ring.add(key);
+        }
         for key in keys {
             if ring.keys.is_empty() {
                 return Err(KeyringError::NoPrimary);

@@ -7,6 +7,6 @@ mod fuzz_seeds;
 mod golden;
 mod machine_fuzz;
 mod migration_steps;
-mod owners;
 mod pool_config;
 mod roundtrip;
+mod routing;

@@ -176,7 +176,9 @@ impl<'a> EntryFields<'a> {
         out.extend_from_slice(&[flags, self.key.len() as u8, self.writer.len() as u8]);
         out.put_u64(self.version.stamp);
         out.put_u64(self.version.start);
-        parts.iter().for_each(|part| out.extend_from_slice(part));
+        for part in parts.iter() {
+            out.extend_from_slice(part);
+        }
         if has_times {
             out.put_u64(self.expires.as_nanos());
             out.put_u64(self.kept.as_nanos());

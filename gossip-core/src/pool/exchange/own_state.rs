@@ -64,7 +64,9 @@ impl OwnState {
         begin_state(join, nodes, self.user_state.len(), &self.relay, &mut piece);
         for group in self.known.chunks(GROUP) {
             black_box(group.iter().filter_map(|known| known.node.meta.as_bytes().first()).max());
-            group.iter().for_each(|known| known.encode(&mut piece));
+            for known in group.iter() {
+                known.encode(&mut piece);
+            }
             if piece.len() >= PIECE {
                 put(&piece);
                 piece.clear();

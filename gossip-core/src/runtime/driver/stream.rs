@@ -513,7 +513,9 @@ mod tests {
                 })
             })
             .collect();
-        tasks.into_iter().for_each(|task| runtime.block_on(task).unwrap());
+        for task in tasks {
+            runtime.block_on(task).unwrap();
+        }
         most.load(SeqCst)
     }
 

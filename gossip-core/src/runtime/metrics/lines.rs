@@ -61,7 +61,9 @@ impl Lines {
     where
         V: Display,
     {
-        values.into_iter().for_each(|(text, value)| self.labelled(name, text, value));
+        for (text, value) in values {
+            self.labelled(name, text, value);
+        }
     }
 
     pub(crate) fn histogram<S: Scale>(&mut self, histogram: &Histogram<S>) {

@@ -138,7 +138,9 @@ mod tests {
 
         assert!(catalogue.knows(2) && !catalogue.knows(3));
 
-        plain.iter().for_each(|id| catalogue.remove(*id));
+        for id in plain.iter() {
+            catalogue.remove(*id);
+        }
         assert!(catalogue.blocks.is_empty());
     }
 }

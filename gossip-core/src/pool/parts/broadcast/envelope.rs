@@ -92,7 +92,9 @@ impl<'a> Envelope<'a> {
         let (kind, entries) = match self {
             Self::Message(start, range, body) => {
                 out.push(if start.is_some() { 4 } else { 1 });
-                start.iter().for_each(|start| out.put_u32(*start));
+                if let Some(start) = &start {
+                    out.put_u32(*start);
+                }
                 range.encode(out);
                 return out.extend_from_slice(body);
             }
@@ -102,7 +104,9 @@ impl<'a> Envelope<'a> {
             Self::GapReasons(entries) => (6, entries),
         };
         out.push(kind);
-        entries.iter().for_each(|entry| entry.write(out));
+        for entry in entries.iter() {
+            entry.write(out);
+        }
     }
 }
 

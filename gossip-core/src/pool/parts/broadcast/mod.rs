@@ -418,7 +418,9 @@ impl Broadcast {
     /// Adds relay packets for one member to a datagram. Returns its address, and whether it checks checksums.
     pub(crate) fn take_packets(&mut self, room: Room, packer: &mut Packer) -> Option<(SocketAddr, bool)> {
         let (to, crc, packets) = self.outbox.take(room)?;
-        packets.iter().for_each(|packet| packer.add(|out| packet.write(out)));
+        for packet in packets.iter() {
+            packer.add(|out| packet.write(out));
+        }
         Some((to, crc))
     }
 

@@ -67,7 +67,9 @@ mod tests {
     #[test]
     fn a_name_is_replaced_where_it_waits_and_not_after_it_left() {
         let mut pending = Pending::default();
-        ["a", "", "b", ""].iter().for_each(|name| pending.push(message(name, "old")));
+        for name in ["a", "", "b", ""] {
+            pending.push(message(name, "old"));
+        }
         pending.pop();
 
         assert!(!pending.replace(b"a", b"new"), "it has left");

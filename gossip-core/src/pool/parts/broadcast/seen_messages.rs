@@ -408,7 +408,9 @@ mod tests {
         for before in [vec![], vec![3, 70, 300]] {
             for last in [0, 1, 5, 62, 63, 64, 127, 200, 500] {
                 let mut seen = SeenMessages::new(10);
-                before.iter().for_each(|sequence| _ = insert(&mut seen, *sequence));
+                for sequence in before.iter() {
+                    let _ = insert(&mut seen, *sequence);
+                }
 
                 seen.insert_up_to(Time::ZERO, LONG, id(last));
 

@@ -257,7 +257,9 @@ fn block<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
 
 fn write_numbers(numbers: &[u64], out: &mut Vec<u8>) {
     out.put_u32(size_of_val(numbers) as u32);
-    numbers.iter().for_each(|number| out.put_u64(*number));
+    for number in numbers.iter() {
+        out.put_u64(*number);
+    }
 }
 
 fn numbers(bytes: &mut &[u8]) -> Option<Vec<u64>> {

@@ -80,7 +80,9 @@ impl SharedMap {
     }
 
     pub(super) fn close_comparisons(&mut self, context: &mut Context) {
-        std::mem::take(&mut self.comparisons).into_keys().for_each(|id| context.close(id));
+        for id in std::mem::take(&mut self.comparisons).into_keys() {
+            context.close(id);
+        }
         self.must_advance = true;
     }
 

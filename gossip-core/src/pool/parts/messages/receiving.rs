@@ -131,7 +131,9 @@ impl Receiving {
         let streams = context.streams.iter().filter(|(_, stream)| stream.idle_since.is_some());
         let idle: Vec<_> = streams.map(|(id, _)| *id).filter(|id| !self.open.contains_key(id)).collect();
         // The latest acknowledgement may still be on its way.
-        idle.into_iter().for_each(|id| context.act(Action::Finish { id }));
+        for id in idle {
+            context.act(Action::Finish { id });
+        }
     }
 }
 

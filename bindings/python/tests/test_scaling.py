@@ -12,7 +12,7 @@ from support import DEADLINE
 
 def cost(folder: Path, kind: str, size: int) -> tuple[float, float]:
     done = subprocess.run(
-        [sys.executable, HERE / "tests/larger.py", kind, str(size)],
+        [sys.executable, HERE / "tests/scaling.py", kind, str(size)],
         capture_output=True, text=True, timeout=2 * DEADLINE, env=environment(folder), check=False,
     )  # fmt: skip
     assert done.returncode == 0, done.stderr

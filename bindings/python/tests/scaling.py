@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Does a kind of work once, and prints the CPU seconds and the MiB that it took: larger.py KIND SIZE"""
+"""Does a kind of work once, and prints the CPU seconds and the MiB that it took: scaling.py KIND SIZE"""
 
 import json
 import resource

@@ -1,4 +1,4 @@
-"""Members that find each other again: standing seeds, lost members, names that move; and broadcasts that reach everyone."""
+"""Configured seeds, and the events `Isolated` and `Healed`."""
 
 import socket
 from collections.abc import Callable, Iterator
@@ -8,7 +8,7 @@ from typing import Any
 import gossip
 import pytest
 from conftest import MakeNode
-from gossip import Healed, Isolated, MemberJoined, MemberLeft, aio
+from gossip import Healed, Isolated, MemberJoined, aio
 from gossip.testing import Simulation, seeds
 from loops import Main, until
 from support import DEADLINE, Recorder, config, eventually, pool_config
@@ -22,12 +22,9 @@ FORGETFUL: dict[str, Any] = {
 }
 """Forgets the dead after a moment, and looks for those who are missing as often."""
 
-PATIENT: dict[str, Any] = {"probe_interval": 2.0, "probe_timeout": 1.8, "retransmit_mult": 6}
-"""For members that are well: none is suspected because the machine is busy."""
 
-
-class Company(Recorder):
-    """Remembers what is told of the company of its node, too."""
+class IsolationRecorder(Recorder):
+    """Also records `notify_isolated` and `notify_healed`."""
 
     def notify_isolated(self) -> None:
         self._note("notify_isolated")
@@ -60,7 +57,7 @@ def test_a_node_enters_the_pool_of_its_seeds_by_itself(make_node: MakeNode) -> N
     at_first = first.register_pool(pool_config(**FORGETFUL))
     host, port = first.address
 
-    told = Company()
+    told = IsolationRecorder()
     second = make_node("second").register_pool(
         pool_config(**FORGETFUL, seeds=[f"{host}:{port}", f"localhost:{port}"]), told
     )
@@ -73,7 +70,7 @@ def test_a_node_enters_the_pool_of_its_seeds_by_itself(make_node: MakeNode) -> N
 def test_a_seed_that_comes_later_is_found_and_both_are_told(make_node: MakeNode) -> None:
     with free_port() as port:
         seed = f"127.0.0.1:{port}"
-        told = Company()
+        told = IsolationRecorder()
         pool = make_node("early").register_pool(pool_config(**FORGETFUL, seeds=seed), told)
         events = pool.events()
         told.wait_for("notify_isolated")
@@ -90,7 +87,7 @@ def test_a_seed_that_comes_later_is_found_and_both_are_told(make_node: MakeNode)
 
 def test_seeds_are_tried_once_without_an_interval(make_node: MakeNode) -> None:
     with free_port() as port:
-        told = Company()
+        told = IsolationRecorder()
         changes = {**FORGETFUL, "reconnect_interval": 0}
         pool = make_node("a").register_pool(pool_config(**changes, seeds=f"127.0.0.1:{port}"), told)
         told.wait_for("notify_isolated")
@@ -113,94 +110,7 @@ def test_seeds_and_times_that_cannot_be(changes: dict[str, Any], field: str) -> 
     assert error.value.field == field
 
 
-def test_halves_that_have_forgotten_each_other_become_one_when_the_cut_ends(make_node: MakeNode) -> None:
-    # Halves that have no key in common hear nothing of each other, as if the network were cut.
-    one, other = (bytes([number]) * 16 for number in (1, 2))
-    told = [Company() for _ in range(4)]
-    nodes = [make_node(name) for name in "abcd"]
-    pools = [
-        node.register_pool(pool_config(**FORGETFUL, keys=[one]), recorder)
-        for node, recorder in zip(nodes, told, strict=True)
-    ]
-    for pool in pools[1:]:
-        pool.join([nodes[0].address], timeout=DEADLINE)
-    eventually(lambda: all(names(pool) == list("abcd") for pool in pools))
-    heals = pools[0].events(Healed, MemberLeft)
-
-    def change(old: bytes, new: bytes) -> None:
-        for pool in pools[2:]:
-            pool.keyring.add(new)
-            pool.keyring.use(new)
-            pool.keyring.remove(old)
-
-    def knows_alone(pool: gossip.Pool, half: str) -> bool:
-        return names(pool) == list(half) and pool.stats().members_dead == 0
-
-    change(one, other)
-    eventually(lambda: all(knows_alone(pool, "ab") for pool in pools[:2]))
-    eventually(lambda: all(knows_alone(pool, "cd") for pool in pools[2:]))
-    change(other, one)
-
-    eventually(lambda: all(names(pool) == list("abcd") for pool in pools))
-    for recorder in told:
-        recorder.wait_for("notify_healed", lambda returned, missing: returned > 0)
-    eventually(lambda: all(pool.stats().counters["members_lost"] == 0 for pool in pools))
-    assert {type(event) for event in heals.drain()} == {Healed, MemberLeft}
-
-
-def test_a_node_that_restarts_elsewhere_takes_its_name_along(make_node: MakeNode) -> None:
-    a, b, c = (make_node(name) for name in "abc")
-    pools = [node.register_pool(pool_config(**FORGETFUL, push_pull_interval=1.0)) for node in (a, b, c)]
-    for pool in pools[1:]:
-        pool.join([a.address], timeout=DEADLINE)
-    eventually(lambda: all(len(pool) == 3 for pool in pools))
-
-    c.shutdown()
-    again = make_node("c")
-    again.register_pool(pool_config(**FORGETFUL, seeds="{}:{}".format(*b.address)))
-
-    def knows(pool: gossip.Pool) -> bool:
-        member = pool.find("c")
-        return member is not None and member.address == again.address
-
-    eventually(lambda: knows(pools[0]) and knows(pools[1]) and names(again.pool(1)) == list("abc"))
-
-
-def test_a_broadcast_reaches_everyone_once_and_the_newest_of_a_name_wins(make_node: MakeNode) -> None:
-    names_of_all = [f"n{number:02}" for number in range(12)]
-    nodes = [make_node(name, threads=1) for name in names_of_all]
-    pools = [node.register_pool(pool_config(**PATIENT)) for node in nodes]
-    for pool in pools[1:]:
-        pool.join([nodes[0].address], timeout=DEADLINE)
-    eventually(lambda: all(len(pool) == 12 for pool in pools))
-    heard = [pool.messages() for pool in pools]
-    got: list[list[bytes]] = [[] for _ in pools]
-
-    def take() -> None:
-        for messages, subscription in zip(got, heard, strict=True):
-            messages += [message.data for message in subscription.drain()]
-
-    def all_have(text: bytes, but: int) -> bool:
-        take()
-        return all(text in messages for number, messages in enumerate(got) if number != but)
-
-    for sender in (0, 7):
-        pools[sender].broadcast(b"by %d" % sender)
-        eventually(lambda sender=sender: all_have(b"by %d" % sender, sender))  # type: ignore[misc]
-    for value in range(10):
-        pools[3].broadcast(b"value %d" % value, name="colour", timeout=DEADLINE)
-    eventually(lambda: all_have(b"value 9", 3))
-    pools[5].broadcast(b"the end")
-    eventually(lambda: all_have(b"the end", 5))
-
-    for number, messages in enumerate(got):
-        assert len(messages) == len(set(messages)), f"{number} got one twice: {messages}"
-        values = [text for text in messages if text.startswith(b"value")]
-        # An older one never comes after the newest.
-        assert values[-1:] == ([] if number == 3 else [b"value 9"]) and values == sorted(values)
-
-
-def test_coroutines_hear_of_the_company_of_their_node(run: Callable[[Main], None]) -> None:
+def test_coroutines_are_notified_of_isolation_and_healing(run: Callable[[Main], None]) -> None:
     async def main() -> None:
         class Told(aio.Delegate):
             def __init__(self) -> None:
@@ -230,9 +140,9 @@ def test_coroutines_hear_of_the_company_of_their_node(run: Callable[[Main], None
 
 
 @pytest.mark.parametrize("seed", seeds(3))
-def test_simulated_applications_hear_of_the_company_of_their_node(seed: int) -> None:
+def test_simulated_applications_are_notified_of_isolation_and_healing(seed: int) -> None:
     with Simulation(seed) as sim:
-        nodes = sim.spawn(4, gossip.PoolConfig.lan(1), delegate=lambda node: Company())
+        nodes = sim.spawn(4, gossip.PoolConfig.lan(1), delegate=lambda node: IsolationRecorder())
         sim.join_all()
         sim.run_until(sim.agreed, limit=60)
         with sim.isolate(nodes[0]):
