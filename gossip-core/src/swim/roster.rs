@@ -89,7 +89,7 @@ impl Record {
     }
 
     /// How its death was established, if it is dead.
-    pub(super) fn death(&self) -> Option<Death> {
+    pub(crate) fn death(&self) -> Option<Death> {
         let death = self.case.as_ref().map(|case| case.death);
         (self.state == State::Dead).then(|| death.unwrap_or_default())
     }

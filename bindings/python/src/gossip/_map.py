@@ -54,7 +54,12 @@ class BaseMap(MutableMapping[str, bytes]):
         """
         if isinstance(value, str):
             raise TypeError("a value of the map must be bytes, not str; use .encode()")
-        self._pool.put(_checked(key), value, self._is_own, None if ttl is None else seconds(ttl, "ttl"))
+        self._pool.put(
+            _checked(key),
+            value,
+            self._is_own,
+            None if ttl is None else seconds(ttl, "ttl"),
+        )
 
     def entry(self, key: str, /) -> MapEntry | None:
         """Returns an entry with its writer and times, or `None`."""
@@ -136,7 +141,14 @@ class BaseMap(MutableMapping[str, bytes]):
     def _entry(self, row: tuple[Any, ...]) -> MapEntry:
         key, value, writer, own, written_at, expires, _ = row
         expires_at = None if expires is None else self._pool.wall_clock(expires)
-        return MapEntry(key=key, value=value, writer=writer, own=own, written_at=written_at, expires_at=expires_at)
+        return MapEntry(
+            key=key,
+            value=value,
+            writer=writer,
+            own=own,
+            written_at=written_at,
+            expires_at=expires_at,
+        )
 
 
 @final
@@ -184,14 +196,19 @@ class SharedMap(BaseMap):
 
     def entries(self, prefix: str = "", limit: int | None = None) -> list[MapEntry]:
         """Returns the shared and own entries whose keys start with `prefix`, sorted by key and member."""
-        rows = self._pool.map().entries(_checked(prefix), 0, None if limit is None else count(limit, "limit"), None)
+        rows = self._pool.map().entries(
+            _checked(prefix), 0, None if limit is None else count(limit, "limit"), None
+        )
         return [self._entry(row) for row in rows]
 
-    def _preview(self, prefix: str, start: int, limit: int, max_value: int) -> tuple[int, list[tuple[MapEntry, int]]]:
+    def _preview(
+        self, prefix: str, start: int, limit: int, max_value: int
+    ) -> tuple[int, list[tuple[MapEntry, int]]]:
         """For the dashboard: the number of matches, and a page of entries with truncated values and their full sizes."""
         view = self._pool.map()
         return view.count(prefix), [
-            (self._entry(row), row[-1]) for row in view.entries(prefix, start, limit, max_value)
+            (self._entry(row), row[-1])
+            for row in view.entries(prefix, start, limit, max_value)
         ]
 
 

@@ -591,3 +591,22 @@ fn a_node_with_too_little_room_does_not_download_the_map_again_and_again() {
         assert!(!map(world, node).is_complete());
     });
 }
+
+#[test]
+fn the_first_event_comes_although_the_node_is_cut_off_while_it_loads() {
+    for_each_seed(3, |world| {
+        let old = pool(world, 30, &config());
+        fill(world, old[0], "key", 10);
+        world.set_quality(Quality::wan().with_loss(0.0));
+        world.set_dns("seed", &old[..1]);
+        let node = world.spawn(1, &PoolConfig { seeds: vec!["seed".to_owned()], ..config() })[0];
+        world.run_until(SECOND * 3, |world| world.machine(node).stats().map_comparisons > 0);
+
+        let _firewall = world.rule(move |packet: &Packet<'_>| match packet.carrier {
+            Carrier::Stream if packet.from == node => Verdict::Drop,
+            _ => Verdict::Pass,
+        });
+
+        world.run_until(config().tcp_timeout * 3, |world| map(world, node).is_complete());
+    });
+}

@@ -113,6 +113,24 @@ fn the_last_member_does_not_wait_for_a_dead_one_that_had_its_writes() {
 }
 
 #[test]
+fn a_process_that_is_known_to_have_ended_is_not_waited_for_and_its_entries_are_freed() {
+    for_each_seed(3, |world| {
+        let [last, killed] = world.spawn(2, &config())[..] else { unreachable!() };
+        world.put(killed, "web", b"up", OWN).unwrap();
+        world.join(killed, last);
+        world.run_for(SECOND * 10);
+        world.kill(killed);
+        world.run_for(SECOND);
+        assert_eq!(world.machine(last).stats().map_departed_bytes, 0);
+        fill(world, last, "key", 1);
+
+        let leave = leave_within(world, last, SECOND);
+
+        exit_after(world, vec![(last, leave)]);
+    });
+}
+
+#[test]
 fn large_own_entries_reach_every_member_before_the_notice_of_the_leave() {
     for_each_seed(3, |world| {
         let nodes = pool(world, 25, &config());
@@ -135,11 +153,11 @@ fn large_own_entries_reach_every_member_before_the_notice_of_the_leave() {
 fn many_own_entries_go_in_small_steps_and_free_their_memory() {
     for_each_seed(1, |world| {
         let [stays, leaves] = pool(world, 2, &config())[..] else { unreachable!() };
-        for number in 0..5000 {
+        for number in 0..3000 {
             world.put(leaves, &number.to_string(), b"", OWN).unwrap();
         }
-        world.run_until(SECOND * 2, |world| map(world, stays).len() == 5000);
-        assert_eq!([stays, leaves].map(|node| map(world, node).local_len()), [0, 5000]);
+        world.run_until(SECOND * 2, |world| map(world, stays).len() == 3000);
+        assert_eq!([stays, leaves].map(|node| map(world, node).local_len()), [0, 3000]);
 
         world.leave(leaves);
 

@@ -93,7 +93,7 @@ impl Comparison {
         if !self.wanted.is_empty() {
             self.stage = ComparisonStage::Send;
             let mut batch = EntryBatch::default();
-            batch.fill(std::iter::from_fn(|| self.wanted.pop()));
+            batch.fill(std::iter::from_fn(|| self.wanted.pop()).take(table.step()));
             return Some(MapMessage::Entries(HashRange::NONE, batch.entries));
         }
         if self.buckets.is_empty() {

@@ -42,6 +42,8 @@ const NAMED_MAX: usize = 16;
 pub(super) struct Load {
     begun: Time,
     pub(super) due: Time,
+    /// When a node last responded.
+    pub(super) heard: Time,
     /// The joins that wait, with the addresses of their seeds.
     pub(super) joins: Vec<(TaskId, SocketAddr)>,
     seeds: Vec<LoadSeed>,
@@ -114,11 +116,12 @@ pub(super) enum LoadStep {
 
 impl Load {
     pub(super) fn new(now: Time) -> Self {
-        Self { begun: now, spares_seeds: true, ..Self::default() }
+        Self { begun: now, heard: now, spares_seeds: true, ..Self::default() }
     }
 
     /// The join `task` has merged the state of a seed.
     pub(super) fn add_seed(&mut self, context: &Context, task: TaskId, state: &RemoteState) {
+        self.heard = context.now();
         let mut listed = Vec::new();
         for record in state.nodes() {
             let is_live = State::from_wire(record.state).is_some_and(State::is_live);
@@ -202,6 +205,10 @@ impl Load {
         if self.results.values().any(|result| result.compared == Compared::Overflowed) {
             let reason = "the shared map is larger than this node's map_size allows";
             return LoadStep::Done(Err(ExchangeError::Incompatible(reason.to_owned())));
+        }
+        // However many nodes are left to try, a load ends within the time of an automatic join.
+        if now.since(self.heard) > context.config.tcp_timeout * 5 / 2 {
+            return LoadStep::Done(Err(ExchangeError::Timeout));
         }
         let plan = self.plan(context);
         let mut ready = Vec::new();

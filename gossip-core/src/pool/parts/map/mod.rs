@@ -36,6 +36,7 @@ use crate::pool::api::map_entry::{EntryFields, EntryVersion, MapEntry};
 use crate::pool::api::stats::Stats;
 use crate::pool::context::{Context, Pace, Purpose, TaskKind, Timer};
 use crate::pool::exchange::ExchangeError;
+use crate::swim::evidence::Death;
 use crate::swim::node::{Member, Node, State};
 use crate::swim::roster::Record;
 use crate::wire::push_pull::RemoteState;
@@ -261,8 +262,10 @@ impl SharedMap {
     pub(crate) fn on_member(&mut self, context: &Context, member: &Member) {
         let (now, name) = (context.now(), member.name());
         let start = start_of(context, name.as_bytes());
+        let record = context.swim.roster().last_known(name.as_bytes());
+        let has_crashed = record.and_then(Record::death) == Some(Death::Crash);
         let is_replaced = start.is_some_and(|start| start != 0);
-        self.table.follow(now, name, start, member.state == State::Left || is_replaced);
+        self.table.follow(now, name, start, member.state == State::Left || has_crashed || is_replaced);
         self.must_advance = true;
         if name == context.swim.name() {
             return;
@@ -276,7 +279,7 @@ impl SharedMap {
             }
             self.met.get_or_insert(now);
             self.first_event.is_active = true;
-        } else if context.swim.roster().last_known(name.as_bytes()).is_none_or(Record::has_map) {
+        } else if !has_crashed && record.is_none_or(Record::has_map) {
             self.table.note_absence();
             if member.state == State::Dead {
                 self.history.on_failure(&member.node);
@@ -384,6 +387,7 @@ impl SharedMap {
 
     pub(crate) fn tick(&mut self, context: &mut Context) {
         self.table.age(context.now());
+        self.continue_merging(context);
         if self.totals.take_round(context.now()) {
             self.gossip_total(context);
         }
@@ -424,7 +428,8 @@ impl SharedMap {
             context.notify(Notice::Entry(change));
         }
         let handover_end = self.handover.as_ref().and_then(|handover| handover.end);
-        let deadlines = [self.table.next_deadline(), self.totals.next_round(), handover_end];
+        let merging = self.comparisons.values().any(|running| running.unmerged.is_some()).then_some(now);
+        let deadlines = [self.table.next_deadline(), self.totals.next_round(), handover_end, merging];
         let due = deadlines.into_iter().flatten().fold(next_turn, Time::min).max(now + BATCH_PAUSE);
         if due < context.timers.get(Timer::Map).unwrap_or(Time::FAR) {
             context.timers.set(due, Timer::Map);

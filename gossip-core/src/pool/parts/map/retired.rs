@@ -2,6 +2,8 @@
 //!
 //! If a member that was away brings back an entry, its tombstone is compared again and so reaches that member.
 
+#![allow(clippy::indexing_slicing, reason = "the index is a bool")]
+
 use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;

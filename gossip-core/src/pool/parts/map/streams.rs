@@ -39,6 +39,8 @@ pub(super) struct RunningComparison {
     /// What to report if it runs to its end.
     result: Compared,
     has_news: bool,
+    /// A response whose entries are merged in several steps.
+    pub(super) unmerged: Option<MapResponse>,
     begun: Time,
     /// When the last message was sent.
     asked: Time,
@@ -73,6 +75,7 @@ impl SharedMap {
             rest,
             result: Compared::Failed,
             has_news: false,
+            unmerged: None,
             begun: now,
             asked: now,
         };
@@ -96,11 +99,34 @@ impl SharedMap {
 
     /// A response has arrived on a connection that this node opened.
     pub(crate) fn on_response(&mut self, context: &mut Context, id: ExchangeId, bytes: &[u8]) {
+        if let Some(load) = &mut self.load {
+            load.heard = context.now();
+        }
+        self.proceed(context, id, MapResponse::decode(context.now(), bytes));
+    }
+
+    /// Merges the next part of a long response.
+    pub(super) fn continue_merging(&mut self, context: &mut Context) {
+        let mut all = self.comparisons.iter_mut();
+        if let Some((id, response)) = all.find_map(|(id, running)| Some((*id, running.unmerged.take()?))) {
+            self.proceed(context, id, Some(response));
+        }
+    }
+
+    fn proceed(&mut self, context: &mut Context, id: ExchangeId, mut response: Option<MapResponse>) {
         let Some(mut running) = self.comparisons.remove(&id) else {
             return context.act(Action::Finish { id });
         };
         let now = context.now();
-        match self.take_response(context, &mut running, bytes) {
+        if let Some(MapResponse::Batch { entries, .. } | MapResponse::Retired(entries)) = &mut response
+            && entries.len() > self.table.step()
+        {
+            let part: Vec<_> = entries.drain(..self.table.step()).collect();
+            self.merge_batch(context, &mut running, &part);
+            self.comparisons.insert(id, RunningComparison { unmerged: response, asked: now, ..running });
+            return;
+        }
+        match self.take_response(context, &mut running, response) {
             Ok(next) => {
                 let (message, ticket) = (next.encode(now, &running.peer.name), context.next_ticket());
                 context.act(Action::Say { id, message, ticket, deadline: now + context.config.tcp_timeout });
@@ -118,10 +144,10 @@ impl SharedMap {
         &mut self,
         context: &mut Context,
         running: &mut RunningComparison,
-        bytes: &[u8],
+        response: Option<MapResponse>,
     ) -> Result<MapMessage, Compared> {
         let is_leaving = context.swim.has_left();
-        match (MapResponse::decode(context.now(), bytes), running.rest.stage) {
+        match (response, running.rest.stage) {
             (Some(MapResponse::Differences { holding: Holding::Leaving, .. }), _) if is_leaving => {
                 return Err(Compared::Absent);
             }
@@ -164,7 +190,12 @@ impl SharedMap {
             }
             (Some(MapResponse::Merged), ComparisonStage::Send) => {}
             // The peer accepts no more entries, but still sends its own.
-            (Some(MapResponse::Absent), ComparisonStage::Send) if !is_leaving => {}
+            (Some(MapResponse::Absent), ComparisonStage::Send) if !is_leaving => {
+                running.rest.wanted.clear();
+                if running.result == Compared::Whole {
+                    running.result = Compared::Full;
+                }
+            }
             (Some(MapResponse::Busy), _) => return Err(Compared::Busy),
             (Some(MapResponse::Absent), ComparisonStage::Sums) => return Err(Compared::Absent),
             (Some(MapResponse::Absent), _) => return Err(Compared::Failed),

@@ -1,5 +1,7 @@
 //! The entries of a node's map: sorted into buckets for comparisons, by owner, and by the time at which they age.
 
+#![allow(clippy::indexing_slicing, reason = "the index of a bucket is a byte")]
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -16,8 +18,10 @@ use crate::pool::api::map_entry::{EntryFields, EntryVersion, MapEntry};
 
 pub(super) const BUCKETS: usize = 256;
 
-/// Entries that are aged, hidden or shown in one step, so that no ack waits for more than a few milliseconds.
-const STEP: usize = 1024;
+/// Entries that are merged, aged, hidden or shown in one step, so that no ack waits for more than a few milliseconds.
+/// A small table fits into the processor's cache, and manages four times as many.
+const STEP: usize = 512;
+const SMALL: usize = 20_000;
 
 /// How long the own entries of a process that isn't a member are kept. If it returns later, it sends them again.
 const HIDDEN_KEPT: Duration = Duration::from_secs(180);
@@ -142,9 +146,13 @@ impl MapTable {
         self.buckets[usize::from(bucket)].entries.len()
     }
 
+    pub(super) fn step(&self) -> usize {
+        if self.view.len() < SMALL { STEP * 4 } else { STEP }
+    }
+
     /// Ends a step, and returns the changes for the application.
     pub(super) fn end_step(&mut self, is_partial: bool) -> Vec<MapChange> {
-        self.moves_left = STEP;
+        self.moves_left = self.step();
         self.view.set_partial(is_partial);
         std::mem::take(&mut self.changes)
     }
