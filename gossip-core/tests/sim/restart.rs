@@ -264,3 +264,34 @@ fn a_node_that_left_is_listed_at_once_although_its_seed_does_not_remember_that()
         assert!(world.all_see(nodes[7], State::Alive), "{}", world.describe());
     });
 }
+
+#[test]
+fn a_member_that_only_others_reach_is_not_reported_as_restarted() {
+    for_each_seed(5, |world| {
+        let config = PoolConfig { push_pull_interval: Duration::ZERO, ..PoolConfig::lan(1) };
+        let nodes = world.spawn(5, &config);
+        world.acquaint(&nodes);
+        let observer = nodes[0];
+        let subject = nodes[1];
+        // The observer misses an announcement, and later gets a copy without the start number.
+        let missed = world.isolate(observer);
+        world.update(subject, "new");
+        world.run_for(2 * SECOND);
+        drop(missed);
+        let _cut = world.partition(&[&[observer], &[subject]]);
+        let member = world.belief(nodes[2], subject).unwrap();
+        let stripped = Alive {
+            incarnation: member.incarnation,
+            node: member.name().as_bytes().into(),
+            addr: Some(member.node.addr.ip.as_bytes().into()),
+            port: member.addr().port(),
+            meta: Some(member.meta().into()),
+            ..Alive::default()
+        };
+        pass_on(world, observer, &stripped);
+
+        world.run_for(60 * SECOND);
+
+        assert_eq!(restarts(world, observer, subject), 0);
+    });
+}

@@ -188,7 +188,10 @@ impl Swim {
     ) {
         let Some(probe) = self.probes.running.take() else { return };
         self.pings.remove(probe.seq);
-        self.check_probed_start(&probe.node, ack.start);
+        // If only helpers reach the member, it can't respond to requests for its start number.
+        if probe.indirect.as_ref().is_none_or(|indirect| indirect.helpers.at(from).is_none()) {
+            self.check_probed_start(&probe.node, ack.start);
+        }
         self.change_health(-1);
         self.alarms.on_probe_answered(now, self.addr);
         let rtt = received.since(probe.sent);
