@@ -11,7 +11,7 @@ from harness.units import cost, rate
 from .shared_map import every, program
 
 MEMBERS, USUAL = 10, 5000
-INTERVALS = (0.001, 0.005, 0.025)
+INTERVALS = (0.3, 0.1, 0.03)
 
 
 def map_write(table: Table, options: Options) -> None:
@@ -22,17 +22,16 @@ def map_write(table: Table, options: Options) -> None:
         return lines([*program(interval), "map-write", str(members), str(writers), str(entries)])[0]
 
     for writers in (1, members):
-        intervals = list(INTERVALS)
         for entries in (usual, 10 * usual):
-            peers = {every(interval): partial(measure, interval, writers, entries) for interval in intervals}
+            peers = {every(interval): partial(measure, interval, writers, entries) for interval in INTERVALS}
             samples = interleaved({"ours": partial(measure, None, writers, entries), **peers}, options.rounds(1))
-            intervals = [max(intervals, key=partial(writes, samples))]
-            peer = every(intervals[0])
+            peer = every(max(INTERVALS, key=partial(writes, samples)))
             where = f"map: {entries:,} writes by {writers} of {members} members"
             table.add(where, rate(), samples, "writes", peer, ratio(1))
             if entries > usual:
                 table.headline()
-            table.add(f"{where}: CPU time for each", cost("µs"), samples, "cpu_us", peer)
+            if entries > usual and writers > 1:
+                table.add(f"{where}: CPU time for each", cost("µs"), samples, "cpu_us", peer)
             if writers > 1:
                 table.add(f"map: reads among {entries:,} entries", rate("k/s", 1e-3), samples, "reads", peer)
     table.note(
@@ -40,10 +39,13 @@ def map_write(table: Table, options: Options) -> None:
         "one call for each: this library's `put` waits for the pool's task, and chitchat takes a lock. The time ends when every member has every entry, and CPU time is that of all members."
     )
     table.note(
-        f"chitchat runs the smaller size with intervals of {', '.join(f'{each * 1e3:g}' for each in INTERVALS)} ms. The "
-        "rows show the interval with the most writes, which is also used for the larger size."
+        f"chitchat runs with intervals of {', '.join(f'{each * 1e3:g}' for each in INTERVALS)} ms, and each row shows the one with "
+        "the most writes. If it isn't done after 3 s, the entries that an average member has received by then count."
     )
-    table.note("One thread reads. For each read it takes a snapshot of this library's map, or chitchat's lock.")
+    table.note(
+        "One thread reads. For each read it takes a snapshot of this library's map, or chitchat's lock. chitchat's reader "
+        "is a separate member that has written all entries itself."
+    )
 
 
 def writes(samples: Samples, interval: float) -> float:

@@ -42,8 +42,8 @@ def process(table: Table, options: Options) -> None:
     for key, (figure, unit) in FIGURES.items():
         for peer in PEERS:
             table.add(f"idle node: {figure}", unit, samples, key, peer, GOALS.get((key, peer)))
-            if peer == GO and key != "start":
-                table.headline(readme=key in ("cpu", "resident"))
+            if peer == GO and key in ("cpu", "resident", "private"):
+                table.headline(readme=key != "private")
     for key in ("cpu", "resident"):
         figure, unit = FIGURES[key]
         table.plots[f"process-{key}"] = f"idle node: {figure}"

@@ -10,8 +10,8 @@ from harness.tables import Table, ratio
 from harness.units import cost, duration
 
 NODES, CHANGES = 50, 5
-# chitchat's gossip intervals in seconds: as often as this library probes, and as often as two CPUs allow.
-SLOW, FAST = 1.0, 0.05
+# chitchat's gossip intervals in seconds: as often as this library probes, and a short one that two CPUs can bear.
+SLOW, FAST = 1.0, 0.1
 
 
 def shared_map(table: Table, options: Options) -> None:
@@ -30,7 +30,7 @@ def shared_map(table: Table, options: Options) -> None:
     ):
         for peer in peers:
             table.add(figure, unit, samples, key, peer, ratio(1))
-            if key != "cpu_ms":
+            if key == "seconds" or (key, peer) == ("bytes", every(SLOW)):
                 table.headline()
     table.note(
         "Both get the same keys of 20 bytes and values of 100 random hexadecimal digits, as own entries: chitchat has no "

@@ -10,12 +10,18 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use chitchat::{Chitchat, ChitchatConfig, ChitchatHandle, ChitchatId, ProtocolVersion, spawn_chitchat};
+use chitchat::{
+    Chitchat, ChitchatConfig, ChitchatHandle, ChitchatId, NodeState, ProtocolVersion, spawn_chitchat,
+};
 use rustix::time::{ClockId, clock_gettime};
 use tokio::runtime::Runtime;
 use tokio::time::sleep;
 
 use workload::{ENTRIES_EACH, LIMIT, READS, key, poll_after, read_at, value, writer};
+
+/// After this time, the writes that have arrived so far give the rate. With too short an interval, requests pile up
+/// faster than they are answered, and the rest may take minutes.
+const WRITE_SPAN: Duration = Duration::from_secs(3);
 
 fn main() -> Result<()> {
     let args: Vec<_> = std::env::args().skip(1).collect();
@@ -123,36 +129,52 @@ async fn write(interval: Duration, count: usize, writers: usize, entries: usize)
         sleep(interval / count as u32).await;
     }
     wait_for_all(&nodes, "the start", |node| node.live_nodes().count() == count).await?;
-    let ids: Vec<_> = nodes[..writers].iter().map(|node| node.chitchat_id().clone()).collect();
     let data: Vec<_> = (0..entries).map(|number| (key(number), value(number))).collect();
 
     let (used, begun) = (cpu(), Instant::now());
-    for (number, (key, value)) in data.iter().enumerate() {
-        nodes[number % writers].with_chitchat(|node| node.self_node_state().set(key, value)).await;
+    let mut written = 0;
+    while written < entries && begun.elapsed() < WRITE_SPAN {
+        let (key, value) = &data[written];
+        nodes[written % writers].with_chitchat(|node| node.self_node_state().set(key, value)).await;
+        written += 1;
     }
-    // The entries of a writer arrive in the order in which they were written.
-    let last = entries - writers..entries;
-    wait_for_all(&nodes, "the writes", |node| last.clone().all(|at| has(node, &ids[at % writers], at)))
-        .await?;
-    let writes = entries as f64 / begun.elapsed().as_secs_f64();
-    let cpu_us = (cpu() - used) * 1e6 / entries as f64;
+    let mut arrived = 0;
+    while arrived < written {
+        sleep(poll_after(begun.elapsed())).await;
+        arrived = (copies(&nodes).await - written) / (count - 1);
+        if begun.elapsed() > WRITE_SPAN {
+            break;
+        }
+    }
+    let writes = arrived as f64 / begun.elapsed().as_secs_f64();
+    let cpu_us = (cpu() - used) * 1e6 / arrived.max(1) as f64;
+    for node in &nodes {
+        node.abort();
+    }
 
-    // The other members would take the CPUs from the reader with their short intervals.
-    let reader = nodes.pop().context("there is no member")?;
-    for node in nodes {
-        node.shutdown().await?;
-    }
+    // The members above may lack entries.
+    let reader = start("reader", interval, None, 0..entries).await?;
     let begun = Instant::now();
     for step in 0..READS {
-        let number = read_at(step, entries);
-        let read = |node: &mut Chitchat| {
-            black_box(node.node_state(&ids[number % writers])?.get(&data[number].0)).map(str::len)
-        };
+        let key = &data[read_at(step, entries)].0;
+        let read =
+            |node: &mut Chitchat| black_box(node.node_state(reader.chitchat_id())?.get(key)).map(str::len);
         reader.with_chitchat(read).await.context("an entry is missing")?;
     }
     let reads = READS as f64 / begun.elapsed().as_secs_f64();
     println!(r#"{{"figure": "write", "writes": {writes}, "cpu_us": {cpu_us}, "reads": {reads}}}"#);
     Ok(())
+}
+
+/// The entries of all members together. Each write raises its writer's version by one, and they arrive in order.
+async fn copies(nodes: &[ChitchatHandle]) -> usize {
+    let mut copies = 0;
+    for node in nodes {
+        let versions =
+            |node: &mut Chitchat| node.node_states().values().map(NodeState::max_version).sum::<u64>();
+        copies += node.with_chitchat(versions).await as usize;
+    }
+    copies
 }
 
 async fn seed(interval: Duration, entries: usize) -> Result<()> {
