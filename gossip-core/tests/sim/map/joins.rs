@@ -576,7 +576,7 @@ fn the_first_event_comes_after_one_attempt_although_the_next_has_begun() {
 #[test]
 fn a_node_with_too_little_room_does_not_download_the_map_again_and_again() {
     for_each_seed(1, |world| {
-        let seed = world.spawn(1, &config())[0];
+        let seed = world.spawn(1, &PoolConfig { enable_compression: false, ..config() })[0];
         for number in 0..1000 {
             world.put(seed, &number.to_string(), &[0; 20_000], SHARED).unwrap();
         }
