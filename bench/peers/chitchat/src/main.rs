@@ -123,13 +123,14 @@ async fn cluster(interval: Duration, count: usize, span: Duration, changes: usiz
 }
 
 async fn write(interval: Duration, count: usize, writers: usize, entries: usize) -> Result<()> {
+    let data: Vec<_> = (0..entries).map(|number| (key(number), value(number))).collect();
+    let reads = read(interval, &data).await?;
     let mut nodes = Vec::new();
     for number in 0..count {
         nodes.push(start(&format!("node-{number:04}"), interval, nodes.first().map(address), 0..0).await?);
         sleep(interval / count as u32).await;
     }
     wait_for_all(&nodes, "the start", |node| node.live_nodes().count() == count).await?;
-    let data: Vec<_> = (0..entries).map(|number| (key(number), value(number))).collect();
 
     let (used, begun) = (cpu(), Instant::now());
     let mut written = 0;
@@ -140,7 +141,8 @@ async fn write(interval: Duration, count: usize, writers: usize, entries: usize)
     }
     let mut arrived = 0;
     while arrived < written {
-        sleep(poll_after(begun.elapsed())).await;
+        // tokio's timers are late while the workers are busy. This blocks only the main thread.
+        std::thread::sleep(poll_after(begun.elapsed()));
         arrived = (copies(&nodes).await - written) / (count - 1);
         if begun.elapsed() > WRITE_SPAN {
             break;
@@ -148,22 +150,24 @@ async fn write(interval: Duration, count: usize, writers: usize, entries: usize)
     }
     let writes = arrived as f64 / begun.elapsed().as_secs_f64();
     let cpu_us = (cpu() - used) * 1e6 / arrived.max(1) as f64;
-    for node in &nodes {
-        node.abort();
-    }
+    println!(r#"{{"figure": "write", "writes": {writes}, "cpu_us": {cpu_us}, "reads": {reads}}}"#);
+    // The runtime would first let the members answer all requests that have piled up.
+    std::process::exit(0)
+}
 
-    // The members above may lack entries.
-    let reader = start("reader", interval, None, 0..entries).await?;
+/// The reads per second of a member that has written all entries itself.
+async fn read(interval: Duration, data: &[(String, String)]) -> Result<f64> {
+    let reader = start("reader", interval, None, 0..data.len()).await?;
     let begun = Instant::now();
     for step in 0..READS {
-        let key = &data[read_at(step, entries)].0;
+        let key = &data[read_at(step, data.len())].0;
         let read =
             |node: &mut Chitchat| black_box(node.node_state(reader.chitchat_id())?.get(key)).map(str::len);
         reader.with_chitchat(read).await.context("an entry is missing")?;
     }
     let reads = READS as f64 / begun.elapsed().as_secs_f64();
-    println!(r#"{{"figure": "write", "writes": {writes}, "cpu_us": {cpu_us}, "reads": {reads}}}"#);
-    Ok(())
+    reader.abort();
+    Ok(reads)
 }
 
 /// The entries of all members together. Each write raises its writer's version by one, and they arrive in order.
