@@ -16,7 +16,7 @@ pub type WriteId = usize;
 pub struct Writes {
     pub all: Vec<Write>,
     pub by_slot: BTreeMap<Slot, Vec<WriteId>>,
-    pub copies: BTreeMap<Pid, Copy>,
+    pub copies: BTreeMap<Pid, MapCopy>,
 }
 
 /// A key, and for an own entry its process.
@@ -34,7 +34,7 @@ pub struct Write {
 
 /// What one process has had in its map.
 #[derive(Default)]
-pub struct Copy {
+pub struct MapCopy {
     pub has_first_event: bool,
     /// Its own writes, and those that it was notified of.
     pub seen: BTreeSet<WriteId>,
