@@ -62,6 +62,9 @@ fn check_noticed(run: &mut Run, pid: Pid, ended: Time, limit: Duration) {
     }
     let is_silent = run.hosts[host.index()].silence.is_some();
     let staying = run.staying();
+    // A node to which no host responds may take 40 s, counted from the end of the last other process.
+    let last_end = run.processes.iter().filter_map(|process| process.ended).max().unwrap();
+    let patience = (last_end + secs(40)).since(run.now());
     let mut must_wait = false;
     for &survivor in &staying {
         let process = &run.processes[survivor];
@@ -70,7 +73,7 @@ fn check_noticed(run: &mut Run, pid: Pid, ended: Time, limit: Duration) {
         }
         let is_listed = process.lists(&run.processes[pid]);
         let has_company = staying.iter().any(|&other| process.is_with(&run.processes[other], ended));
-        if is_listed && is_silent && !has_company && limit < secs(40) {
+        if is_listed && is_silent && !has_company && !patience.is_zero() {
             must_wait = true;
             continue;
         }
@@ -79,7 +82,7 @@ fn check_noticed(run: &mut Run, pid: Pid, ended: Time, limit: Duration) {
         });
     }
     if must_wait {
-        run.after(secs(40) - limit, move |run| check_noticed(run, pid, ended, secs(40)));
+        run.after(patience, move |run| check_noticed(run, pid, ended, limit + patience));
     }
 }
 
