@@ -52,7 +52,7 @@ impl Swim {
     }
 
     /// Whether a working node could say, as `from`, that `name` is silent or gone under this incarnation.
-    pub(super) fn is_possible_report(&mut self, name: &[u8], incarnation: u32, from: &[u8]) -> bool {
+    pub(crate) fn is_possible_report(&mut self, name: &[u8], incarnation: u32, from: &[u8]) -> bool {
         let own = self.roster.get(name).map_or(0, |record| record.incarnation);
         let is_plausible = !self.tuning.guards.doubt || incarnation <= INCARNATION_PLAUSIBLE.max(own);
         let is_possible = is_plausible && from.len() <= NAME_ACCEPTED;

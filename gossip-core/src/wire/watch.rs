@@ -1,5 +1,7 @@
 //! The request for a watch, and the responses to it. A watch is an idle connection that shows when a process ends.
 
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+
 use crate::base::name::NodeName;
 
 /// Longest name of a node that asks for a watch, in bytes.
@@ -12,21 +14,41 @@ pub struct WatchRequest {
     pub port: u16,
     /// The sender's start number.
     pub start: u64,
+    /// The sender's advertised address.
+    pub addr: SocketAddr,
     pub from: NodeName,
 }
 
 impl WatchRequest {
     pub fn encode(&self) -> Vec<u8> {
-        [&self.port.to_be_bytes()[..], &self.start.to_be_bytes(), self.from.as_bytes()].concat()
+        let ip = match self.addr.ip() {
+            IpAddr::V4(ip) => ip.to_ipv6_mapped(),
+            IpAddr::V6(ip) => ip,
+        };
+        let mut bytes = Vec::new();
+        bytes.extend(self.port.to_be_bytes());
+        bytes.extend(self.start.to_be_bytes());
+        bytes.extend(ip.octets());
+        bytes.extend(self.addr.port().to_be_bytes());
+        bytes.extend(self.from.as_bytes());
+        bytes
     }
 
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (port, rest) = bytes.split_first_chunk()?;
-        let (start, from) = rest.split_first_chunk()?;
+        let (start, rest) = rest.split_first_chunk()?;
+        let (ip, rest) = rest.split_first_chunk::<16>()?;
+        let (advertised_port, from) = rest.split_first_chunk()?;
         if from.is_empty() || from.len() > NAME_MAX {
             return None;
         }
-        Some(Self { port: u16::from_be_bytes(*port), start: u64::from_be_bytes(*start), from: from.into() })
+        let addr = SocketAddr::new(Ipv6Addr::from(*ip).to_canonical(), u16::from_be_bytes(*advertised_port));
+        Some(Self {
+            port: u16::from_be_bytes(*port),
+            start: u64::from_be_bytes(*start),
+            addr,
+            from: from.into(),
+        })
     }
 }
 
@@ -64,13 +86,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_has_a_port_a_start_number_and_a_name() {
-        let request = WatchRequest { port: 0x9c41, start: 7, from: "ada".into() };
+    fn a_request_has_a_port_a_start_number_an_address_and_a_name() {
+        let request =
+            WatchRequest { port: 0x9c41, start: 7, addr: ([10, 0, 0, 1], 7946).into(), from: "ada".into() };
         let bytes = request.encode();
 
-        assert_eq!(bytes, b"\x9c\x41\0\0\0\0\0\0\0\x07ada");
+        assert_eq!(bytes, b"\x9c\x41\0\0\0\0\0\0\0\x07\0\0\0\0\0\0\0\0\0\0\xff\xff\x0a\0\0\x01\x1f\x0aada");
         assert_eq!(WatchRequest::decode(&bytes), Some(request));
-        for len in 0..=10 {
+        for len in 0..=28 {
             assert_eq!(WatchRequest::decode(&bytes[..len]), None);
         }
     }

@@ -99,6 +99,28 @@ fn a_node_that_was_restarted_at_a_new_address_is_watched_again() {
 }
 
 #[test]
+fn a_process_that_is_killed_while_its_predecessor_is_still_listed_is_known_in_time() {
+    for_each_seed(100, |world| {
+        let count = [2, 3, 8][world.rng().below(3)];
+        let nodes = settled(world, count, &PoolConfig::lan(1));
+        world.crash(nodes[1]);
+        world.restart(nodes[1]);
+        let join = world.join(nodes[1], nodes[0]);
+        while world.outcome(nodes[1], join).is_none() {
+            world.run_for(Duration::from_micros(200));
+        }
+        let lifetime = world.rng().up_to(PROMISED / 2);
+        world.run_for(lifetime);
+
+        assert_known_in_time(world, nodes[1]);
+
+        // Announcements that were on their way must not bring it back for long.
+        world.run_for(3 * SECOND);
+        assert!(world.all_see(nodes[1], State::Dead), "{}", world.describe());
+    });
+}
+
+#[test]
 fn up_to_four_members_that_are_killed_together_are_known_in_time() {
     for_each_seed(50, |world| {
         let mut nodes = settled(world, 7, &PoolConfig::lan(1));

@@ -140,6 +140,8 @@ pub struct Stats {
     pub crashes: u64,
     /// Such checks that were left out because too many were pending.
     pub crash_checks_overflowed: u64,
+    /// Watches that were not opened or accepted because the node had reached its limit.
+    pub watches_overflowed: u64,
     /// Open watches, in both directions (gauge).
     pub watches: u64,
     /// Items dropped because a table was full: the sum of `verdicts_overflowed`, `lost_overflowed`,
@@ -246,7 +248,7 @@ impl Stats {
             messages_taken messages_not_taken messages_repeated streams_resting messages_open steps_taken steps_refused
             push_pulls local_state_bytes sources_refused push_pulls_refused merges_incompatible
             merges_refused merges_abandoned asks_expired replies_late verdicts_overflowed
-            crash_checks crashes crash_checks_overflowed watches
+            crash_checks crashes crash_checks_overflowed watches watches_overflowed
             broadcasts_unheard rejoins rejoins_failed members_returned lost_overflowed members_lost seeds_unresolved
             isolated relay_sent relay_received relay_duplicates relay_repaired relay_superseded
             relay_dropped relay_lost relay_invalid overflows broadcasts_queued broadcasts_user asks_open verdicts_waiting

@@ -161,7 +161,7 @@ fn failures(pool: &PoolStats) -> impl IntoIterator<Item = (&'static str, u64)> {
 }
 
 /// Everything that a pool drops, each once, by reason.
-fn drops(pool: &PoolStats) -> [(&'static str, u64); 36] {
+fn drops(pool: &PoolStats) -> [(&'static str, u64); 37] {
     let (machine, swim) = (&pool.machine, &pool.machine.swim);
     [
         ("inbox_full", pool.inbox_dropped),
@@ -186,6 +186,7 @@ fn drops(pool: &PoolStats) -> [(&'static str, u64); 36] {
         ("inquiries_full", swim.inquiries_refused),
         ("lost_full", machine.lost_overflowed),
         ("crash_checks_full", machine.crash_checks_overflowed),
+        ("watches_full", machine.watches_overflowed),
         ("news_too_long", swim.broadcasts_too_long),
         ("broadcast_refused", pool.broadcasts_refused),
         ("broadcast_unheard", machine.broadcasts_unheard),

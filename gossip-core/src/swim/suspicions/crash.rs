@@ -16,10 +16,7 @@ use crate::wire::message::{Alive, Dead};
 impl Swim {
     /// The live member that a report of a crash is about. The start number identifies the process, so the incarnation
     /// matters only if that number is unknown.
-    pub(crate) fn reported_process(&mut self, dead: &Dead<'_>, start: u64) -> Option<&Record> {
-        if dead.node == dead.from || !self.is_possible_report(&dead.node, dead.incarnation, &dead.from) {
-            return None;
-        }
+    pub(crate) fn reported_process(&self, dead: &Dead<'_>, start: u64) -> Option<&Record> {
         let record = self.roster.get(&dead.node)?;
         let is_meant = if start == 0 || record.last_start() == 0 {
             dead.incarnation >= record.incarnation

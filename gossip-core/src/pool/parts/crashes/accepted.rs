@@ -37,17 +37,11 @@ impl AcceptedWatches {
         }
     }
 
-    /// Returns the member's address if it has hung up.
-    pub(super) fn on_news(
-        &mut self,
-        context: &Context,
-        id: ExchangeId,
-        news: &ExchangeNews,
-    ) -> Option<SocketAddr> {
+    /// Returns the request of a watch that its opener has hung up.
+    pub(super) fn on_news(&mut self, id: ExchangeId, news: &ExchangeNews) -> Option<WatchRequest> {
         self.requests.remove(&id);
         let request = self.open.remove(&id)?;
-        let record = opener(context, &request)?;
-        matches!(news, ExchangeNews::HungUp).then(|| record.node.addr.socket_addr())
+        matches!(news, ExchangeNews::HungUp).then_some(request)
     }
 
     /// Closes the watches that are of no use any more, and responds to requests.
@@ -66,6 +60,7 @@ impl AcceptedWatches {
                     former.from == request.from && former.start == request.start
                 });
                 table.set_accepted(watcher, self.open.len());
+                context.stats.watches_overflowed += u64::from(!table.can_accept());
                 if table.can_accept() { WatchResponse::Accepted } else { WatchResponse::Busy }
             };
             if response == WatchResponse::Accepted {

@@ -13,6 +13,7 @@
 
 mod accepted;
 mod checks;
+mod ended;
 mod opened;
 mod process;
 mod reports;
@@ -27,9 +28,12 @@ use crate::pool::api::action::{Action, Outcome};
 use crate::pool::api::stats::Stats;
 use crate::pool::context::{Context, Timer};
 use crate::pool::exchange::ExchangeNews;
+use crate::swim::alive::NAME_ACCEPTED;
 use crate::wire::message::Dead;
+use crate::wire::watch::WatchRequest;
 use accepted::AcceptedWatches;
 use checks::{CrashChecks, Lead};
+use ended::EndedProcesses;
 use opened::OpenedWatches;
 use process::Process;
 use reports::CrashReports;
@@ -45,6 +49,7 @@ pub(crate) struct Crashes {
     opened: OpenedWatches,
     accepted: AcceptedWatches,
     checks: CrashChecks,
+    ended: EndedProcesses,
     reports: CrashReports,
     /// FINs that the other pools of the node don't know of yet.
     hangups: Vec<SocketAddr>,
@@ -63,6 +68,7 @@ impl Crashes {
             opened: OpenedWatches::default(),
             accepted: AcceptedWatches::default(),
             checks: CrashChecks::default(),
+            ended: EndedProcesses::default(),
             reports: CrashReports::default(),
             hangups: Vec::new(),
             joins: VecDeque::new(),
@@ -85,6 +91,9 @@ impl Crashes {
         self.has_work = false;
         for addr in self.hangups.drain(..) {
             table.share_hangup(self.watcher, addr);
+        }
+        for (process, lead) in self.ended.take_listed(context) {
+            self.checks.begin(context, process, lead);
         }
         for (process, lead) in self.checks.advance(context, table, self.watcher) {
             self.declare_dead(context, &process, &lead);
@@ -111,6 +120,7 @@ impl Crashes {
         context.stats.crashes += 1;
         context.swim.declare_crashed(context.now(), &process.node.name, incarnation, &witness);
         context.swim.look_for_more_failures(context.now());
+        self.ended.add(context, process.node.name.clone(), process.start, lead.clone());
         if let Lead::Hangup = lead {
             self.reports.add(context, process, incarnation);
         }
@@ -129,7 +139,8 @@ impl Crashes {
         } else if self.opened.has(id) {
             self.opened.on_news(context, id, &news)
         } else if self.accepted.has(id) {
-            self.accepted.on_news(context, id, &news)
+            let request = self.accepted.on_news(id, &news);
+            request.and_then(|request| self.on_opener_gone(context, request))
         } else if self.checks.has(id) {
             self.checks.on_news(context, id, &news);
             None
@@ -142,6 +153,19 @@ impl Crashes {
         }
         self.wake();
         None
+    }
+
+    /// A node has hung up the watch that it had opened. Returns the address to check. The member list may still have the
+    /// process that was there before, or no member at that address yet.
+    fn on_opener_gone(&mut self, context: &Context, request: WatchRequest) -> Option<SocketAddr> {
+        let listed = context.record_at(request.addr);
+        if listed.is_some_and(|record| record.node.name != request.from) {
+            return None;
+        }
+        if listed.is_none_or(|record| record.last_start() != request.start) {
+            self.ended.add(context, request.from, request.start, Lead::Hangup);
+        }
+        Some(request.addr)
     }
 
     pub(crate) fn on_signal(&mut self, context: &mut Context, signal: WatchSignal) {
@@ -159,10 +183,19 @@ impl Crashes {
 
     /// A member reports that the process with the start number `start` has ended.
     pub(crate) fn on_report(&mut self, context: &mut Context, dead: &Dead<'_>, start: u64) {
-        let Some(process) = context.swim.reported_process(dead, start).map(Process::of) else { return };
+        if dead.node == dead.from
+            || !context.swim.is_possible_report(&dead.node, dead.incarnation, &dead.from)
+        {
+            return;
+        }
         let witness = context.swim.roster().name(&dead.from);
-        self.checks.begin(context, process, Lead::Report { witness, incarnation: dead.incarnation });
-        self.wake();
+        let lead = Lead::Report { witness, incarnation: dead.incarnation };
+        if let Some(process) = context.swim.reported_process(dead, start).map(Process::of) {
+            self.checks.begin(context, process, lead);
+            self.wake();
+        } else if dead.node.len() <= NAME_ACCEPTED {
+            self.ended.add(context, context.swim.roster().name(&dead.node), start, lead);
+        }
     }
 
     /// Whether the ack belongs to a check.

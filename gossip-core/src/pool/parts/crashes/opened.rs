@@ -220,7 +220,10 @@ impl Candidate {
                 }
                 WatchPermit::Granted => self.connect(context),
                 WatchPermit::Shared => self.link = WatchLink::Shared,
-                WatchPermit::Denied => self.link = WatchLink::Failed { until: context.now() + RETRY[1] },
+                WatchPermit::Denied => {
+                    context.stats.watches_overflowed += 1;
+                    self.link = WatchLink::Failed { until: context.now() + RETRY[1] };
+                }
             }
         }
         self.holds_address()
@@ -228,8 +231,13 @@ impl Candidate {
 
     fn connect(&mut self, context: &mut Context) {
         let id = ExchangeId(context.next_id());
-        let request =
-            WatchRequest { port: 0, start: context.swim.start(), from: context.swim.name().clone() };
+        let swim = &context.swim;
+        let request = WatchRequest {
+            port: 0,
+            start: swim.start(),
+            addr: swim.addr().socket_addr(),
+            from: swim.name().clone(),
+        };
         let node = self.process.node.name.clone();
         let opening = Opening::Watch { seq: context.random_seq(), node, request };
         let deadline = context.now() + context.config.tcp_timeout;
