@@ -172,7 +172,7 @@ def served(node: gossip.Gossip) -> Iterator[Served]:
 
 def test_a_node_joins_crashes_and_leaves(start: Any, watch: Any) -> None:
     # The agent polls for suspicions, so one must last for a while.
-    patient = f"{FAST_POOL},suspicion_mult=15"
+    patient = f"{FAST_POOL},suspicion_mult=15,crash_detection=false"
     a = start("a", pool=patient)
     page = watch(a)
     b = start("b", "--seed", a.address, "--meta", "role=web", pool=patient)

@@ -311,6 +311,51 @@ def test_the_end_of_a_server_aborts_a_client_that_does_not_read(
     run_loop(main)
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="needs TCP_INFO")
+def test_the_end_of_a_server_waits_for_a_tls_client_that_reads_slowly(
+    node: gossip.Gossip, certificate: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    size, received = 16 << 20, 0
+    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    context.load_cert_chain(certificate)
+    trusting = ssl.create_default_context(cafile=certificate)
+    drain = aio.Server.drain
+
+    def connect() -> ssl.SSLSocket:
+        plain = gossip.dial(node.address, 0x0101, timeout=DEADLINE)
+        return trusting.wrap_socket(plain, server_hostname=node.address[0])
+
+    def read(client: ssl.SSLSocket, until_total: int) -> None:
+        nonlocal received
+        while received < min(until_total, size) and (data := client.recv(1 << 16)):
+            received += len(data)
+
+    async def main() -> None:
+        written = asyncio.Event()
+
+        def reply(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            writer.write(bytes(size))
+            written.set()
+
+        async def drain_while_the_client_reads(server: aio.Server, timeout: float) -> bool:
+            """Stands for one period of waiting, in which the client reads a part."""
+            await asyncio.to_thread(read, client, received + (6 << 20))
+            if received == size:
+                client.close()
+                return await drain(server, DEADLINE)
+            return False
+
+        async with await aio.start_server(reply, node.listen(0x0101), ssl=context):
+            client = await asyncio.to_thread(connect)
+            await written.wait()
+            monkeypatch.setattr(aio.Server, "drain", drain_while_the_client_reads)
+        client.close()
+
+    asyncio.run(asyncio.wait_for(main(), DEADLINE))
+
+    assert received == size
+
+
 def test_the_end_of_a_server_sends_what_its_handlers_have_written(node: gossip.Gossip) -> None:
     size, written = 16 << 20, threading.Event()
 

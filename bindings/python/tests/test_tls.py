@@ -240,7 +240,7 @@ def test_incomplete_settings_do_not_turn_tls_off(node: gossip.Gossip, serve: Any
 
 def test_tls_is_not_added_where_connections_would_bypass_it(node: gossip.Gossip, certificate: Path) -> None:
     with node.listen_tcp() as listener:
-        with pytest.raises(TypeError, match="wrap_tls"):
+        with pytest.raises(NotImplementedError, match="wrap_tls"):
             secure(certificate).wrap_socket(listener, server_side=True)
         with listener.share(), pytest.raises(TypeError, match="each worker"):
             listener.wrap_tls(secure(certificate))

@@ -288,3 +288,39 @@ fn a_node_that_has_left_is_notified_of_later_leaves() {
         assert_reported_as_left(world, &[nodes[0], nodes[2]], &nodes[1..2]);
     });
 }
+
+#[test]
+fn queued_plain_broadcasts_do_not_delay_a_cluster_that_stops_together() {
+    for_each_seed(10, |world| {
+        let config = PoolConfig { broadcast_mode: BroadcastMode::Plain, ..PoolConfig::lan(1) };
+        let nodes = cluster(world, 5, &config);
+        for &node in &nodes {
+            for number in 0..100 {
+                world.broadcast(node, &[number; 500]).unwrap();
+            }
+        }
+
+        let leaves: Vec<_> =
+            nodes.iter().map(|&node| (node, world.leave_within(node, Duration::from_secs(5)))).collect();
+        world.run_for(Duration::from_secs(1));
+
+        for (node, leave) in leaves {
+            assert!(matches!(world.outcome(node, leave), Some(Outcome::Left)));
+        }
+    });
+}
+
+#[test]
+fn a_silent_member_does_not_make_a_short_leave_fail_if_another_has_the_broadcasts() {
+    for_each_seed(20, |world| {
+        let nodes = cluster(world, 3, &PoolConfig::lan(1));
+        world.broadcast(nodes[0], b"hello").unwrap();
+        world.run_for(Duration::from_secs(3));
+        world.crash(nodes[2]);
+
+        let leave = world.leave_within(nodes[0], Duration::from_secs(1));
+        world.run_for(Duration::from_millis(1100));
+
+        assert!(matches!(world.outcome(nodes[0], leave), Some(Outcome::Left)));
+    });
+}

@@ -150,9 +150,9 @@ class Listener(QueueSocket[tuple[int, Any]]):
             return shared
 
     def getsockopt(self, *arguments: Any) -> Any:
-        """Reads an option of the file descriptor. Raises `TypeError` in `SSLContext.wrap_socket`, which would fail."""
+        """Reads an option of the file descriptor. Raises `NotImplementedError` in `SSLContext.wrap_socket`."""
         if calling_package() == "ssl":
-            raise TypeError(f"SSLContext.wrap_socket cannot use {self!r}; call listener.wrap_tls(context)")
+            raise NotImplementedError(f"SSLContext.wrap_socket cannot use {self!r}; call listener.wrap_tls(context)")
         return super().getsockopt(*arguments)
 
     def close(self) -> None:

@@ -58,7 +58,7 @@ class SharedListener(WatchedSocket):
         shared = cls(fd, ("", 0), None)
         if shared.getsockopt(socket.SOL_SOCKET, socket.SO_TYPE) != socket.SOCK_STREAM:
             shared.detach()
-            raise TypeError(f"file descriptor {fd} is not that of listener.share(); {NO_DESCRIPTOR}")
+            raise TypeError(f"file descriptor {fd} must be that of listener.share(); {NO_DESCRIPTOR}")
         return shared
 
     @property

@@ -44,7 +44,7 @@ impl Machine {
         if !self.context.swim.has_left() {
             info!("leaving");
             self.context.swim.begin_leave();
-            self.broadcast.on_leave(&mut self.context);
+            self.broadcast.on_leave(&mut self.context, until_announcement);
             self.with_map(|map, context| map.on_leave(context));
         }
         self.end_leaves();
@@ -62,8 +62,9 @@ impl Machine {
         let tasks = &self.context.tasks;
         self.leaves.deadlines.retain(|id, _| tasks.kind(*id).is_some());
         let is_delivered = self.has_delivered();
+        let is_confirmed = !self.is_handing_over() && !self.broadcast.is_confirming(&self.context);
         // If the caller has given up, no timeout is left that would notify the members.
-        if is_delivered || self.leaves.deadlines.is_empty() {
+        if is_confirmed || self.leaves.deadlines.is_empty() {
             self.announce_leave();
         }
         if !is_delivered || self.leaves.deadlines.is_empty() {
@@ -78,8 +79,11 @@ impl Machine {
 
     /// Whether nothing would be lost if the program ended now.
     fn has_delivered(&self) -> bool {
-        let is_handing_over = self.map.as_ref().is_some_and(|map| map.is_handing_over());
-        !is_handing_over && !self.broadcast.is_delivering(&self.context)
+        !self.is_handing_over() && !self.broadcast.is_delivering(&self.context)
+    }
+
+    fn is_handing_over(&self) -> bool {
+        self.map.as_ref().is_some_and(|map| map.is_handing_over())
     }
 
     fn announce_leave(&mut self) {
@@ -101,7 +105,7 @@ impl Machine {
         let is_delivered = self.has_delivered();
         if !is_delivered {
             let broadcasts = self.broadcast.is_delivering(&self.context);
-            let map = self.map.as_ref().is_some_and(|map| map.is_handing_over());
+            let map = self.is_handing_over();
             info!(broadcasts, map, "the leave has timed out before members confirmed this node's data");
         }
         self.context.finish(id, if is_gossiped && is_delivered { Outcome::Left } else { Outcome::TimedOut });

@@ -4,6 +4,7 @@ import asyncio
 import logging
 import socket
 import ssl as tls
+import sys
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from types import TracebackType
@@ -21,6 +22,9 @@ log = logging.getLogger("gossip.aio")
 
 Handler: TypeAlias = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None] | None]
 """A function that serves a connection, usually an `async def` with a reader and a writer as parameters."""
+
+BYTES_ACKED = slice(120, 128)
+"""The place of `tcpi_bytes_acked` in `struct tcp_info` of `linux/tcp.h`."""
 
 LINGER = 5.0
 """Seconds that the end of a server's block waits for clients that read nothing."""
@@ -126,9 +130,9 @@ class Server:
         self.close()
         self.close_clients()
         try:
-            before = self._unsent()
-            while not await self.drain(LINGER) and (unsent := self._unsent()) < before:
-                before = unsent
+            before = self._progress()
+            while not await self.drain(LINGER) and (progress := self._progress()) != before:
+                before = progress
         finally:
             self._has_aborted = True
             for transport in self._all_transports():
@@ -137,6 +141,17 @@ class Server:
 
     def _all_transports(self) -> list[asyncio.BaseTransport]:
         return [*self._transports, *self._by_socket.values()]
+
+    def _progress(self) -> int:
+        """A number that changes while clients read. The buffers of TLS and of the kernel hide that from a transport."""
+        if sys.platform != "linux":
+            return self._unsent()
+        acknowledged = 0
+        for connection in self._sockets:
+            with suppress(OSError):
+                info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, BYTES_ACKED.stop)
+                acknowledged += int.from_bytes(info[BYTES_ACKED], sys.byteorder)
+        return acknowledged
 
     def _unsent(self) -> int:
         """The bytes that the connections have buffered."""

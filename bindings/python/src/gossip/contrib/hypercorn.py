@@ -22,7 +22,7 @@ class Config(hypercorn.config.Config):  # type: ignore[misc,unused-ignore]
         for name, value in settings.items():
             # hypercorn would ignore it, and a misspelt `certfile` would turn TLS off.
             if not hasattr(hypercorn.config.Config, name):
-                raise TypeError(f"hypercorn has no setting {name!r}")
+                raise TypeError(f"hypercorn has no setting {name!r}; check its spelling")
             setattr(self, name, value)
 
     def create_sockets(self) -> hypercorn.config.Sockets:

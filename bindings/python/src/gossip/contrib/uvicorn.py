@@ -165,7 +165,7 @@ async def serve(app: Any, listener: AnyListener, **options: Any) -> None:
 
 def _loaded(config: uvicorn.Config) -> uvicorn.Config:
     if (config.ssl_cert_reqs or config.ssl_ca_certs) and not config.is_ssl:
-        raise ValueError("client certificates are set, but without ssl_certfile uvicorn would serve without TLS")
+        raise ValueError("client certificates are set, but uvicorn would serve without TLS; set ssl_certfile")
     try:
         if not config.loaded:
             config.load()

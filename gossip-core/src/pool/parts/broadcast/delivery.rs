@@ -26,8 +26,8 @@ use crate::swim::node::Node;
 /// Members that are asked at a time. Each that is done makes room for one more.
 const AT_ONCE: usize = 128;
 
-/// Rounds without a response after which a member is left to the others.
-const SILENT_ROUNDS: u32 = 10;
+/// Rounds without a response after which a member is left to the others: at least, and at most.
+const SILENT_ROUNDS: [u32; 2] = [2, 10];
 
 /// After so many silent rounds, a member is also tried by a push/pull.
 const ROUNDS_BEFORE_STREAM: u32 = 4;
@@ -42,17 +42,24 @@ const QUIET_ACKS: u32 = 4;
 const RECEIPT_ENTRIES: usize = 2;
 
 impl Broadcast {
-    /// This node begins to leave.
-    pub(crate) fn on_leave(&mut self, context: &mut Context) {
-        self.delivery = Some(Box::default());
+    /// This node begins to leave, and has `time` until it announces that.
+    pub(crate) fn on_leave(&mut self, context: &mut Context, time: Option<Duration>) {
+        // One silent member must not use up the time, or the leave would fail.
+        let rounds = time.map_or(u128::MAX, |time| time.as_millis() / 2 / self.patience().as_millis());
+        let silent_max = u32::try_from(rounds).unwrap_or(u32::MAX).clamp(SILENT_ROUNDS[0], SILENT_ROUNDS[1]);
+        self.delivery = Some(Box::new(FinalDelivery { silent_max, ..FinalDelivery::default() }));
         self.advance_delivery(context);
         self.schedule(context);
     }
 
     /// Whether a leaving node has broadcasts that are unsent or unconfirmed, and members that could receive them.
     pub(crate) fn is_delivering(&self, context: &Context) -> bool {
-        let is_unconfirmed = self.delivery.as_ref().is_some_and(|delivery| !delivery.is_over());
-        (is_unconfirmed || self.waiting() > 0) && context.swim.has_peers()
+        self.is_confirming(context) || self.waiting() > 0 && context.swim.has_peers()
+    }
+
+    /// The same for relayed broadcasts. Only they have to arrive before the announcement of the leave.
+    pub(crate) fn is_confirming(&self, context: &Context) -> bool {
+        self.delivery.as_ref().is_some_and(|delivery| !delivery.is_over()) && context.swim.has_peers()
     }
 
     /// A member that datagrams don't seem to reach.
@@ -90,8 +97,9 @@ impl Broadcast {
             delivery.unasked = members.map(|record| Arc::clone(&record.node)).collect();
         }
         let has_holder = self.held_up_to >= last;
+        let silent_max = delivery.silent_max;
         delivery.asked.retain(|addr, member| {
-            context.record_at(*addr).is_some() && !(has_holder && member.silent_rounds >= SILENT_ROUNDS)
+            context.record_at(*addr).is_some() && !(has_holder && member.silent_rounds >= silent_max)
         });
         for (addr, member) in &mut delivery.asked {
             member.silent_rounds += 1;

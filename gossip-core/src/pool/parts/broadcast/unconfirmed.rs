@@ -13,6 +13,8 @@ pub(super) struct FinalDelivery {
     /// The next round. The first one begins when no message is pending any more.
     pub(super) due: Time,
     pub(super) has_begun: bool,
+    /// Rounds without a response after which a member is left to the others.
+    pub(super) silent_max: u32,
     pub(super) unasked: Vec<Arc<Node>>,
     pub(super) asked: BTreeMap<SocketAddr, Addressed>,
     pub(super) pings: BTreeMap<TaskId, SocketAddr>,
