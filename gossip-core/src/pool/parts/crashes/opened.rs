@@ -39,13 +39,13 @@ const SEARCH_PAUSE: Duration = Duration::from_millis(100);
 #[derive(Debug, Default)]
 pub(super) struct OpenedWatches {
     /// The next members, the nearest first. Former ones follow for as long as their watches are open.
-    candidates: Vec<Candidate>,
+    candidates: Vec<Neighbour>,
     /// The version of the member list at the last search, and its time.
     searched: (u64, Time),
 }
 
 #[derive(Debug)]
-struct Candidate {
+struct Neighbour {
     process: Process,
     link: WatchLink,
     /// Failures in a row.
@@ -80,7 +80,7 @@ impl OpenedWatches {
     }
 
     pub(super) fn is_pending(&self) -> bool {
-        self.candidates.iter().any(Candidate::is_pending)
+        self.candidates.iter().any(Neighbour::is_pending)
     }
 
     /// When [`update`](Self::update) has something to do.
@@ -156,7 +156,7 @@ impl OpenedWatches {
             let known = former.iter().position(|candidate| candidate.process.node.name == record.node.name);
             self.candidates.push(match known {
                 Some(at) => former.remove(at),
-                None => Candidate { process: Process::of(record), link: WatchLink::None, failures: 0 },
+                None => Neighbour { process: Process::of(record), link: WatchLink::None, failures: 0 },
             });
         }
         self.candidates.extend(former.into_iter().filter(|candidate| candidate.exchange().is_some()));
@@ -193,7 +193,7 @@ impl OpenedWatches {
     }
 }
 
-impl Candidate {
+impl Neighbour {
     fn exchange(&self) -> Option<ExchangeId> {
         match self.link {
             WatchLink::Connecting(id) | WatchLink::Open { id, .. } => Some(id),
