@@ -28,8 +28,7 @@ PLACES = {
     "python": ("Config(name=name", "Config(bind_port={port}, name=name"),
     "c": (
         "check(gossip_new(config, &node, &err));",
-        'check(gossip_config_set(config, "bind_port", "{port}", &err));'
-        "check(gossip_new(config, &node, &err));",
+        'check(gossip_config_set(config, "bind_port", "{port}", &err));check(gossip_new(config, &node, &err));',
     ),
 }
 
@@ -125,7 +124,9 @@ def join_in_vain(command: list[str]) -> None:
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         seed = f"127.0.0.1:{closed.getsockname()[1]}"
-        run = subprocess.run([*command, "grace", ADDRS[1], seed], input="", capture_output=True, text=True, timeout=PATIENCE)
+        run = subprocess.run(
+            [*command, "grace", ADDRS[1], seed], input="", capture_output=True, text=True, timeout=PATIENCE
+        )
     if run.returncode != 1 or "could not join" not in run.stderr:
         sys.exit(f"without a seed, {command} ended with {run.returncode}: {run.stderr!r}")
 

@@ -227,7 +227,8 @@ mod tests {
     #[tokio::test]
     async fn a_connection_whose_task_never_begins_is_left_to_the_next_port() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let (addr, socket) = (listener.local_addr().unwrap(), SocketId::of(&listener));
+        let addr = listener.local_addr().unwrap();
+        let socket = SocketId::of(&listener);
         let _client = std::net::TcpStream::connect(addr).unwrap();
         let (stream, peer) = listener.accept().unwrap();
         let (_stop, accepts) = watch::channel(());
@@ -242,7 +243,8 @@ mod tests {
             silent: parking_lot::Mutex::default(),
             next_proxied: parking_lot::Mutex::default(),
         };
-        let (limit, scope) = (ConnectionLimit::new(1, 1), Scope::default());
+        let limit = ConnectionLimit::new(1, 1);
+        let scope = Scope::default();
         let mut accepting =
             AcceptLoop { sniffer: Arc::new(sniffer), limit, spare: Spare::new(), scope, accepts };
         let mut sniffing = JoinSet::new();

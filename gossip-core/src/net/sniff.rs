@@ -300,7 +300,8 @@ impl Sniffer {
         name: &ListenerName,
         queue: Option<&Arc<Queue<Accepted>>>,
     ) {
-        let (peer, is_silent) = (connection.peer, connection.is_silent);
+        let peer = connection.peer;
+        let is_silent = connection.is_silent;
         let mut connection = Some(connection);
         // In a full queue, a client that has sent something replaces a silent one.
         let makes_room = (!is_silent).then_some((|waiting| waiting.is_silent) as fn(&Accepted) -> bool);

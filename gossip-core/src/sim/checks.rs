@@ -184,7 +184,8 @@ impl Observer {
         let before = &old.member;
         // One event may let a host forget the dead and hear of them anew. That makes another record.
         let is_anew = !before.state.is_live() && !Arc::ptr_eq(&before.node, &new.node);
-        let (from, to) = ((before.incarnation, rank(before.state)), (new.incarnation, rank(new.state)));
+        let from = (before.incarnation, rank(before.state));
+        let to = (new.incarnation, rank(new.state));
         let broken = if before.node.addr != new.node.addr {
             let reclaimable = !self.reclaim.is_zero() && now.since(old.since) > self.reclaim;
             let free = before.state == State::Left || before.state == State::Dead && reclaimable;
@@ -253,7 +254,8 @@ mod tests {
 
     /// An observer that has seen one member, at incarnation 3.
     fn seeing(state: State) -> (Observer, Ledger) {
-        let (mut observer, mut ledger) = (Observer::new(Duration::ZERO), Ledger::default());
+        let mut observer = Observer::new(Duration::ZERO);
+        let mut ledger = Ledger::default();
         ledger.claim(&"a".into(), 9);
         observer.hear(&Notice::Joined(member("a", State::Alive, 3))).unwrap();
         if !state.is_live() {

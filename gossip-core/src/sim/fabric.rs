@@ -98,6 +98,8 @@ pub(super) struct Fabric {
     pub(super) now: Time,
     pub(super) fingerprint: Fingerprint,
     pub(super) events: u64,
+    /// Whether any host has been suspended.
+    pub(super) has_paused: bool,
     /// The watches of each process, by its computer.
     pub(super) watches: BTreeMap<HostId, WatchTable>,
     pub(super) traffic: Vec<HostTraffic>,

@@ -120,6 +120,7 @@ impl World {
     /// Freezes a host: what reaches it waits, its timers stand still. Its kernel still
     /// accepts connections.
     pub fn pause(&mut self, host: HostId) {
+        self.fabric.has_paused = true;
         for host in self.process(host) {
             self.hosts[host.index()].pause(self.fabric.now);
         }
@@ -137,7 +138,8 @@ impl World {
     /// datagrams are lost; for `free` all is well; and so on until the guard is dropped. Their timers go on.
     pub fn congest(&mut self, hosts: &[HostId], stuck: Duration, free: Duration) -> RuleGuard {
         let hosts: BTreeSet<_> = hosts.iter().map(|&host| self.fabric.ports.computer(host)).collect();
-        let (since, round) = (self.now(), (stuck + free).as_nanos().max(1));
+        let since = self.now();
+        let round = (stuck + free).as_nanos().max(1);
         self.rule(move |packet: &Packet<'_>| {
             // The kernel accepts a connection whatever the process does.
             let is_opening = packet.carrier == Carrier::Stream && packet.bytes.is_empty();

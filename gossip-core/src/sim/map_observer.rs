@@ -32,11 +32,12 @@ impl MapObserver {
         self.changes.push(change.clone());
     }
 
-    pub(super) fn look(&mut self, now: Time, machine: &Machine) -> Result<(), String> {
+    /// `has_paused` is whether any host of the world has been suspended.
+    pub(super) fn look(&mut self, now: Time, machine: &Machine, has_paused: bool) -> Result<(), String> {
         let Ok(map) = machine.map() else { return Ok(()) };
         for change in std::mem::take(&mut self.changes) {
             match change {
-                MapChange::Written(entry) => self.on_written(now, entry)?,
+                MapChange::Written(entry) => self.on_written(now, entry, has_paused)?,
                 MapChange::Removed(entry) => self.on_removed(now, entry)?,
                 MapChange::Reload => {
                     // The map already shows the changes that follow.
@@ -54,12 +55,15 @@ impl MapObserver {
         Ok(())
     }
 
-    fn on_written(&mut self, now: Time, entry: MapEntry) -> Result<(), String> {
+    fn on_written(&mut self, now: Time, entry: MapEntry, has_paused: bool) -> Result<(), String> {
         let replaced = self.mirror()?.replace(entry.clone()).as_ref().map(version);
         // An entry with a time to live gives way to the writes of other processes once it has expired.
         let gone = self.gone.remove(&entry).filter(|(since, before, has_expired)| {
             now.since(*since) < REMEMBERED && (!has_expired || before.start == version(&entry).start)
         });
+        // A suspended member can bring back an entry that has expired meanwhile (docs/map.md).
+        let may_return = has_paused && entry.expires().is_some();
+        let gone = if may_return { None } else { gone };
         match replaced.or_else(|| gone.map(|(_, version, _)| version)) {
             Some(before) if before >= version(&entry) => Err(format!("{entry:?} follows {before:?}")),
             _ => Ok(()),

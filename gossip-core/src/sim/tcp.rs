@@ -53,7 +53,8 @@ impl Fabric {
     pub(super) fn accept(&mut self, id: StreamId, life: u32) {
         if let Some(stream) = self.streams.get_mut(&id) {
             let end = &mut stream.ends[Side::Acceptor as usize];
-            (end.life, end.open) = (life, true);
+            end.life = life;
+            end.open = true;
             self.push(id, Side::Acceptor, Piece::Opened);
         }
     }
@@ -97,7 +98,8 @@ impl Fabric {
         stream.first.extend_from_slice(&bytes);
         match self.ports.judge_stream(stream.port, &stream.first) {
             PortReceiver::Host { id, skip } => {
-                (end.host, end.owned) = (id, true);
+                end.host = id;
+                end.owned = true;
                 let first = Bytes::from(std::mem::take(&mut stream.first));
                 Some((id, Piece::Bytes(first.slice(skip..))))
             }
@@ -253,7 +255,8 @@ mod tests {
 
     /// Everything that arrives at the acceptor, resending what must be.
     fn arriving(fabric: &mut Fabric) -> (Vec<u8>, Vec<Piece>) {
-        let (mut bytes, mut others) = (Vec::new(), Vec::new());
+        let mut bytes = Vec::new();
+        let mut others = Vec::new();
         while let Some(event) = fabric.next(Time::FAR) {
             match event {
                 SimEvent::Resend { stream, from } => fabric.resend(stream, from),

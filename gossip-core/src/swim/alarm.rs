@@ -146,9 +146,11 @@ mod tests {
 
     #[test]
     fn several_silent_members_are_a_sign_of_isolation_but_one_is_not() {
-        let (mut alarms, awareness) = (Alarms::default(), Awareness::new(8));
+        let mut alarms = Alarms::default();
+        let awareness = Awareness::new(8);
         let addr = SocketAddr::from(([10, 0, 0, 1], 7946));
-        let (a, b) = (Node::at(addr, "a".into()), Node::at(addr, "b".into()));
+        let a = Node::at(addr, "a".into());
+        let b = Node::at(addr, "b".into());
 
         for _ in 0..10 {
             alarms.on_silence(Time::ZERO, &a, &awareness);
@@ -166,7 +168,8 @@ mod tests {
 
     #[test]
     fn refutations_count_within_a_minute() {
-        let (mut alarms, start) = (Alarms::default(), Time::ZERO + Duration::from_secs(1000));
+        let mut alarms = Alarms::default();
+        let start = Time::ZERO + Duration::from_secs(1000);
         let mut at = |seconds| alarms.count_refutation(start + Duration::from_secs(seconds));
 
         assert_eq!([at(0), at(10), at(100), at(110), at(120)], [1, 2, 1, 2, 3]);

@@ -167,7 +167,8 @@ impl Swim {
         self.version += 1;
         let announced = Versions::from_bytes(blob_bytes(&alive.versions));
         let meta = Meta::from(alive.meta.as_deref());
-        let (incarnation, relay) = (alive.incarnation, alive.relay);
+        let incarnation = alive.incarnation;
+        let relay = alive.relay;
         let Some(record) = self.roster.get_mut(&alive.node) else {
             let name = alive.node.as_ref().into();
             let node = Node { name, addr, meta, versions: announced.unwrap_or_default() };
@@ -180,13 +181,15 @@ impl Swim {
         };
         let versions = announced.unwrap_or(record.node.versions);
         let new = Node { name: record.node.name.clone(), addr, meta, versions };
-        let (new_meta, has_moved) = (new.meta != record.node.meta, addr != record.node.addr);
+        let new_meta = new.meta != record.node.meta;
+        let has_moved = addr != record.node.addr;
         let node = if new == *record.node { Arc::clone(&record.node) } else { new.into() };
         record.incarnation = incarnation;
         record.relay = relay;
         let is_stripped = record.start != 0 && alive.start == 0;
         let has_restarted = record.set_start(alive.start);
-        let (was_live, was_suspect) = (record.state.is_live(), record.state == State::Suspect);
+        let was_live = record.state.is_live();
+        let was_suspect = record.state == State::Suspect;
         if record.state != State::Alive {
             record.state = State::Alive;
             record.since = now;

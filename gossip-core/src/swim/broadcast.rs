@@ -90,7 +90,8 @@ impl BroadcastQueue {
             self.entries.len() as u32 - 1
         });
         if let Subject::Named(name) = &subject {
-            let (entries, keys) = (&self.entries, &self.keys);
+            let entries = &self.entries;
+            let keys = &self.keys;
             self.names.insert_unique(keys.hash_one(name), place, |place| hash_at(entries, keys, *place));
         }
         self.queued += 1;
@@ -146,7 +147,8 @@ impl BroadcastQueue {
     /// Returns the bytes used, with overheads.
     pub fn take(&mut self, room: Room, transmissions: u32, mut each: impl FnMut(&Bytes)) -> usize {
         let Room { overhead, limit, parts } = room;
-        let (mut used, mut last) = (0, None);
+        let mut used = 0;
+        let mut last = None;
         let mut taken = std::mem::take(&mut self.taken);
         'room: for (rank, equal) in &mut self.order {
             while let Some(entry) = equal.back().and_then(|place| entry(&self.entries, *place)) {
@@ -290,7 +292,8 @@ mod tests {
         fn step(&mut self, step: &Value, transmissions: u32) {
             match step["op"].as_str().unwrap() {
                 "queue" => {
-                    let (name, message) = (step["name"].as_str().unwrap(), bytes(&step["msg"]).unwrap());
+                    let name = step["name"].as_str().unwrap();
+                    let message = bytes(&step["msg"]).unwrap();
                     let hex: String = message.iter().map(|byte| format!("{byte:02x}")).collect();
                     self.labels.push(format!("{name}:{hex}"));
                     let subject = match step["kind"].as_str().unwrap() {

@@ -135,7 +135,8 @@ impl Swim {
             record.state.is_live() && record.node.name != self.name && ![0, record.start].contains(&start)
         };
         let Some(record) = self.roster.get(name).filter(differs) else { return };
-        let (node, is_missing) = (Arc::clone(&record.node), record.start == 0);
+        let node = Arc::clone(&record.node);
+        let is_missing = record.start == 0;
         let asks_it = |packet: &OutgoingPacket| match &packet.body {
             Body::Listed(asked) | Body::Suspect { node: asked, .. } => *asked == node.name,
             _ => false,

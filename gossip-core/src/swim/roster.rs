@@ -46,7 +46,10 @@ pub struct Record {
 
 impl Record {
     pub fn alive(node: Arc<Node>, incarnation: u32, since: Time) -> Self {
-        let (state, heard, acked, rtt) = (State::Alive, Time::ZERO, Time::ZERO, Rtt::default());
+        let state = State::Alive;
+        let heard = Time::ZERO;
+        let acked = Time::ZERO;
+        let rtt = Rtt::default();
         Self { node, incarnation, relay: 0, start: 0, state, since, heard, acked, rtt, case: None }
     }
 
@@ -118,7 +121,8 @@ pub struct Roster {
 
 impl Roster {
     pub fn new(rng: &mut Rng) -> Self {
-        let (index, addrs) = (HashTable::new(), HashTable::new());
+        let index = HashTable::new();
+        let addrs = HashTable::new();
         Self { list: Vec::new(), index, addrs, salt: rng.child_seed(), gone: VecDeque::new() }
     }
 

@@ -76,7 +76,8 @@ mod tests {
     #[test]
     fn remaining_suspicion_is_that_of_go() {
         each("remainingSuspicion_ns", 108, |p| {
-            let (n, k) = (number(p, "n") as u32, number(p, "k") as u32);
+            let n = number(p, "n") as u32;
+            let k = number(p, "k") as u32;
             let total = suspicion_total(n, k, span(p, "min_ns"), span(p, "max_ns"));
             total.as_nanos() as i128 - i128::from(number(p, "elapsed_ns"))
         });

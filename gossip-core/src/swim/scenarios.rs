@@ -88,7 +88,9 @@ impl Replay {
     }
 
     fn step(&mut self, step: &Value) {
-        let (swim, now, fields) = (&mut self.swim, self.now, &step["fields"]);
+        let swim = &mut self.swim;
+        let now = self.now;
+        let fields = &step["fields"];
         match step["op"].as_str().unwrap() {
             "setAlive" => swim.announce(now, None, None),
             "alive" => {
@@ -104,11 +106,13 @@ impl Replay {
                 }
             }
             "suspect" => {
-                let (node, from) = (text(&fields["Node"]), text(&fields["From"]));
+                let node = text(&fields["Node"]);
+                let from = text(&fields["From"]);
                 swim.hear_suspect(now, &Suspect { incarnation: number(&fields["Incarnation"]), node, from });
             }
             "dead" => {
-                let (node, from) = (text(&fields["Node"]), text(&fields["From"]));
+                let node = text(&fields["Node"]);
+                let from = text(&fields["From"]);
                 swim.hear_dead(now, &Dead { incarnation: number(&fields["Incarnation"]), node, from });
             }
             "mergeState" => {
@@ -206,7 +210,8 @@ fn recorded_scenarios_end_as_in_go() {
             replay.step(step);
             replay.answer_inquiries();
 
-            let (at, after) = (format!("{} step {number}", vector["id"]), &step["after"]);
+            let at = format!("{} step {number}", vector["id"]);
+            let after = &step["after"];
             assert_eq!(replay.events(), after["events"], "{at}: events");
             assert_eq!(replay.nodes(), after["nodes"], "{at}: nodes");
             assert_eq!(replay.queue(), wanted_queue(&after["queue"]), "{at}: queue");

@@ -88,7 +88,8 @@ mod tests {
     #[test]
     fn a_refused_reservation_changes_nothing() {
         let budget = Budget::new(4 * FREE);
-        let (mut one, mut other) = (budget.share(), budget.share());
+        let mut one = budget.share();
+        let mut other = budget.share();
 
         assert!(one.cover(3 * FREE));
         assert!(!other.cover(2 * FREE) && !one.cover(5 * FREE));

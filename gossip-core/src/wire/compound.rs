@@ -56,7 +56,8 @@ impl<'a> Iterator for Parts<'a> {
     fn next(&mut self) -> Option<&'a [u8]> {
         let (len, lengths) = self.lengths.split_first_chunk()?;
         let (part, messages) = self.messages.split_at_checked(u16::from_be_bytes(*len).into())?;
-        (self.lengths, self.messages) = (lengths, messages);
+        self.lengths = lengths;
+        self.messages = messages;
         Some(part)
     }
 }
@@ -68,7 +69,8 @@ mod tests {
     #[test]
     fn a_long_list_is_written_in_runs() {
         let list = vec![[8, 1]; 600];
-        let (mut rest, mut runs) = (&list[..], Vec::new());
+        let mut rest = &list[..];
+        let mut runs = Vec::new();
 
         while !rest.is_empty() {
             let taken = write(rest, &mut Vec::new());

@@ -63,7 +63,8 @@ impl Coder {
         let Self { encoder, lzw, .. } = self;
         lzw.clear();
         encoder.begin(usize::MAX);
-        let (mut len, mut fits) = (0, Some(()));
+        let mut len = 0;
+        let mut fits = Some(());
         write(&mut |piece| {
             for piece in piece.chunks(PIECE) {
                 let grows = lzw.len() > most.saturating_add(len);
@@ -140,7 +141,8 @@ mod tests {
 
     #[test]
     fn the_shortest_message_that_shrinks_has_25_equal_bytes() {
-        let (mut coder, mut out) = (Coder::default(), Vec::new());
+        let mut coder = Coder::default();
+        let mut out = Vec::new();
 
         coder.pack(&[7; SHRINKABLE_MIN - 1], &mut out);
 
@@ -151,7 +153,8 @@ mod tests {
     /// Equal bytes compress best: each code covers one more of them than the previous code.
     #[test]
     fn nothing_unpacks_to_more_than_its_length_allows() {
-        let (mut coder, mut packed) = (Coder::default(), Vec::new());
+        let mut coder = Coder::default();
+        let mut packed = Vec::new();
         for size in [0, 1, 1000, 30_000, 1_000_000, 8_000_000, 40_000_000] {
             packed.clear();
             coder.pack(&vec![0; size], &mut packed);
@@ -163,7 +166,9 @@ mod tests {
 
     #[test]
     fn every_cut_of_a_stream_is_noticed() {
-        let (mut coder, mut lzw, mut out) = (Coder::default(), Vec::new(), Vec::new());
+        let mut coder = Coder::default();
+        let mut lzw = Vec::new();
+        let mut out = Vec::new();
         assert!(coder.compress(b"TOBEORNOTTOBEORTOBEORNOT", 100, &mut lzw));
 
         for cut in 0..lzw.len() - 1 {

@@ -63,7 +63,8 @@ trait Decode<'a>: Default {
 
 /// Reads a record, and returns it with what follows it.
 fn split<'a, R: Decode<'a>>(bytes: &'a [u8]) -> Result<(R, &'a [u8]), Refused> {
-    let (mut reader, mut record) = (Reader::new(bytes), R::default());
+    let mut reader = Reader::new(bytes);
+    let mut record = R::default();
     reader.record(R::FIELDS, |key, value| record.read(key, value))?;
     Ok((record, reader.rest()))
 }
@@ -92,8 +93,11 @@ fn split_sorted_node_record(bytes: &[u8]) -> Option<(NodeRecord<'_>, &[u8])> {
     let state = reader.value_of(b"\xa5State")?.usual_number()?.into();
     let versions = reader.value_of(b"\xa3Vsn")?.short()?;
     let count = 7 + u8::from(features.is_some()) + u8::from(start.is_some());
-    let (relay, start) = (features.unwrap_or(Some(0))? as u8, start.unwrap_or(Some(0))?.into());
-    let (addr, meta, versions) = (Some(addr.into()), meta.map(Into::into), Some(versions.into()));
+    let relay = features.unwrap_or(Some(0))? as u8;
+    let start = start.unwrap_or(Some(0))?.into();
+    let addr = Some(addr.into());
+    let meta = meta.map(Into::into);
+    let versions = Some(versions.into());
     let node = NodeRecord { name: name.into(), addr, port, meta, incarnation, state, relay, start, versions };
     (head == 0x80 | count).then_some((node, reader.rest()))
 }

@@ -135,7 +135,8 @@ pub fn encode_node_record(node: &NodeRecord<'_>, out: &mut Vec<u8>) {
 
 /// Without a type byte.
 pub fn encode_user_header(header: &UserHeader<'_>, out: &mut Vec<u8>) {
-    let (asks, is_step) = (!header.ack.is_empty(), !header.step.is_empty());
+    let asks = !header.ack.is_empty();
+    let is_step = !header.step.is_empty();
     Writer::record(
         out,
         1 + u8::from(asks) + u8::from(is_step) + u8::from(header.map > 0) + u8::from(!header.to.is_empty()),

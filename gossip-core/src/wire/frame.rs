@@ -74,13 +74,15 @@ pub fn encode_user(payload: &[u8], ticket: Option<&Ticket>) -> Vec<u8> {
 
 /// A request to take a step of a migration: an empty user message, without layers.
 pub fn encode_step(request: &StepRequest, ticket: &Ticket) -> Zeroizing<Vec<u8>> {
-    let (ack, step) = (ticket.encode().into(), request.encode());
+    let ack = ticket.encode().into();
+    let step = request.encode();
     user_message(&UserHeader { ack, step: step.as_slice().into(), ..UserHeader::default() }, &[]).into()
 }
 
 /// A message of the shared map, without layers. To a node without a map it is an empty user message.
 pub fn encode_map(message: &[u8], ticket: &Ticket) -> Vec<u8> {
-    let (ack, map) = (ticket.encode().into(), message.len() as i64);
+    let ack = ticket.encode().into();
+    let map = message.len() as i64;
     user_message(&UserHeader { ack, map, ..UserHeader::default() }, message)
 }
 

@@ -284,7 +284,8 @@ impl Ticket {
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (instance, rest) = bytes.split_first_chunk()?;
         let (sequence, from) = rest.split_first_chunk()?;
-        let (instance, sequence) = (u64::from_be_bytes(*instance), u64::from_be_bytes(*sequence));
+        let instance = u64::from_be_bytes(*instance);
+        let sequence = u64::from_be_bytes(*sequence);
         (1..=NAME_MAX).contains(&from.len()).then(|| Self { instance, sequence, from: from.into(), to: None })
     }
 }

@@ -48,7 +48,8 @@ pub fn open(
     each: &mut dyn FnMut(Result<Message<'_>, Refused>),
 ) -> Result<Under, Refused> {
     let (received, rest) = label::split(datagram)?;
-    let (under, header_len) = (wire.check_label(received)?, datagram.len() - rest.len());
+    let under = wire.check_label(received)?;
+    let header_len = datagram.len() - rest.len();
     let payload = datagram.get_mut(header_len..).unwrap_or_default();
     let (message, was_encrypted) = match wire.keyring.is_empty() {
         true => (&*payload, false),
@@ -96,7 +97,8 @@ pub fn close(
 fn strip_checksum(datagram: &[u8]) -> Result<&[u8], Refused> {
     match datagram.split_first_chunk() {
         Some((&[first, a, b, c, d], message)) if first == MessageType::HasCrc as u8 => {
-            let (found, computed) = (u32::from_be_bytes([a, b, c, d]), crc32fast::hash(message));
+            let found = u32::from_be_bytes([a, b, c, d]);
+            let computed = crc32fast::hash(message);
             if found != computed {
                 return Err(Refused::Checksum { found, computed });
             }
@@ -243,7 +245,9 @@ mod tests {
 
     #[test]
     fn decompression_that_ends_in_an_error_counts_too() {
-        let (mut lzw, mut cut, mut datagram) = (Vec::new(), Vec::new(), Vec::new());
+        let mut lzw = Vec::new();
+        let mut cut = Vec::new();
+        let mut datagram = Vec::new();
         assert!(Coder::default().compress(&vec![8; DATAGRAM_DECOMPRESSED_MAX * 3 / 4], usize::MAX, &mut lzw));
         Compressed { algo: 0, buf: Some(lzw[..lzw.len() - 2].into()) }.encode(&mut cut);
         compound::write(&[&cut; 3], &mut datagram);
@@ -257,7 +261,8 @@ mod tests {
     #[test]
     fn compression_does_not_let_a_datagram_have_more_messages() {
         let empty = vec![[8]; COMPOUND_PARTS_MAX];
-        let (mut part, mut all) = (Vec::new(), Vec::new());
+        let mut part = Vec::new();
+        let mut all = Vec::new();
         assert_eq!(compound::write(&empty, &mut part), empty.len());
         compound::write(&vec![part.clone(); COMPOUND_PARTS_MAX], &mut all);
 
@@ -281,7 +286,8 @@ mod tests {
         let keyring = Keyring::new([], Some(Key::new(&[1; 16]).unwrap())).unwrap();
         let wire = Wire { keyring, ..Wire::plain() };
         let opened = |crc| {
-            let (mut out, mut len) = (Vec::new(), 0);
+            let mut out = Vec::new();
+            let mut len = 0;
             close(&wire, &mut Scratch::default(), &mut Nonces::seeded(1), &[8; 40], crc, &mut out);
             // Nothing authenticates it. In version 0 the last byte is the length of the padding.
             out[0] = 0;

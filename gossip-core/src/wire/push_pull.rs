@@ -23,7 +23,8 @@ use crate::base::name::NodeName;
 /// is about relayed broadcasts, which memberlist does not have.
 pub fn begin_state(join: bool, nodes: u32, user_state_len: usize, relay: &[u8], out: &mut Vec<u8>) {
     out.push(MessageType::PushPull as u8);
-    let (user_state_len, relay) = (user_state_len as i64, Cow::Borrowed(relay));
+    let user_state_len = user_state_len as i64;
+    let relay = Cow::Borrowed(relay);
     encode_push_pull_header(&PushPullHeader { nodes: nodes.into(), user_state_len, join, relay }, out);
 }
 
@@ -120,7 +121,9 @@ pub(super) struct StateReader {
 impl StateReader {
     /// A reader of the push/pull whose header `scan` will find.
     pub(super) fn new(scan: Scan) -> Self {
-        let (header, starts, kinds) = (PushPullHeader::default(), Vec::new(), BTreeSet::new());
+        let header = PushPullHeader::default();
+        let starts = Vec::new();
+        let kinds = BTreeSet::new();
         Self { scan, header, records_start: None, starts, kinds, last_kind: None }
     }
 
@@ -162,7 +165,8 @@ impl StateReader {
             // A copy, so that an application that keeps it does not keep all records in memory.
             user_state = Bytes::copy_from_slice(&user_state);
         }
-        let (starts, kinds) = (std::mem::take(&mut self.starts), std::mem::take(&mut self.kinds));
+        let starts = std::mem::take(&mut self.starts);
+        let kinds = std::mem::take(&mut self.kinds);
         let relay = RelaySection { bytes: relay.into_owned().into(), is_encrypted };
         RemoteState { join, user_state, from: None, relay, body, starts, kinds, _share: Arc::new(share) }
     }

@@ -337,7 +337,8 @@ impl FrameReader {
 
     fn compressed(&mut self, scan: &mut Scan) -> Result<Option<ReadStep>, Refused> {
         let Some(record) = scan.advance(&self.bytes, STREAM_COMPRESSED_MAX)? else { return Ok(None) };
-        let (mut message, mut share) = (Vec::new(), self.wire.budget.share());
+        let mut message = Vec::new();
+        let mut share = self.wire.budget.share();
         // An estimate could refuse messages although there is memory for them.
         if !share.cover(compress::unpacked_len(record).min(DECOMPRESSED_MAX)) {
             return Err(Refused::TooMuchHeld);
@@ -347,7 +348,8 @@ impl FrameReader {
             return Err(Refused::DecompressedEmpty);
         }
         share.cover(message.capacity());
-        (self.bytes, self.share) = (message, share);
+        self.bytes = message;
+        self.share = share;
         self.at = 0;
         self.is_whole = true;
         Ok(Some(ReadStep::Next(FrameStage::Type)))

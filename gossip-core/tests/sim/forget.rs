@@ -67,6 +67,24 @@ fn a_member_can_be_forgotten_at_any_time_after_its_crash() {
 }
 
 #[test]
+fn a_member_that_misses_the_gossip_forgets_too() {
+    for_each_seed(20, |world| {
+        let nodes = cluster(world, 6, &PoolConfig::lan(1));
+        let (gone, others) = nodes.split_last().unwrap();
+        world.crash(*gone);
+        forget(world, others[0], *gone).unwrap();
+
+        let outage = world.isolate(others[1]);
+        world.run_for(Duration::from_secs(2));
+        drop(outage);
+
+        world.run_for(Duration::from_secs(10));
+        assert_eq!(lost(world, others), 0);
+        assert!(others.iter().all(|&node| world.state(node, *gone).is_none_or(|state| state == State::Left)));
+    });
+}
+
+#[test]
 fn a_member_can_be_forgotten_just_after_its_crash() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 20, &PoolConfig::lan(1));

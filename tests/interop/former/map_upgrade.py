@@ -40,31 +40,19 @@ def serve(name: str) -> None:
             elif change.key in gone:
                 returned.append(change.key)
 
-    with gossip.Gossip(
-        gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)
-    ) as node:
-        pool = node.register_pool(
-            gossip.PoolConfig.lan(1, map_size=16 << 20, reconnect_interval=2), Watcher()
-        )
+    with gossip.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)) as node:
+        pool = node.register_pool(gossip.PoolConfig.lan(1, map_size=16 << 20, reconnect_interval=2), Watcher())
 
         def metric(text: str) -> int:
-            samples = [
-                line
-                for line in pool.metrics().splitlines()
-                if text in line and not line.startswith("#")
-            ]
+            samples = [line for line in pool.metrics().splitlines() if text in line and not line.startswith("#")]
             return sum(int(sample.split()[-1]) for sample in samples)
 
         calls: dict[str, Callable[..., object]] = {
             "address": lambda: "{}:{}".format(*node.address),
             "join": lambda seeds: len(pool.join(seeds, timeout=DEADLINE).joined),
             "leave": lambda: pool.leave(DEADLINE),
-            "put": lambda key, own, ttl: (pool.map.own if own else pool.map).put(
-                key, key.encode(), ttl=ttl
-            ),
-            "delete": lambda key, own: (
-                (pool.map.own if own else pool.map).pop(key, None) is not None
-            ),
+            "put": lambda key, own, ttl: (pool.map.own if own else pool.map).put(key, key.encode(), ttl=ttl),
+            "delete": lambda key, own: (pool.map.own if own else pool.map).pop(key, None) is not None,
             "keys": lambda: [entry.key for entry in pool.map.entries()],
             "returned": lambda: returned,
             "comparisons": lambda: metric("gossip_pool_map_comparisons_total"),
@@ -80,9 +68,7 @@ class Node:
         self.name = name
         command = [sys.executable, __file__, "--serve", name]
         environment = {**os.environ, "PYTHONPATH": source}
-        self.process = subprocess.Popen(
-            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment
-        )
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment)
         stack.enter_context(self.process)
         stack.callback(self.process.kill)
         self.address = self.call("address")
@@ -115,16 +101,12 @@ class Cluster:
         self.check_history(node)
         node.process.kill()
         self.nodes.remove(node)
-        self.entries = {
-            key: owner for key, owner in self.entries.items() if owner is not node
-        }
+        self.entries = {key: owner for key, owner in self.entries.items() if owner is not node}
 
     def change(self, nodes: list[Node], times: int) -> None:
         for _ in range(times):
             node = self.random.choice(nodes)
-            deletable = [
-                key for key, owner in self.entries.items() if owner in (None, node)
-            ]
+            deletable = [key for key, owner in self.entries.items() if owner in (None, node)]
             if deletable and self.random.random() < 0.4:
                 key = self.random.choice(deletable)
                 node.call("delete", key, self.entries.pop(key) is not None)
@@ -139,19 +121,13 @@ class Cluster:
                 )
 
     def check_history(self, node: Node) -> None:
-        assert not node.call("returned"), (
-            f"deleted entries have come back at {node.name}"
-        )
-        assert not node.call("invalid"), (
-            f"{node.name} has received messages that it doesn't understand"
-        )
+        assert not node.call("returned"), f"deleted entries have come back at {node.name}"
+        assert not node.call("invalid"), f"{node.name} has received messages that it doesn't understand"
 
     def check(self, phase: str) -> None:
         end = time.monotonic() + DEADLINE
         while any(set(node.call("keys")) != set(self.entries) for node in self.nodes):
-            assert time.monotonic() < end, (
-                f"{phase}: the maps differ from what was written"
-            )
+            assert time.monotonic() < end, f"{phase}: the maps differ from what was written"
             time.sleep(0.2)
         before = None
         while before != (before := [node.call("comparisons") for node in self.nodes]):

@@ -196,19 +196,14 @@ class SharedMap(BaseMap):
 
     def entries(self, prefix: str = "", limit: int | None = None) -> list[MapEntry]:
         """Returns the shared and own entries whose keys start with `prefix`, sorted by key and member."""
-        rows = self._pool.map().entries(
-            _checked(prefix), 0, None if limit is None else count(limit, "limit"), None
-        )
+        rows = self._pool.map().entries(_checked(prefix), 0, None if limit is None else count(limit, "limit"), None)
         return [self._entry(row) for row in rows]
 
-    def _preview(
-        self, prefix: str, start: int, limit: int, max_value: int
-    ) -> tuple[int, list[tuple[MapEntry, int]]]:
+    def _preview(self, prefix: str, start: int, limit: int, max_value: int) -> tuple[int, list[tuple[MapEntry, int]]]:
         """For the dashboard: the number of matches, and a page of entries with truncated values and their full sizes."""
         view = self._pool.map()
         return view.count(prefix), [
-            (self._entry(row), row[-1])
-            for row in view.entries(prefix, start, limit, max_value)
+            (self._entry(row), row[-1]) for row in view.entries(prefix, start, limit, max_value)
         ]
 
 

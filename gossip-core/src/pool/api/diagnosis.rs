@@ -32,7 +32,9 @@ impl Diagnosis {
     #[cfg(feature = "net")]
     pub(crate) fn looked_up(&mut self, took: Duration) {
         let detail = format!("found {}", self.target.addr);
-        let (kind, result, took) = (CheckKind::Lookup, CheckResult::Passed, Some(took));
+        let kind = CheckKind::Lookup;
+        let result = CheckResult::Passed;
+        let took = Some(took);
         self.checks.insert(0, Check { kind, result, took, os_errno: None, detail });
     }
 
@@ -178,7 +180,8 @@ impl fmt::Display for Diagnosis {
             None => writeln!(f, ", not a member as far as this node knows")?,
         }
         for check in &self.checks {
-            let (result, name) = (check.result.name(), check.kind.name());
+            let result = check.result.name();
+            let name = check.kind.name();
             write!(f, "  {result:<8} {name:<9} {}", Line(&check.detail))?;
             match check.took {
                 Some(took) => writeln!(f, " ({})", Span(took))?,

@@ -138,12 +138,15 @@ impl<'a> EntryFields<'a> {
         let version = EntryVersion { stamp: bytes.try_get_u64().ok()?, start: bytes.try_get_u64().ok()? };
         let key = bytes.split_off(..key.into())?;
         let writer = bytes.split_off(..=writer.into())?.get(1..)?;
-        let (mut expires, mut kept) = (Time::FAR, Time::FAR);
+        let mut expires = Time::FAR;
+        let mut kept = Time::FAR;
         if flags & HAS_TIMES != 0 {
             let mut times = bytes.split_off(bytes.len().checked_sub(TIMES)?..)?;
-            (expires, kept) = (Time::from_nanos(times.get_u64()), Time::from_nanos(times.get_u64()));
+            expires = Time::from_nanos(times.get_u64());
+            kept = Time::from_nanos(times.get_u64());
         }
-        let (is_own, is_retired) = (flags & OWN != 0, flags & RETIRED != 0);
+        let is_own = flags & OWN != 0;
+        let is_retired = flags & RETIRED != 0;
         let value = (flags & HAS_VALUE != 0).then_some(bytes);
         if flags & (HAS_VALUE | RETIRES_EARLY) == 0 {
             expires = kept;

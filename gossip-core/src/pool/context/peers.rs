@@ -76,7 +76,8 @@ impl PeerIndex {
             return;
         }
         let many = u32::try_from(swim.roster().len().saturating_sub(SMALL)).unwrap_or(u32::MAX);
-        (self.version, self.kept_until) = (Some(swim.version()), now + KEPT_EACH.saturating_mul(many));
+        self.version = Some(swim.version());
+        self.kept_until = now + KEPT_EACH.saturating_mul(many);
         self.relaying.hashes.clear();
         self.with_map.hashes.clear();
         self.plain = None;

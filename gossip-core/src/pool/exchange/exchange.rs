@@ -242,7 +242,8 @@ impl Exchange {
             _ => return,
         };
         if std::mem::take(&mut self.rests) {
-            (self.deadline, self.message_due) = (now + self.timeout, now + self.timeout);
+            self.deadline = now + self.timeout;
+            self.message_due = now + self.timeout;
             // Most messages arrive in one piece, and have their own news.
             if let Ok(None) = frame {
                 self.news.push_back(ExchangeNews::NextBegun);
@@ -301,7 +302,8 @@ impl Exchange {
     /// Responds to a push/pull with this node's state.
     pub fn handle_answer(&mut self, now: Time, state: OwnState) {
         if let ExchangeStage::Parked { join } = self.stage {
-            (self.deadline, self.message_due) = (now + self.timeout, now + self.timeout);
+            self.deadline = now + self.timeout;
+            self.message_due = now + self.timeout;
             self.put_state(false, join, &state);
             self.stage = ExchangeStage::Ending(Ok(()));
         }
@@ -337,7 +339,8 @@ impl Exchange {
             }
             &mut ExchangeStage::Asking(expected) => {
                 if let Expected::State = expected {
-                    (self.deadline, self.message_due) = (now + self.timeout, now + self.timeout);
+                    self.deadline = now + self.timeout;
+                    self.message_due = now + self.timeout;
                 }
                 self.stage = ExchangeStage::Awaiting(expected);
             }
@@ -487,7 +490,8 @@ impl Exchange {
                 self.send_last(&encode_ack(seq, None), Ok(()));
             }
             Frame::User { payload, ticket } => {
-                let (encrypted, asked) = (self.reader.is_encrypted(), ticket.as_ref().map(Ticket::seq));
+                let encrypted = self.reader.is_encrypted();
+                let asked = ticket.as_ref().map(Ticket::seq);
                 if let Some(seq) = asked {
                     self.deadline = now + VERDICT_WAIT_MAX;
                     self.stage = ExchangeStage::AwaitingVerdict { seq };
@@ -556,7 +560,9 @@ impl Exchange {
         if begins_watch {
             self.begin_watch();
         } else if let AckFor::Message | AckFor::Map = of {
-            (self.deadline, self.rests, self.stage) = (now + REST, true, ExchangeStage::Idle);
+            self.deadline = now + REST;
+            self.rests = true;
+            self.stage = ExchangeStage::Idle;
         } else {
             self.end(Ok(()));
         }
@@ -594,7 +600,8 @@ impl Exchange {
     }
 
     fn put_map(&mut self, request: bool, message: &[u8], ticket: &Ticket) -> Expected {
-        (self.is_map, self.message_due) = (true, self.deadline);
+        self.is_map = true;
+        self.message_due = self.deadline;
         self.reader.expect_map();
         self.put(request, &stream::encode_map(message, ticket));
         Expected::Ack { seq: ticket.seq(), of: AckFor::Map }

@@ -278,7 +278,7 @@ impl Machine {
             let node = Cow::Borrowed(name.as_bytes());
             let dead = Dead { incarnation: record.incarnation, node: node.clone(), from: node };
             context.swim.hear_gone(now, None, &dead);
-            self.rejoin.on_leave_message(context, name.as_bytes(), dead.incarnation);
+            self.rejoin.forget_when_gone(context, name, dead.incarnation);
         } else if !self.rejoin.forget(context, name.as_bytes()) {
             return Err(CommandError::UnknownMember(name.clone()));
         }

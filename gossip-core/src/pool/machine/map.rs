@@ -71,7 +71,8 @@ impl Machine {
 
     pub(super) fn map_asked(&mut self, id: ExchangeId, message: &[u8]) {
         let context = &mut self.context;
-        let (now, generation) = (context.now(), context.layers.generation());
+        let now = context.now();
+        let generation = context.layers.generation();
         // A connection still accepts the keys with which it began.
         let Some(stream) = context.inbound(id).filter(|stream| stream.generation == generation) else {
             return context.close(id);

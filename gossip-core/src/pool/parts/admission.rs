@@ -211,7 +211,8 @@ mod tests {
 
     /// The application is to be asked about `count` nodes, m1 and so on.
     fn with_candidates(count: u8) -> (Box<Context>, Admission) {
-        let (mut context, mut admission) = (Context::of(PoolConfig::lan(1)), Admission::default());
+        let mut context = Context::of(PoolConfig::lan(1));
+        let mut admission = Admission::default();
         context.asks = Asks { admit_alive: true, ..Asks::default() };
         for number in 1..=count {
             let alive = Alive {
@@ -257,7 +258,8 @@ mod tests {
 
     #[test]
     fn a_node_is_a_member_once_the_application_admits_it() {
-        let (mut context, mut admission) = (Context::of(PoolConfig::lan(1)), Admission::default());
+        let mut context = Context::of(PoolConfig::lan(1));
+        let mut admission = Admission::default();
         context.asks = Asks { admit_alive: true, ..Asks::default() };
         let alive = |incarnation, port| Alive {
             incarnation,

@@ -494,11 +494,15 @@ mod tests {
     fn at_a_time(bytes: usize, admitted: usize, wanted: usize) -> usize {
         const STEPS: usize = 8;
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(STEPS).build().unwrap();
-        let (heavy, clock) = (Arc::new(Semaphore::new(admitted)), Clock::start());
-        let (running, most) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
+        let heavy = Arc::new(Semaphore::new(admitted));
+        let clock = Clock::start();
+        let running = Arc::new(AtomicUsize::new(0));
+        let most = Arc::new(AtomicUsize::new(0));
         let tasks: Vec<_> = (0..STEPS)
             .map(|_| {
-                let (heavy, running, most) = (Arc::clone(&heavy), Arc::clone(&running), Arc::clone(&most));
+                let heavy = Arc::clone(&heavy);
+                let running = Arc::clone(&running);
+                let most = Arc::clone(&most);
                 runtime.spawn(async move {
                     aside(&heavy, bytes, || {
                         most.fetch_max(running.fetch_add(1, SeqCst) + 1, SeqCst);

@@ -54,7 +54,8 @@ immediate!(
     pub fn add_seeds<S: AsRef<str>>(&self, seeds: &[S]) -> Result<(), Error> {
         let seeds: Vec<_> = seeds.iter().map(|seed| seed.as_ref().to_owned()).collect();
         PoolConfig { seeds: seeds.clone(), ..self.config().clone() }.check()?;
-        let (pool, leaves) = (self.clone(), self.0.leaves());
+        let pool = self.clone();
+        let leaves = self.0.leaves();
         self.0.runtime()?.spawn(self.0.site.scope.clone().run(async move {
             let timeout = HostedPool::added_seeds_timeout(pool.config().tcp_timeout);
             let tried = match pool.join_after(leaves, seeds.clone(), timeout).await {
@@ -91,7 +92,8 @@ impl AsyncPool {
         let joined = self.0.on_node(join).await?;
         // A callback of this pool must not wait for the merge, which runs after it.
         if let Ok(_waiting) = ShutdownWait::for_end_of(self.0.site.place()) {
-            let (callbacks, left) = (Arc::clone(&self.0.callbacks), self.0.site.clock.until(deadline));
+            let callbacks = Arc::clone(&self.0.callbacks);
+            let left = self.0.site.clock.until(deadline);
             let merged = async move { Ok(tokio::time::timeout(left, callbacks.states_merged()).await) };
             // The join has succeeded even if this fails.
             let _ = self.0.on_node(merged).await;

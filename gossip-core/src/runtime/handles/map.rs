@@ -46,7 +46,9 @@ immediate!(
 impl AsyncPool {
     async fn write(&self, key: &str, value: Option<&[u8]>, put: Put) -> Result<bool, Error> {
         check_entry(key, value.unwrap_or_default())?;
-        let (key, value, pool) = (key.to_owned(), value.map(<[u8]>::to_vec), Arc::downgrade(&self.0));
+        let key = key.to_owned();
+        let value = value.map(<[u8]>::to_vec);
+        let pool = Arc::downgrade(&self.0);
         let write = move |machine: &mut Machine, now| {
             let existed = machine.write_entry(now, Clock::wall(), &key, value.as_deref(), put)?;
             // Before the reply, so that the caller reads its own write.

@@ -162,7 +162,8 @@ fn failures(pool: &PoolStats) -> impl IntoIterator<Item = (&'static str, u64)> {
 
 /// Everything that a pool drops, each once, by reason.
 fn drops(pool: &PoolStats) -> [(&'static str, u64); 37] {
-    let (machine, swim) = (&pool.machine, &pool.machine.swim);
+    let machine = &pool.machine;
+    let swim = &pool.machine.swim;
     [
         ("inbox_full", pool.inbox_dropped),
         ("no_buffer", pool.inbox_no_buffer),

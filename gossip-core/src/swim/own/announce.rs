@@ -28,7 +28,9 @@ impl Swim {
         self.own.is_leave_known = false;
         self.pings.remove_all(|ping| matches!(ping, PingFor::Leave { .. }));
         self.own.incarnation = self.own.incarnation.saturating_add(1);
-        let (name, addr, versions) = (self.name.clone(), self.addr, self.tuning.versions);
+        let name = self.name.clone();
+        let addr = self.addr;
+        let versions = self.tuning.versions;
         let node = Node { name, addr, meta: meta.into(), versions };
         self.accept(
             now,
@@ -71,10 +73,12 @@ impl Swim {
     /// Announces this node again, under an incarnation above `seen`.
     pub(crate) fn raise_incarnation(&mut self, seen: u32) {
         self.own.incarnation = self.own.incarnation.saturating_add(1).max(seen.saturating_add(1));
-        let (incarnation, name) = (self.own.incarnation, self.name.clone());
+        let incarnation = self.own.incarnation;
+        let name = self.name.clone();
         let Some(record) = self.roster.get_mut(name.as_bytes()) else { return };
         record.incarnation = incarnation;
-        let (node, relay) = (record.node.clone(), record.relay);
+        let node = record.node.clone();
+        let relay = record.relay;
         self.version += 1;
         // Queued under the name, it replaces the earlier announcement. Go queues it under the address.
         let alive = alive_of(&node, incarnation, relay, self.start);

@@ -88,7 +88,9 @@ impl Swim {
         if !self.has_announced_leave() {
             return;
         }
-        let (pause, mut room, mut streams) = (self.leave_pause(), AT_ONCE, 0);
+        let pause = self.leave_pause();
+        let mut room = AT_ONCE;
+        let mut streams = 0;
         for (seq, mut ping) in
             self.pings.remove_all(|ping| matches!(ping, PingFor::Leave { again, .. } if *again <= now))
         {

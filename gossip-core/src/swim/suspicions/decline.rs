@@ -202,7 +202,8 @@ mod tests {
             };
             swim.roster.extend((0..all).map(record).collect(), &mut swim.rng);
 
-            let (estimate, live) = (swim.live_about(), swim.live());
+            let estimate = swim.live_about();
+            let live = swim.live();
 
             assert!(estimate.abs_diff(live) <= deviation, "{estimate} for {live} of {all}");
         }

@@ -110,7 +110,9 @@ impl Swim {
             return self.hear_dead(now, &report.dead);
         }
         report.tries += 1;
-        let (node, seq, incarnation) = (record.node.clone(), report.seq, report.dead.incarnation);
+        let node = record.node.clone();
+        let seq = report.seq;
+        let incarnation = report.dead.incarnation;
         self.post_to(&node, Body::PingSuspect { seq, node: name.clone(), incarnation });
         self.pings.insert(seq, PingFor::Report(name.clone()), Some(now + self.tuning.probe_timeout / TRIES));
         self.suspicions.reports.insert(name.clone(), report);
@@ -135,7 +137,8 @@ impl Swim {
     /// One record of another node's state (Go: `mergeState`), perhaps of a second node of a known name. A dead
     /// node is only suspected, so that it can still refute.
     pub fn hear_record(&mut self, now: Time, record: &NodeRecord<'_>) {
-        let (incarnation, node) = (record.incarnation, Cow::Borrowed(&*record.name));
+        let incarnation = record.incarnation;
+        let node = Cow::Borrowed(&*record.name);
         if record.state == State::Dead as i64 && *node == *self.name.as_bytes() {
             if [0, self.start].contains(&record.start) {
                 self.hear_own_death(now, incarnation);

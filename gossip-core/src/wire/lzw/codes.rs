@@ -45,7 +45,8 @@ impl Codes<'_> {
 pub(super) fn messages() -> impl Iterator<Item = Vec<u8>> {
     (0..400u64).map(|seed| {
         let mut rng = crate::base::rng::Rng::from_seed(seed);
-        let (len, letters) = (1 << (seed % 17), 1 + rng.below(1 << (1 + seed % 8)));
+        let len = 1 << (seed % 17);
+        let letters = 1 + rng.below(1 << (1 + seed % 8));
         (0..len).map(|_| rng.below(letters) as u8).collect()
     })
 }

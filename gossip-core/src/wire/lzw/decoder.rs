@@ -46,11 +46,15 @@ impl Decoder {
         for (place, literal) in out.iter_mut().zip(0..LITERALS) {
             *place = literal as u8;
         }
-        let (codes, starts) = (Codes { bytes: lzw, at: 0 }, &mut *self.starts);
-        let (width, next, written) = (NARROWEST, FIRST as u32, LITERALS as u32);
+        let codes = Codes { bytes: lzw, at: 0 };
+        let starts = &mut *self.starts;
+        let width = NARROWEST;
+        let next = FIRST as u32;
+        let written = LITERALS as u32;
         let mut decoding = Decoding { codes, width, starts, next, out, written };
         decoding.begin();
-        let (result, written) = (decoding.run(last), decoding.written as usize);
+        let result = decoding.run(last);
+        let written = decoding.written as usize;
         out.copy_within(LITERALS..written, 0);
         out.truncate(written - LITERALS);
         if written > last { Err(Refused::DecompressedTooLarge(limit)) } else { result }
@@ -107,7 +111,8 @@ impl Decoding<'_> {
         let Some(starts) = self.starts.get_mut(..used) else { return };
         let out = self.out.as_mut_slice();
         let Codes { bytes, mut at } = self.codes;
-        let (mut next, mut written) = (self.next, self.written);
+        let mut next = self.next;
+        let mut written = self.written;
         // The string before `next` ends with a byte that is not written yet.
         while let Some([plain @ .., _, place]) = starts.get_mut(..next as usize + 2)
             && let Some(four) = bytes.get(at / 8..at / 8 + 4).and_then(|four| four.first_chunk())
@@ -125,14 +130,17 @@ impl Decoding<'_> {
             at += WIDTH as usize;
             next += 1;
         }
-        (self.codes.at, self.next, self.written) = (at, next, written);
+        self.codes.at = at;
+        self.next = next;
+        self.written = written;
     }
 
     /// The same for a full dictionary, to which no code adds a string. Its strings are longer.
     fn full_loop(&mut self) {
         let Some(starts) = self.starts.first_chunk::<STRINGS_MAX>() else { return };
         let out = self.out.as_mut_slice();
-        let (mut codes, mut written) = (self.codes, self.written);
+        let mut codes = self.codes;
+        let mut written = self.written;
         while let Some(code) = codes.next(WIDEST)
             && let Some(&[start, stop]) = starts.get(code..).and_then(|two| two.first_chunk())
             && let len = len(code, start, stop)
@@ -166,7 +174,8 @@ impl Decoding<'_> {
     }
 
     fn clear(&mut self) {
-        (self.width, self.next) = (NARROWEST, FIRST as u32);
+        self.width = NARROWEST;
+        self.next = FIRST as u32;
         self.begin();
     }
 
@@ -190,7 +199,9 @@ impl Decoding<'_> {
 
     /// Writes a string. Its last byte may be the first one that is written.
     fn write(&mut self, start: u32, len: u32, last: usize) -> Result<(), Refused> {
-        let (start, len, to) = (start as usize, len as usize, self.written as usize);
+        let start = start as usize;
+        let len = len as usize;
+        let to = self.written as usize;
         let end = to + len;
         if end > last {
             return Err(Refused::DecompressedTooLarge(last - LITERALS));
@@ -239,10 +250,11 @@ mod tests {
 
     #[test]
     fn it_decodes_the_output_of_another_encoder() {
-        let (mut decoder, mut out) = (Decoder::default(), Vec::new());
+        let mut decoder = Decoder::default();
+        let mut out = Vec::new();
         for message in messages() {
-            let (lzw, len) =
-                (encode::Encoder::new(BitOrder::Lsb, 8).encode(&message).unwrap(), message.len());
+            let lzw = encode::Encoder::new(BitOrder::Lsb, 8).encode(&message).unwrap();
+            let len = message.len();
 
             assert_eq!(decoder.decode(&lzw, len - 1, &mut out), Err(Refused::DecompressedTooLarge(len - 1)));
             assert_eq!(decoder.decode(&lzw, len, &mut out), Ok(()));

@@ -68,8 +68,10 @@ impl Encoder {
     pub(in crate::wire) fn begin(&mut self, room: usize) {
         self.table.clear();
         self.likely.clear();
-        (self.input_len, self.yields) = (0, Yields::default());
-        (self.code, self.codes) = (None, CodeWriter { room, ..CodeWriter::default() });
+        self.input_len = 0;
+        self.yields = Yields::default();
+        self.code = None;
+        self.codes = CodeWriter { room, ..CodeWriter::default() };
     }
 
     /// Compresses the next piece; `None` if there is no room.
@@ -83,7 +85,8 @@ impl Encoder {
     }
 
     fn compress(&mut self, message: &[u8], out: &mut Vec<u8>) -> Option<()> {
-        let (table, likely) = (self.table.as_mut_slice(), self.likely.as_mut_slice());
+        let table = self.table.as_mut_slice();
+        let likely = self.likely.as_mut_slice();
         // A copy, so that the compiler keeps it in registers.
         let mut codes = self.codes;
         let mut rest = message.iter();
@@ -121,7 +124,8 @@ impl Encoder {
             }
             code = u32::from(*byte);
         }
-        (self.code, self.codes) = (Some(code), codes);
+        self.code = Some(code);
+        self.codes = codes;
         Some(())
     }
 
@@ -254,7 +258,8 @@ impl CodeWriter {
 
     fn clear(&mut self, out: &mut Vec<u8>) -> Option<()> {
         self.put(CLEAR as u32, out)?;
-        (self.width, self.next) = (NARROWEST, FIRST as u32);
+        self.width = NARROWEST;
+        self.next = FIRST as u32;
         Some(())
     }
 
@@ -289,7 +294,8 @@ mod tests {
 
     #[test]
     fn another_decoder_reads_its_output() {
-        let (mut encoder, mut lzw) = (Encoder::default(), Vec::new());
+        let mut encoder = Encoder::default();
+        let mut lzw = Vec::new();
         for message in messages() {
             assert!(encoder.encode(&message, usize::MAX, &mut lzw));
 
@@ -299,7 +305,8 @@ mod tests {
 
     #[test]
     fn pieces_give_the_same_output_as_the_whole() {
-        let (mut encoder, mut lzw) = (Encoder::default(), Vec::new());
+        let mut encoder = Encoder::default();
+        let mut lzw = Vec::new();
         for message in messages() {
             for size in [1, 7, 1000] {
                 lzw.clear();

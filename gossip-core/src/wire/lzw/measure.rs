@@ -6,14 +6,18 @@ use super::codes::{CLEAR, Codes, END, FIRST, NARROWEST, STRINGS_MAX, WIDEST};
 /// As far as `lzw` is valid.
 pub(in crate::wire) fn decoded_len(lzw: &[u8]) -> usize {
     let mut lengths = [1u16; STRINGS_MAX];
-    let (mut width, mut next) = (NARROWEST, FIRST - 1);
+    let mut width = NARROWEST;
+    let mut next = FIRST - 1;
     // The length of the last string; 0 after a clear code, and while the dictionary is full.
     let mut last = 0u16;
-    let (mut codes, mut sum) = (Codes { bytes: lzw, at: 0 }, 0);
+    let mut codes = Codes { bytes: lzw, at: 0 };
+    let mut sum = 0;
     while let Some(code) = codes.next(width) {
         let len = match code {
             CLEAR => {
-                (width, next, last) = (NARROWEST, FIRST - 1, 0);
+                width = NARROWEST;
+                next = FIRST - 1;
+                last = 0;
                 continue;
             }
             END => break,
@@ -26,10 +30,12 @@ pub(in crate::wire) fn decoded_len(lzw: &[u8]) -> usize {
             *added = last + 1;
         }
         sum += usize::from(len);
-        (last, next) = (len, next + 1);
+        last = len;
+        next += 1;
         if next == 1 << width {
             if width == WIDEST {
-                (last, next) = (0, next - 1);
+                last = 0;
+                next -= 1;
             } else {
                 width += 1;
             }
@@ -46,7 +52,8 @@ mod tests {
 
     #[test]
     fn the_length_is_that_of_the_message() {
-        let (mut coder, mut lzw) = (Coder::default(), Vec::new());
+        let mut coder = Coder::default();
+        let mut lzw = Vec::new();
         let zeros = [1, 2, 255, 70_000, 8_000_000].map(|size| vec![0; size]);
         for message in messages().chain(zeros) {
             assert!(coder.compress(&message, usize::MAX, &mut lzw));
@@ -58,7 +65,8 @@ mod tests {
     /// The worst case: each code adds a longer string, and the longest is repeated.
     #[test]
     fn a_full_dictionary_that_is_not_cleared_is_measured_too() {
-        let (longest, mut out) = (STRINGS_MAX - 2, Vec::new());
+        let longest = STRINGS_MAX - 2;
+        let mut out = Vec::new();
         let codes = std::iter::once(0).chain(FIRST..=longest).chain([longest; 500]).chain([END]);
         let width = |index: usize| (FIRST - 1 + index).ilog2().clamp(NARROWEST - 1, WIDEST - 1) + 1;
         let codes: Vec<_> = codes.enumerate().map(|(index, code)| (code as u32, width(index))).collect();
@@ -71,8 +79,10 @@ mod tests {
 
     #[test]
     fn any_bytes_have_the_length_that_the_decoder_makes_of_them() {
-        let (mut coder, mut out) = (Coder::default(), Vec::new());
-        let (mut valid, mut state) = (0, 1u64);
+        let mut coder = Coder::default();
+        let mut out = Vec::new();
+        let mut valid = 0;
+        let mut state = 1u64;
         for _ in 0..20_000 {
             // Few set bits: codes that repeat and are in the dictionary.
             let mut bytes = [0; 3000];

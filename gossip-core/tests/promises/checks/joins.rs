@@ -62,13 +62,12 @@ pub fn on_seeds_added(run: &mut Run, pid: Pid) {
         let process = &run.processes[pid];
         if process.has_stayed_since(added) && !process.was_paused_since(added) {
             let results = run.world.seeds_tried(process.host);
-            let is_complete =
-                match results {
-// An attempt that fails doesn't count the node's own address as reached.
-[result] if result.reached.is_empty() => result.failed.len() + 1 >= addresses.len(),
-[result] => result.reached.len() + result.failed.len() == addresses.len(),
-_ => false,
-};
+            let is_complete = match results {
+                // An attempt that fails doesn't count the node's own address as reached.
+                [result] if result.reached.is_empty() => result.failed.len() + 1 >= addresses.len(),
+                [result] => result.reached.len() + result.failed.len() == addresses.len(),
+                _ => false,
+            };
             run.check(Promise::AddedSeedsAreReported, is_complete, |run| {
                 format!("{} gets {:?}", run.processes[pid], run.world.seeds_tried(run.processes[pid].host))
             });
@@ -103,8 +102,12 @@ pub fn on_return(run: &mut Run, join: Join, returned: &Returned) {
 
     let has_seed = join.seeds.iter().any(|&seed| run.processes[seed].has_stayed_since(join.begun));
     // The join fails if a seed is lost before its map has been loaded.
-    let has_lost_map = run.mix.has_map && run.processes.iter().any(|process| process.ended >= Some(join.begun));
-    if has_seed && !(has_lost_map && reached.is_empty()) && run.network.is_perfect_since(join.begun - RECOVERY) {
+    let has_lost_map =
+        run.mix.has_map && run.processes.iter().any(|process| process.ended >= Some(join.begun));
+    if has_seed
+        && !(has_lost_map && reached.is_empty())
+        && run.network.is_perfect_since(join.begun - RECOVERY)
+    {
         run.check(Promise::OneSeedIsEnough, !reached_seeds.is_empty(), |run| {
             format!("the join of {} returns {returned:?}", run.processes[joiner])
         });

@@ -83,7 +83,11 @@ fn expect_declared_dead(run: &mut Run, pid: Pid, subject: Pid, declared: Time) {
 
 pub fn on_declared_dead(run: &mut Run, pid: Pid) {
     run.processes[pid].learnt_of_death = Some(run.now());
-    run.check(Promise::DeclaredDeadIsTrue, run.processes[pid].was_reported_gone, |run| {
+    // A member that has met only an earlier process of this name can't say which process it means (docs/limits.md).
+    let process = &run.processes[pid];
+    let is_mistaken = process.started < run.now() - secs(4)
+        && run.processes.iter().any(|other| other.lost.contains(&process.host) && !other.met.contains(&pid));
+    run.check(Promise::DeclaredDeadIsTrue, process.was_reported_gone || is_mistaken, |run| {
         format!("no member has declared {} dead", run.processes[pid])
     });
 }
@@ -134,6 +138,11 @@ pub fn on_left(run: &mut Run, pid: Pid, member: &Member) {
         run.processes[pid].lost.insert(host);
     }
     if member.state == State::Dead && run.processes[pid].listed.is_empty() {
+        // A node that loses all of several members at once was probably cut off itself, so it notifies none of them.
+        let declared_dead = &mut run.processes[pid].declared_dead;
+        if declared_dead.values().filter(|&&declared| declared == now).count() > 1 {
+            declared_dead.retain(|_, declared| *declared != now);
+        }
         expect_isolated(run, pid);
     }
 }

@@ -109,7 +109,8 @@ mod tests {
     #[test]
     fn it_lists_what_a_plain_set_holds() {
         let mut rng = Rng::from_seed(3);
-        let (mut catalogue, mut plain) = (Catalogue::default(), BTreeSet::new());
+        let mut catalogue = Catalogue::default();
+        let mut plain = BTreeSet::new();
         for _ in 0..20_000 {
             let sequence = if rng.chance(0.01) { u64::MAX } else { 1 + rng.below(1000) as u64 };
             let id = Id { instance: rng.below(3) as u64, sequence };

@@ -134,7 +134,8 @@ pub(crate) struct RelayedBody<'a> {
 impl<'a> RelayedBody<'a> {
     pub(crate) fn decode(mut bytes: &'a [u8]) -> Option<Self> {
         let id = Id { instance: bytes.try_get_u64().ok()?, sequence: bytes.try_get_u64().ok()? };
-        let (origin, name) = (text(&mut bytes)?, text(&mut bytes)?);
+        let origin = text(&mut bytes)?;
+        let name = text(&mut bytes)?;
         let is_possible = id.sequence > 0 && !origin.is_empty();
         is_possible.then_some(Self { id, origin, name, payload: bytes })
     }
@@ -243,7 +244,8 @@ impl DigestEntry {
 fn entries(mut bytes: &[u8]) -> Option<Vec<DigestEntry>> {
     let mut entries = Vec::new();
     while !bytes.is_empty() {
-        let (instance, first) = (bytes.try_get_u64().ok()?, bytes.try_get_u64().ok()?);
+        let instance = bytes.try_get_u64().ok()?;
+        let first = bytes.try_get_u64().ok()?;
         let bitmap = text(&mut bytes).filter(|bitmap| (1..=BITMAP_MAX).contains(&bitmap.len()))?;
         entries.push(DigestEntry { instance, first, bitmap: bitmap.to_vec() });
     }
@@ -280,7 +282,8 @@ pub(crate) struct Section {
 
 impl Section {
     pub(crate) fn decode(mut bytes: &[u8]) -> Option<Self> {
-        let (name, digest) = (text(&mut bytes)?, long(&mut bytes)?);
+        let name = text(&mut bytes)?;
+        let digest = long(&mut bytes)?;
         let mut bodies = Vec::new();
         while !bytes.is_empty() {
             bodies.push(Bytes::copy_from_slice(long(&mut bytes)?));
@@ -315,7 +318,8 @@ mod tests {
 
     #[test]
     fn a_message_is_written_as_documented() {
-        let (mut out, range) = (Vec::new(), HashRange { from: 0xa000_0000, to: 0xb000_0000 });
+        let mut out = Vec::new();
+        let range = HashRange { from: 0xa000_0000, to: 0xb000_0000 };
         let body = RelayedBody { id: ID, origin: b"n1", name: b"k", payload: b"hi" };
         Envelope::Message(None, range, &body.encode()).write(&mut out);
 

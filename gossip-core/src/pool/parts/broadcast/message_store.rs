@@ -178,7 +178,9 @@ impl MessageStore {
 
     /// The entries of a gossip digest, at most `room` bytes.
     pub(crate) fn list_news(&mut self, room: usize) -> Vec<DigestEntry> {
-        let (mut entries, mut listed, mut fits) = (Vec::new(), Vec::new(), within(room));
+        let mut entries = Vec::new();
+        let mut listed = Vec::new();
+        let mut fits = within(room);
         let later = self.news.range((Bound::Excluded(self.listed_instance), Bound::Unbounded));
         for (&instance, _) in later.chain(self.news.range(..=self.listed_instance)) {
             let before = entries.len();

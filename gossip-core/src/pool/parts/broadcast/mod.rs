@@ -172,7 +172,9 @@ impl Broadcast {
 
     /// This node has left, and joins again as a newcomer.
     pub(crate) fn on_rejoin(&mut self, now: Time) {
-        (self.is_newcomer, self.member_since, self.isolated_since) = (true, now, None);
+        self.is_newcomer = true;
+        self.member_since = now;
+        self.isolated_since = None;
         self.expects_members = false;
         self.delivery = None;
         self.seen.forget_gaps(Time::FAR);
@@ -206,7 +208,8 @@ impl Broadcast {
     /// A suspicion that lasts long lacks confirmations, so this node may be cut off. With slow probes, such a network
     /// partition can outlast the stored messages before several members are declared dead.
     pub(crate) fn on_suspicion_end(&mut self, context: &mut Context, lasted: Duration, is_refuted: bool) {
-        let (now, delay) = (context.now(), context.config.probe_interval * PROBES_UNTIL_SUSPECT);
+        let now = context.now();
+        let delay = context.config.probe_interval * PROBES_UNTIL_SUSPECT;
         let silence = (lasted + delay.min(STORED_LEAST / 2)).min(now.since(self.member_since));
         if context.swim.has_left() || silence <= stored_for(context) {
             return;
@@ -238,7 +241,8 @@ impl Broadcast {
 
     fn report_lost(&mut self, context: &mut Context) {
         if self.has_lost && context.now() >= self.next_lost_report {
-            (self.has_lost, self.next_lost_report) = (false, context.now() + LOST_PAUSE);
+            self.has_lost = false;
+            self.next_lost_report = context.now() + LOST_PAUSE;
             context.notify(Notice::BroadcastsLost);
         }
     }
@@ -275,7 +279,8 @@ impl Broadcast {
         if self.waiting() >= limit && !self.plain.holds(name) {
             return Err(CommandError::QueueFull { limit });
         }
-        let (name, payload) = (Bytes::copy_from_slice(name), Bytes::copy_from_slice(message));
+        let name = Bytes::copy_from_slice(name);
+        let payload = Bytes::copy_from_slice(message);
         self.pending.push(PendingBroadcast { name, payload });
         self.begin_pending(context);
         self.schedule(context);
@@ -325,7 +330,8 @@ impl Broadcast {
                 let message = [&[MessageType::User as u8], &**payload].concat();
                 self.plain.queue(subject, message.into(), None);
             } else if self.pace.spend(context.now(), payload.len() + MESSAGE_OVERHEAD) {
-                let (name, payload) = (name.clone(), payload.clone());
+                let name = name.clone();
+                let payload = payload.clone();
                 if self.plain.holds(&name) {
                     // The older message would arrive after this one.
                     self.plain.replace(&Subject::Named((&*name).into()));
@@ -341,7 +347,8 @@ impl Broadcast {
     /// Whether broadcasts are relayed at present.
     fn relays(&mut self, context: &mut Context) -> bool {
         context.peers.refresh(context.now(), &context.swim);
-        let (mode, plain) = (context.config.broadcast_mode, context.peers.plain());
+        let mode = context.config.broadcast_mode;
+        let plain = context.peers.plain();
         let relays = match mode {
             BroadcastMode::Plain => false,
             BroadcastMode::Relay => true,

@@ -77,7 +77,8 @@ impl Outbox {
     /// Packets for one receiver that fit in a datagram. A packet that is too long comes alone.
     pub(crate) fn take(&mut self, room: Room) -> Option<(SocketAddr, bool, Vec<RelayPacket>)> {
         let (to, mut receiver) = self.receivers.pop_first()?;
-        let (mut left, mut taken) = (room.limit, Vec::new());
+        let mut left = room.limit;
+        let mut taken = Vec::new();
         while let Some(packet) = receiver.packets.front() {
             let len = room.overhead + packet.len();
             if !taken.is_empty() && (len > left || taken.len() == room.parts) {

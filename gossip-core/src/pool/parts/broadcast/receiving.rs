@@ -59,14 +59,18 @@ impl Broadcast {
         from: SocketAddr,
         payload: &[u8],
     ) -> Option<UserMessage> {
-        let (pool, mode) = (context.config.id, context.config.broadcast_mode);
+        let pool = context.config.id;
+        let mode = context.config.broadcast_mode;
         let known = context.peer_at(from);
         // A member that is known not to support relayed broadcasts did not mean one.
         let is_plain = known.is_some_and(|(_, understands)| !understands)
             && !context.record_at(from).is_some_and(Record::is_stripped);
         if is_plain || mode == BroadcastMode::Plain || !Envelope::is_marked(payload) {
-            let (sender, bytes) = (known.map(|(node, _)| node.name.clone()), Bytes::copy_from_slice(payload));
-            let (reliable, encrypted, origin) = (false, false, None);
+            let sender = known.map(|(node, _)| node.name.clone());
+            let bytes = Bytes::copy_from_slice(payload);
+            let reliable = false;
+            let encrypted = false;
+            let origin = None;
             return Some(UserMessage { pool, bytes, from, sender, reliable, encrypted, at, origin });
         }
         let is_known = known.is_some();
@@ -111,7 +115,8 @@ impl Broadcast {
             return None;
         };
         context.stats.relay_received += 1;
-        let (id, now) = (body.id, context.now());
+        let id = body.id;
+        let now = context.now();
         let is_named = !body.name.is_empty();
         let precedence = match is_named && !self.seen.contains(id) {
             true => self.precedence(context, &body, bytes.get(body.topic()).unwrap_or_default()),
@@ -244,7 +249,8 @@ impl Broadcast {
         entries: &[DigestEntry],
     ) -> Option<Id> {
         let (node, _) = context.peer_at(from)?;
-        let (crc, node) = (node.understands(5), node.clone());
+        let crc = node.understands(5);
+        let node = node.clone();
         let ids = || entries.iter().flat_map(DigestEntry::ids).take(MISSING_MAX);
         let age = DigestEntry::membership(entries).unwrap_or(Duration::MAX);
         let before = self.store.before(context.now(), age, ids());
@@ -393,7 +399,8 @@ impl Broadcast {
             return Vec::new();
         };
         let Some(record) = context.swim.roster().get(section.name.as_bytes()) else { return Vec::new() };
-        let (from, at) = (record.node.addr.socket_addr(), context.now());
+        let from = record.node.addr.socket_addr();
+        let at = context.now();
         if is_newcomer {
             self.skip_unknown_origins(at, &section.entries);
         }

@@ -44,7 +44,8 @@ pub(crate) enum Sighting {
 
 impl SeenMessages {
     pub(crate) fn new(origins_max: usize) -> Self {
-        let (full_until, excused_until) = (Time::ZERO, Time::ZERO);
+        let full_until = Time::ZERO;
+        let excused_until = Time::ZERO;
         Self { windows: BTreeMap::new(), origins_max, full_until, oldest_gap: None, excused_until }
     }
 
@@ -109,7 +110,8 @@ impl SeenMessages {
             window.gaps.clear();
             window.lacks_first = false;
         }
-        (self.oldest_gap, self.excused_until) = (None, until);
+        self.oldest_gap = None;
+        self.excused_until = until;
     }
 
     /// Whether an origin may have gaps that aren't losses, or losses that aren't gaps.
@@ -229,7 +231,8 @@ struct Window {
 
 impl Window {
     fn insert_up_to(&mut self, sequence: u64) {
-        (self.unclear, self.last) = (self.unclear.max(sequence), self.last.max(sequence));
+        self.unclear = self.unclear.max(sequence);
+        self.last = self.last.max(sequence);
         self.raise_floor(sequence / 64 * 64);
         if self.floor <= sequence {
             let seen = u64::MAX >> (63 - sequence % 64);

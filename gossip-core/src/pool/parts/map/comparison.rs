@@ -101,7 +101,8 @@ impl Comparison {
             return self.retired_after.clone().map(MapMessage::Retired);
         }
         self.stage = ComparisonStage::Fetch;
-        let (mut buckets, mut listed) = (Vec::new(), 0);
+        let mut buckets = Vec::new();
+        let mut listed = 0;
         for &bucket in &self.buckets {
             let fingerprints: Vec<_> = table.bucket(bucket, b"").take(LISTED_MAX).map(fingerprint).collect();
             listed += fingerprints.len();
@@ -128,7 +129,9 @@ pub(super) fn fetch(
     buckets: Vec<(u8, Vec<u64>)>,
     has_room: bool,
 ) -> MapResponse {
-    let (mut batch, mut finished, mut wanted) = (EntryBatch::default(), 0, Vec::new());
+    let mut batch = EntryBatch::default();
+    let mut finished = 0;
+    let mut wanted = Vec::new();
     for (bucket, mut theirs) in buckets {
         theirs.truncate(LISTED_MAX);
         theirs.sort_unstable();

@@ -131,7 +131,8 @@ impl MapMessage {
             }
             3 => Self::Sums(numbers(&mut bytes).filter(|sums| sums.len() == BUCKETS)?),
             4 => {
-                let (after, mut buckets) = (block(&mut bytes)?.to_vec(), Vec::new());
+                let after = block(&mut bytes)?.to_vec();
+                let mut buckets = Vec::new();
                 while let Ok(bucket) = bytes.try_get_u8() {
                     let ascends = buckets.last().is_none_or(|(last, _)| *last < bucket);
                     buckets.push((bucket, numbers(&mut bytes).filter(|_| ascends)?));

@@ -175,7 +175,8 @@ impl SharedMap {
         if context.swim.has_left() {
             return Err(CommandError::HasLeft);
         }
-        let (now, writer) = (context.now(), context.swim.name().as_bytes());
+        let now = context.now();
+        let writer = context.swim.name().as_bytes();
         let existed = if own { self.view().get_own(key, writer) } else { self.view().get(key) }.is_some();
         // A shared key is deleted even if it isn't here: another member's write may be on its way.
         if own && value.is_none() && !existed {
@@ -202,7 +203,8 @@ impl SharedMap {
 
     /// Merges an entry of another member.
     fn merge(&mut self, context: &mut Context, entry: &MapEntry) -> EntryFate {
-        let (now, fields) = (context.now(), entry.fields());
+        let now = context.now();
+        let fields = entry.fields();
         let is_live = fields.is_own && start_of(context, fields.writer) == Some(fields.version.start);
         if fields.is_own && !is_live {
             context.swim.check_reported_start(fields.writer, fields.version.start);
@@ -260,7 +262,8 @@ impl SharedMap {
 
     /// A member has joined, restarted, left or failed.
     pub(crate) fn on_member(&mut self, context: &Context, member: &Member) {
-        let (now, name) = (context.now(), member.name());
+        let now = context.now();
+        let name = member.name();
         let start = start_of(context, name.as_bytes());
         let record = context.swim.roster().last_known(name.as_bytes());
         let has_crashed = record.and_then(Record::death) == Some(Death::Crash);

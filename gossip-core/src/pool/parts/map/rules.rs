@@ -35,7 +35,8 @@ impl MapTable {
         let old = self.find(&id, &new);
         let known = old.as_ref().map(MapEntry::fields);
         let freed = old.as_ref().filter(|old| old.fields().value.is_some()).map(MapEntry::cost);
-        let (limit, usage) = (self.limit, self.usage());
+        let limit = self.limit;
+        let usage = self.usage();
         new.kept = new.expires;
         if new.value.is_none() {
             new.expires = now + DELETION_COMPARED.min(self.memory);

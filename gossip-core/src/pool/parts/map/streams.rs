@@ -128,7 +128,8 @@ impl SharedMap {
         }
         match self.take_response(context, &mut running, response) {
             Ok(next) => {
-                let (message, ticket) = (next.encode(now, &running.peer.name), context.next_ticket());
+                let message = next.encode(now, &running.peer.name);
+                let ticket = context.next_ticket();
                 context.act(Action::Say { id, message, ticket, deadline: now + context.config.tcp_timeout });
                 self.comparisons.insert(id, RunningComparison { asked: now, ..running });
             }

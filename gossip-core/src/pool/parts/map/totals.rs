@@ -72,7 +72,8 @@ impl Totals {
     pub(super) fn take_round(&mut self, now: Time) -> bool {
         let is_due = self.next_round().is_some_and(|due| due <= now);
         if is_due {
-            (self.rounds, self.next_round) = (self.rounds - 1, now + self.period);
+            self.rounds -= 1;
+            self.next_round = now + self.period;
         }
         is_due
     }

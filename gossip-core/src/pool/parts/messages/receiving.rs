@@ -52,7 +52,8 @@ impl Receiving {
         encrypted: bool,
         ticket: Option<Ticket>,
     ) {
-        let (at, pool) = (context.now(), context.config.id);
+        let at = context.now();
+        let pool = context.config.id;
         let Some(stream) = context.inbound(id) else { return };
         stream.idle_since = Some(at);
         let from = stream.peer;
@@ -144,7 +145,8 @@ fn crowd_out(context: &mut Context, id: ExchangeId) -> bool {
 }
 
 fn respond(context: &mut Context, id: ExchangeId, verdict: Verdict) {
-    let (now, generation) = (context.now(), context.layers.generation());
+    let now = context.now();
+    let generation = context.layers.generation();
     if let Some(stream) = context.inbound(id) {
         stream.idle_since = Some(now);
         let rests = stream.generation == generation;
@@ -160,7 +162,8 @@ mod tests {
 
     #[test]
     fn a_connection_on_which_a_message_arrives_is_not_closed_while_another_is_idle() {
-        let (mut context, mut receiving) = (Context::of(PoolConfig::lan(1)), Receiving::default());
+        let mut context = Context::of(PoolConfig::lan(1));
+        let mut receiving = Receiving::default();
         let [busy, idle] = [1, 2].map(|sequence| {
             let id = context.add_stream(Purpose::Inbound, ([10, 0, 0, 2], 7).into());
             let ticket = Ticket { instance: 1, sequence, from: "n1".into(), to: None };

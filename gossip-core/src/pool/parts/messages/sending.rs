@@ -132,8 +132,11 @@ impl Sending {
         // Once the message is in progress, its exchange enforces the deadline, because it knows at which stage it
         // failed.
         let task = context.begin(TaskKind::Send, None);
-        let (ticket, timeout) = (context.next_ticket(), timeout.unwrap_or(context.config.tcp_timeout));
-        let (sent, deadline, addr) = (context.now(), context.now() + timeout, to.addr);
+        let ticket = context.next_ticket();
+        let timeout = timeout.unwrap_or(context.config.tcp_timeout);
+        let sent = context.now();
+        let deadline = context.now() + timeout;
+        let addr = to.addr;
         let pending = PendingMessage {
             task,
             to,
@@ -369,7 +372,8 @@ impl Sending {
         // The senders must not all retry at the same moment.
         let mean = (FIRST_PAUSE * 2_u32.pow(times)).min(LAST_PAUSE);
         let wait = mean / 2 + context.random_wait(mean);
-        let (task, at) = (pending.task, pending.deadline.min(context.now() + wait));
+        let task = pending.task;
+        let at = pending.deadline.min(context.now() + wait);
         context.timers.set(at, Timer::TaskEnd(task));
         self.places.insert(task, Place::Paused(pending.into()));
     }
@@ -433,7 +437,8 @@ mod tests {
     #[test]
     fn a_failure_to_connect_does_not_hide_an_attempt_on_a_kept_connection() {
         use ExchangeError::{Connect, ConnectTimeout, Reset, Timeout};
-        let (reset, refused) = (Reset("reset".into()), Connect("refused".into()));
+        let reset = Reset("reset".into());
+        let refused = Connect("refused".into());
         let cases = [
             (Some(reset.clone()), refused.clone(), reset),
             (Some(Timeout), refused.clone(), Timeout),
@@ -442,7 +447,8 @@ mod tests {
             (None, ConnectTimeout, ConnectTimeout),
         ];
         for (on_kept, on_new, expected) in cases {
-            let (mut context, mut sending) = (Context::of(PoolConfig::lan(1)), Sending::default());
+            let mut context = Context::of(PoolConfig::lan(1));
+            let mut sending = Sending::default();
             let to = Target::from(SocketAddr::from(([10, 0, 0, 2], 7946)));
             let running = |sending: &Sending| *sending.running.keys().next().unwrap();
             sending.send(&mut context, to.clone(), "one".into(), None).unwrap();
@@ -460,7 +466,8 @@ mod tests {
 
     #[test]
     fn a_message_whose_time_is_over_before_its_turn_has_failed() {
-        let (mut context, mut sending) = (Context::of(PoolConfig::lan(1)), Sending::default());
+        let mut context = Context::of(PoolConfig::lan(1));
+        let mut sending = Sending::default();
         let to = Target::from(SocketAddr::from(([10, 0, 0, 2], 7946)));
         let mut send = |timeout| {
             let timeout = Some(Duration::from_secs(timeout));

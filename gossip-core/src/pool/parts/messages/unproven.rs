@@ -81,7 +81,8 @@ mod tests {
 
     #[test]
     fn the_source_with_the_most_gives_up_its_oldest() {
-        let (mut context, mut unproven) = (Context::of(PoolConfig::lan(1)), UnprovenStreams::default());
+        let mut context = Context::of(PoolConfig::lan(1));
+        let mut unproven = UnprovenStreams::default();
         for member in open(&mut context, "10.0.0.1", 200) {
             context.streams.get_mut(&member).unwrap().idle_since = Some(Time::ZERO);
         }

@@ -150,7 +150,8 @@ impl Coordinator {
             // A member that already sends with the new setting is unlikely to have restarted with the old one.
             let patience = if peer.reached >= Some(Step::Speak) { 3 } else { 0 };
             let failed = peer.failed.saturating_sub(patience);
-            (peer.is_asked, peer.answered) = (true, false);
+            peer.is_asked = true;
+            peer.answered = false;
             let id = ask_step(context, to_member, &self.to, peer.next_step(stage), token, failed);
             self.asked.insert(id, name);
         }
@@ -181,7 +182,8 @@ impl Coordinator {
             peer.on_answer(now, stage, sends_key, answer);
             let disagrees = is_sure && peer.done && !is_same;
             if disagrees {
-                (peer.done, peer.trouble) = (false, Some(Trouble::Disagrees));
+                peer.done = false;
+                peer.trouble = Some(Trouble::Disagrees);
                 peer.again = now + AGAIN / 4;
             }
             (peer.done, disagrees)

@@ -261,7 +261,8 @@ fn rekey(context: &mut Context, to: &Migration, step: Step) -> Result<(), Comman
         match step {
             Step::Accept => {
                 if encrypts && wire.keyring.is_empty() {
-                    (wire.verify_incoming, wire.verify_outgoing) = (false, false);
+                    wire.verify_incoming = false;
+                    wire.verify_outgoing = false;
                 }
                 wire.keyring.add(key);
             }

@@ -202,7 +202,9 @@ impl Coordinator {
             return;
         }
         for peer in self.peers.values_mut() {
-            (peer.done, peer.again, peer.trouble) = (false, Time::ZERO, None);
+            peer.done = false;
+            peer.again = Time::ZERO;
+            peer.trouble = None;
         }
         self.count();
     }

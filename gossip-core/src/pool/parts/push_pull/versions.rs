@@ -34,7 +34,8 @@ pub(super) fn incompatibility(swim: &Swim, state: &RemoteState) -> Option<String
         name.map_or_else(|| "a member".to_owned(), |name| format!("member `{}`", Line(name)))
     };
     let ([.., speaks], [min, max, spoken]) = (of(one.1), of(other.1));
-    let (one, other) = (name(one), name(other));
+    let one = name(one);
+    let other = name(other);
     Some(match spoken == speaks {
         // It does not understand what it speaks itself.
         true => format!("{other} understands {what} {min} to {max}, {one} speaks {speaks}"),

@@ -22,6 +22,8 @@ pub(super) struct LostMembers {
     lost: BTreeMap<NodeName, Lost>,
     /// Live members that are reported to have left, with the incarnation of the report. `swim` is still checking them.
     leaving: BTreeMap<NodeName, u32>,
+    /// Live members that the application has asked this node to forget.
+    forgetting: BTreeSet<NodeName>,
 }
 
 #[derive(Debug)]
@@ -77,6 +79,10 @@ impl LostMembers {
     pub(super) fn on_gone(&mut self, context: &mut Context, member: &Member) -> bool {
         let name = member.name();
         let has_left = self.leaving.remove(name).is_some_and(|left| left >= member.incarnation);
+        // Gossip alone can skip a member, which would then keep reconnecting.
+        if self.forgetting.remove(name) && has_left {
+            context.swim.notify_all_of_forgotten(context.now(), name.clone(), member.incarnation);
+        }
         if member.state != State::Dead {
             return false;
         }
@@ -113,6 +119,14 @@ impl LostMembers {
             }
         } else if self.lost.get(name).is_some_and(|lost| lost.incarnation <= incarnation) {
             self.forget(context, name);
+        }
+    }
+
+    /// Forgets a member that is still listed, once it has failed to respond.
+    pub(super) fn forget_when_gone(&mut self, context: &mut Context, name: &NodeName, incarnation: u32) {
+        self.on_leave_message(context, name.as_bytes(), incarnation);
+        if self.leaving.contains_key(name) {
+            self.forgetting.insert(name.clone());
         }
     }
 

@@ -281,6 +281,11 @@ impl Rejoin {
         self.lost.on_leave_message(context, name, incarnation);
     }
 
+    /// Makes all members forget a member that is still listed, unless it responds.
+    pub(crate) fn forget_when_gone(&mut self, context: &mut Context, name: &NodeName, incarnation: u32) {
+        self.lost.forget_when_gone(context, name, incarnation);
+    }
+
     /// Makes all members stop reconnecting to a lost member. Returns false if the name is unknown.
     pub(crate) fn forget(&mut self, context: &mut Context, name: &[u8]) -> bool {
         let Some(incarnation) = self.lost.forget(context, name) else { return false };
