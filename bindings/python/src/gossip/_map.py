@@ -186,7 +186,7 @@ class SharedMap(BaseMap):
     def is_complete(self) -> bool:
         """Whether the node has received the map from other members, or has found that they have none.
 
-        It is false while the node drops entries because its `map_size` is too small.
+        It is false after a load that ended early, and while the node drops entries because its `map_size` is too small.
         """
         return self._pool.map().is_complete()
 

@@ -101,8 +101,8 @@ impl MapView {
         self.local.len()
     }
 
-    /// Whether the node has received the map from other members, or has found that they have none. False while it
-    /// drops entries because its `map_size` is too small.
+    /// Whether the node has received the map from other members, or has found that they have none. False after a load
+    /// that ended early, and while the node drops entries because its `map_size` is too small.
     pub fn is_complete(&self) -> bool {
         self.is_announced && !self.is_partial
     }

@@ -90,7 +90,8 @@ impl Comparison {
         if self.asks_again {
             return Some(MapMessage::Sums(table.sums().collect()));
         }
-        if !self.wanted.is_empty() {
+        // An outdated entry would revive a retired tombstone, which would then be missing from the responder's list.
+        if !self.wanted.is_empty() && self.retired_after.is_none() {
             self.stage = ComparisonStage::Send;
             let mut batch = EntryBatch::default();
             batch.fill(std::iter::from_fn(|| self.wanted.pop()).take(table.step()));

@@ -71,10 +71,12 @@ pub(crate) struct SharedMap {
     /// Since the node last joined without having members: when it met another node, and whether a seed has responded.
     met: Option<Time>,
     has_seed: bool,
-    /// A join has begun, and no member with the whole map has been compared since.
+    /// A seed has been joined, and no member has sent its retired tombstones since.
     lacks_retired: bool,
     /// A load has failed. Until then, other nodes must not take this one's map for the whole.
     failed_until: Time,
+    /// A load has ended early, and this node hasn't received the whole map since.
+    is_cut_short: bool,
     /// Datagrams to send. The host takes them after each input.
     outbox: VecDeque<(Arc<Node>, MapMessage)>,
     pace: Pace,
@@ -132,6 +134,7 @@ impl SharedMap {
             has_seed: false,
             lacks_retired: true,
             failed_until: Time::ZERO,
+            is_cut_short: false,
             outbox: VecDeque::new(),
             pace,
             comparisons: BTreeMap::new(),
@@ -332,11 +335,11 @@ impl SharedMap {
         // A node that has had members for a while only needs one comparison when it reconnects to another.
         if is_new || context.tasks.kind(task) == Some(TaskKind::Join) {
             self.load.get_or_insert_with(|| Load::new(now)).add_seed(context, task, state);
-            self.lacks_retired = true;
         } else if let Some(seed) = seed.filter(|seed| seed.has_map()) {
             self.totals.insist(now, Arc::clone(&seed.node));
         }
         self.has_seed = true;
+        self.lacks_retired = true;
         self.must_advance = true;
     }
 
@@ -379,8 +382,9 @@ impl SharedMap {
 
     pub(crate) fn on_leave(&mut self, context: &mut Context) {
         self.close_comparisons(context);
-        self.load = None;
-        self.handover = (self.table.usage().shown() > 0).then(Handover::default);
+        self.is_cut_short |= self.load.take().is_some();
+        let holds_anything = self.table.usage().shown() + self.table.retired.bytes() > 0;
+        self.handover = holds_anything.then(Handover::default);
     }
 
     /// Whether this node leaves, and a member has yet to confirm that it has the map.
@@ -427,7 +431,7 @@ impl SharedMap {
         {
             self.close_comparisons(context);
         }
-        for change in self.table.end_step(self.overflow.is_some()) {
+        for change in self.table.end_step(self.overflow.is_some() || self.is_cut_short) {
             context.notify(Notice::Entry(change));
         }
         let handover_end = self.handover.as_ref().and_then(|handover| handover.end);
@@ -478,6 +482,7 @@ impl SharedMap {
             LoadStep::PushPull(seed) => self.needs.push_back(MapNeed::PushPull(seed)),
             LoadStep::Wait => {}
             LoadStep::Done(result) => {
+                self.is_cut_short = result.is_err();
                 if result.is_err() {
                     self.failed_until = context.now() + context.config.tcp_timeout * 3;
                 }

@@ -76,14 +76,18 @@ impl MapTable {
         match old.as_ref().map(MapEntry::fields) {
             Some(known) if !replaces(now, &new, &known) => {
                 let longer = self.outlasting(now, known, &new);
-                if !differs(&longer, &known) {
+                let is_changed = differs(&longer, &known);
+                // The sender lacks the tombstone. A comparison that began while it was retired would not send it.
+                let lacks_tombstone = known.value.is_none() && known.version != new.version;
+                if !is_changed && !lacks_tombstone {
                     return EntryFate::Known;
                 }
                 let longer = longer.at(now);
-                let is_revived = known.is_retired && !longer.fields().is_retired;
-                let is_outdated = is_revived && known.version != new.version;
-                self.store(now, old, longer.clone(), is_live);
-                return if is_outdated { EntryFate::Deleted(longer) } else { EntryFate::Known };
+                let must_send = lacks_tombstone && !longer.fields().is_retired;
+                if is_changed {
+                    self.store(now, old, longer.clone(), is_live);
+                }
+                return if must_send { EntryFate::Deleted(longer) } else { EntryFate::Known };
             }
             Some(known) => new = self.outlasting(now, new, &known),
             // This node knows best which own entries it has, even if it has forgotten the deletion.

@@ -185,6 +185,10 @@ impl SharedMap {
             }
             (Some(MapResponse::Retired(entries)), ComparisonStage::Retired) => {
                 self.merge_batch(context, running, &entries);
+                let has_received = running.rest.retired_after.as_ref().is_some_and(|after| !after.is_empty());
+                if entries.is_empty() && has_received {
+                    self.lacks_retired = false;
+                }
                 let last = entries.last().map(|entry| entry.id().to_vec());
                 running.rest.retired_after =
                     last.filter(|last| Some(last) > running.rest.retired_after.as_ref());
@@ -248,8 +252,8 @@ impl SharedMap {
         match result {
             Compared::Whole => {
                 self.overflow = None;
-                self.lacks_retired = false;
                 self.failed_until = Time::ZERO;
+                self.is_cut_short = false;
                 self.totals.adapt(has_news);
                 self.history.on_confirmed(begun);
                 if context.swim.roster().get(peer.name.as_bytes()).is_some_and(|record| !record.has_map()) {
