@@ -79,11 +79,14 @@ impl Swim {
         }
     }
 
-    /// The failure is not the only one, so `count` more members are called, or all if they fit into one round.
+    /// The failure is not the only one, so `count` more members are called. If several are silent, all members are
+    /// called, provided that they fit into one round. A lossy network often makes a single member look silent.
     fn found_more(&mut self, count: usize) {
-        let is_small = self.roster.len() <= CALLED_MAX;
-        self.suspicions.roll_call.has_found_more = true;
-        self.suspicions.roll_call.want(if is_small { CALLED_MAX } else { count });
+        let roll_call = &mut self.suspicions.roll_call;
+        let missed = roll_call.called.values().filter(|called| called.is_missed).count();
+        let calls_all = self.roster.len() <= CALLED_MAX && missed > 1;
+        roll_call.has_found_more = true;
+        roll_call.want(if calls_all { CALLED_MAX } else { count });
     }
 
     fn add_to_roll(&mut self, name: &NodeName, is_missed: bool) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tracing::debug;
 
-use super::{Join, OwnPushPull, PushPull, PushPullNeed};
+use super::{Join, PushPull, PushPullNeed};
 use crate::base::addr::Target;
 use crate::base::ids::TaskId;
 use crate::pool::api::action::Outcome;
@@ -80,22 +80,24 @@ impl PushPull {
             let again: BTreeSet<_> = join.waiting.iter().map(|target| target.addr).collect();
             join.report.failed.retain(|(addr, _)| !again.contains(addr));
         } else if join.has_member {
-            self.give_up_overdue(context, id);
+            self.give_up_overdue(id);
         } else {
             join.overdue = join.running.len();
         }
         self.join_on(context, id);
     }
 
-    /// Closes the connections to seeds that haven't responded. A seed that has responded may take longer, because the
-    /// application or the map delays the join.
-    fn give_up_overdue(&mut self, context: &mut Context, id: TaskId) {
+    /// Stops waiting for the seeds that haven't responded. Their exchanges go on, because such a seed may be the only
+    /// way to the rest of the pool. A seed that has responded may take longer, because the application or the map
+    /// delays the join.
+    fn give_up_overdue(&mut self, id: TaskId) {
         let Some(join) = self.joins.get_mut(&id) else { return };
-        let overdue = self.running.extract_if(.., |_, own| own.join == Some(id) && !own.has_response);
-        for (exchange, OwnPushPull { peer, .. }) in overdue {
-            debug!(addr = %peer, "seed not joined: it is silent, and another one has responded");
-            context.close(exchange);
-            join.take(peer);
+        let overdue = self.running.values().filter(|own| own.join == Some(id) && !own.has_response);
+        for peer in overdue.map(|own| own.peer) {
+            if join.take(peer).is_none() {
+                continue;
+            }
+            debug!(addr = %peer, "seed not joined yet: it is silent, and another one has responded");
             join.report.failed.push((peer, ExchangeError::Timeout));
             // Addresses that are queued behind silent ones would each delay the join again.
             for target in join.waiting.drain(..) {
