@@ -108,7 +108,8 @@ impl MapView {
     }
 
     /// Whether the first event has come.
-    pub(crate) fn is_announced(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_announced(&self) -> bool {
         self.is_announced
     }
 

@@ -607,6 +607,6 @@ fn the_first_event_comes_although_the_node_is_cut_off_while_it_loads() {
             _ => Verdict::Pass,
         });
 
-        world.run_until(config().tcp_timeout * 3, |world| map(world, node).is_complete());
+        world.run_until(config().tcp_timeout * 3, |world| map(world, node).is_announced());
     });
 }
