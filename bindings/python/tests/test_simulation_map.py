@@ -1,8 +1,7 @@
 """The map when nodes come and go at awkward moments, long after a deletion or during a load."""
 
-import pytest
-
 import gossip
+import pytest
 from gossip.testing import Quality, Simulation
 
 # Seconds after which comparisons no longer include a deletion.

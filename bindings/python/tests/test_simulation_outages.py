@@ -1,7 +1,6 @@
 """Joins and failure detection while the network is unreliable."""
 
 import pytest
-
 from gossip.testing import Quality, Simulation
 
 
