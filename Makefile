@@ -21,7 +21,7 @@ LINK    = -L$(BUILD)/debug -lgossip -Wl,-rpath,$(abspath $(BUILD)/debug)
 TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 
 .PHONY: demo readme library install check test test-core test-rust test-c test-install test-ffi test-python test-interop \
-        test-demo test-bench test-hosts test-platforms
+        test-demo test-bench test-hosts test-platforms test-extra
 .PHONY: wheel dist test-dist version former seeds promises soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
 .PHONY: header abi lifeguard crowd capacity licences docs lint clean
 
@@ -84,6 +84,11 @@ test-hosts: built
 # ARM and musl under qemu, and a compile check for macOS. Only one: make test-platforms PLATFORMS=arm64
 test-platforms:
 	$(PYTHON) tests/platforms.py $(PLATFORMS)
+
+# The tests that need a build of their own: the example for tonic, and the release build under valgrind.
+test-extra:
+	$(CARGO) test --quiet --locked -p gossip-python -p gossip-examples --features grpc --test grpc
+	sh tests/install/release.sh
 
 # Ten thousand nodes, one after the other: make soak SOAK_CYCLES=100000
 SOAK_CYCLES ?= 10000

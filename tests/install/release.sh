@@ -1,13 +1,12 @@
 #!/bin/sh
 # Runs C programs under valgrind with what users get: the release build and the installed suppressions. The optimiser
-# causes reports that the debug build never shows. With --build-only it stops after the build.
+# causes reports that the debug build never shows.
 set -eu
 cd "$(dirname "$0")/../.."
 target=${CARGO_TARGET_DIR:-$PWD/target}
 work=$target/tests/release
 
 cargo build --quiet --locked --release --package gossip-ffi --lib
-[ "${1:-}" != --build-only ] || exit 0
 
 mkdir -p "$work"
 soname=$(objdump -p "$target/release/libgossip.so" | sed -n 's/^ *SONAME *//p')

@@ -331,11 +331,11 @@ def test_the_end_of_a_server_waits_for_a_tls_client_that_reads_slowly(
             received += len(data)
 
     async def main() -> None:
-        written = asyncio.Event()
+        writers: asyncio.Queue[asyncio.StreamWriter] = asyncio.Queue()
 
         def reply(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             writer.write(bytes(size))
-            written.set()
+            writers.put_nowait(writer)
 
         async def drain_while_the_client_reads(server: aio.Server, timeout: float) -> bool:
             """Stands for one period of waiting, in which the client reads a part."""
@@ -347,9 +347,10 @@ def test_the_end_of_a_server_waits_for_a_tls_client_that_reads_slowly(
 
         async with await aio.start_server(reply, node.listen(0x0101), ssl=context):
             client = await asyncio.to_thread(connect)
-            await written.wait()
+            writer = await writers.get()
             monkeypatch.setattr(aio.Server, "drain", drain_while_the_client_reads)
         client.close()
+        writer.close()
 
     asyncio.run(asyncio.wait_for(main(), DEADLINE))
 

@@ -2,18 +2,18 @@
 
 import gossip
 import pytest
-from gossip.testing import Quality, Simulation
+from gossip.testing import Node, Quality, Simulation
 
 # Seconds after which comparisons no longer include a deletion.
 OLD = 400
 SEEDS = range(8)
 
 
-def config(**settings):
-    return gossip.PoolConfig.lan(1, map_size=4 << 20, **settings)
+def config(*seeds: str) -> gossip.PoolConfig:
+    return gossip.PoolConfig.lan(1, map_size=4 << 20, seeds=seeds)
 
 
-def pool_with(simulation, size, keys):
+def pool_with(simulation: Simulation, size: int, keys: list[str]) -> list[Node]:
     nodes = simulation.spawn(size, config())
     simulation.join_all()
     simulation.advance(5)
@@ -25,7 +25,7 @@ def pool_with(simulation, size, keys):
 
 @pytest.mark.parametrize("keys", [["deleted"], ["deleted", "kept"]])
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_node_that_leaves_just_after_a_partition_hands_over_its_old_deletions(seed, keys):
+def test_a_node_that_leaves_just_after_a_partition_hands_over_its_old_deletions(seed: int, keys: list[str]) -> None:
     with Simulation(seed) as simulation:
         leaving, staying = pool_with(simulation, 2, keys)
         cut = simulation.isolate(staying)
@@ -42,7 +42,7 @@ def test_a_node_that_leaves_just_after_a_partition_hands_over_its_old_deletions(
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_join_brings_old_deletions(seed):
+def test_a_join_brings_old_deletions(seed: int) -> None:
     with Simulation(seed) as simulation:
         simulation.set_quality(Quality(latency=0.02))
         first, *_, returning = pool_with(simulation, 4, ["deleted", "kept"])
@@ -56,14 +56,14 @@ def test_a_join_brings_old_deletions(seed):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_old_deletions_outlast_a_deployment_with_a_slow_seed(seed):
+def test_old_deletions_outlast_a_deployment_with_a_slow_seed(seed: int) -> None:
     with Simulation(seed) as simulation:
         old, returning = pool_with(simulation, 2, ["deleted", "kept"])
         simulation.wait(returning.leave())
         del old.map["deleted"]
         simulation.advance(OLD)
         cut = simulation.isolate(old)
-        new = [simulation.spawn_one(name, config(seeds=[old.name, "x", "y"])) for name in ("x", "y")]
+        new = [simulation.spawn_one(name, config(old.name, "x", "y")) for name in ("x", "y")]
         simulation.advance(15)
         cut.heal()
         simulation.run_until(lambda: all("kept" in node.map for node in new), 300)
@@ -77,7 +77,7 @@ def test_old_deletions_outlast_a_deployment_with_a_slow_seed(seed):
         assert not any("deleted" in node.map for node in [*new, returning])
 
 
-def test_the_map_is_not_complete_after_a_load_that_failed():
+def test_the_map_is_not_complete_after_a_load_that_failed() -> None:
     with Simulation(1) as simulation:
         seed, node = simulation.spawn(2, config())
         simulation.set_quality(Quality(latency=0.1))

@@ -1,10 +1,10 @@
 """Joins and failure detection while the network is unreliable."""
 
 import pytest
-from gossip.testing import Quality, Simulation
+from gossip.testing import Node, Quality, Simulation
 
 
-def settled_pool(simulation, size):
+def settled_pool(simulation: Simulation, size: int) -> list[Node]:
     nodes = simulation.spawn(size)
     simulation.join_all()
     simulation.advance(40)
@@ -12,7 +12,7 @@ def settled_pool(simulation, size):
 
 
 @pytest.mark.parametrize("outage", [1.2, 4])
-def test_a_seed_that_responds_after_join_has_returned_is_still_joined(outage):
+def test_a_seed_that_responds_after_join_has_returned_is_still_joined(outage: float) -> None:
     with Simulation(1) as simulation:
         old = settled_pool(simulation, 3)
         first, second = simulation.spawn(2)
@@ -24,7 +24,7 @@ def test_a_seed_that_responds_after_join_has_returned_is_still_joined(outage):
         simulation.run_until(lambda: all(len(node) == 5 for node in [first, second, *old]), 20)
 
 
-def test_one_member_that_loses_half_of_its_datagrams_causes_little_traffic():
+def test_one_member_that_loses_half_of_its_datagrams_causes_little_traffic() -> None:
     with Simulation(2) as simulation:
         lossy, *others = settled_pool(simulation, 40)
         for other in others:
