@@ -44,6 +44,7 @@ __all__ = [
     "config_keys",
     "dial",
     "migration_words",
+    "owners",
     "panic",
     "pool_keys",
     "raise_these",
