@@ -69,7 +69,8 @@ types)
     if have pyright; then
         if "$venv/bin/pyright" --version >/dev/null 2>&1; then
             PYTHONPATH=$PWD/../../examples/python "$venv/bin/pyright" --pythonpath "$venv/bin/python" src tests ../../examples/python bench.py
-            PYTHONPATH=src "$venv/bin/pyright" --pythonpath "$venv/bin/python" --verifytypes gossip --ignoreexternal
+            # With --verifytypes, pyright finds packages through the first Python on the PATH.
+            PATH=$venv/bin:$PATH PYTHONPATH=src "$venv/bin/pyright" --verifytypes gossip --ignoreexternal
         else
             skip "pyright can't fetch Node; the types are checked by mypy alone"
         fi
