@@ -68,6 +68,7 @@
 
 #![forbid(unsafe_code)]
 #![warn(clippy::needless_for_each)]
+#![cfg_attr(not(feature = "net"), allow(dead_code, reason = "only the runtime uses all of crash detection"))]
 
 // Some files import `sync` from here, so that the `loom` tests can replace it.
 #[cfg(feature = "net")]
