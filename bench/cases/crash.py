@@ -109,8 +109,9 @@ def explain(table: Table, times: int) -> None:
 class Local:
     """A cluster on loopback."""
 
-    def __init__(self, command: Command) -> None:
-        self.command = command
+    def __init__(self, contender: str) -> None:
+        self.contender = contender
+        self.command = command_of(contender)
         self.cluster = Cluster()
         self.seed = ""
 
@@ -123,7 +124,10 @@ class Local:
             name = f"member{port}"
             self.cluster.start(name, [*self.command, name, address, self.seed])
             # One by one, so that a crowd of starting processes doesn't disturb the other clusters.
-            if address == self.seed:
+            if address == self.seed and self.contender == JGROUPS:
+                # The seed listens before it has founded the cluster. A member that came then would found its own.
+                self.wait_until(lambda cluster: bool(cluster.listing_themselves))
+            elif address == self.seed:
                 self.wait_until(lambda _: is_listening(self.seed))
             else:
                 self.wait_until(partial(has_joined, name))
@@ -169,7 +173,7 @@ class Local:
 @contextmanager
 def running(name: str, members: int, rest: float) -> Iterator[Local]:
     """A cluster of the contender `name`."""
-    local = Local(command_of(name))
+    local = Local(name)
     try:
         local.grow(members, rest)
         yield local
@@ -195,7 +199,7 @@ def has_joined(name: str, cluster: Cluster) -> bool:
 
 
 def is_listening(address: str) -> bool:
-    """Whether a seed is ready. A member of JGroups that finds no seed founds a cluster of its own."""
+    """Whether a seed is ready."""
     host, _, port = address.rpartition(":")
     with socket.socket() as client:
         return client.connect_ex((host, int(port))) == 0
