@@ -24,7 +24,7 @@ MANY, SURVIVORS = 23, 3
 START_LIMIT = 60.0
 PATIENCE = 170.0
 # Below the ports that the system chooses for outgoing connections. JGroups also listens 100 above a member's port,
-# and with a step of 7 that is no other member's.
+# and a step of 7 keeps that port free.
 PORTS = count(22_000, 7)
 
 

@@ -41,7 +41,7 @@ def map_join(table: Table, options: Options) -> None:
 
 
 def fastest(samples: Samples, entries: int) -> str:
-    """Adds joins of chitchat with ever shorter intervals, until one is no faster. Returns the name of the best."""
+    """Shortens chitchat's interval until its join stops getting faster. Returns the name of the best run."""
     best, seconds = every(INTERVALS[0]), TIMEOUT
     for interval in INTERVALS:
         name = every(interval)

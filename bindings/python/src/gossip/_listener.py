@@ -138,7 +138,7 @@ class Listener(QueueSocket[tuple[int, Any]]):
         """Returns a `SharedListener`, from which any number of processes can accept this listener's connections.
 
         Keep this object open, but don't give it to a server any more. You can call `share` again, for example for new
-        workers: all shares have one queue, which keeps its connections while there is no worker.
+        workers. All workers accept from one queue, and connections wait there until a worker runs.
         """
         return self._share()
 

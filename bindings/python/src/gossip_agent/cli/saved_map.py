@@ -215,7 +215,7 @@ def _value(fields: dict[str, Any]) -> bytes:
             value = base64.b64decode(_utf8(encoded, "value_base64"), validate=True)
         except binascii.Error:
             raise _Invalid("value_base64 is not base64") from None
-        # Whoever has edited only one of the two must not get the other without notice.
+        # If a user has edited only one of the two fields, loading the other would silently drop the edit.
         if text is not None and text != preview(value):
             raise _Invalid("text and value_base64 differ; remove the field that you did not edit, and size")
     elif text is None:
