@@ -253,7 +253,7 @@ def main() -> int:
             if node.is_running():
                 node.process.kill()
     print(
-        f"\n{green('All of it was seen')} in {time.monotonic() - started:.1f} s. "
+        f"\n{green('All steps passed')} in {time.monotonic() - started:.1f} s. "
         f"Read the three nodes: {dim('examples/c, examples/python, examples/rust')}"
     )
     return 0
