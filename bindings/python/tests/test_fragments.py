@@ -10,8 +10,10 @@ import re
 import signal
 import socket
 import ssl
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import gossip
@@ -21,7 +23,7 @@ from gossip.testing import Simulation
 from loops import until
 from simulated import LOCAL, joined
 from support import DEADLINE, config, eventually, need, pool_config
-from test_grpc import CHANNEL, METHOD, echo_server
+from test_grpc import CHANNEL, METHOD, echo_handler, grpcio_server
 from test_servers import BODY, asgi, certificate, get, thread
 
 __all__ = ["certificate"]
@@ -160,14 +162,31 @@ def test_tls(certificate: Path) -> None:
 
 
 def test_grpcio(node: gossip.Gossip) -> None:
-    server = echo_server()
-    with thread(lambda: execute(fragment("Relay("), scope(node=node, server=server))):
+    grpc = need("grpc")
+    # The block leaves it to the reader to add services.
+    with_services = SimpleNamespace(server=lambda executor: grpc.server(executor, [echo_handler()]))
+    names = scope(node=node, grpc=with_services, ThreadPoolExecutor=ThreadPoolExecutor)
+    with thread(lambda: execute(fragment("Relay("), names)):
         eventually(node.listener_stats)
         try:
-            with need("grpc").insecure_channel("{}:{}".format(*node.address), CHANNEL) as channel:
+            with grpc.insecure_channel("{}:{}".format(*node.address), CHANNEL) as channel:
                 assert channel.unary_unary(METHOD)(b"hello", timeout=DEADLINE) == b"hello"
         finally:
             node.stop_accepting()
+
+
+def test_grpcio_client(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("no_grpc_proxy", "127.0.0.1")
+    with gossip.Gossip(config("ada")) as ada, grpcio_server(ada.listen_prefix(b"PRI * HTTP/2.0"), None):
+        names = scope(
+            pool=ada.register_pool(pool_config()),
+            grpc=need("grpc"),
+            EchoStub=lambda channel: SimpleNamespace(Say=channel.unary_unary(METHOD)),
+            request=b"hello",
+        )
+        execute(fragment("insecure_channel"), names)
+
+        assert names["reply"] == b"hello"
 
 
 def test_owners() -> None:

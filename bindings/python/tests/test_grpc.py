@@ -22,16 +22,15 @@ LIMITS = [("grpc.max_receive_message_length", 64 << 20)]
 CHANNEL = [*LIMITS, ("grpc.enable_http_proxy", 0)]
 
 
-def echo_server() -> Any:
+def echo_handler() -> Any:
     grpc = need("grpc")
     echo = grpc.unary_unary_rpc_method_handler(lambda request, context: request)
-    handler = grpc.method_handlers_generic_handler("test.Echo", {"Echo": echo})
-    return grpc.server(ThreadPoolExecutor(4), [handler], options=LIMITS)
+    return grpc.method_handlers_generic_handler("test.Echo", {"Echo": echo})
 
 
 @contextmanager
 def grpcio_server(listener: gossip.Listener, context: ssl.SSLContext | None) -> Iterator[None]:
-    server = echo_server()
+    server = need("grpc").server(ThreadPoolExecutor(4), [echo_handler()], options=LIMITS)
     with Relay(listener, ssl=context) as relay:
         server.add_insecure_port(f"unix:{relay.path}")
         server.start()
