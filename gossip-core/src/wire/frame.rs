@@ -5,6 +5,7 @@ use zeroize::Zeroizing;
 use super::compress::Coder;
 use super::encode::encode_user_header;
 use super::label;
+use super::lzw::may_shrink;
 use super::message::{MessageType, Ticket, UserHeader};
 use super::nonce::Nonces;
 use super::onion::Wire;
@@ -24,7 +25,8 @@ fn unit_head(len: usize) -> [u8; UNIT_HEAD_LEN] {
 /// The bytes of a message with its layers. It is compressed only if that makes it shorter: peers limit the length of
 /// an encrypted message, and LZW makes random bytes a third longer. Only requests have a label and a prefix.
 pub fn frame(wire: &Wire, nonces: &mut Nonces, request: bool, plain: &[u8]) -> Vec<u8> {
-    frame_pieces(wire, nonces, request, plain.len(), |put| put(plain)).0
+    let compresses = wire.compression && may_shrink(plain);
+    add_layers(wire, nonces, request, compresses, plain.len(), |put| put(plain)).0
 }
 
 /// The same for a message of about `likely` bytes that `write` makes in pieces, perhaps twice. The number says how many of the
@@ -36,6 +38,17 @@ pub fn frame_pieces(
     likely: usize,
     write: impl Fn(&mut dyn FnMut(&[u8])),
 ) -> (Vec<u8>, usize) {
+    add_layers(wire, nonces, request, wire.compression, likely, write)
+}
+
+fn add_layers(
+    wire: &Wire,
+    nonces: &mut Nonces,
+    request: bool,
+    compresses: bool,
+    likely: usize,
+    write: impl Fn(&mut dyn FnMut(&[u8])),
+) -> (Vec<u8>, usize) {
     let overhead = wire.label_overhead() + UNIT_HEAD_LEN + wire.encrypt_overhead();
     let mut out = Vec::with_capacity(overhead);
     if request {
@@ -43,7 +56,7 @@ pub fn frame_pieces(
         label::write_header(&wire.label, &mut out);
     }
     let append = |out: &mut Vec<u8>| {
-        if !(wire.compression && Coder::default().shrink_pieces(&write, out)) {
+        if !(compresses && Coder::default().shrink_pieces(&write, out)) {
             out.reserve(likely + overhead);
             write(&mut |piece| out.extend_from_slice(piece));
         }

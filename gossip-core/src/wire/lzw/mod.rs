@@ -5,8 +5,10 @@ mod codes;
 mod decoder;
 mod encoder;
 mod measure;
+mod repeats;
 
 pub(super) use codes::decoded_max;
 pub(super) use decoder::Decoder;
 pub(super) use encoder::Encoder;
 pub(super) use measure::decoded_len;
+pub(super) use repeats::may_shrink;
