@@ -91,6 +91,24 @@ fn messages_are_acknowledged_over_one_connection_and_say_whose_they_are() {
 }
 
 #[test]
+fn a_second_burst_opens_no_connection() {
+    for_each_seed(1, |world| {
+        let (from, to) = two(world, &Script::default());
+        let mut burst = || {
+            let tasks: Vec<_> = (0..32).map(|_| world.send_reliable(from, to, "one of many")).collect();
+            for task in tasks {
+                assert_eq!(outcome(world, from, task), Ok(Delivery::Acknowledged));
+            }
+            stats(world, from).sends_reused
+        };
+
+        let first = burst();
+
+        assert_eq!(burst() - first, 32);
+    });
+}
+
+#[test]
 fn acknowledgements_need_no_announcement() {
     for_each_seed(1, |world| {
         let config = PoolConfig { broadcast_mode: BroadcastMode::Plain, ..quiet() };

@@ -24,14 +24,13 @@ use crate::pool::api::action::{Action, Delivery, Outcome};
 use crate::pool::api::error::{CommandError, fits};
 use crate::pool::context::{Context, Purpose, TaskKind, Timer};
 use crate::pool::exchange::{ExchangeError, Opening, Refusal, Verdict};
-use crate::pool::parts::messages::turns::Turns;
+use crate::pool::parts::messages::turns::{EACH_MAX, Turns};
 use crate::swim::roster::Record;
 use crate::wire::limits::USER_MESSAGE_MAX;
 use crate::wire::message::{Addressee, Ticket};
 
-/// The most idle connections, in total and to one peer.
+/// The most idle connections.
 const IDLE_MAX: usize = 64;
-const IDLE_EACH: usize = 8;
 
 /// Receivers whose epochs are remembered. A forgotten one costs a round trip.
 const EPOCHS_MAX: usize = 1024;
@@ -289,7 +288,7 @@ impl Sending {
         stream.purpose = Purpose::Idle;
         // A connection keeps the keys and labels with which it began.
         let is_outdated = stream.generation != context.layers.generation();
-        if is_outdated || self.idle.iter().filter(|(_, to)| *to == addr).count() >= IDLE_EACH {
+        if is_outdated || self.idle.iter().filter(|(_, to)| *to == addr).count() >= EACH_MAX {
             return context.close(id);
         }
         if self.idle.len() >= IDLE_MAX {

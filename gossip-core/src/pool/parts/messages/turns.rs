@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use crate::base::ids::TaskId;
 
 /// Messages in progress at a time to one peer, which serves 256 connections.
-const EACH_MAX: usize = 32;
+pub(super) const EACH_MAX: usize = 32;
 
 /// The default limit for all peers together: half of the usual limit of file descriptors.
 const ALL_MAX: usize = 512;
