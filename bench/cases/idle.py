@@ -21,5 +21,6 @@ def idle(table: Table, options: Options) -> None:
     table.add("idle pool: resident memory", cost("KiB", 1 / 1024), samples, "memory", GO, value(64))
     table.note(
         "Three nodes share a process, and each is a member of every pool. Go needs a memberlist and a port for each member "
-        "of each pool. The figures are those of one node. The measurement ends before most periodic push/pulls begin."
+        "of each pool. The figures are those of one node. The measurement ends before Go's periodic push/pulls begin, "
+        "but includes this library's."
     )

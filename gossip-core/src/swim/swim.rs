@@ -120,6 +120,18 @@ impl Swim {
         }
     }
 
+    /// Gives the periodic timers phases that depend only on their intervals and these seeds. Call it before there are
+    /// members.
+    pub(crate) fn set_phases(&mut self, probe_seed: u64, push_pull_seed: u64) {
+        for (due, ticker) in &mut self.resting {
+            let (seed, period) = match ticker {
+                SwimTimer::PushPullTick => (push_pull_seed, self.tuning.push_pull_interval),
+                _ => (probe_seed, self.tuning.probe_interval),
+            };
+            *due = Time::ZERO + Rng::from_seed(seed).up_to(period);
+        }
+    }
+
     /// Does everything that is due at `now`; a round of gossip only if it `gossips`.
     pub fn handle_timeout(&mut self, now: Time, gossips: bool) {
         loop {

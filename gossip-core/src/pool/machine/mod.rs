@@ -58,6 +58,13 @@ pub(crate) mod relay_limits {
 /// After this long without any input, the process may have been suspended.
 const LONG_PAUSE: Duration = Duration::from_secs(60);
 
+/// This many pools of a node probe at the same moment, so that the node and its peers wake once for all of them. Their
+/// pings and acks fit into Linux's default receive buffer, which holds about 270 small datagrams.
+const PROBING_TOGETHER: u8 = 64;
+
+/// Fewer begin a push/pull together, because each needs a connection and may have a large state.
+const EXCHANGING_TOGETHER: u8 = 8;
+
 /// Derives a separate random seed for broadcasts.
 const RELAY_SEED: u64 = 0x5275_6d6f_7572_2121;
 
@@ -152,6 +159,14 @@ impl Machine {
     /// Enables `Notice::Suspected`, and replaces `Notice::RemoteState` with `Notice::RemoteStateFrom`.
     pub fn report_details(&mut self) {
         self.context.reports_details = true;
+    }
+
+    /// Makes this pool wake together with pools that have an adjacent id, and the same intervals, clock and `seed`. A
+    /// host draws the seed for each node, so that members don't fall into step. Call it before any input.
+    pub(crate) fn share_phases(&mut self, seed: u64) {
+        let id = self.context.config.id.0;
+        let probe_seed = seed ^ u64::from(id / PROBING_TOGETHER);
+        self.context.swim.set_phases(probe_seed, !seed ^ u64::from(id / EXCHANGING_TOGETHER));
     }
 
     /// Does everything that is due at `now`.
@@ -320,5 +335,36 @@ impl Machine {
             self.context.swim.defer_gossip(now);
         }
         now
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::pool::api::config::PoolConfig;
+
+    /// When a pool that was created at `created` first probes, once it has a member at 10 s.
+    fn first_probe(id: u8, node_seed: u64, created: Time) -> Time {
+        let pool = PoolConfig { push_pull_interval: Duration::ZERO, ..PoolConfig::lan(id) }.check().unwrap();
+        let identity = Identity { name: "n0".into(), addr: SocketAddr::from(([10, 0, 0, 1], 7946)).into() };
+        let mut machine =
+            Machine::new(pool, identity, Asks::default(), id.into(), Nonces::seeded(1), created).unwrap();
+        machine.share_phases(node_seed);
+        machine.context.swim.wake_tickers(Time::ZERO + Duration::from_secs(10));
+        machine.context.swim.poll_timeout(false).unwrap()
+    }
+
+    #[test]
+    fn the_pools_of_a_node_probe_in_a_few_groups_but_nodes_do_not_fall_into_step() {
+        let created = |id: u8| Time::ZERO + Duration::from_millis(7) * id.into();
+
+        let of_pools: BTreeSet<Time> = (0..=255).map(|id| first_probe(id, 1, created(id))).collect();
+        let tenth = |time: Time| time.since(Time::ZERO).as_millis() / 100;
+        let of_nodes: BTreeSet<u128> = (0..100).map(|seed| tenth(first_probe(1, seed, Time::ZERO))).collect();
+
+        assert_eq!(of_pools.len(), 4);
+        assert_eq!(of_nodes.len(), 10, "nodes probe in every tenth of the interval");
     }
 }

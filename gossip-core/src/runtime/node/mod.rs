@@ -87,6 +87,8 @@ pub(crate) struct SharedNode {
     /// The memory that the TCP messages of all pools may use.
     budget: Budget,
     latest_check: Arc<LatestCheck>,
+    /// Chooses the moments at which the pools probe and exchange states.
+    phase_seed: u64,
     pub(crate) pools: Arc<Pools>,
     state: Mutex<NodeState>,
     stopped: Condvar,
@@ -116,7 +118,7 @@ impl SharedNode {
         }
         config.check()?;
         let name = own_name(&config)?;
-        entropy::seed().map_err(Error::System)?;
+        let phase_seed = entropy::seed().map_err(Error::System)?;
         let number = NODES.fetch_add(1, Relaxed);
         let log = Log::new(number, &name);
         let limits = port_config(&config);
@@ -143,6 +145,7 @@ impl SharedNode {
             watches: Arc::default(),
             budget: Budget::default(),
             latest_check: Arc::default(),
+            phase_seed,
             config,
             identity: Identity { name, addr },
             clock: Clock::start(),
@@ -303,6 +306,7 @@ impl SharedNode {
             Box::new(Machine::new(config.clone(), identity, asks, seed, nonces, self.clock.now())?);
         machine.set_budget(self.budget.clone());
         machine.report_details();
+        machine.share_phases(self.phase_seed);
         // Leave half of the file descriptors to the program.
         let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
         machine.set_sends_max(usize::try_from(descriptors / 2).unwrap_or(usize::MAX));
