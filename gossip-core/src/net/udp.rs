@@ -17,6 +17,7 @@ use tracing::trace;
 use super::backoff::Backoff;
 use super::bind::unmapped;
 use super::clock::TimeSource;
+use super::coalescing::Coalescing;
 use super::error::NetError;
 use super::inbound::Datagram;
 use super::inherited::addrs_of;
@@ -25,6 +26,7 @@ use super::pktinfo;
 use super::queue::Refused;
 use super::readable::readable;
 use super::stats::Counters;
+use super::timer_fd::TimerFd;
 use crate::base::ids::PoolId;
 use crate::base::limit::{Limiter, warn_limited};
 use crate::base::time::Time;
@@ -62,11 +64,12 @@ pub(super) fn fixed_destinations(sockets: &[Own<UdpSocket>]) -> std::io::Result<
     sockets.iter().map(of).collect()
 }
 
-/// What to deliver and whom to wake at the end of a turn.
-#[derive(Debug, Default)]
+/// What to deliver and whom to wake at the end of a turn, and when to begin the next.
+#[derive(Debug)]
 struct Batch {
     packets: Vec<Datagram>,
     pools: Vec<Waker>,
+    coalescing: Coalescing,
 }
 
 /// Reads the datagrams of one socket and puts each into the queue of its owner.
@@ -83,7 +86,8 @@ pub(super) struct PacketLoop {
 impl PacketLoop {
     /// Runs until it is dropped.
     pub(super) async fn run(self, socket: Arc<Own<UdpSocket>>, mut scratch: MmapMut) {
-        let mut batch = Batch::default();
+        let coalescing = Coalescing::new(SockRef::from(&**socket).recv_buffer_size().unwrap_or(0));
+        let mut batch = Batch { packets: Vec::new(), pools: Vec::new(), coalescing };
         let mut backoff = Backoff::default();
         loop {
             let Err(error) = self.receive(&socket, &mut scratch, &mut batch, &mut backoff).await;
@@ -109,7 +113,7 @@ impl PacketLoop {
         loop {
             let watched = readable(Arc::clone(socket))?;
             let mut turns = 0;
-            while turns < SHORT_TURNS {
+            while turns < SHORT_TURNS && !batch.coalescing.is_flood() {
                 let mut ready = watched.readable().await?;
                 if self.drain(socket, scratch, batch, SHORT_TURN)? {
                     turns += 1;
@@ -121,8 +125,30 @@ impl PacketLoop {
                 }
             }
             drop(watched);
+            self.receive_flood(socket, scratch, batch).await?;
+        }
+    }
+
+    /// Reads the socket until it is empty and no flood goes on.
+    async fn receive_flood(
+        &self,
+        socket: &UdpSocket,
+        scratch: &mut [u8],
+        batch: &mut Batch,
+    ) -> std::io::Result<()> {
+        let mut timer = None;
+        loop {
             while self.drain(socket, scratch, batch, PER_TURN)? {
                 tokio::task::yield_now().await;
+            }
+            let now = self.clock.now();
+            let Some(pause) = batch.coalescing.pause(now) else { return Ok(()) };
+            match timer.get_or_insert_with(TimerFd::new) {
+                Some(timer) => timer.until(now + pause, now).await?,
+                None => {
+                    batch.coalescing.turn_off();
+                    return Ok(());
+                }
             }
         }
     }
@@ -145,6 +171,7 @@ impl PacketLoop {
             let read = receive(socket, scratch, most, |datagram| {
                 count += 1;
                 let at = *received.get_or_insert_with(|| self.clock.now());
+                batch.coalescing.on_datagram(at, datagram.bytes.len());
                 let from = unmapped(datagram.from);
                 let to = self.destination.or(datagram.to);
                 self.deliver(&table, Received { from, to, ..datagram }, at, batch);

@@ -6,63 +6,31 @@
 //! so on Linux it has one of the system's, which wakes once. Elsewhere, and where the system has
 //! none left, tokio's does.
 
-#[cfg(target_os = "linux")]
-use std::os::fd::OwnedFd;
-
-#[cfg(target_os = "linux")]
-use gossip_fork::Own;
-#[cfg(target_os = "linux")]
-use rustix::time::{
-    Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create, timerfd_settime,
-};
-#[cfg(target_os = "linux")]
-use tokio::io::unix::AsyncFd;
-
 use crate::base::time::Time;
-#[cfg(target_os = "linux")]
-use crate::net::readable::readable;
+use crate::net::timer_fd::TimerFd;
 use crate::runtime::clock::Clock;
 
 /// A timer that is set to one time at a time.
 #[derive(Debug)]
 pub(crate) struct Sleep {
     clock: Clock,
-    #[cfg(target_os = "linux")]
     timer: Option<TimerFd>,
-}
-
-/// A timer of the system.
-#[cfg(target_os = "linux")]
-#[derive(Debug)]
-struct TimerFd {
-    descriptor: AsyncFd<Own<OwnedFd>>,
-    /// When it fires; never, if it has done so or is not set.
-    set: Time,
 }
 
 impl Sleep {
     /// The best that this system has; in the runtime whose tasks wait for it.
     pub(crate) fn new(clock: Clock) -> Self {
-        Self {
-            clock,
-            #[cfg(target_os = "linux")]
-            timer: gossip_fork::use_linux().then(TimerFd::new).and_then(Result::ok),
-        }
+        Self { clock, timer: TimerFd::new() }
     }
 
     /// One that every system has.
     #[cfg(test)]
     fn portable(clock: Clock) -> Self {
-        Self {
-            clock,
-            #[cfg(target_os = "linux")]
-            timer: None,
-        }
+        Self { clock, timer: None }
     }
 
     /// Waits until `due`, or somewhat less. May be dropped and called again with another time.
     pub(crate) async fn until(&mut self, due: Time) {
-        #[cfg(target_os = "linux")]
         if let Some(timer) = &mut self.timer {
             match timer.until(due, self.clock.now()).await {
                 Ok(()) => return,
@@ -70,31 +38,6 @@ impl Sleep {
             }
         }
         tokio::time::sleep_until(self.clock.moment(due)).await;
-    }
-}
-
-#[cfg(target_os = "linux")]
-impl TimerFd {
-    fn new() -> std::io::Result<Self> {
-        let flags = TimerfdFlags::CLOEXEC | TimerfdFlags::NONBLOCK;
-        let descriptor = Own::open(|| Ok(timerfd_create(TimerfdClockId::Monotonic, flags)?))?;
-        Ok(Self { descriptor: readable(descriptor)?, set: Time::FAR })
-    }
-
-    async fn until(&mut self, due: Time, now: Time) -> std::io::Result<()> {
-        if due <= now {
-            return Ok(());
-        }
-        if self.set != due {
-            let ahead = Timespec::try_from(due.since(now)).map_err(std::io::Error::other)?;
-            let once = Itimerspec { it_interval: Timespec::default(), it_value: ahead };
-            timerfd_settime(&self.descriptor, TimerfdTimerFlags::empty(), &once)?;
-            self.set = due;
-        }
-        // The timer is never read: setting it again clears it.
-        self.descriptor.readable().await?.clear_ready();
-        self.set = Time::FAR;
-        Ok(())
     }
 }
 
