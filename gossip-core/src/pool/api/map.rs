@@ -1,6 +1,6 @@
 //! The shared map as applications read and write it.
 
-mod tree;
+pub(crate) mod tree;
 
 use std::fmt;
 use std::time::Duration;
@@ -62,13 +62,17 @@ impl MapView {
     /// The shared and own entries whose keys begin with `prefix`, ordered by key and then by member.
     pub fn entries<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a MapEntry> {
         let prefix = prefix.as_bytes();
-        let mut shared = self.shared.starting_at(prefix).peekable();
-        let mut own = self.own.starting_at(prefix).peekable();
-        let both = std::iter::from_fn(move || {
+        self.starting_at(prefix).take_while(move |entry| entry.fields().key.starts_with(prefix))
+    }
+
+    /// The shared and own entries whose ids are `id` or higher, in order.
+    pub(crate) fn starting_at<'a>(&'a self, id: &[u8]) -> impl Iterator<Item = &'a MapEntry> + use<'a> {
+        let mut shared = self.shared.starting_at(id).peekable();
+        let mut own = self.own.starting_at(id).peekable();
+        std::iter::from_fn(move || {
             let next_own = own.peek();
             shared.next_if(|entry| next_own.is_none_or(|own| entry < own)).or_else(|| own.next())
-        });
-        both.take_while(move |entry| entry.fields().key.starts_with(prefix))
+        })
     }
 
     /// The shared entries, ordered by key.

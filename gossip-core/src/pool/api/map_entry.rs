@@ -129,7 +129,11 @@ impl MapEntry {
 
 /// The [id](MapEntry::id) of the own entry `key` of `member`.
 pub(crate) fn own_id(key: &[u8], member: &[u8]) -> Vec<u8> {
-    [key, &[0], member].concat()
+    let mut id = Vec::with_capacity(key.len() + 1 + member.len());
+    id.extend_from_slice(key);
+    id.push(0);
+    id.extend_from_slice(member);
+    id
 }
 
 impl<'a> EntryFields<'a> {

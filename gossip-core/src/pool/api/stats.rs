@@ -107,7 +107,7 @@ pub struct Stats {
     pub map_writes: u64,
     /// New entries and deletions received from other members.
     pub map_merged: u64,
-    /// Entries that weren't sent at once because too many were; comparisons deliver them.
+    /// Entries that weren't sent at once because too many were; batches and comparisons over TCP deliver them.
     pub map_deferred: u64,
     /// Entries of other members dropped because the map was full.
     pub map_dropped: u64,

@@ -115,6 +115,10 @@ impl PeerIndex {
 }
 
 impl Circle {
+    pub(crate) fn len(&self) -> usize {
+        self.hashes.len()
+    }
+
     /// Up to `count` different members: neighbours at a random place.
     pub(crate) fn sample(&self, rng: &mut Rng, count: usize) -> Vec<Arc<Node>> {
         let (before, after) = self.hashes.split_at(rng.below(self.hashes.len()));

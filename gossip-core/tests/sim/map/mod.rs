@@ -1,5 +1,6 @@
 //! The shared map. What must hold after every event is checked by the simulator itself.
 
+mod bulk;
 mod campaign;
 mod deletions;
 mod entries;

@@ -15,19 +15,19 @@ use crate::pool::api::map_entry::MapEntry;
 const MOST: usize = 32;
 const FEWEST: usize = MOST / 4;
 
-#[derive(Clone)]
-pub(super) struct EntryTree {
+#[derive(Debug, Clone)]
+pub(crate) struct EntryTree {
     root: Arc<TreeNode>,
     len: usize,
 }
 
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 enum TreeNode {
     Leaf(Vec<MapEntry>),
     Branch(Vec<Subtree>),
 }
 
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 struct Subtree {
     /// No id in the subtree is lower, unless it is the first of all. An entry in this place would keep its value alive.
     bound: Arc<[u8]>,
@@ -41,11 +41,11 @@ impl Default for EntryTree {
 }
 
 impl EntryTree {
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.len
     }
 
-    pub(super) fn get(&self, id: &[u8]) -> Option<&MapEntry> {
+    pub(crate) fn get(&self, id: &[u8]) -> Option<&MapEntry> {
         let mut node = &*self.root;
         loop {
             match node {
@@ -56,7 +56,7 @@ impl EntryTree {
     }
 
     /// The entries whose ids are `id` or higher, in order.
-    pub(super) fn starting_at<'a>(&'a self, id: &[u8]) -> impl Iterator<Item = &'a MapEntry> + use<'a> {
+    pub(crate) fn starting_at<'a>(&'a self, id: &[u8]) -> impl Iterator<Item = &'a MapEntry> + use<'a> {
         let mut later = Vec::new();
         let mut leaf = descend(&self.root, id, &mut later).iter();
         std::iter::from_fn(move || {
@@ -73,7 +73,7 @@ impl EntryTree {
     }
 
     /// Adds an entry, or replaces the one with its id.
-    pub(super) fn insert(&mut self, entry: MapEntry) {
+    pub(crate) fn insert(&mut self, entry: MapEntry) {
         let root = Arc::make_mut(&mut self.root);
         self.len += usize::from(root.insert(entry));
         if let Some(right) = root.split() {
@@ -82,7 +82,7 @@ impl EntryTree {
         }
     }
 
-    pub(super) fn remove(&mut self, id: &[u8]) {
+    pub(crate) fn remove(&mut self, id: &[u8]) {
         self.len -= usize::from(Arc::make_mut(&mut self.root).remove(id));
         if let TreeNode::Branch(subtrees) = &*self.root
             && let [only] = subtrees.as_slice()

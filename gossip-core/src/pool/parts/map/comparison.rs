@@ -7,6 +7,10 @@
 //! 3. It sends those, and continues with step 2.
 //! 4. If it is joining, it fetches the retired tombstones.
 //!
+//! A node that has next to nothing of a large map first copies the values in the order of their ids, and then begins
+//! again. The order of buckets would scatter them over its trees, which takes twice as long once these outgrow the
+//! processor's cache.
+//!
 //! The responder remembers nothing between two messages.
 
 use std::collections::VecDeque;
@@ -34,6 +38,8 @@ pub(super) struct Comparison {
     pub(super) responses: usize,
     asks_again: bool,
     pub(super) buckets: VecDeque<u8>,
+    /// The values are being copied, and have been received up to this id.
+    copied: Option<Vec<u8>>,
     /// The first bucket has been received up to this id.
     after: Vec<u8>,
     /// Entries that the responder lacks.
@@ -46,6 +52,7 @@ pub(super) struct Comparison {
 pub(super) enum ComparisonStage {
     #[default]
     Sums,
+    Copy,
     Fetch,
     Send,
     Retired,
@@ -62,6 +69,20 @@ impl Comparison {
         self.responses += 1;
         let listed: usize = self.buckets.iter().map(|bucket| table.bucket_len(*bucket)).sum();
         self.asks_again = listed > BUCKETS && self.buckets.len() != before && self.responses < SUMS_MAX;
+        if self.responses == 1 && self.buckets.len() == BUCKETS && listed <= BUCKETS {
+            self.copied = Some(Vec::new());
+            self.asks_again = true;
+        }
+    }
+
+    pub(super) fn is_copying(&self) -> bool {
+        self.copied.is_some()
+    }
+
+    /// Notes the last value of a batch that was copied. `None` ends the copy.
+    pub(super) fn on_copied(&mut self, last: Option<&MapEntry>) {
+        let last = last.map(|entry| entry.id().to_vec());
+        self.copied = last.filter(|last| self.copied.as_ref().is_some_and(|before| last > before));
     }
 
     /// Notes a [`MapResponse::Batch`] whose entries have been merged. False if it brings the comparison no further.
@@ -87,7 +108,12 @@ impl Comparison {
 
     /// The next message to the responder, unless the comparison is over.
     pub(super) fn next(&mut self, table: &MapTable) -> Option<MapMessage> {
+        if let Some(after) = &self.copied {
+            self.stage = ComparisonStage::Copy;
+            return Some(MapMessage::Fetch { after: after.clone(), buckets: Vec::new() });
+        }
         if self.asks_again {
+            self.stage = ComparisonStage::Sums;
             return Some(MapMessage::Sums(table.sums().collect()));
         }
         // An outdated entry would revive a retired tombstone, which would then be missing from the responder's list.
@@ -133,6 +159,9 @@ pub(super) fn fetch(
     let mut batch = EntryBatch::default();
     let mut finished = 0;
     let mut wanted = Vec::new();
+    if buckets.is_empty() {
+        batch.fill(table.view().starting_at(&after).skip_while(|entry| entry.id() == after).cloned());
+    }
     for (bucket, mut theirs) in buckets {
         theirs.truncate(LISTED_MAX);
         theirs.sort_unstable();

@@ -38,6 +38,7 @@ pub(super) enum MapMessage {
     /// The sender's sums, which begin a comparison.
     Sums(Vec<u64>),
     /// The sender's fingerprints in some buckets. It has already received the first bucket up to the id `after`.
+    /// Without buckets, it asks for the values after that id. Older releases respond with none.
     Fetch { after: Vec<u8>, buckets: Vec<(u8, Vec<u64>)> },
     /// Asks for the retired tombstones after this id.
     Retired(Vec<u8>),

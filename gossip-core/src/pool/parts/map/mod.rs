@@ -1,11 +1,13 @@
 //! The shared map: small data that every member holds.
 //!
 //! A write enters the [`table`] and travels at once along a tree of the members that take part ([`spreading`]).
-//! Nothing is numbered or acknowledged, because merging an entry twice does no harm. Members send each other a sum
-//! over their maps ([`totals`]). If two differ, a [`comparison`] over TCP ([`streams`]) repairs packet loss, partitions
-//! and bulk writes alike. A node also compares when it joins ([`loading`]) and when it leaves ([`handover`]).
+//! Writes that come too fast for that travel over TCP ([`bulk`]). Nothing is numbered or repeated, because members send
+//! each other a sum over their maps ([`totals`]). If two differ, a [`comparison`] over TCP ([`streams`]) repairs packet
+//! loss and partitions alike. A node also compares when it joins ([`loading`]) and when it leaves ([`handover`]).
 
+mod bulk;
 mod comparison;
+mod copying;
 mod first_event;
 mod format;
 mod handover;
@@ -40,11 +42,13 @@ use crate::swim::evidence::Death;
 use crate::swim::node::{Member, Node, State};
 use crate::swim::roster::Record;
 use crate::wire::push_pull::RemoteState;
+use bulk::BulkWrites;
 use first_event::FirstEvent;
-use format::{CLOCK_MAX, Holding, MapMessage};
+use format::{CLOCK_MAX, Holding};
 use handover::{Handover, WriteHistory};
 use loading::{Load, LoadStep};
 use rules::EntryFate;
+use spreading::MapDatagram;
 use streams::RunningComparison;
 use table::MapTable;
 use totals::Totals;
@@ -78,8 +82,9 @@ pub(crate) struct SharedMap {
     /// A load has ended early, and this node hasn't received the whole map since.
     is_cut_short: bool,
     /// Datagrams to send. The host takes them after each input.
-    outbox: VecDeque<(Arc<Node>, MapMessage)>,
+    outbox: VecDeque<MapDatagram>,
     pace: Pace,
+    bulk: BulkWrites,
     /// The comparisons that this node began, the long entries that it is sending, and the comparisons that it serves.
     comparisons: BTreeMap<ExchangeId, RunningComparison>,
     pushes: BTreeSet<ExchangeId>,
@@ -137,6 +142,7 @@ impl SharedMap {
             is_cut_short: false,
             outbox: VecDeque::new(),
             pace,
+            bulk: BulkWrites::default(),
             comparisons: BTreeMap::new(),
             pushes: BTreeSet::new(),
             served: BTreeSet::new(),
@@ -435,8 +441,9 @@ impl SharedMap {
             context.notify(Notice::Entry(change));
         }
         let handover_end = self.handover.as_ref().and_then(|handover| handover.end);
-        let merging = self.comparisons.values().any(|running| running.unmerged.is_some()).then_some(now);
-        let deadlines = [self.table.next_deadline(), self.totals.next_round(), handover_end, merging];
+        let merging = self.comparisons.values().any(RunningComparison::has_unmerged).then_some(now);
+        let bulk = Some(self.bulk.advance(context, &mut self.rng));
+        let deadlines = [self.table.next_deadline(), self.totals.next_round(), handover_end, merging, bulk];
         let due = deadlines.into_iter().flatten().fold(next_turn, Time::min).max(now + BATCH_PAUSE);
         if due < context.timers.get(Timer::Map).unwrap_or(Time::FAR) {
             context.timers.set(due, Timer::Map);

@@ -13,21 +13,35 @@ use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::map_entry::MapEntry;
 use crate::pool::context::{Context, HashRange, Packer, Share};
+use crate::swim::node::Node;
 use crate::wire::limits::{COMPOUND_OVERHEAD, COMPOUND_PART_OVERHEAD};
 use crate::wire::message::MessageType;
 
-/// Datagrams that one input may cause. A member puts one entry into a datagram, which causes eight.
-const OUTBOX_MAX: usize = 64;
+/// The most entries in a datagram. Its receiver may forward each of them to eight members.
+const ENTRIES_EACH: usize = 8;
+
+/// Datagrams that one input may cause.
+const OUTBOX_MAX: usize = 8 * ENTRIES_EACH;
+
+/// A datagram that waits to be sent.
+#[derive(Debug)]
+pub(super) struct MapDatagram {
+    to: Arc<Node>,
+    messages: Vec<MapMessage>,
+    /// The size of the messages as the parts of a compound.
+    bytes: usize,
+}
 
 impl SharedMap {
-    /// Sends an entry of this node to all members. If the node writes too fast for that, they fetch it.
+    /// Sends an entry of this node to all members. If the node writes too fast for datagrams, it uses TCP.
     pub(super) fn spread(&mut self, context: &mut Context, entry: &MapEntry) {
-        if self.pace.spend(context.now(), entry.cost()) {
-            context.peers.refresh(context.now(), &context.swim);
+        context.peers.refresh(context.now(), &context.swim);
+        if !self.bulk.claims_write(context) && self.pace.spend(context.now(), entry.cost()) {
             let shares = context.peers.with_map().share_all(&mut self.rng);
             self.forward(context, shares, entry);
         } else {
             context.stats.map_deferred += 1;
+            self.bulk.add(entry.clone());
         }
     }
 
@@ -36,20 +50,41 @@ impl SharedMap {
             if self.merge(context, entry) == EntryFate::New && !range.is_empty() {
                 context.peers.refresh(context.now(), &context.swim);
                 let shares = context.peers.with_map().share_range(range, entry.writer());
-                self.forward(context, shares, entry);
+                if self.outbox.len() + shares.len() <= OUTBOX_MAX {
+                    self.forward(context, shares, entry);
+                } else {
+                    context.stats.map_deferred += 1;
+                }
             }
         }
     }
 
-    fn forward(&mut self, context: &mut Context, shares: Vec<Share>, entry: &MapEntry) {
+    pub(super) fn forward(&mut self, context: &mut Context, shares: Vec<Share>, entry: &MapEntry) {
         for Share { to, range } in shares {
             let message = MapMessage::Entries(range, vec![entry.clone()]);
             if ENTRY_HEAD + entry.size() > context.packet_room() {
                 self.push(context, &to, &message);
-            } else if self.outbox.len() < OUTBOX_MAX {
-                self.outbox.push_back((to, message));
             } else {
-                context.stats.map_deferred += 1;
+                self.post(context, to, message, ENTRY_HEAD + entry.size());
+            }
+        }
+    }
+
+    /// Adds a message of `len` bytes to a recent datagram for the same member, or to a new one.
+    fn post(&mut self, context: &Context, to: Arc<Node>, message: MapMessage, len: usize) {
+        let bytes = COMPOUND_PART_OVERHEAD + len;
+        let has_room = |datagram: &&mut MapDatagram| {
+            datagram.messages.len() < ENTRIES_EACH && datagram.bytes + bytes <= context.packet_room()
+        };
+        let mut recent = self.outbox.iter_mut().rev().take(OUTBOX_MAX);
+        match recent.find(|datagram| Arc::ptr_eq(&datagram.to, &to)).filter(has_room) {
+            Some(datagram) => {
+                datagram.messages.push(message);
+                datagram.bytes += bytes;
+            }
+            None => {
+                let bytes = COMPOUND_OVERHEAD + bytes;
+                self.outbox.push_back(MapDatagram { to, messages: vec![message], bytes });
             }
         }
     }
@@ -105,8 +140,9 @@ impl SharedMap {
 
     pub(super) fn gossip_total(&mut self, context: &mut Context) {
         if self.load.is_none() {
-            let members = self.random_members(context, context.config.gossip_nodes.max(1));
-            self.outbox.extend(members.into_iter().map(|to| (to, MapMessage::Total(self.table.total()))));
+            for to in self.random_members(context, context.config.gossip_nodes.max(1)) {
+                self.post(context, to, MapMessage::Total(self.table.total()), TOTAL_LEN);
+            }
         }
     }
 
@@ -121,8 +157,10 @@ impl SharedMap {
 
     /// Packs the next datagram, and returns where it goes.
     pub(crate) fn take_packet(&mut self, now: Time, packer: &mut Packer) -> Option<SocketAddr> {
-        let (to, message) = self.outbox.pop_front()?;
-        pack(now, &to.name, &message, packer);
+        let MapDatagram { to, messages, .. } = self.outbox.pop_front()?;
+        for message in &messages {
+            pack(now, &to.name, message, packer);
+        }
         Some(to.addr.socket_addr())
     }
 }

@@ -1,5 +1,6 @@
 //! The TCP connections of the map: both ends of comparisons, and entries that are too long for a datagram.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use super::loading::Compared;
 use super::rules::EntryFate;
 use super::{MapNeed, SharedMap};
 use crate::base::ids::ExchangeId;
+use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::action::Action;
 use crate::pool::api::map_entry::MapEntry;
@@ -30,7 +32,7 @@ const SERVED_MAX: usize = 8;
 const PUSHES_MAX: usize = 32;
 
 /// A peer that has been silent in a comparison for this long no longer holds up other comparisons.
-const SILENCE: Duration = Duration::from_secs(2);
+pub(super) const SILENCE: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(super) struct RunningComparison {
@@ -41,9 +43,25 @@ pub(super) struct RunningComparison {
     has_news: bool,
     /// A response whose entries are merged in several steps.
     pub(super) unmerged: Option<MapResponse>,
+    /// Batches of [copied](super::copying) values that aren't merged yet.
+    pub(super) copied: VecDeque<Vec<MapEntry>>,
+    /// Only a copy merges entries while this is set.
+    pub(super) awaits_response: bool,
     begun: Time,
     /// When the last message was sent.
-    asked: Time,
+    pub(super) asked: Time,
+}
+
+impl RunningComparison {
+    pub(super) fn has_unmerged(&self) -> bool {
+        self.unmerged.is_some() || !self.copied.is_empty()
+    }
+
+    pub(super) fn ask(&mut self, context: &mut Context, id: ExchangeId, message: &MapMessage) {
+        say(context, id, &self.peer.name, message);
+        self.asked = context.now();
+        self.awaits_response = true;
+    }
 }
 
 impl SharedMap {
@@ -76,6 +94,8 @@ impl SharedMap {
             result: Compared::Failed,
             has_news: false,
             unmerged: None,
+            copied: VecDeque::new(),
+            awaits_response: true,
             begun: now,
             asked: now,
         };
@@ -102,21 +122,40 @@ impl SharedMap {
         if let Some(load) = &mut self.load {
             load.heard = context.now();
         }
-        self.proceed(context, id, MapResponse::decode(context.now(), bytes));
+        let response = MapResponse::decode(context.now(), bytes);
+        if self.bulk.on_response(id, response.as_ref()) {
+            self.totals.postpone(context.now());
+            self.must_advance = true;
+            return;
+        }
+        let Some(running) = self.comparisons.remove(&id) else {
+            return context.act(Action::Finish { id });
+        };
+        match (response, running.rest.stage) {
+            (Some(MapResponse::Batch { entries, .. }), ComparisonStage::Copy) => {
+                self.on_copied(context, id, running, entries)
+            }
+            (response, _) => self.proceed(context, id, running, response),
+        }
     }
 
     /// Merges the next part of a long response.
     pub(super) fn continue_merging(&mut self, context: &mut Context) {
-        let mut all = self.comparisons.iter_mut();
-        if let Some((id, response)) = all.find_map(|(id, running)| Some((*id, running.unmerged.take()?))) {
-            self.proceed(context, id, Some(response));
+        let first = self.comparisons.extract_if(.., |_, running| running.has_unmerged()).next();
+        let Some((id, mut running)) = first else { return };
+        match running.unmerged.take() {
+            Some(response) => self.proceed(context, id, running, Some(response)),
+            None => self.merge_copied(context, id, running),
         }
     }
 
-    fn proceed(&mut self, context: &mut Context, id: ExchangeId, mut response: Option<MapResponse>) {
-        let Some(mut running) = self.comparisons.remove(&id) else {
-            return context.act(Action::Finish { id });
-        };
+    fn proceed(
+        &mut self,
+        context: &mut Context,
+        id: ExchangeId,
+        mut running: RunningComparison,
+        mut response: Option<MapResponse>,
+    ) {
         let now = context.now();
         if let Some(MapResponse::Batch { entries, .. } | MapResponse::Retired(entries)) = &mut response
             && entries.len() > self.table.step()
@@ -128,10 +167,8 @@ impl SharedMap {
         }
         match self.take_response(context, &mut running, response) {
             Ok(next) => {
-                let message = next.encode(now, &running.peer.name);
-                let ticket = context.next_ticket();
-                context.act(Action::Say { id, message, ticket, deadline: now + context.config.tcp_timeout });
-                self.comparisons.insert(id, RunningComparison { asked: now, ..running });
+                running.ask(context, id, &next);
+                self.comparisons.insert(id, running);
             }
             Err(result) => {
                 context.act(Action::Finish { id });
@@ -213,7 +250,7 @@ impl SharedMap {
     }
 
     /// Returns whether fetching more is futile, because this node had no room for any of the new entries.
-    fn merge_batch(
+    pub(super) fn merge_batch(
         &mut self,
         context: &mut Context,
         running: &mut RunningComparison,
@@ -240,6 +277,7 @@ impl SharedMap {
     /// A connection that this node opened has ended.
     pub(crate) fn on_end(&mut self, context: &mut Context, id: ExchangeId) {
         self.pushes.remove(&id);
+        self.must_advance |= self.bulk.on_end(id);
         if let Some(running) = self.comparisons.remove(&id) {
             self.end_comparison(context, RunningComparison { result: Compared::Failed, ..running });
         }
@@ -307,6 +345,9 @@ impl SharedMap {
             }
             Some(MapMessage::Entries(range, entries)) => {
                 self.on_entries(context, range, &entries);
+                if entries.len() > 1 {
+                    self.totals.postpone(now);
+                }
                 // Another node that leaves must not take this one for its heir.
                 let accepts = self.overflow.is_none() && !context.swim.has_left();
                 if accepts { MapResponse::Merged } else { MapResponse::Absent }
@@ -320,6 +361,10 @@ impl SharedMap {
     }
 
     fn admits(&mut self, context: &Context, id: ExchangeId) -> bool {
+        // The peer would send the entries that this node is copying once more.
+        if self.is_copying(context) {
+            return false;
+        }
         self.served.retain(|served| context.streams.contains_key(served));
         let idle_since = |served| context.streams.get(served)?.idle_since;
         let active =
@@ -328,7 +373,15 @@ impl SharedMap {
     }
 }
 
-fn open(context: &mut Context, to: &Node, message: &MapMessage, timeout: Duration) -> ExchangeId {
+/// Sends another message on a connection whose last one has been answered.
+pub(super) fn say(context: &mut Context, id: ExchangeId, to: &NodeName, message: &MapMessage) {
+    let now = context.now();
+    let ticket = context.next_ticket();
+    let deadline = now + context.config.tcp_timeout;
+    context.act(Action::Say { id, message: message.encode(now, to), ticket, deadline });
+}
+
+pub(super) fn open(context: &mut Context, to: &Node, message: &MapMessage, timeout: Duration) -> ExchangeId {
     let now = context.now();
     let opening = Opening::Map { message: message.encode(now, &to.name), ticket: context.next_ticket() };
     context.open(Purpose::Map, target(to), opening, now + timeout)

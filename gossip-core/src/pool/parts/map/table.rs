@@ -4,7 +4,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher;
-use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
 
 use siphasher::sip::SipHasher13;
@@ -13,6 +12,7 @@ use super::retired::RetiredTombstones;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::config::PoolConfig;
+use crate::pool::api::map::tree::EntryTree;
 use crate::pool::api::map::{MapChange, MapView};
 use crate::pool::api::map_entry::{EntryFields, EntryVersion, MapEntry};
 
@@ -72,7 +72,8 @@ pub(super) struct MapUsage {
 
 #[derive(Debug, Clone, Default)]
 struct MapBucket {
-    entries: BTreeSet<MapEntry>,
+    /// Its search is binary. `BTreeSet` would read twice as many entries, most of which aren't in the cache.
+    entries: EntryTree,
     /// Of their fingerprints.
     sum: u64,
 }
@@ -139,7 +140,10 @@ impl MapTable {
 
     /// The entries of a bucket, from the first one after the id `after`.
     pub(super) fn bucket(&self, bucket: u8, after: &[u8]) -> impl Iterator<Item = &MapEntry> {
-        self.buckets[usize::from(bucket)].entries.range::<[u8], _>((Excluded(after), Unbounded))
+        self.buckets[usize::from(bucket)]
+            .entries
+            .starting_at(after)
+            .skip_while(move |entry| entry.id() == after)
     }
 
     pub(super) fn bucket_len(&self, bucket: u8) -> usize {
@@ -177,15 +181,11 @@ impl MapTable {
     }
 
     pub(super) fn find(&self, id: &[u8], like: &EntryFields<'_>) -> Option<MapEntry> {
-        let found = match owner_of(like) {
-            Some(owner) => {
-                self.owners.get(&owner).and_then(|own| own.shown.get(id).or_else(|| own.hidden.get(id)))
-            }
-            None => self.buckets[bucket_of(id)].entries.get(id),
-        };
         let has_owner =
             |entry: &&MapEntry| !like.is_own || entry.fields().version.start == like.version.start;
-        found.or_else(|| self.retired.get(id).filter(has_owner)).cloned()
+        let shown = self.buckets[bucket_of(id)].entries.get(id).filter(has_owner);
+        let hidden = || self.owners.get(&owner_of(like)?)?.hidden.get(id);
+        shown.or_else(hidden).or_else(|| self.retired.get(id).filter(has_owner)).cloned()
     }
 
     /// Both sides of a partition may have filled their maps, so the table holds twice the limit. The entries of
@@ -244,7 +244,7 @@ impl MapTable {
     /// processes. If these `have_ended`, their entries are dropped.
     pub(super) fn follow(&mut self, now: Time, name: &NodeName, start: Option<u64>, have_ended: bool) {
         let mut changed = Vec::new();
-        for (owner, own) in self.owners.range((name.clone(), 0)..=(name.clone(), u64::MAX)) {
+        for (owner, own) in self.processes_of(name) {
             let dropped_at = match own.dropped_at {
                 _ if start == Some(owner.1) => None,
                 _ if *owner == self.this_node => Some(Time::FAR),
@@ -262,6 +262,10 @@ impl MapTable {
         for (owner, _) in changed {
             self.settle(now, owner);
         }
+    }
+
+    fn processes_of(&self, name: &NodeName) -> impl Iterator<Item = (&OwnerId, &OwnEntries)> {
+        self.owners.range((name.clone(), 0)..=(name.clone(), u64::MAX))
     }
 
     fn set_drop_time(&mut self, owner: &OwnerId, dropped_at: Option<Time>) {
@@ -373,8 +377,10 @@ impl MapTable {
         }
         own.shown.insert(entry.clone());
         // An entry of the member's former process may not have been hidden yet.
-        let former = self.buckets[bucket_of(entry.id())].entries.get(entry);
-        if let Some(former) = former.filter(|former| former.fields().version.start != fields.version.start) {
+        if owner.is_some_and(|(name, _)| self.processes_of(name).nth(1).is_some())
+            && let Some(former) = self.buckets[bucket_of(entry.id())].entries.get(entry.id())
+            && former.fields().version.start != fields.version.start
+        {
             self.replace(Some(former.clone()), None);
         }
         true
@@ -385,7 +391,7 @@ impl MapTable {
         let bucket = &mut self.buckets[bucket_of(entry.id())];
         let mut difference = 0_u64;
         if let Some(old) = &old {
-            bucket.entries.remove(old);
+            bucket.entries.remove(old.id());
             difference = difference.wrapping_sub(fingerprint(old));
             *self.usage.of_shown(old) -= old.cost();
         }
@@ -417,8 +423,9 @@ impl MapTable {
     /// Computes again all that the table keeps up to date, and names the first difference.
     #[cfg(feature = "sim")]
     pub(super) fn audit(&self) -> Result<(), &'static str> {
-        let sum = |bucket: &MapBucket| bucket.entries.iter().map(fingerprint).fold(0, u64::wrapping_add);
-        let shown = || self.buckets.iter().flat_map(|bucket| &bucket.entries);
+        let sum =
+            |bucket: &MapBucket| bucket.entries.starting_at(b"").map(fingerprint).fold(0, u64::wrapping_add);
+        let shown = || self.buckets.iter().flat_map(|bucket| bucket.entries.starting_at(b""));
         let hidden = || self.owners.values().flat_map(|own| &own.hidden);
         let values = shown().filter(|entry| entry.fields().value.is_some());
         let visible = self.view.entries("").map(fingerprint).fold(0, u64::wrapping_add);

@@ -1,8 +1,10 @@
 //! Damaged messages, and the bytes on the wire. The simulator tests the rest.
 
+use super::format::MapMessage;
 use super::*;
 use crate::pool::api::config::PoolConfig;
-use crate::pool::context::HashRange;
+use crate::pool::context::{HashRange, Packer, Share};
+use comparison::ComparisonStage;
 use format::MapResponse;
 
 fn entry(rng: &mut Rng, now: Time) -> MapEntry {
@@ -94,4 +96,52 @@ fn an_entry_travels_with_the_time_that_it_has_left() {
     let head = b"\xcb\xf4\x39\x26\x02\0\0\0\x03\0\0\0\x04\0\0\0\x28\x07\x01\x02";
     let [stamp, start, expires, kept] = [5, 6, 7, 8].map(u64::to_be_bytes);
     assert_eq!(bytes, [&head[..], &stamp, &start, b"k\0n1v", &expires, &kept].concat());
+}
+
+#[test]
+fn a_release_that_offers_no_copy_is_asked_for_buckets() {
+    let context = &mut Context::of(PoolConfig { map_size: 1 << 20, ..PoolConfig::lan(1) });
+    let mut map = SharedMap::new(context);
+    map.compare(context, Arc::new(Node::at(([10, 0, 0, 2], 7946).into(), "n1".into())));
+    let id = *map.comparisons.keys().next().unwrap();
+    let all_differ = || MapResponse::Differences {
+        holding: Holding::Whole,
+        details: Vec::new(),
+        buckets: (0..=255).collect(),
+    };
+    let nothing =
+        MapResponse::Batch { finished: 0, after: Vec::new(), wanted: Vec::new(), entries: Vec::new() };
+
+    let stages = [all_differ(), nothing, all_differ()].map(|response| {
+        map.on_response(context, id, &response.encode(context.now()));
+        map.comparisons[&id].rest.stage
+    });
+
+    assert_eq!(stages, [ComparisonStage::Copy, ComparisonStage::Sums, ComparisonStage::Fetch]);
+}
+
+#[test]
+fn entries_for_one_member_share_datagrams_that_fit() {
+    for size in [1, 100, 500] {
+        let context = &mut Context::of(PoolConfig { map_size: 1 << 20, ..PoolConfig::lan(1) });
+        let mut map = SharedMap::new(context);
+        let to = Arc::new(Node::at(([10, 0, 0, 2], 7946).into(), "n1".into()));
+        let value = vec![7; size];
+        let entry =
+            EntryFields { key: b"k", value: Some(&value), expires: Time::FAR, ..EntryFields::default() };
+        for _ in 0..16 {
+            let share = Share { to: Arc::clone(&to), range: HashRange::NONE };
+            map.forward(context, vec![share], &entry.at(Time::ZERO));
+        }
+
+        let mut parts = Vec::new();
+        let mut packer = Packer::default();
+        while map.take_packet(Time::ZERO, &mut packer).is_some() {
+            parts.push(packer.parts());
+            assert!(packer.finish().len() <= context.packet_room());
+            packer.clear();
+        }
+
+        assert_eq!(parts, if size == 500 { vec![2; 8] } else { vec![8; 2] });
+    }
 }

@@ -42,6 +42,8 @@ struct Partner {
     /// The comparison is called off if this node reaches this total by itself.
     total: Option<u64>,
     due: Time,
+    /// It is not postponed beyond this.
+    latest: Time,
 }
 
 impl Totals {
@@ -99,12 +101,21 @@ impl Totals {
 
     /// Compares with `node` soon, unless the entries that are on their way make up the difference.
     pub(super) fn propose(&mut self, now: Time, node: Arc<Node>, total: u64) {
-        self.partner.get_or_insert_with(|| Partner { node, total: Some(total), due: now + self.period / 2 });
+        let due = now + self.period / 2;
+        let latest = now + self.period * PERIODS_MAX;
+        self.partner.get_or_insert(Partner { node, total: Some(total), due, latest });
+    }
+
+    /// A batch of entries has passed, and more are likely to be on their way. A comparison would fetch them twice.
+    pub(super) fn postpone(&mut self, now: Time) {
+        if let Some(partner) = &mut self.partner {
+            partner.due = partner.latest.min(now + self.period / 2);
+        }
     }
 
     /// Compares with `node`, whose total isn't known.
     pub(super) fn insist(&mut self, now: Time, node: Arc<Node>) {
-        self.partner = Some(Partner { node, total: None, due: now });
+        self.partner = Some(Partner { node, total: None, due: now, latest: now });
     }
 
     /// A comparison has ended, or members have arrived, which may have news.

@@ -1,0 +1,87 @@
+//! Many entries at once: bursts of writes, and the copy of a large map.
+
+use gossip_core::sim::link::Quality;
+use gossip_core::sim::seed::for_each_seed;
+
+use super::*;
+
+fn all_hold(world: &World, nodes: &[HostId], count: usize) -> bool {
+    nodes.iter().all(|&node| map(world, node).len() == count)
+}
+
+fn comparisons(world: &World, nodes: &[HostId]) -> u64 {
+    nodes.iter().map(|&node| world.machine(node).stats().map_comparisons).sum()
+}
+
+#[test]
+fn bursts_of_several_writers_arrive_without_a_comparison_and_leave_no_connection() {
+    for_each_seed(1, |world| {
+        let nodes = pool(world, 6, &PoolConfig { push_pull_interval: Duration::ZERO, ..config() });
+        let outstanding = |world: &World| nodes.iter().map(|&node| world.machine(node).outstanding()).sum();
+        world.run_for(SECOND * 5);
+        let before: usize = outstanding(world);
+
+        fill(world, nodes[0], "first", 600);
+        fill(world, nodes[1], "second", 600);
+
+        world.run_until(SECOND / 10, |world| all_hold(world, &nodes, 1200));
+        world.run_until(SECOND * 3, |world| outstanding(world) == before);
+        assert_eq!(comparisons(world, &nodes), 0);
+        assert!(are_equal(world, &nodes));
+    });
+}
+
+#[test]
+fn a_paused_member_delays_no_burst_for_the_others_and_gets_it_later() {
+    for_each_seed(1, |world| {
+        let nodes = pool(world, 4, &config());
+        world.pause(nodes[3]);
+
+        fill(world, nodes[0], "burst", 1000);
+        world.run_until(SECOND / 10, |world| all_hold(world, &nodes[..3], 1000));
+        world.put(nodes[0], "single", b"1", SHARED).unwrap();
+        world.run_until(SECOND / 25, |world| all_have(world, &nodes[..3], "single", Some(b"1")));
+
+        world.resume(nodes[3]);
+        world.run_until(SECOND, |world| are_equal(world, &nodes));
+    });
+}
+
+#[test]
+fn a_burst_reaches_every_member_although_its_writer_leaves_at_once() {
+    for_each_seed(3, |world| {
+        let nodes = pool(world, 5, &config());
+
+        fill(world, nodes[0], "job", 600);
+        let leave = world.leave(nodes[0]);
+        exit_after(world, vec![(nodes[0], leave)]);
+
+        world.run_until(SECOND, |world| all_hold(world, &nodes[1..], 600));
+    });
+}
+
+#[test]
+fn a_new_member_gets_a_large_map_once_and_its_deletions_too() {
+    for_each_seed(1, |world| {
+        let config = PoolConfig { enable_compression: false, ..config() };
+        let nodes = world.spawn(2, &config);
+        fill(world, nodes[0], "entry", 12_000);
+        world.put(nodes[0], "entry/5", b"own", OWN).unwrap();
+        world.put(nodes[1], "entry/7", b"outdated", SHARED).unwrap();
+        world.put(nodes[1], "new", b"1", SHARED).unwrap();
+        // So slow that the seed begins a comparison of its own meanwhile.
+        world.set_quality(Quality { loss: 0.0, ..Quality::wan() });
+        world.run_for(SECOND);
+        world.remove(nodes[0], "entry/7", false).unwrap();
+
+        let join = world.join(nodes[1], nodes[0]);
+
+        finish_joins(world, vec![(nodes[1], join)], |world, node| {
+            assert_eq!((map(world, node).len(), value(world, node, "entry/7")), (12_001, None));
+        });
+        world.run_until(SECOND * 2, |world| are_equal(world, &nodes));
+        world.run_for(SECOND * 30);
+        let sent = world.machine(nodes[0]).stats().stream_bytes_sent;
+        assert!((12_000 * 130..12_000 * 150).contains(&sent), "{sent} bytes");
+    });
+}
