@@ -36,7 +36,7 @@ def map_write(table: Table, options: Options) -> None:
                 table.add(f"map: reads among {entries:,} entries", rate("k/s", 1e-3), samples, "reads", peer)
     table.note(
         "The members run in one process, and start with an empty map. Each writer adds own entries as fast as it can, with "
-        "one call for each: this library's `put` waits for the pool's task, and chitchat takes a lock. The time ends when every member has every entry, and CPU time is that of all members."
+        "one call for each. The time ends when every member has every entry, and CPU time is that of all members."
     )
     table.note(
         f"chitchat runs with intervals of {', '.join(f'{each * 1e3:g}' for each in INTERVALS)} ms, and each row shows the one with "

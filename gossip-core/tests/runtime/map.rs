@@ -1,14 +1,17 @@
 //! The shared map over real sockets. Its rules are tested in the simulator.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::thread;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use gossip_core::{
     CommandError, Error, Event, EventKind, EventKinds, Events, Framing, Key, Keyring, MAP_VALUE_MAX,
-    MapChange, Notice, Pool, PoolConfig, Put, SubscribeOptions,
+    MapChange, MapEntry, Notice, Pool, PoolConfig, Put, SubscribeOptions,
 };
 
-use crate::support::{PATIENCE, eventually, join, member, started, started_with};
+use crate::support::{PATIENCE, eventually, join, member, node, started, started_with};
 
 const SHARED: Put = Put { own: false, ttl: None };
 
@@ -89,4 +92,68 @@ fn a_pool_without_a_map_says_so() {
     for result in [pool.put("a", b"", SHARED), pool.get("a").map(drop)] {
         assert!(matches!(result, Err(Error::Command(CommandError::NoMap))), "{result:?}");
     }
+}
+
+#[test]
+fn threads_that_write_at_once_read_their_own_writes_and_all_of_them_arrive() {
+    let (seed, ada, _) = started_with("ada", config());
+    let (_node, bob, _) = started_with("bob", config());
+    join(&bob, &seed);
+
+    thread::scope(|scope| {
+        for (number, pool) in [&ada, &ada, &ada, &bob].into_iter().enumerate() {
+            scope.spawn(move || {
+                for step in 0..1000_u32 {
+                    let key = format!("{number}/{}", step % 500);
+                    pool.put(&key, &step.to_be_bytes(), SHARED).unwrap();
+                    assert_eq!(value(pool, &key), Some(step.to_be_bytes().to_vec()));
+                }
+            });
+        }
+    });
+
+    let is_final = |entry: &MapEntry| entry.value() >= &500_u32.to_be_bytes()[..];
+    for pool in [&ada, &bob] {
+        eventually("the last values arrive", || {
+            pool.map().unwrap().entries("").filter(|entry| is_final(entry)).count() == 2000
+        });
+    }
+}
+
+#[test]
+fn a_write_whose_future_was_dropped_does_not_replace_a_later_one() {
+    let (_node, pool, _) = started_with("ada", config());
+    let is_done = AtomicBool::new(false);
+
+    thread::scope(|scope| {
+        // While the pool's task is busy, writes are queued.
+        scope.spawn(|| {
+            while !is_done.load(Relaxed) {
+                pool.stats().unwrap();
+            }
+        });
+        let replaced = (0..2000).find(|_| {
+            pool.to_async().put("key", b"earlier", SHARED).now_or_never();
+            pool.put("key", b"later", SHARED).unwrap();
+            pool.stats().unwrap();
+            value(&pool, "key").as_deref() != Some(b"later")
+        });
+        is_done.store(true, Relaxed);
+
+        assert_eq!(replaced, None);
+    });
+}
+
+#[test]
+fn writes_fail_before_the_start_and_after_the_end() {
+    let node = node("ada");
+    let pool = node.register_pool(config(), None).unwrap();
+    assert!(matches!(pool.put("a", b"1", SHARED), Err(Error::NotStarted)));
+
+    node.start().unwrap();
+    pool.put("a", b"2", SHARED).unwrap();
+    pool.shutdown(PATIENCE).unwrap();
+
+    assert!(matches!(pool.put("a", b"3", SHARED), Err(Error::Closed)));
+    assert_eq!(value(&pool, "a"), Some(b"2".to_vec()));
 }

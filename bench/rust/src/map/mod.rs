@@ -14,7 +14,7 @@ use crate::node;
 use crate::serve::serve;
 use workload::{ENTRIES_EACH, LIMIT, READS, key, poll_after, read_at, value, writer};
 
-/// The threads that fill a seed. Each `put` waits for the pool, so one thread would take a minute for a million entries.
+/// The threads that fill a seed. In older releases each `put` waits for the pool, so one thread would take a minute.
 const FILLERS: usize = 32;
 
 fn config() -> PoolConfig {

@@ -29,8 +29,8 @@ use crate::net::bind::{set_reset_on_close, set_stream_options};
 use crate::net::dial::connect;
 use crate::pool::exchange::traffic::Traffic;
 use crate::pool::exchange::{Broken, Exchange, ExchangeError, ExchangeInput, ExchangeNews};
-use crate::runtime::clock::Clock;
 use crate::runtime::config::Config;
+use crate::runtime::driver::deadline::Deadline;
 use crate::runtime::driver::first_request::FirstRequest;
 use crate::runtime::driver::input::Input;
 use crate::runtime::node::site::Site;
@@ -164,7 +164,8 @@ impl Streams {
             }
         };
         let site = Arc::clone(&self.site);
-        Conversation { id, exchange, request, instructions: receiver, is_reported: false, site }
+        let deadline = Deadline::new(site.clock);
+        Conversation { id, exchange, request, deadline, instructions: receiver, is_reported: false, site }
     }
 }
 
@@ -173,6 +174,7 @@ struct Conversation {
     id: ExchangeId,
     exchange: Exchange,
     request: FirstRequest,
+    deadline: Deadline,
     /// Closed when the driver ends the exchange. Boxed, because the channel allocates 32 slots at once.
     instructions: UnboundedReceiver<Box<ExchangeInput>>,
     /// The driver knows that the exchange has ended.
@@ -265,7 +267,7 @@ impl Conversation {
             loop {
                 tokio::select! {
                     connected = &mut connecting => break connected,
-                    () = wait(self.site.clock, self.exchange.poll_timeout()) => {
+                    () = self.deadline.wait(self.exchange.poll_timeout()) => {
                         self.exchange.handle_timeout(self.site.clock.now());
                         if self.exchange.is_over() {
                             self.report();
@@ -339,7 +341,7 @@ impl Conversation {
             input = self.instructions.recv() => input.map_or(SocketEvent::Released, SocketEvent::Instruction),
             written = writer.write(unwritten), if !unwritten.is_empty() => SocketEvent::Written(written),
             read = reader.read(chunk), if !*at_eof => SocketEvent::Read(read),
-            () = wait(self.site.clock, self.exchange.poll_timeout()) => SocketEvent::Timeout,
+            () = self.deadline.wait(self.exchange.poll_timeout()) => SocketEvent::Timeout,
         }
     }
 
@@ -473,14 +475,6 @@ fn broken(error: &io::Error) -> Broken {
     Broken { text: error.to_string(), os_error: error.raw_os_error() }
 }
 
-/// Waits until `time`, or for ever.
-async fn wait(clock: Clock, time: Option<Time>) {
-    match time {
-        Some(time) => tokio::time::sleep_until(clock.moment(time)).await,
-        None => std::future::pending().await,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::AtomicUsize;
@@ -488,6 +482,7 @@ mod tests {
     use std::thread::yield_now;
 
     use super::*;
+    use crate::runtime::clock::Clock;
 
     /// The largest number of concurrent steps when eight are started together. Each step runs until that number has
     /// reached `wanted`, and a little longer.

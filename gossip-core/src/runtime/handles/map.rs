@@ -1,6 +1,8 @@
-//! The shared map. The pool's task writes it, and publishes snapshots for readers.
+//! The shared map. Readers get snapshots. A writer uses the machine itself if it is idle, and otherwise waits for the
+//! pool's task.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::{AcqRel, Acquire};
 
 use crate::pool::api::error::CommandError;
 use crate::pool::api::map::{MapView, Put, check_entry};
@@ -46,15 +48,41 @@ immediate!(
 impl AsyncPool {
     async fn write(&self, key: &str, value: Option<&[u8]>, put: Put) -> Result<bool, Error> {
         check_entry(key, value.unwrap_or_default())?;
+        if let Some(written) = self.write_at_once(key, value, put) {
+            return Ok(written?);
+        }
         let key = key.to_owned();
         let value = value.map(<[u8]>::to_vec);
         let pool = Arc::downgrade(&self.0);
         let write = move |machine: &mut Machine, now| {
-            let existed = machine.write_entry(now, Clock::wall(), &key, value.as_deref(), put)?;
-            // Before the reply, so that the caller reads its own write.
-            pool.upgrade().inspect(|pool| pool.publish_map(machine));
+            let existed = machine.write_entry(now, Clock::wall(), &key, value.as_deref(), put);
+            if let Some(pool) = pool.upgrade() {
+                // Before the reply, so that the caller reads its own write.
+                pool.publish_map(machine);
+                pool.writes_queued.fetch_sub(1, AcqRel);
+            }
+            existed
+        };
+        self.0.writes_queued.fetch_add(1, AcqRel);
+        let written = self.0.with_machine(write).await;
+        if let Err(Error::NotStarted) = written {
+            self.0.writes_queued.fetch_sub(1, AcqRel);
+        }
+        written
+    }
+
+    /// `None` if the write has to go through the pool's task.
+    fn write_at_once(&self, key: &str, value: Option<&[u8]>, put: Put) -> Option<Result<bool, CommandError>> {
+        let pool = &self.0;
+        // A queued write must not be overtaken: its caller may have dropped the future and made this one.
+        if pool.writes_queued.load(Acquire) > 0 || pool.running(|_| ()).is_err() {
+            return None;
+        }
+        let write = |machine: &mut Machine| {
+            let existed = machine.write_entry(pool.site.clock.now(), Clock::wall(), key, value, put)?;
+            pool.publish_map(machine);
             Ok(existed)
         };
-        self.0.with_machine(write).await
+        pool.loan.as_ref()?.try_write(&pool.site.inputs, |machine| pool.site.scope.enter(|| write(machine)))
     }
 }

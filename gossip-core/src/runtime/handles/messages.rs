@@ -46,11 +46,9 @@ interruptible!(
         if let Some(addr) = endpoint.literal() {
             return Ok((Target { name: endpoint.name, addr }, timeout));
         }
-        let target = self
-            .0
-            .on_node(async move { lookup.find(endpoint, timeout).await })
-            .await
-            .map_err(mention_members)?;
+        // Boxed, or the future of every message would have room for a DNS query.
+        let find = Box::pin(async move { lookup.find(endpoint, timeout).await });
+        let target = self.0.on_node(find).await.map_err(mention_members)?;
         Ok((target, self.0.site.clock.until(deadline)))
     }
 

@@ -46,10 +46,11 @@ impl Pool {
     }
 }
 
+/// Rare requests with large futures are boxed, because each call copies this future several times.
 async fn answer(pool: &AsyncPool, request: Request, timeout: Duration) -> Result<Response, Error> {
     let done = |()| Response::Done;
     match request {
-        Request::Join(seeds) => pool.join(&seeds, timeout).await.map(Response::Joined),
+        Request::Join(seeds) => Box::pin(pool.join(&seeds, timeout)).await.map(Response::Joined),
         Request::Ping(to) => pool.ping(to, timeout).await.map(Response::Pinged),
         Request::PingTo(to) => pool.ping(to, timeout).await.map(Response::Pinged),
         Request::LookUp(text) => Ok(Response::Found(pool.look_up(&text, timeout).await?.0)),
@@ -62,9 +63,11 @@ async fn answer(pool: &AsyncPool, request: Request, timeout: Duration) -> Result
         Request::SendBestEffortTo(to, bytes) => {
             pool.send_datagram(pool.look_up(&to, timeout).await?.0, bytes).await.map(done)
         }
-        Request::Doctor(text) => Ok(Response::Examined(Box::new(pool.doctor(&text, timeout).await?))),
+        Request::Doctor(text) => {
+            Ok(Response::Examined(Box::new(Box::pin(pool.doctor(&text, timeout)).await?)))
+        }
         Request::Migrate(to, options, progress) => {
-            pool.migrate(to, options, timeout, progress).await.map(Response::Migrated)
+            Box::pin(pool.migrate(to, options, timeout, progress)).await.map(Response::Migrated)
         }
         Request::Broadcast(name, bytes) => pool.broadcast_bytes(name, bytes, timeout).await.map(done),
         Request::Leave => pool.leave(timeout).await.map(done),

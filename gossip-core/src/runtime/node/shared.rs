@@ -35,6 +35,7 @@ use crate::pool::machine::Machine;
 use crate::runtime::call::Response;
 use crate::runtime::clock::Clock;
 use crate::runtime::driver::input::{CallId, Change, Command, Input, Progress};
+use crate::runtime::driver::lending::Loan;
 use crate::runtime::driver::permits::BroadcastPermits;
 use crate::runtime::driver::stream::INBOUND_MAX;
 use crate::runtime::error::{Error, from_net};
@@ -59,6 +60,10 @@ pub(crate) struct Shared {
     pub(crate) config: CheckedPool,
     pub(crate) view: ArcSwap<View>,
     pub(crate) map: ArcSwap<MapView>,
+    /// `None` without a map.
+    pub(crate) loan: Option<Arc<Loan>>,
+    /// Writes to the map that are on their way to the driver.
+    pub(crate) writes_queued: AtomicUsize,
     pub(crate) broadcast_limit: AtomicUsize,
     pub(crate) permits: BroadcastPermits,
     pub(crate) callbacks: Arc<Callbacks>,
@@ -122,6 +127,8 @@ impl Shared {
         Ok(Arc::new(Self {
             callbacks: Callbacks::new(delegate, *message_queue_depth, &site),
             site,
+            loan: (config.config().map_size > 0).then(Arc::default),
+            writes_queued: AtomicUsize::new(0),
             config,
             view: ArcSwap::default(),
             map: ArcSwap::default(),
@@ -389,7 +396,7 @@ impl Shared {
     }
 
     /// Runs `action` if the pool is running, and keeps it from ending meanwhile.
-    fn running<T>(&self, action: impl FnOnce(&Handle) -> T) -> Result<T, Error> {
+    pub(crate) fn running<T>(&self, action: impl FnOnce(&Handle) -> T) -> Result<T, Error> {
         match &*self.life.lock() {
             Life::Registered(_) => Err(Error::NotStarted),
             Life::Running(runtime) => Ok(action(runtime)),

@@ -60,6 +60,8 @@ impl Workers {
         }
         state.jobs.push_back(Box::new(job));
         if state.idle >= state.jobs.len() {
+            // Or the thread would wake only to wait for the lock.
+            drop(state);
             self.changed.notify_one();
         } else if state.running < THREADS_MAX {
             // On an error, an existing thread runs the job later.
