@@ -89,7 +89,7 @@ mod tests {
         let mut coalescing = Coalescing::new(recv_buffer);
         let mut now = Time::ZERO + Duration::from_secs(1);
         for _ in 0..count {
-            now = now + gap;
+            now += gap;
             coalescing.on_datagram(now, len);
         }
         (coalescing, now)

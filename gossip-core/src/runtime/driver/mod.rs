@@ -148,7 +148,7 @@ impl Driver {
         );
         let wants = shared.wants();
         Self {
-            hosted: LentPool::new(HostedPool::new(machine), shared.loan.clone()),
+            hosted: LentPool::new(HostedPool::new(machine), shared.loan.clone(), shared.site.clock),
             shared,
             control,
             packets: port.packets,
@@ -183,7 +183,7 @@ impl Driver {
         self.publish(self.now());
         self.deliver();
         while !self.stopping {
-            let due = self.due().min(self.hosted.lend().await);
+            let due = self.due().min(self.hosted.lend());
             let first = self.wait(due).await;
             let mut begun = self.now();
             if self.hosted.take_back(begun).await {

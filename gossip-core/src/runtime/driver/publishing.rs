@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::base::time::Time;
 use crate::pool::api::action::Notice;
+use crate::runtime::clock::Clock;
 use crate::runtime::driver::Driver;
 use crate::runtime::events::subscriber::PendingNotice;
 use crate::runtime::node::shared::Shared;
@@ -35,7 +36,9 @@ impl Driver {
 
     /// Delivers notices first, and then the results of commands.
     pub(super) fn deliver(&mut self) {
-        self.shared.publish_map(&mut self.hosted.machine);
+        if self.shared.publish_map(&self.hosted.machine) {
+            self.hosted.machine.check_clocks(Clock::wall());
+        }
         let told = self.told.len();
         self.told_bytes = 0;
         if told > 0 {

@@ -83,6 +83,6 @@ impl AsyncPool {
             pool.publish_map(machine);
             Ok(existed)
         };
-        pool.loan.as_ref()?.try_write(&pool.site.inputs, |machine| pool.site.scope.enter(|| write(machine)))
+        pool.loan.as_ref()?.try_write(&pool.site.inputs, value.map_or(0, <[u8]>::len), write)
     }
 }

@@ -76,7 +76,7 @@ const POOL: &[Metric] = &[
     metric!(pool Counter gossip_pool_map_deletions_forgotten_total machine.map_forgotten, "Deletions forgotten for lack of room, although a member that is away may have missed them."),
     metric!(pool Counter gossip_pool_map_changes_total by outcome {
         written: machine.map_writes, merged: machine.map_merged, deferred: machine.map_deferred,
-    }, "Changes of the shared map: written by this node, merged from others, or deferred to a bulk transfer."),
+    }, "Changes of the shared map: written by this node, merged from others, or deferred to a batch or a comparison."),
     metric!(pool Counter gossip_pool_map_comparisons_total machine.map_comparisons, "Comparisons of the shared map that this node began."),
     metric!(pool Counter gossip_pool_probes_total machine.swim.probes, "Probes started."),
     metric!(pool Counter gossip_pool_probes_failed_total machine.swim.probes_failed, "Probes without a response."),

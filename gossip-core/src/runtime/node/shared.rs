@@ -33,7 +33,6 @@ use crate::pool::api::map::MapView;
 use crate::pool::hosted::Task;
 use crate::pool::machine::Machine;
 use crate::runtime::call::Response;
-use crate::runtime::clock::Clock;
 use crate::runtime::driver::input::{CallId, Change, Command, Input, Progress};
 use crate::runtime::driver::lending::Loan;
 use crate::runtime::driver::permits::BroadcastPermits;
@@ -410,14 +409,14 @@ impl Shared {
         self.view.store(Arc::new(View::of(machine)));
     }
 
-    /// Publishes the shared map, if it has changed.
-    pub(crate) fn publish_map(&self, machine: &mut Machine) {
-        if let Ok(map) = machine.map()
-            && map.revision() != self.map.load().revision()
-        {
+    /// Publishes the shared map if it has changed, and returns whether it has.
+    pub(crate) fn publish_map(&self, machine: &Machine) -> bool {
+        let Ok(map) = machine.map() else { return false };
+        let has_changed = map.revision() != self.map.load().revision();
+        if has_changed {
             self.map.store(Arc::new(map.clone()));
-            machine.check_clocks(Clock::wall());
         }
+        has_changed
     }
 
     pub(crate) fn publish_limit(&self, machine: &Machine) {

@@ -48,6 +48,24 @@ fn a_paused_member_delays_no_burst_for_the_others_and_gets_it_later() {
 }
 
 #[test]
+fn a_paused_member_does_not_make_the_writer_repeat_a_burst() {
+    for_each_seed(1, |world| {
+        let nodes = pool(world, 4, &PoolConfig { enable_compression: false, ..config() });
+        let received = |world: &World| world.machine(nodes[1]).stats().stream_bytes_received;
+        world.pause(nodes[3]);
+        fill(world, nodes[0], "burst", 2000);
+
+        for number in 0..3 {
+            world.run_for(SECOND * 3 / 2);
+            world.put(nodes[0], "single", &[number], SHARED).unwrap();
+            world.run_until(SECOND / 200, |world| all_have(world, &nodes[..3], "single", Some(&[number])));
+        }
+
+        assert!((2000 * 130..2000 * 160).contains(&received(world)), "{} bytes", received(world));
+    });
+}
+
+#[test]
 fn a_burst_reaches_every_member_although_its_writer_leaves_at_once() {
     for_each_seed(3, |world| {
         let nodes = pool(world, 5, &config());

@@ -51,6 +51,8 @@ pub(super) struct BulkWrites {
 struct WriteQueue {
     entries: VecDeque<MapEntry>,
     first: u64,
+    /// The number of the first entry that no receiver has been sent. New receivers begin there.
+    unsent: u64,
     bytes: usize,
 }
 
@@ -69,6 +71,10 @@ impl WriteQueue {
         self.first + self.entries.len() as u64
     }
 
+    fn has_unsent(&self) -> bool {
+        self.unsent.max(self.first) < self.end()
+    }
+
     fn drop_first(&mut self) {
         if let Some(entry) = self.entries.pop_front() {
             self.first += 1;
@@ -77,11 +83,12 @@ impl WriteQueue {
     }
 
     /// A batch that begins at the number `from`, or at the oldest entry. Also returns the number that follows it.
-    fn batch(&self, from: u64) -> (MapMessage, u64) {
+    fn batch(&mut self, from: u64) -> (MapMessage, u64) {
         let from = from.max(self.first);
         let mut batch = EntryBatch::default();
         batch.fill(self.entries.range((from - self.first) as usize..).take(BATCH).cloned());
         let next = from + batch.entries.len() as u64;
+        self.unsent = self.unsent.max(next);
         (MapMessage::Entries(HashRange::NONE, batch.entries), next)
     }
 }
@@ -114,14 +121,14 @@ impl BulkWrites {
             self.recent_writes = 0;
         }
         self.recent_writes += 1;
-        let is_burst = self.recent_writes > BURST || !self.queue.entries.is_empty();
+        let is_burst = self.recent_writes > BURST || self.queue.has_unsent();
         is_burst && (1..=RECEIVERS_MAX).contains(&context.peers.with_map().len())
     }
 
     /// Sends the batches that are due, and returns when to call it again.
     pub(super) fn advance(&mut self, context: &mut Context, rng: &mut Rng) -> Time {
         let now = context.now();
-        if !self.queue.entries.is_empty() && now >= self.next_choice && !context.swim.has_left() {
+        if self.queue.has_unsent() && now >= self.next_choice && !context.swim.has_left() {
             self.next_choice = now + CHOICE_INTERVAL;
             self.add_receivers(context, rng);
         }
@@ -152,11 +159,12 @@ impl BulkWrites {
 
     fn add_receivers(&mut self, context: &mut Context, rng: &mut Rng) {
         let now = context.now();
+        let unsent = self.queue.unsent;
         context.peers.refresh(now, &context.swim);
         for node in context.peers.with_map().sample(rng, RECEIVERS_MAX) {
             let is_receiver = self.receivers.values().any(|receiver| receiver.name == node.name);
             if !is_receiver && self.receivers.len() < RECEIVERS_MAX {
-                let (batch, next) = self.queue.batch(self.queue.first);
+                let (batch, next) = self.queue.batch(unsent);
                 let id = open(context, &node, &batch, context.config.tcp_timeout);
                 self.receivers
                     .insert(id, BulkReceiver { name: node.name.clone(), next, sent: now, is_busy: true });

@@ -69,7 +69,8 @@ impl Comparison {
         self.responses += 1;
         let listed: usize = self.buckets.iter().map(|bucket| table.bucket_len(*bucket)).sum();
         self.asks_again = listed > BUCKETS && self.buckets.len() != before && self.responses < SUMS_MAX;
-        if self.responses == 1 && self.buckets.len() == BUCKETS && listed <= BUCKETS {
+        let has_little = listed <= BUCKETS && table.usage().hidden == 0;
+        if self.responses == 1 && self.buckets.len() == BUCKETS && has_little {
             self.copied = Some(Vec::new());
             self.asks_again = true;
         }

@@ -81,7 +81,7 @@ pub(crate) struct SharedMap {
     failed_until: Time,
     /// A load has ended early, and this node hasn't received the whole map since.
     is_cut_short: bool,
-    /// Datagrams to send. The host takes them after each input.
+    /// Datagrams to send. The host takes them after each input, or after a few writes.
     outbox: VecDeque<MapDatagram>,
     pace: Pace,
     bulk: BulkWrites,

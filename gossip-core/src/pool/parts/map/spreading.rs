@@ -20,7 +20,7 @@ use crate::wire::message::MessageType;
 /// The most entries in a datagram. Its receiver may forward each of them to eight members.
 const ENTRIES_EACH: usize = 8;
 
-/// Datagrams that one input may cause.
+/// Datagrams that forwarding may cause for one input. The pace limits those of own writes.
 const OUTBOX_MAX: usize = 8 * ENTRIES_EACH;
 
 /// A datagram that waits to be sent.
