@@ -103,6 +103,8 @@ fn steady_writes_cause_little_traffic_in_comparisons() {
         let count = size(20_000, 100_000);
         fill(world, nodes[0], "key", count);
         world.run_until(SECOND * 10, |world| nodes.iter().all(|&node| map(world, node).len() == count));
+        // The bytes of a connection are counted when it closes.
+        world.run_for(SECOND * 2);
         world.set_quality(Quality::lan().with_latency(Latency::Uniform(SECOND / 21, SECOND / 19)));
         let sent = |world: &World| -> u64 {
             nodes.iter().map(|&node| world.machine(node).stats().stream_bytes_sent).sum()

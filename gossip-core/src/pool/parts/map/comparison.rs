@@ -26,6 +26,9 @@ const LISTED: usize = 4096;
 /// The most fingerprints that are listed for one bucket: 2 MiB. The responder sends the unlisted entries again.
 const LISTED_MAX: usize = 1 << 18;
 
+/// A map that uses no more of `map_size` than this is next to nothing.
+const LITTLE: usize = 64 << 10;
+
 /// How often the sums are sent at most.
 const SUMS_MAX: usize = 5;
 
@@ -69,8 +72,12 @@ impl Comparison {
         self.responses += 1;
         let listed: usize = self.buckets.iter().map(|bucket| table.bucket_len(*bucket)).sum();
         self.asks_again = listed > BUCKETS && self.buckets.len() != before && self.responses < SUMS_MAX;
-        let has_little = listed <= BUCKETS && table.usage().hidden == 0;
-        if self.responses == 1 && self.buckets.len() == BUCKETS && has_little {
+    }
+
+    /// Begins a copy, if the first response shows that the responder has far more than this node.
+    pub(super) fn consider_copy(&mut self, table: &MapTable) {
+        let usage = table.usage();
+        if self.responses == 1 && self.buckets.len() == BUCKETS && usage.shown() + usage.hidden <= LITTLE {
             self.copied = Some(Vec::new());
             self.asks_again = true;
         }

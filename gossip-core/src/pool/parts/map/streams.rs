@@ -207,6 +207,8 @@ impl SharedMap {
                 if self.overflow.is_some() {
                     // It will end early, and each bucket needs its turn.
                     running.rest.buckets.rotate_left(self.rng.below(running.rest.buckets.len()));
+                } else {
+                    running.rest.consider_copy(&self.table);
                 }
             }
             (Some(MapResponse::Batch { finished, after, wanted, entries }), ComparisonStage::Fetch) => {
