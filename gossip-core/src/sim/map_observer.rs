@@ -57,9 +57,11 @@ impl MapObserver {
 
     fn on_written(&mut self, now: Time, entry: MapEntry, has_paused: bool) -> Result<(), String> {
         let replaced = self.mirror()?.replace(entry.clone()).as_ref().map(version);
-        // An entry with a time to live gives way to the writes of other processes once it has expired.
+        // An entry with a time to live gives way to the writes of other processes once it has expired. And a copy that
+        // was delayed on a connection has more time left (docs/map.md).
         let gone = self.gone.remove(&entry).filter(|(since, before, has_expired)| {
-            now.since(*since) < REMEMBERED && (!has_expired || before.start == version(&entry).start)
+            let is_older_write = before.start == version(&entry).start && *before != version(&entry);
+            now.since(*since) < REMEMBERED && (!has_expired || is_older_write)
         });
         // A suspended member can bring back an entry that has expired meanwhile (docs/map.md).
         let may_return = has_paused && entry.expires().is_some();

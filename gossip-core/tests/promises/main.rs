@@ -52,6 +52,23 @@ fn deployments_keep_the_promises() {
     }
 }
 
+#[test]
+fn rare_runs_keep_the_promises() {
+    let rare = [
+        (1749, "a lone survivor whose probes are slow"),
+        (3452, "a member is killed while the address of another is being checked"),
+        (5604, "the only seed leaves during a join, and restarts"),
+        (7679, "a node joins again, and a member has moved meanwhile"),
+        (7827, "a join fails for the map after it has reached several seeds"),
+    ];
+    for (seed, what) in rare {
+        let mut summary = Summary::default();
+        summary.add(run::play(seed, false));
+
+        assert!(!Promise::ALL.iter().any(|&promise| summary.is_broken(promise)), "{what}: {summary}");
+    }
+}
+
 /// Runs the seeds on all cores.
 fn campaign(seeds: Range<u64>) -> Summary {
     let is_replay = seeds.end - seeds.start == 1;

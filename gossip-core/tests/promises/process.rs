@@ -32,10 +32,12 @@ pub struct Process {
     pub met: BTreeSet<Pid>,
     /// The members that it has declared dead, and that haven't returned.
     pub lost: BTreeSet<HostId>,
-    /// The processes that it has declared dead, and when.
-    pub declared_dead: BTreeMap<Pid, Time>,
-    /// When it was last notified that others had declared it dead.
-    pub learnt_of_death: Option<Time>,
+    /// The processes that it has declared dead: when, and under which incarnation.
+    pub declared_dead: BTreeMap<Pid, (Time, u32)>,
+    /// When it last declared any member dead.
+    pub last_death: Option<Time>,
+    /// When it was last notified that others had declared it dead, and its incarnation afterwards.
+    pub learnt_of_death: Option<(Time, u32)>,
     /// Whether a member has reported a process of its name as gone since it started.
     pub was_reported_gone: bool,
     pub is_isolated: bool,

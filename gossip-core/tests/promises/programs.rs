@@ -144,6 +144,7 @@ impl Run {
             was_reported_gone: false,
             is_isolated: false,
             last_healed: None,
+            last_death: None,
         });
         self.last_change = self.now();
         self.step(|run| format!("{} starts at {}", run.processes[pid], run.processes[pid].addr));

@@ -53,8 +53,8 @@ impl Machine {
         while let Some(need) = self.map.as_mut().and_then(|map| map.poll_need(&mut self.context)) {
             match need {
                 MapNeed::EndJoin(task, addr, result) => {
-                    if result.is_err() {
-                        self.push_pull.disregard_reached(task);
+                    if let Err(error) = &result {
+                        self.push_pull.disregard_reached(task, error);
                     }
                     self.push_pull.on_joined(&mut self.context, task, addr, result);
                 }

@@ -38,6 +38,8 @@ struct Arrival {
     reported: u64,
     /// The join waits no longer for the application. If it was called in a callback, there is no answer before it returns.
     until: Time,
+    /// The join waits no longer for members that this node knew at another address.
+    moves_until: Time,
 }
 
 impl Admission {
@@ -48,7 +50,15 @@ impl Admission {
     /// A join of this node has brought a state, which is merged.
     pub(crate) fn on_merged(&mut self, context: &Context, task: TaskId, addr: SocketAddr) {
         let until = context.now() + context.config.query_timeout;
-        self.arrivals.push(Arrival { task, addr, reported: context.swim.newcomers_told(), until });
+        // The old address gets four pings, and the new one responds to the first.
+        let moves_until = context.now() + context.config.probe_timeout * 5;
+        self.arrivals.push(Arrival {
+            task,
+            addr,
+            reported: context.swim.newcomers_told(),
+            until,
+            moves_until,
+        });
     }
 
     pub(crate) fn has_arrivals(&self) -> bool {
@@ -65,8 +75,9 @@ impl Admission {
         let now = context.now();
         let is_answered = self.waiting() == 0;
         let is_over = |one: &mut Arrival| {
-            let is_complete =
-                context.swim.are_newcomers_pinged(one.reported) && (is_answered || now >= one.until);
+            let is_complete = context.swim.are_newcomers_pinged(one.reported)
+                && (is_answered || now >= one.until)
+                && (now >= one.moves_until || !context.swim.checks_claims());
             ending == Some(one.task) || is_complete
         };
         let over = self.arrivals.extract_if(.., is_over).map(|one| (one.task, one.addr)).collect();

@@ -124,6 +124,12 @@ impl Swim {
         true
     }
 
+    /// Whether the address of another node is being checked.
+    pub(crate) fn checks_claims(&self) -> bool {
+        let mut contested = self.arrivals.claims.contested.iter();
+        contested.any(|(name, contest)| matches!(contest, Contest::Asked(_)) && *name != self.name)
+    }
+
     /// The address in an alive message.
     pub(in crate::swim) fn addr_of(&self, alive: &Alive<'_>) -> Option<SocketAddr> {
         self.described(alive).map(|node| node.addr.socket_addr())
@@ -203,6 +209,8 @@ impl Swim {
                 debug!(addr = %asked.addr, "other members list this node at its former address");
                 self.raise_incarnation(claim.incarnation);
             }
+            // Members have made the same check meanwhile, and have sent this node no gossip.
+            self.begin_catch_up(now);
             return;
         }
         let Some(claimant) = self.described(&claim).map(Arc::new) else { return };

@@ -15,6 +15,7 @@
 //! ping, so silence counts at once.
 
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use tracing::{debug, info};
 
@@ -36,6 +37,14 @@ const ASKED: usize = 3;
 /// Probe intervals without an answer after which suspects are declared dead. Other members declare this
 /// node dead earlier, and then ignore its messages.
 const LOST_AFTER: u32 = 30;
+
+impl Contact {
+    /// No member answers. Returns when the suspects are declared dead. After failures, probes are up to eight intervals
+    /// apart, so a roll call may have noticed the silence much earlier.
+    fn lose(&mut self, now: Time, patience: Duration) -> Time {
+        *self.lost_until.get_or_insert(self.unanswered_since.unwrap_or(now) + patience)
+    }
+}
 
 impl Swim {
     /// Pings some members other than `probed`; false if there is none.
@@ -119,6 +128,7 @@ impl Swim {
     /// Any answer came.
     pub(in crate::swim) fn answered(&mut self, now: Time) {
         self.suspicions.contact.answered = now;
+        self.suspicions.contact.unanswered_since = None;
         if self.suspicions.contact.lost_until.take().is_some() {
             self.contact_back(now);
         }
@@ -138,7 +148,7 @@ impl Swim {
         let terms = self.suspicion_terms();
         // A little less than an unconfirmed suspicion, because the silence began before the probe that has failed.
         let patience = (terms.initial() * 9 / 10).max(terms.min).max(self.tuning.probe_interval * LOST_AFTER);
-        let until = *self.suspicions.contact.lost_until.get_or_insert(now + patience);
+        let until = self.suspicions.contact.lose(now, patience);
         let own = self.name.clone();
         let Some(record) = self.roster.get_mut(name.as_bytes()).filter(|record| record.state == State::Alive)
         else {
@@ -172,8 +182,7 @@ impl Swim {
             self.suspicion_end(now, name);
         } else if asked > answered && ago >= patience && ago <= round * 2 {
             // The members that were pinged did not answer.
-            let until = now + self.tuning.probe_interval * LOST_AFTER;
-            self.suspicions.contact.lost_until = Some(until);
+            let until = self.suspicions.contact.lose(now, self.tuning.probe_interval * LOST_AFTER);
             self.postpone(name, until);
         } else if self.ask_for_contact(now, name.as_bytes()) {
             self.postpone(name, now + patience);

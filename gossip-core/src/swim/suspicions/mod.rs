@@ -44,6 +44,8 @@ struct Contact {
     /// When a member last answered, and its address.
     answered: Time,
     by: Option<SocketAddr>,
+    /// When the first round of a roll call ended in which no host responded, unless one has since.
+    unanswered_since: Option<Time>,
     /// Set while no member answers: when the suspects are declared dead.
     lost_until: Option<Time>,
     /// When a member answered again after none had. Earlier silence proves nothing.

@@ -206,6 +206,9 @@ impl Swim {
         let Some(began) = self.suspicions.roll_call.round_began else { return };
         let contact = &self.suspicions.contact;
         let has_contact = contact.answered >= began && contact.lost_until.is_none();
+        if contact.answered < began {
+            self.suspicions.contact.unanswered_since.get_or_insert(now);
+        }
         self.remove_settled();
         let mut newly_missed = 0;
         for called in self.suspicions.roll_call.called.values_mut() {

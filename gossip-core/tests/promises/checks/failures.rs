@@ -62,10 +62,13 @@ fn check_noticed(run: &mut Run, pid: Pid, ended: Time, limit: Duration) {
     }
     let is_silent = run.hosts[host.index()].silence.is_some();
     let staying = run.staying();
-    // A node to which no host responds may take 40 s, counted from the end of the last other process.
-    let last_end = run.processes.iter().filter_map(|process| process.ended).max().unwrap();
-    let patience = (last_end + secs(40)).since(run.now());
-    let mut must_wait = false;
+    // A node to which no host responds may take 40 s. A host refuses connections until its member is declared dead.
+    let last_response = |process: &Process| {
+        let refuses = run.hosts[process.host.index()].silence.is_none();
+        Some(process.ended? + if refuses { secs(15) } else { Duration::ZERO })
+    };
+    let alone_until = run.processes.iter().filter_map(last_response).max().unwrap() + secs(40);
+    let mut patience = Duration::ZERO;
     for &survivor in &staying {
         let process = &run.processes[survivor];
         if !process.has_stayed_since(ended) {
@@ -73,15 +76,18 @@ fn check_noticed(run: &mut Run, pid: Pid, ended: Time, limit: Duration) {
         }
         let is_listed = process.lists(&run.processes[pid]);
         let has_company = staying.iter().any(|&other| process.is_with(&run.processes[other], ended));
-        if is_listed && is_silent && !has_company && !patience.is_zero() {
-            must_wait = true;
+        // If other members arrive meanwhile, the usual time begins then.
+        let arrival = process.listed.values().map(|listing| listing.since).max().unwrap_or_default();
+        let until = alone_until.max(arrival + secs(20));
+        if is_listed && is_silent && !has_company && run.now() < until {
+            patience = patience.max(until.since(run.now()));
             continue;
         }
         run.check(Promise::FailuresAreNoticed, !is_listed, |run| {
             format!("{} still lists {} after {limit:?}", run.processes[survivor], run.processes[pid])
         });
     }
-    if must_wait {
+    if !patience.is_zero() {
         run.after(patience, move |run| check_noticed(run, pid, ended, limit + patience));
     }
 }

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use gossip_core::Time;
 
 use crate::checks::{ATTEMPT, RECOVERY, map};
-use crate::process::Pid;
+use crate::process::{Pid, Process};
 use crate::run::{Returned, Run, millis, secs};
 use crate::table::Promise;
 
@@ -101,9 +101,18 @@ pub fn on_return(run: &mut Run, join: Join, returned: &Returned) {
     map::on_join_returned(run, joiner, !reached.is_empty(), &reached_seeds);
 
     let has_seed = join.seeds.iter().any(|&seed| run.processes[seed].has_stayed_since(join.begun));
-    // The join fails if a seed is lost before its map has been loaded.
-    let has_lost_map =
-        run.mix.has_map && run.processes.iter().any(|process| process.ended >= Some(join.begun));
+    // The join fails if a seed is lost before its map has been loaded, or a member from which a seed was loading.
+    let has_lost_source = |seed: &Pid| {
+        let since = run.processes[*seed].member_since;
+        since + ATTEMPT > join.begun
+            && run
+                .processes
+                .iter()
+                .any(|process| process.ended >= Some(since - secs(20)) && !process.has_left_well)
+    };
+    let has_lost_map = run.mix.has_map
+        && (run.processes.iter().any(|process| process.ended >= Some(join.begun))
+            || join.seeds.iter().any(has_lost_source));
     if has_seed
         && !(has_lost_map && reached.is_empty())
         && run.network.is_perfect_since(join.begun - RECOVERY)
@@ -174,6 +183,14 @@ fn expect_mutual_listing(run: &mut Run, join: Join) {
     let moves = run.processes.iter().filter(|old| old.host == process.host && old.addr != process.addr);
     if moves.count() > 1 {
         limit += secs(5);
+    }
+    // A member that has just moved itself gets no gossip until it has been checked, and then catches up.
+    let is_recent_move = |new: &Process| {
+        let has_moved = run.processes.iter().any(|old| old.host == new.host && old.addr != new.addr);
+        has_moved && new.host != process.host && new.started + secs(3) > join.begun
+    };
+    if join.has_moved && run.processes.iter().any(is_recent_move) {
+        limit += secs(2);
     }
     // A lost packet costs a second, or three if it is a repeated attempt to connect.
     let is_lossy = !run.network.is_perfect_since(join.begun - RECOVERY);

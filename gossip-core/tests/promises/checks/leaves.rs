@@ -13,7 +13,8 @@ pub struct Leave {
     pub begun: Time,
     /// The processes that listed the leaver, and that it listed.
     pub members: Vec<Pid>,
-    /// Whether every member that it listed was running, and none was lost. A lost one may be worth waiting for.
+    /// Whether every member that it listed was running and listed it, and none was lost. A lost one may be worth waiting
+    /// for. One that doesn't list it yet can exit without a word.
     all_respond: bool,
 }
 
@@ -22,7 +23,9 @@ pub fn begin(run: &Run, leaver: Pid) -> Leave {
     let mut members = run.staying();
     members.retain(|&other| process.is_with(&run.processes[other], run.now()));
     let all_respond = process.lost.is_empty()
-        && process.listed.values().all(|listing| run.running_at(listing.addr).is_some());
+        && process.listed.values().all(|listing| {
+            run.running_at(listing.addr).is_some_and(|other| run.processes[other].lists(process))
+        });
     Leave { leaver, begun: run.now(), members, all_respond }
 }
 

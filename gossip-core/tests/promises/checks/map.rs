@@ -101,7 +101,11 @@ pub fn on_written(run: &mut Run, pid: Pid, entry: &MapEntry) {
     let copy = run.writes.copies.entry(pid).or_default();
     let is_new = copy.seen.insert(id);
     let was_deleted = copy.deleted.contains(&id);
-    run.check(Promise::DeletedStaysDeleted, !was_deleted, |run| {
+    // A suspended member can bring back an entry after it, and so its tombstone, has expired.
+    let write = &run.writes.all[id];
+    let is_revived = write.expires.is_some_and(|expires| expires <= run.now())
+        && run.processes.iter().any(|process| process.was_paused_since(write.at));
+    run.check(Promise::DeletedStaysDeleted, !was_deleted || is_revived, |run| {
         format!("w{id} returns to {}", run.processes[pid])
     });
 

@@ -58,7 +58,7 @@ fn check_that_it_responded(run: &mut Run, pid: Pid, member: &Member) {
 }
 
 /// `pid` lists `subject` again, which it had declared dead at that time.
-fn expect_declared_dead(run: &mut Run, pid: Pid, subject: Pid, declared: Time) {
+fn expect_declared_dead(run: &mut Run, pid: Pid, subject: Pid, (declared, incarnation): (Time, u32)) {
     let returned = run.now();
     // A node that was alone has declared all others dead. That says nothing about members that stayed together.
     let other = &run.processes[subject];
@@ -69,8 +69,10 @@ fn expect_declared_dead(run: &mut Run, pid: Pid, subject: Pid, declared: Time) {
         let process = &run.processes[subject];
         let both_stayed = process.has_stayed_since(declared) && run.processes[pid].has_stayed_since(declared);
         if both_stayed && run.network.is_perfect_since(returned) {
-            // Another member may have declared the same death a little earlier.
-            let has_learnt = process.learnt_of_death.is_some_and(|learnt| learnt >= declared - secs(2));
+            // Another member may have declared the same death earlier. Each incarnation dies once.
+            let has_learnt = process
+                .learnt_of_death
+                .is_some_and(|(learnt, refuted)| learnt >= declared - secs(2) || refuted > incarnation);
             run.check(Promise::DeclaredDeadIsNotified, has_learnt, |run| {
                 format!(
                     "{} had declared {} dead, which got no event",
@@ -82,7 +84,9 @@ fn expect_declared_dead(run: &mut Run, pid: Pid, subject: Pid, declared: Time) {
 }
 
 pub fn on_declared_dead(run: &mut Run, pid: Pid) {
-    run.processes[pid].learnt_of_death = Some(run.now());
+    let host = run.processes[pid].host;
+    let incarnation = run.world.belief(host, host).unwrap().incarnation;
+    run.processes[pid].learnt_of_death = Some((run.now(), incarnation));
     // A member that has met only an earlier process of this name can't say which process it means (docs/limits.md).
     let process = &run.processes[pid];
     let is_mistaken = process.started < run.now() - secs(4)
@@ -130,18 +134,19 @@ pub fn on_left(run: &mut Run, pid: Pid, member: &Member) {
         && member.state == State::Dead
         && run.processes[subject].has_stayed_since(now - secs(2))
     {
-        run.processes[pid].declared_dead.insert(subject, now);
+        run.processes[pid].declared_dead.insert(subject, (now, member.incarnation));
     }
     run.processes[subject].was_reported_gone = true;
     run.processes[pid].listed.remove(&host);
+    let is_one_of_several = run.processes[pid].last_death == Some(now);
     if member.state == State::Dead {
         run.processes[pid].lost.insert(host);
+        run.processes[pid].last_death = Some(now);
     }
     if member.state == State::Dead && run.processes[pid].listed.is_empty() {
         // A node that loses all of several members at once was probably cut off itself, so it notifies none of them.
-        let declared_dead = &mut run.processes[pid].declared_dead;
-        if declared_dead.values().filter(|&&declared| declared == now).count() > 1 {
-            declared_dead.retain(|_, declared| *declared != now);
+        if is_one_of_several {
+            run.processes[pid].declared_dead.retain(|_, (declared, _)| *declared != now);
         }
         expect_isolated(run, pid);
     }

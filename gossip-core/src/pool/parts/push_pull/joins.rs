@@ -166,10 +166,11 @@ impl PushPull {
         }
     }
 
-    /// A join must fail although it has reached some seeds, such as this node itself.
-    pub(crate) fn disregard_reached(&mut self, id: TaskId) {
-        if let Some(join) = self.joins.get_mut(&id) {
-            join.report.reached.clear();
+    /// A join must fail with `error`, although it has reached some seeds, such as this node itself.
+    pub(crate) fn disregard_reached(&mut self, id: TaskId, error: &ExchangeError) {
+        let Some(join) = self.joins.get_mut(&id) else { return };
+        for addr in join.report.reached.drain(..) {
+            join.report.failed.push((addr, error.clone()));
         }
     }
 

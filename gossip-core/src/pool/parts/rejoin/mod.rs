@@ -239,6 +239,9 @@ impl Rejoin {
             match self.lost.at(context, addr) {
                 Some(node) if self.agains < AGAIN_MAX => self.again.push(target(node)),
                 Some(_) => {}
+                // A seed that has left during the join is tried again, because it may restart.
+                None if context.swim.roster().iter().any(|record| record.node.addr.socket_addr() == addr) => {
+                }
                 None => self.seeds.on_answered(addr),
             }
         }
