@@ -55,11 +55,13 @@ fn deployments_keep_the_promises() {
 #[test]
 fn rare_runs_keep_the_promises() {
     let rare = [
+        (1666, "the members that could confirm a suspicion leave"),
         (1749, "a lone survivor whose probes are slow"),
         (3452, "a member is killed while the address of another is being checked"),
         (5604, "the only seed leaves during a join, and restarts"),
         (7679, "a node joins again, and a member has moved meanwhile"),
         (7827, "a join fails for the map after it has reached several seeds"),
+        (8539, "nodes join while their seed suspects its only other member"),
     ];
     for (seed, what) in rare {
         let mut summary = Summary::default();

@@ -100,7 +100,10 @@ impl Swim {
             contact if contact.back > sent => return false,
             contact if others_asked && contact.answered < sent => self.silent_like_all(now, name),
             contact if contact.silent.contains(name) => self.suspect_openly(now, name),
-            _ => self.suspect(now, name.as_bytes(), incarnation),
+            _ => {
+                self.repeat_if_unconfirmed(now, name);
+                self.suspect(now, name.as_bytes(), incarnation);
+            }
         }
         true
     }

@@ -5,10 +5,12 @@
 
 use std::net::SocketAddr;
 
+use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::swim::alive::NAME_ACCEPTED;
 use crate::swim::effect::Body;
 use crate::swim::swim::Swim;
+use crate::wire::encode::encode_suspect;
 use crate::wire::message::Suspect;
 
 /// A confirmation looks like a suspicion. Each is sent only once in so many probe intervals, so that two nodes don't
@@ -19,6 +21,25 @@ const ONCE_IN: u32 = 10;
 const CONFIRMED_MAX: usize = 64;
 
 impl Swim {
+    /// Another probe of this member has failed. If no member has confirmed its suspicion in the usual time, that is
+    /// gossiped again, because nodes that were still joining have ignored it.
+    pub(super) fn repeat_if_unconfirmed(&mut self, now: Time, name: &NodeName) {
+        let Some(record) = self.roster.get(name.as_bytes()) else { return };
+        let Some(suspicion) = record.suspicion() else { return };
+        let is_confirmed = suspicion.confirmations() > 0 || !suspicion.is_degraded();
+        if !self.tuning.guards.doubt || is_confirmed || now.since(record.since) < suspicion.terms.min {
+            return;
+        }
+        if self.suspicion_terms().expected == 0 {
+            // Those that could have confirmed it have left.
+            return self.postpone(name, now);
+        }
+        let own = self.name.clone();
+        let node = name.as_bytes().into();
+        let suspect = Suspect { incarnation: record.incarnation, node, from: own.as_bytes().into() };
+        self.broadcast(name.as_bytes(), None, |out| encode_suspect(&suspect, out));
+    }
+
     /// Responds to a suspicion from `from`, if that is a member and this node doesn't list the suspect.
     pub(super) fn confirm_if_unlisted(&mut self, now: Time, from: SocketAddr, suspect: &Suspect<'_>) {
         let is_unlisted = match self.roster.get(&suspect.node) {
