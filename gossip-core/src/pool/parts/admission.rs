@@ -38,7 +38,7 @@ struct Arrival {
     reported: u64,
     /// The join waits no longer for the application. If it was called in a callback, there is no answer before it returns.
     until: Time,
-    /// The join waits no longer for members that this node knew at another address.
+    /// The join waits no longer for members that this node lists as dead at another address.
     moves_until: Time,
 }
 
@@ -77,7 +77,7 @@ impl Admission {
         let is_over = |one: &mut Arrival| {
             let is_complete = context.swim.are_newcomers_pinged(one.reported)
                 && (is_answered || now >= one.until)
-                && (now >= one.moves_until || !context.swim.checks_claims());
+                && (now >= one.moves_until || !context.swim.checks_former_member());
             ending == Some(one.task) || is_complete
         };
         let over = self.arrivals.extract_if(.., is_over).map(|one| (one.task, one.addr)).collect();

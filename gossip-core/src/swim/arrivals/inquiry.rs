@@ -51,7 +51,13 @@ impl Swim {
             About::Lost if inquiry.pings < LOST_PINGS => self.ping_again(now, seq, inquiry, LOST_PINGS),
             About::Lost => {}
             _ if inquiry.pings < CLAIM_PINGS => self.ping_again(now, seq, inquiry, CLAIM_PINGS),
-            About::Claim(claim) => self.claim_unopposed(now, inquiry.node, claim),
+            About::Claim(claim) => {
+                // Members have checked this node's former address too, and have sent it no gossip meanwhile.
+                if inquiry.node.name == self.name {
+                    self.catch_up_if_new(now);
+                }
+                self.claim_unopposed(now, inquiry.node, claim);
+            }
             About::Rival(_) => {}
             About::Move(from, _) => self.claim_outdated(&from.name),
             About::Withdrawn(_) => self.claimant_left(now, &inquiry.node),

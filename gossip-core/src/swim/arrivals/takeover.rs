@@ -124,10 +124,12 @@ impl Swim {
         true
     }
 
-    /// Whether the address of another node is being checked.
-    pub(crate) fn checks_claims(&self) -> bool {
+    /// Whether a node that isn't a member waits for the check of its former address.
+    pub(crate) fn checks_former_member(&self) -> bool {
+        let is_gone =
+            |name: &NodeName| self.roster.get(name.as_bytes()).is_some_and(|it| !it.state.is_live());
         let mut contested = self.arrivals.claims.contested.iter();
-        contested.any(|(name, contest)| matches!(contest, Contest::Asked(_)) && *name != self.name)
+        contested.any(|(name, contest)| matches!(contest, Contest::Asked(_)) && is_gone(name))
     }
 
     /// The address in an alive message.
@@ -209,8 +211,6 @@ impl Swim {
                 debug!(addr = %asked.addr, "other members list this node at its former address");
                 self.raise_incarnation(claim.incarnation);
             }
-            // Members have made the same check meanwhile, and have sent this node no gossip.
-            self.begin_catch_up(now);
             return;
         }
         let Some(claimant) = self.described(&claim).map(Arc::new) else { return };

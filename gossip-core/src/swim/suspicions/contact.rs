@@ -40,9 +40,11 @@ const LOST_AFTER: u32 = 30;
 
 impl Contact {
     /// No member answers. Returns when the suspects are declared dead. After failures, probes are up to eight intervals
-    /// apart, so a roll call may have noticed the silence much earlier.
+    /// apart, so a roll call may have noticed the silence much earlier. But this node may also have been paused since.
     fn lose(&mut self, now: Time, patience: Duration) -> Time {
-        *self.lost_until.get_or_insert(self.unanswered_since.unwrap_or(now) + patience)
+        let since = self.unanswered_since.unwrap_or(now);
+        let until = (since + patience).max(now + patience / 2);
+        *self.lost_until.get_or_insert(until)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Confirms the suspicion of a node that this node doesn't list.
+//! Gets confirmations for the suspicion of a node that few members list.
 //!
 //! Only nodes that list a member probe it. If a node fails just after its join, its seed may be the only one that lists
 //! it. Without confirmations, the seed would keep it six times as long as usual.
@@ -22,16 +22,17 @@ const CONFIRMED_MAX: usize = 64;
 
 impl Swim {
     /// Another probe of this member has failed. If no member has confirmed its suspicion in the usual time, that is
-    /// gossiped again, because nodes that were still joining have ignored it.
+    /// gossiped again, because nodes that were still joining have ignored it. If the pool has become too small to wait
+    /// for confirmations, the suspicion ends.
     pub(super) fn repeat_if_unconfirmed(&mut self, now: Time, name: &NodeName) {
         let Some(record) = self.roster.get(name.as_bytes()) else { return };
         let Some(suspicion) = record.suspicion() else { return };
         let is_confirmed = suspicion.confirmations() > 0 || !suspicion.is_degraded();
-        if !self.tuning.guards.doubt || is_confirmed || now.since(record.since) < suspicion.terms.min {
+        let since = record.since.max(self.suspicions.contact.back);
+        if !self.tuning.guards.doubt || is_confirmed || now.since(since) < suspicion.terms.min {
             return;
         }
         if self.suspicion_terms().expected == 0 {
-            // Those that could have confirmed it have left.
             return self.postpone(name, now);
         }
         let own = self.name.clone();

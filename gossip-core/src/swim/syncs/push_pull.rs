@@ -82,6 +82,13 @@ impl Swim {
         }
     }
 
+    /// Catches up again, unless the last join was longer ago than a push/pull period.
+    pub(in crate::swim) fn catch_up_if_new(&mut self, now: Time) {
+        if now < self.syncs.joins_until {
+            self.begin_catch_up(now);
+        }
+    }
+
     /// Exchanges states with some members soon.
     pub(in crate::swim) fn begin_catch_up(&mut self, now: Time) {
         if self.syncs.catch_up.is_none() && !self.tuning.push_pull_interval.is_zero() {

@@ -64,7 +64,7 @@ fn check_noticed(run: &mut Run, pid: Pid, ended: Time, limit: Duration) {
     let staying = run.staying();
     // A node to which no host responds may take 40 s. A host refuses connections until its member is declared dead.
     let last_response = |process: &Process| {
-        let refuses = run.hosts[process.host.index()].silence.is_none();
+        let refuses = run.hosts[process.host.index()].silence.is_none() && !process.has_left_well;
         Some(process.ended? + if refuses { secs(15) } else { Duration::ZERO })
     };
     let alone_until = run.processes.iter().filter_map(last_response).max().unwrap() + secs(40);
