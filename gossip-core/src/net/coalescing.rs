@@ -7,12 +7,17 @@ use std::time::Duration;
 
 use crate::base::time::Time;
 
-/// Datagrams wait only while they arrive at least this often. Senders that wait for replies seldom reach that rate,
-/// and a pause that slows them below it is the last one.
-const GAP_MAX: Duration = Duration::from_micros(5);
-
-/// The rate is measured over this many datagrams. Fewer would mistake a burst for a flood.
+/// A flood begins with this many datagrams that arrive at most this far apart, on average.
 const SAMPLE: u32 = 128;
+const GAP_AT_FIRST: Duration = Duration::from_micros(5);
+
+/// It ends with the first pause in which they arrive further apart than this.
+const GAP_MAX: Duration = Duration::from_micros(8);
+
+/// If a flood ends within so many pauses, its senders probably wait for replies, and pauses slow them down. So there is
+/// none for a while.
+const FEW_PAUSES: u32 = 2;
+const REST: Duration = Duration::from_millis(20);
 
 /// The bounds of a pause. A shorter one costs more than it saves.
 const PAUSE_MIN: Duration = Duration::from_micros(50);
@@ -25,40 +30,42 @@ const OVERHEAD: usize = 512;
 pub(super) struct Coalescing {
     /// The part of the socket's receive buffer that a pause may fill.
     room: usize,
-    /// The beginning of the sample, and its datagrams and their charge so far.
+    sample: Sample,
+    /// The number of pauses in this flood; `None` without one.
+    pauses: Option<u32>,
+    rests_until: Time,
+}
+
+/// The datagrams since a moment, and their charge to the receive buffer.
+#[derive(Debug, Default)]
+struct Sample {
     since: Time,
     count: u32,
     charge: usize,
-    pause: Option<Duration>,
 }
 
 impl Coalescing {
     /// `recv_buffer` is the socket's `SO_RCVBUF`.
     pub(super) fn new(recv_buffer: usize) -> Self {
-        Self { room: recv_buffer / 4, since: Time::ZERO, count: 0, charge: 0, pause: None }
+        Self { room: recv_buffer / 4, sample: Sample::default(), pauses: None, rests_until: Time::ZERO }
     }
 
     /// A datagram of `len` bytes was read at `now`.
     pub(super) fn on_datagram(&mut self, now: Time, len: usize) {
-        self.count += 1;
-        self.charge += 2 * (len + OVERHEAD);
-        if self.count < SAMPLE {
+        self.sample.count = self.sample.count.saturating_add(1);
+        self.sample.charge = self.sample.charge.saturating_add(2 * (len + OVERHEAD));
+        if self.pauses.is_some() || self.sample.count < SAMPLE {
             return;
         }
-        let took = now.since(self.since);
-        self.pause = None;
-        if took <= GAP_MAX * SAMPLE {
-            // Datagrams that have waited are read faster than they came, which only makes the pause shorter.
-            let until_full = took.mul_f64(self.room as f64 / self.charge as f64);
-            self.pause = Some(until_full.min(PAUSE_MAX)).filter(|pause| *pause >= PAUSE_MIN);
+        if now >= self.rests_until && self.pause_for_sample(now, GAP_AT_FIRST).is_some() {
+            self.pauses = Some(0);
+        } else {
+            self.sample = Sample { since: now, ..Sample::default() };
         }
-        self.since = now;
-        self.count = 0;
-        self.charge = 0;
     }
 
     pub(super) fn is_flood(&self) -> bool {
-        self.pause.is_some()
+        self.pauses.is_some()
     }
 
     /// The system has no timer for such short pauses.
@@ -68,10 +75,26 @@ impl Coalescing {
 
     /// How long to wait before the empty socket is read again; `None` to wait for the next datagram instead.
     pub(super) fn pause(&mut self, now: Time) -> Option<Duration> {
-        if now.since(self.since) > GAP_MAX * SAMPLE {
-            self.pause = None;
+        let pauses = self.pauses.take()?;
+        let pause = self.pause_for_sample(now, GAP_MAX);
+        self.sample = Sample { since: now, ..Sample::default() };
+        if pause.is_some() {
+            self.pauses = Some(pauses.saturating_add(1));
+        } else if pauses <= FEW_PAUSES {
+            self.rests_until = now + REST;
         }
-        self.pause
+        pause
+    }
+
+    /// The pause that suits the rate of the sample, unless its datagrams were further than `gap` apart.
+    fn pause_for_sample(&self, now: Time, gap: Duration) -> Option<Duration> {
+        let Sample { since, count, charge } = self.sample;
+        let took = now.since(since);
+        if count == 0 || took > gap * count {
+            return None;
+        }
+        let until_full = took.mul_f64(self.room as f64 / charge as f64);
+        (until_full >= PAUSE_MIN).then_some(until_full.min(PAUSE_MAX))
     }
 }
 
@@ -104,7 +127,26 @@ mod tests {
         let (mut coalescing, now) = after(8 << 20, 10_000, 200, 3 * US);
 
         assert_eq!(coalescing.pause(now), Some(PAUSE_MAX));
-        assert_eq!(coalescing.pause(now + 3 * PAUSE_MAX), None);
+        assert_eq!(coalescing.pause(now + PAUSE_MAX), None);
+    }
+
+    #[test]
+    fn senders_that_wait_for_replies_are_seldom_delayed() {
+        let (mut coalescing, mut now) = after(8 << 20, 0, 0, US);
+        let end = now + Duration::from_secs(1);
+        let mut paused = Duration::ZERO;
+
+        while now < end {
+            for _ in 0..16 {
+                now += 3 * US;
+                coalescing.on_datagram(now, 100);
+            }
+            let pause = coalescing.pause(now).unwrap_or_default();
+            now += pause;
+            paused += pause;
+        }
+
+        assert!(!paused.is_zero() && paused < Duration::from_millis(20), "{paused:?}");
     }
 
     #[test]
