@@ -31,6 +31,9 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// More writes than this within a pause cost less in batches than in datagrams.
 const BURST: usize = 32;
 
+/// A writer on a busy host is often interrupted, so a burst outlasts its writes by this time.
+const BURST_LASTS: Duration = Duration::from_millis(100);
+
 /// How long a receiver's connection stays open without a batch.
 const IDLE_MAX: Duration = Duration::from_secs(1);
 
@@ -44,6 +47,7 @@ pub(super) struct BulkWrites {
     next_choice: Time,
     recent_writes: usize,
     counted_until: Time,
+    burst_until: Time,
 }
 
 /// Entries that some receiver hasn't been sent yet. They are numbered in the order of the writes.
@@ -121,7 +125,10 @@ impl BulkWrites {
             self.recent_writes = 0;
         }
         self.recent_writes += 1;
-        let is_burst = self.recent_writes > BURST || self.queue.has_unsent();
+        if self.recent_writes > BURST {
+            self.burst_until = context.now() + BURST_LASTS;
+        }
+        let is_burst = context.now() < self.burst_until || self.queue.has_unsent();
         is_burst && (1..=RECEIVERS_MAX).contains(&context.peers.with_map().len())
     }
 
