@@ -88,7 +88,9 @@ def storm(name: str, count: int, span: float) -> Figures:
             while node.ask("")["members"] < count and monotonic() - begun < JOIN_LIMIT:
                 sleep(POLL)
         seconds = monotonic() - begun
-        figures.update(seconds=min(seconds, JOIN_LIMIT), cpu=cpu() - before, late=float(seconds >= JOIN_LIMIT))
+        # An overloaded node can respond long after the limit. The CPU time of that wait doesn't count either.
+        counted = min(1.0, JOIN_LIMIT / seconds)
+        figures.update(seconds=seconds * counted, cpu=(cpu() - before) * counted, late=float(seconds >= JOIN_LIMIT))
         timer.join()
         # All at once: the others would spend their time on the members that have ended.
         for node in nodes:
