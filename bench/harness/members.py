@@ -70,8 +70,10 @@ class Cluster:
     def look(self) -> None:
         """Reads what the members have reported since the last look. Raises `Missing` if one has ended by itself."""
         for name in self.views:
-            if name in self.processes and self.processes[name].poll() is not None:
-                raise Missing(f"a member has ended: {gist(self._log(name).read_text(errors='replace'))}")
+            process = self.processes.get(name)
+            if process is not None and process.poll() is not None:
+                output = gist(self._log(name).read_text(errors="replace"))
+                raise Missing(f"{name} ({process.args!r}) has ended with status {process.returncode}: {output}")
             if self._log(name).stat().st_size == self._read[name]:
                 continue
             with self._log(name).open("rb") as log:
