@@ -64,7 +64,7 @@ pub(super) fn fixed_destinations(sockets: &[Own<UdpSocket>]) -> std::io::Result<
     sockets.iter().map(of).collect()
 }
 
-/// What to deliver and whom to wake at the end of a turn, and when to begin the next.
+/// The packets that one turn has read, the pools that wait for them, and the pause before the next turn.
 #[derive(Debug)]
 struct Batch {
     packets: Vec<Datagram>,
