@@ -1,5 +1,6 @@
 //! The shared map as applications read and write it.
 
+mod heads;
 pub(crate) mod tree;
 
 use std::fmt;

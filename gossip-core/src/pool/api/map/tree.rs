@@ -9,11 +9,13 @@
 
 use std::sync::Arc;
 
+use super::heads::{HasId, IdHeads, MOST};
 use crate::pool::api::map_entry::MapEntry;
 
-/// Items in a node. The first change after a snapshot copies one node on each level.
-const MOST: usize = 32;
 const FEWEST: usize = MOST / 4;
+
+/// The entries for which a leaf makes room at a time.
+const GROWTH: usize = 8;
 
 #[derive(Debug, Clone)]
 pub(crate) struct EntryTree {
@@ -23,8 +25,9 @@ pub(crate) struct EntryTree {
 
 #[derive(Debug, Clone)]
 enum TreeNode {
-    Leaf(Vec<MapEntry>),
-    Branch(Vec<Subtree>),
+    Leaf(Vec<MapEntry>, IdHeads),
+    /// The heads leave out the first subtree, whose bound is never compared.
+    Branch(Vec<Subtree>, IdHeads),
 }
 
 #[derive(Debug, Clone)]
@@ -34,9 +37,23 @@ struct Subtree {
     node: Arc<TreeNode>,
 }
 
+impl HasId for MapEntry {
+    #[inline]
+    fn id(&self) -> &[u8] {
+        MapEntry::id(self)
+    }
+}
+
+impl HasId for Subtree {
+    #[inline]
+    fn id(&self) -> &[u8] {
+        &self.bound
+    }
+}
+
 impl Default for EntryTree {
     fn default() -> Self {
-        Self { root: Arc::new(TreeNode::Leaf(Vec::new())), len: 0 }
+        Self { root: Arc::new(TreeNode::leaf(Vec::new())), len: 0 }
     }
 }
 
@@ -49,8 +66,8 @@ impl EntryTree {
         let mut node = &*self.root;
         loop {
             match node {
-                TreeNode::Leaf(entries) => return entries.get(search(entries, id).ok()?),
-                TreeNode::Branch(subtrees) => node = &subtrees[place_of(subtrees, id)].node,
+                TreeNode::Leaf(entries, heads) => return entries.get(heads.search(entries, id).ok()?),
+                TreeNode::Branch(subtrees, heads) => node = &subtrees[place_of(subtrees, heads, id)].node,
             }
         }
     }
@@ -78,13 +95,13 @@ impl EntryTree {
         self.len += usize::from(root.insert(entry));
         if let Some(right) = root.split() {
             let left = Subtree { bound: Arc::default(), node: Arc::clone(&self.root) };
-            self.root = Arc::new(TreeNode::Branch(vec![left, right]));
+            self.root = Arc::new(TreeNode::branch(vec![left, right]));
         }
     }
 
     pub(crate) fn remove(&mut self, id: &[u8]) {
         self.len -= usize::from(Arc::make_mut(&mut self.root).remove(id));
-        if let TreeNode::Branch(subtrees) = &*self.root
+        if let TreeNode::Branch(subtrees, _) = &*self.root
             && let [only] = subtrees.as_slice()
         {
             self.root = Arc::clone(&only.node);
@@ -93,30 +110,48 @@ impl EntryTree {
 }
 
 impl TreeNode {
+    fn leaf(entries: Vec<MapEntry>) -> Self {
+        let heads = IdHeads::of(&entries);
+        Self::Leaf(entries, heads)
+    }
+
+    fn branch(subtrees: Vec<Subtree>) -> Self {
+        let heads = IdHeads::of(&subtrees[1..]);
+        Self::Branch(subtrees, heads)
+    }
+
     fn len(&self) -> usize {
         match self {
-            Self::Leaf(entries) => entries.len(),
-            Self::Branch(subtrees) => subtrees.len(),
+            Self::Leaf(entries, _) => entries.len(),
+            Self::Branch(subtrees, _) => subtrees.len(),
         }
     }
 
     /// Returns whether the id is new.
     fn insert(&mut self, entry: MapEntry) -> bool {
         match self {
-            Self::Leaf(entries) => {
-                let found = search(entries, entry.id());
+            Self::Leaf(entries, heads) => {
+                let found = heads.search(entries, entry.id());
                 match found {
                     Ok(place) => entries[place] = entry,
-                    Err(place) => entries.insert(place, entry),
+                    Err(place) => {
+                        // Doubling would give the copy of a leaf up to twice the room that it can ever use.
+                        if entries.len() == entries.capacity() {
+                            entries.reserve_exact(GROWTH.min(MOST - entries.len()));
+                        }
+                        entries.insert(place, entry);
+                        heads.on_insert(entries, place);
+                    }
                 }
                 found.is_err()
             }
-            Self::Branch(subtrees) => {
-                let place = place_of(subtrees, entry.id());
+            Self::Branch(subtrees, heads) => {
+                let place = place_of(subtrees, heads, entry.id());
                 let child = Arc::make_mut(&mut subtrees[place].node);
                 let is_new = child.insert(entry);
                 if let Some(right) = child.split() {
                     subtrees.insert(place + 1, right);
+                    heads.on_insert(&subtrees[1..], place);
                 }
                 is_new
             }
@@ -126,9 +161,14 @@ impl TreeNode {
     /// Returns whether the id was there.
     fn remove(&mut self, id: &[u8]) -> bool {
         match self {
-            Self::Leaf(entries) => search(entries, id).map(|place| entries.remove(place)).is_ok(),
-            Self::Branch(subtrees) => {
-                let place = place_of(subtrees, id);
+            Self::Leaf(entries, heads) => {
+                let Ok(place) = heads.search(entries, id) else { return false };
+                entries.remove(place);
+                heads.on_remove(place);
+                true
+            }
+            Self::Branch(subtrees, heads) => {
+                let place = place_of(subtrees, heads, id);
                 let was_there = Arc::make_mut(&mut subtrees[place].node).remove(id);
                 if subtrees[place].node.len() < FEWEST {
                     let place = place.max(1);
@@ -138,16 +178,22 @@ impl TreeNode {
                     if let Some(right) = left.split() {
                         subtrees.insert(place, right);
                     }
+                    *heads = IdHeads::of(&subtrees[1..]);
                 }
                 was_there
             }
         }
     }
 
+    /// If the node is full afterwards, it must be split before it is searched.
     fn append(&mut self, neighbour: &Self) {
-        match (self, neighbour) {
-            (Self::Leaf(entries), Self::Leaf(more)) => entries.extend_from_slice(more),
-            (Self::Branch(subtrees), Self::Branch(more)) => subtrees.extend_from_slice(more),
+        match (&*self, neighbour) {
+            (Self::Leaf(entries, _), Self::Leaf(more, _)) => {
+                *self = Self::leaf([&entries[..], more].concat())
+            }
+            (Self::Branch(subtrees, _), Self::Branch(more, _)) => {
+                *self = Self::branch([&subtrees[..], more].concat())
+            }
             _ => debug_assert!(false, "all leaves have the same depth"),
         }
     }
@@ -158,31 +204,35 @@ impl TreeNode {
             return None;
         }
         let middle = self.len() / 2;
-        let (bound, node) = match self {
-            Self::Leaf(entries) => (entries[middle].id().into(), Self::Leaf(entries.split_off(middle))),
-            Self::Branch(subtrees) => {
-                (Arc::clone(&subtrees[middle].bound), Self::Branch(subtrees.split_off(middle)))
+        let (bound, left, right) = match self {
+            Self::Leaf(entries, _) => {
+                let left = entries.drain(..middle).collect();
+                (entries[0].id().into(), Self::leaf(left), Self::leaf(entries.drain(..).collect()))
+            }
+            Self::Branch(subtrees, _) => {
+                let right = subtrees.split_off(middle);
+                (Arc::clone(&right[0].bound), Self::branch(std::mem::take(subtrees)), Self::branch(right))
             }
         };
-        Some(Subtree { bound, node: Arc::new(node) })
+        *self = left;
+        Some(Subtree { bound, node: Arc::new(right) })
     }
 }
 
-fn search(entries: &[MapEntry], id: &[u8]) -> Result<usize, usize> {
-    entries.binary_search_by(|entry| entry.id().cmp(id))
-}
-
-fn place_of(subtrees: &[Subtree], id: &[u8]) -> usize {
-    subtrees[1..].partition_point(|subtree| *subtree.bound <= *id)
+#[inline]
+fn place_of(subtrees: &[Subtree], heads: &IdHeads, id: &[u8]) -> usize {
+    heads.search(&subtrees[1..], id).map_or_else(|place| place, |place| place + 1)
 }
 
 /// The entries from `id` on in its leaf. Adds the subtrees that follow on each level to `later`.
 fn descend<'a>(mut node: &'a TreeNode, id: &[u8], later: &mut Vec<&'a [Subtree]>) -> &'a [MapEntry] {
     loop {
         match node {
-            TreeNode::Leaf(entries) => return &entries[entries.partition_point(|entry| entry.id() < id)..],
-            TreeNode::Branch(subtrees) => {
-                let place = place_of(subtrees, id);
+            TreeNode::Leaf(entries, heads) => {
+                return &entries[heads.search(entries, id).unwrap_or_else(|place| place)..];
+            }
+            TreeNode::Branch(subtrees, heads) => {
+                let place = place_of(subtrees, heads, id);
                 later.push(&subtrees[place + 1..]);
                 node = &subtrees[place].node;
             }
@@ -193,6 +243,7 @@ fn descend<'a>(mut node: &'a TreeNode, id: &[u8], later: &mut Vec<&'a [Subtree]>
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
+    use std::ops::Bound::{Included, Unbounded};
 
     use super::*;
     use crate::base::rng::Rng;
@@ -201,14 +252,27 @@ mod tests {
 
     #[test]
     fn it_behaves_like_a_sorted_set_and_its_clones_never_change() {
+        // Ids that are prefixes of others, that differ late, that have equal heads, and that have extreme bytes.
+        let shapes: [fn(usize) -> Vec<u8>; 4] = [
+            |number| number.to_string().into(),
+            |number| format!("session/{number:012}").into(),
+            |number| format!("{}/the same for all/{}", number % 7, number / 7).into(),
+            |number| {
+                format!("{number:b}").bytes().skip(1).map(|bit| if bit == b'0' { 0 } else { 0xff }).collect()
+            },
+        ];
+        shapes.into_iter().for_each(check_against_a_set);
+    }
+
+    fn check_against_a_set(key_of: fn(usize) -> Vec<u8>) {
         let rng = &mut Rng::from_seed(1);
         let mut tree = EntryTree::default();
         let mut model = BTreeSet::new();
         let mut snapshots = Vec::new();
         for share_of_inserts in [0.9, 0.1, 0.6, 0.0] {
             for step in 0..20_000 {
-                let key = rng.below(3000).to_string();
-                let entry = EntryFields { key: key.as_bytes(), ..EntryFields::default() }.at(Time::ZERO);
+                let key = key_of(rng.below(3000));
+                let entry = EntryFields { key: &key, ..EntryFields::default() }.at(Time::ZERO);
                 if rng.chance(share_of_inserts) {
                     tree.insert(entry.clone());
                     model.insert(entry.clone());
@@ -218,6 +282,12 @@ mod tests {
                 }
                 assert_eq!((tree.len(), tree.get(entry.id())), (model.len(), model.get(&entry)));
                 assert!(tree.starting_at(entry.id()).take(3).eq(model.range(entry.clone()..).take(3)));
+                let part = &key[..rng.below(key.len())];
+                let mut from_part = model.range::<[u8], _>((Included(part), Unbounded));
+                assert_eq!(
+                    (tree.get(part), tree.starting_at(part).next()),
+                    (model.get(part), from_part.next())
+                );
                 if step % 2000 == 0 {
                     snapshots.push((tree.clone(), model.clone()));
                 }
