@@ -4,11 +4,15 @@ mod heads;
 pub(crate) mod tree;
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::pool::api::error::{CommandError, fits};
 use crate::pool::api::map_entry::{MAP_KEY_MAX, MAP_VALUE_MAX, MapEntry, own_id};
 use tree::EntryTree;
+
+/// A read puts an id of up to this many bytes together without an allocation.
+const SHORT_ID: usize = 128;
 
 /// How an entry is written. The default is a shared entry that never expires.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -34,30 +38,42 @@ pub enum MapChange {
 
 /// The shared map at one moment. It never changes, and is cheap to clone and safe to keep.
 #[derive(Clone, Default)]
-pub struct MapView {
+pub struct MapView(Arc<MapContents>);
+
+#[derive(Clone, Default)]
+struct MapContents {
     shared: EntryTree,
     /// The own entries of all members, and those of this node once more.
     own: EntryTree,
     local: EntryTree,
     is_announced: bool,
-    is_partial: bool,
+    is_whole: bool,
     revision: u64,
 }
 
 impl MapView {
     /// The shared entry `key`.
     pub fn get(&self, key: &str) -> Option<&MapEntry> {
-        self.shared.get(key.as_bytes())
+        self.0.shared.get(key.as_bytes())
     }
 
     /// The own entry `key` of the member of that name.
     pub fn get_own(&self, key: &str, member: &[u8]) -> Option<&MapEntry> {
-        self.own.get(&own_id(key.as_bytes(), member)).filter(|entry| entry.writer() == member)
+        // A zero byte in the key could make the id that of another key.
+        let find = |id: &[u8]| self.0.own.get(id).filter(|entry| entry.key_len() == key.len());
+        let mut buffer = [0; SHORT_ID];
+        let Some(id) = buffer.get_mut(..key.len() + 1 + member.len()) else {
+            return find(&own_id(key.as_bytes(), member));
+        };
+        let (front, back) = id.split_at_mut(key.len() + 1);
+        front.split_at_mut(key.len()).0.copy_from_slice(key.as_bytes());
+        back.copy_from_slice(member);
+        find(id)
     }
 
     /// The own entries `key` of all live members, ordered by member.
     pub fn each<'a>(&'a self, key: &'a str) -> impl Iterator<Item = &'a MapEntry> {
-        self.own.starting_at(key.as_bytes()).take_while(move |entry| entry.key() == key)
+        self.0.own.starting_at(key.as_bytes()).take_while(move |entry| entry.key() == key)
     }
 
     /// The shared and own entries whose keys begin with `prefix`, ordered by key and then by member.
@@ -66,10 +82,21 @@ impl MapView {
         self.starting_at(prefix).take_while(move |entry| entry.fields().key.starts_with(prefix))
     }
 
+    /// The entries of [`entries`](Self::entries) that follow `last`.
+    #[doc(hidden)]
+    pub fn entries_after<'a>(
+        &'a self,
+        prefix: &'a str,
+        last: &'a MapEntry,
+    ) -> impl Iterator<Item = &'a MapEntry> {
+        let rest = self.starting_at(last.id()).skip_while(move |entry| *entry <= last);
+        rest.take_while(move |entry| entry.fields().key.starts_with(prefix.as_bytes()))
+    }
+
     /// The shared and own entries whose ids are `id` or higher, in order.
     pub(crate) fn starting_at<'a>(&'a self, id: &[u8]) -> impl Iterator<Item = &'a MapEntry> + use<'a> {
-        let mut shared = self.shared.starting_at(id).peekable();
-        let mut own = self.own.starting_at(id).peekable();
+        let mut shared = self.0.shared.starting_at(id).peekable();
+        let mut own = self.0.own.starting_at(id).peekable();
         std::iter::from_fn(move || {
             let next_own = own.peek();
             shared.next_if(|entry| next_own.is_none_or(|own| entry < own)).or_else(|| own.next())
@@ -78,17 +105,17 @@ impl MapView {
 
     /// The shared entries, ordered by key.
     pub fn shared_entries(&self) -> impl Iterator<Item = &MapEntry> {
-        self.shared.starting_at(b"")
+        self.0.shared.starting_at(b"")
     }
 
     /// The own entries of this node, ordered by key.
     pub fn local_entries(&self) -> impl Iterator<Item = &MapEntry> {
-        self.local.starting_at(b"")
+        self.0.local.starting_at(b"")
     }
 
     /// The number of shared and own entries.
     pub fn len(&self) -> usize {
-        self.shared.len() + self.own.len()
+        self.0.shared.len() + self.0.own.len()
     }
 
     /// Whether there is no entry at all.
@@ -98,40 +125,41 @@ impl MapView {
 
     /// The number of shared entries.
     pub fn shared_len(&self) -> usize {
-        self.shared.len()
+        self.0.shared.len()
     }
 
     /// The number of this node's own entries.
     pub fn local_len(&self) -> usize {
-        self.local.len()
+        self.0.local.len()
     }
 
-    /// Whether the node has received the map from other members, or has found that they have none. False after a load
-    /// that ended early, and while the node drops entries because its `map_size` is too small.
+    /// Whether the node has loaded the map from a member, or has no seed other than itself. It is false before the
+    /// first event, after a load that ended early, and while the node drops entries because its `map_size` is too small.
     pub fn is_complete(&self) -> bool {
-        self.is_announced && !self.is_partial
+        self.0.is_announced && self.0.is_whole
     }
 
     /// Whether the first event has come.
     #[doc(hidden)]
     pub fn is_announced(&self) -> bool {
-        self.is_announced
+        self.0.is_announced
     }
 
     /// A number that rises with every change on this node.
     pub fn revision(&self) -> u64 {
-        self.revision
+        self.0.revision
     }
 
-    pub(crate) fn set_partial(&mut self, is_partial: bool) {
-        self.revision += u64::from(self.is_partial != is_partial);
-        self.is_partial = is_partial;
+    pub(crate) fn set_whole(&mut self, is_whole: bool) {
+        if self.0.is_whole != is_whole {
+            self.change().is_whole = is_whole;
+        }
     }
 
     pub(crate) fn apply(&mut self, change: &MapChange, this_node: &[u8]) {
-        self.revision += 1;
+        let contents = self.change();
         let (MapChange::Written(entry) | MapChange::Removed(entry)) = change else {
-            self.is_announced = true;
+            contents.is_announced = true;
             return;
         };
         let apply_to = |tree: &mut EntryTree| match change {
@@ -139,12 +167,18 @@ impl MapView {
             _ => tree.remove(entry.id()),
         };
         if !entry.is_own() {
-            return apply_to(&mut self.shared);
+            return apply_to(&mut contents.shared);
         }
-        apply_to(&mut self.own);
+        apply_to(&mut contents.own);
         if entry.writer() == this_node {
-            apply_to(&mut self.local);
+            apply_to(&mut contents.local);
         }
+    }
+
+    fn change(&mut self) -> &mut MapContents {
+        let contents = Arc::make_mut(&mut self.0);
+        contents.revision += 1;
+        contents
     }
 }
 

@@ -115,6 +115,10 @@ impl MapEntry {
         self.0.get(HEAD..HEAD + usize::from(key) + owner).unwrap_or_default()
     }
 
+    pub(crate) fn key_len(&self) -> usize {
+        self.0.get(1).copied().unwrap_or_default().into()
+    }
+
     /// Bytes of the entry on the wire.
     pub(crate) fn size(&self) -> usize {
         self.0.len()

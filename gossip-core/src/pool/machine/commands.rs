@@ -61,7 +61,7 @@ impl Machine {
         if !self.context.swim.has_peers() {
             self.broadcast.on_entry(self.context.now());
         }
-        self.with_map(|map, context| map.on_join(context));
+        self.with_map(|map, context| map.on_join(context, kind, &targets));
         self.push_pull.join(&mut self.context, kind, targets, timeout)
     }
 
@@ -77,7 +77,7 @@ impl Machine {
     /// resolved. Joins those that aren't members.
     pub fn set_seeds(&mut self, now: Time, targets: Vec<Target>, unresolved: usize) {
         self.at(now);
-        self.with_map(|map, context| map.on_lookup(context));
+        self.with_map(|map, context| map.on_lookup(context, &targets, unresolved));
         let missing = self.rejoin.on_seeds(&mut self.context, targets, unresolved);
         self.begin_rejoin(missing);
     }

@@ -213,9 +213,9 @@ impl Machine {
             }
         }
         if let Some(map) = &mut self.map
-            && let Some((task, _)) = join
+            && let Some((task, addr)) = join
         {
-            map.on_seed(&self.context, task, &state);
+            map.on_seed(&self.context, task, addr, &state);
         }
         if !state.user_state.is_empty() {
             let RemoteState { join, user_state: state, from, .. } = state;

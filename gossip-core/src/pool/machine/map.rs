@@ -8,7 +8,7 @@ use crate::base::time::Time;
 use crate::pool::api::action::Action;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::map::{MapView, Put};
-use crate::pool::context::Context;
+use crate::pool::context::{Context, target};
 use crate::pool::machine::Machine;
 use crate::pool::parts::map::{MapNeed, SharedMap};
 
@@ -43,6 +43,16 @@ impl Machine {
         self.with_map(|map, context| map.check_clocks(context, since_1970(clock)));
     }
 
+    /// Notes which of the `seeds` of a join have no address, or none yet. They may be other nodes, which have the map.
+    pub fn note_lookups(&mut self, seeds: &[String], unresolved: Vec<String>) {
+        self.with_map(|map, context| map.on_called_lookup(context, seeds, unresolved));
+    }
+
+    /// What the recent deletions of these shared keys count towards `map_size`.
+    pub fn recent_deletion_bytes(&self, keys: &[String]) -> Result<usize, CommandError> {
+        self.map.as_ref().map(|map| map.recent_deletion_bytes(keys)).ok_or(CommandError::NoMap)
+    }
+
     pub(super) fn with_map(&mut self, action: impl FnOnce(&mut SharedMap, &mut Context)) {
         if let Some(map) = &mut self.map {
             action(map, &mut self.context);
@@ -59,6 +69,10 @@ impl Machine {
                     self.push_pull.on_joined(&mut self.context, task, addr, result);
                 }
                 MapNeed::PushPull(node) => self.push_pull_with(&node),
+                MapNeed::Join(seed) if !self.context.swim.has_left() => {
+                    self.begin_rejoin(vec![target(&seed)])
+                }
+                MapNeed::Join(_) => {}
             }
         }
     }

@@ -103,3 +103,40 @@ fn a_new_member_gets_a_large_map_once_and_its_deletions_too() {
         assert!((12_000 * 130..12_000 * 150).contains(&sent), "{sent} bytes");
     });
 }
+
+#[test]
+fn a_silent_member_delays_no_long_value_for_the_others() {
+    // In the larger pool, members forward the values. Each of them is the silent one in turn.
+    for (count, silent) in [(5, 4)].into_iter().chain((1..20).step_by(3).map(|silent| (20, silent))) {
+        for_each_seed(1, |world| {
+            let mut nodes = pool(world, count, &PoolConfig { enable_compression: false, ..config() });
+            let _silence = world.isolate(nodes.remove(silent));
+            let mut late = 0;
+
+            for number in 0..100 {
+                world.put(nodes[0], "profile", &[number; 2000], SHARED).unwrap();
+                world.run_for(SECOND / 20);
+                late += usize::from(!all_have(world, &nodes, "profile", Some(&[number; 2000])));
+            }
+
+            assert!(late <= if count == 5 { 0 } else { 5 }, "{late} late writes among {count} members");
+        });
+    }
+}
+
+#[test]
+fn single_writes_after_a_bulk_load_are_as_fast_as_before() {
+    for_each_seed(1, |world| {
+        let nodes = pool(world, 3, &config());
+        world.set_quality(Quality::wan().with_loss(0.0));
+        fill(world, nodes[0], "entry", 20_000);
+        world.run_for(SECOND * 3 / 2);
+
+        for (value, limit) in [(&[1; 10][..], SECOND / 10), (&[2; 2000], SECOND / 2)] {
+            world.put(nodes[0], "flag", value, SHARED).unwrap();
+            world.run_until(limit, |world| all_have(world, &nodes, "flag", Some(value)));
+        }
+
+        world.run_until(SECOND * 20, |world| all_hold(world, &nodes, 20_001));
+    });
+}

@@ -64,19 +64,6 @@ fn nodes_that_start_together_with_the_same_seeds_combine_their_maps() {
     });
 }
 
-#[test]
-fn the_map_is_complete_if_no_seed_responds_or_no_member_has_a_map() {
-    for_each_seed(3, |world| {
-        let without = pool(world, 3, &PoolConfig::lan(1));
-        let alone = world.spawn(1, &PoolConfig { seeds: vec!["unknown".to_owned()], ..config() })[0];
-        let node = world.spawn(1, &config())[0];
-        let join = world.join(node, without[0]);
-
-        finish_joins(world, vec![(node, join)], |world, node| assert!(map(world, node).is_complete()));
-        world.run_until(SECOND, |world| map(world, alone).is_complete());
-    });
-}
-
 /// A seed with a map that takes many round trips, and a node that is a member and has a part of that map.
 fn half_loaded(world: &mut World, timeout: Option<Duration>) -> (HostId, HostId, TaskId) {
     let [seed, node] = world.spawn(2, &config())[..] else { unreachable!() };
@@ -311,7 +298,7 @@ fn a_node_that_has_members_gets_the_map_of_the_cluster_that_it_joins() {
 }
 
 #[test]
-fn the_map_is_not_complete_while_seeds_are_being_looked_up() {
+fn the_first_event_waits_while_seeds_are_being_looked_up() {
     for_each_seed(1, |world| {
         let config = PoolConfig { seeds: vec!["slow".to_owned()], ..config() };
         let identity = Identity { name: "n".into(), addr: SocketAddr::from(([10, 0, 0, 9], 1)).into() };
@@ -324,11 +311,11 @@ fn the_map_is_not_complete_while_seeds_are_being_looked_up() {
                 machine.handle_exchange(now, id, ExchangeNews::Failed(ExchangeError::Timeout));
             }
         }
-        assert!(!machine.map().unwrap().is_complete());
+        assert!(!machine.map().unwrap().is_announced());
 
         machine.set_seeds(now, Vec::new(), 1);
         while machine.poll_action().is_some() {}
-        assert!(machine.map().unwrap().is_complete());
+        assert!(machine.map().unwrap().is_announced());
     });
 }
 
@@ -569,7 +556,7 @@ fn the_first_event_comes_after_one_attempt_although_the_next_has_begun() {
 
         let node = world.spawn(1, &config)[0];
 
-        world.run_until(config.tcp_timeout + SECOND, |world| map(world, node).is_complete());
+        world.run_until(config.tcp_timeout + SECOND, |world| map(world, node).is_announced());
     });
 }
 

@@ -170,3 +170,41 @@ fn many_own_entries_go_in_small_steps_and_free_their_memory() {
         assert_eq!((stats.map_bytes, stats.map_departed_bytes), (0, 0));
     });
 }
+
+#[test]
+fn a_reader_leaves_at_once_although_the_other_members_have_just_ended() {
+    for (count, end) in [(2, World::kill as fn(&mut World, HostId)), (2, World::crash), (12, World::crash)] {
+        for_each_seed(2, |world| {
+            let nodes = pool(world, count, &config());
+            fill(world, nodes[1], "key", 10);
+            world.run_until(SECOND, |world| map(world, nodes[0]).len() == 10);
+            nodes[1..].iter().for_each(|&node| end(world, node));
+
+            let leave = leave_within(world, nodes[0], SECOND * 3);
+
+            world.run_until(SECOND * 3 / 5, |world| {
+                world.machine(nodes[0]).local().unwrap().state == State::Left
+            });
+            exit_after(world, vec![(nodes[0], leave)]);
+        });
+    }
+}
+
+#[test]
+fn a_reader_with_the_only_copy_hands_it_to_a_member_that_is_still_loading() {
+    for_each_seed(3, |world| {
+        let [writer, reader] = pool(world, 2, &config())[..] else { unreachable!() };
+        fill(world, writer, "key", 10_000);
+        world.run_until(SECOND * 3, |world| map(world, reader).len() == 10_000);
+        world.crash(writer);
+        world.set_quality(Quality::wan().with_loss(0.0));
+        let new = world.spawn(1, &config())[0];
+        world.join(new, reader);
+        world.run_until(SECOND, |world| world.state(reader, new).is_some());
+
+        let leave = world.leave(reader);
+        exit_after(world, vec![(reader, leave)]);
+
+        world.run_until(SECOND, |world| map(world, new).len() == 10_000);
+    });
+}

@@ -2,11 +2,13 @@
 
 mod bulk;
 mod campaign;
+mod completeness;
 mod deletions;
 mod entries;
 mod joins;
 mod leaves;
 mod scale;
+mod scans;
 
 use std::time::Duration;
 

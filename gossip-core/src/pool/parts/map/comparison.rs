@@ -5,7 +5,7 @@
 //! 2. It lists its fingerprints in some of these. It receives the entries that it didn't list, and learns which of its
 //!    own the responder lacks.
 //! 3. It sends those, and continues with step 2.
-//! 4. If it is joining, it fetches the retired tombstones.
+//! 4. If it is loading, it fetches the retired tombstones.
 //!
 //! A node that has next to nothing of a large map first copies the values in the order of their ids, and then begins
 //! again. The order of buckets would scatter them over its trees, which takes twice as long once these outgrow the
@@ -15,7 +15,7 @@
 
 use std::collections::VecDeque;
 
-use super::format::{EntryBatch, MapMessage, MapResponse};
+use super::format::{EntryBatch, MapMessage, MapResponse, is_full};
 use super::table::{BUCKETS, MapTable, fingerprint};
 use crate::pool::api::map_entry::MapEntry;
 use crate::pool::context::HashRange;
@@ -41,14 +41,33 @@ pub(super) struct Comparison {
     pub(super) responses: usize,
     asks_again: bool,
     pub(super) buckets: VecDeque<u8>,
-    /// The values are being copied, and have been received up to this id.
-    copied: Option<Vec<u8>>,
+    /// The values that are being copied.
+    pub(super) copy: Option<OrderedScan>,
     /// The first bucket has been received up to this id.
     after: Vec<u8>,
     /// Entries that the responder lacks.
     pub(super) wanted: Vec<MapEntry>,
-    /// The retired tombstones are to be fetched, from the first one after this id.
-    pub(super) retired_after: Option<Vec<u8>>,
+    /// The retired tombstones, if they are to be fetched.
+    pub(super) retired: Option<OrderedScan>,
+}
+
+/// A download in the order of the ids.
+#[derive(Debug, Default)]
+pub(super) struct OrderedScan {
+    after: Vec<u8>,
+    bytes: usize,
+}
+
+impl OrderedScan {
+    /// Notes a batch, and returns whether it was the last. New keys may keep appearing at the end, so that is a batch
+    /// that isn't full, or one that exceeds all that the table can hold.
+    pub(super) fn ends_with(&mut self, table: &MapTable, entries: &[MapEntry]) -> bool {
+        let Some(last) = entries.last().filter(|last| *last.id() > *self.after) else { return true };
+        let bytes = entries.iter().map(MapEntry::size).sum();
+        self.after = last.id().to_vec();
+        self.bytes += bytes;
+        !is_full(entries.len(), bytes) || self.bytes / 2 > table.limit
+    }
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -78,22 +97,18 @@ impl Comparison {
     pub(super) fn consider_copy(&mut self, table: &MapTable) {
         let usage = table.usage();
         if self.responses == 1 && self.buckets.len() == BUCKETS && usage.shown() + usage.hidden <= LITTLE {
-            self.copied = Some(Vec::new());
+            self.copy = Some(OrderedScan::default());
             self.asks_again = true;
         }
     }
 
-    pub(super) fn is_copying(&self) -> bool {
-        self.copied.is_some()
+    /// Fetches nothing more, because the table has no room.
+    pub(super) fn stop_fetching(&mut self) {
+        self.buckets.clear();
+        (self.copy, self.retired) = (None, None);
     }
 
-    /// Notes the last value of a batch that was copied. `None` ends the copy.
-    pub(super) fn on_copied(&mut self, last: Option<&MapEntry>) {
-        let last = last.map(|entry| entry.id().to_vec());
-        self.copied = last.filter(|last| self.copied.as_ref().is_some_and(|before| last > before));
-    }
-
-    /// Notes a [`MapResponse::Batch`] whose entries have been merged. False if it brings the comparison no further.
+    /// Notes a [`MapResponse::Batch`] to a list of fingerprints. False if it brings the comparison no further.
     pub(super) fn on_batch(
         &mut self,
         table: &MapTable,
@@ -116,24 +131,32 @@ impl Comparison {
 
     /// The next message to the responder, unless the comparison is over.
     pub(super) fn next(&mut self, table: &MapTable) -> Option<MapMessage> {
-        if let Some(after) = &self.copied {
+        if let Some(copy) = &self.copy {
             self.stage = ComparisonStage::Copy;
-            return Some(MapMessage::Fetch { after: after.clone(), buckets: Vec::new() });
+            return Some(MapMessage::Fetch { after: copy.after.clone(), buckets: Vec::new() });
         }
         if self.asks_again {
             self.stage = ComparisonStage::Sums;
             return Some(MapMessage::Sums(table.sums().collect()));
         }
         // An outdated entry would revive a retired tombstone, which would then be missing from the responder's list.
-        if !self.wanted.is_empty() && self.retired_after.is_none() {
-            self.stage = ComparisonStage::Send;
+        if self.retired.is_none() {
+            // The responder's own entries may have replaced some.
+            let is_current = |entry: &MapEntry| {
+                table
+                    .find(entry.id(), &entry.fields())
+                    .is_some_and(|it| it.fields().version == entry.fields().version)
+            };
             let mut batch = EntryBatch::default();
-            batch.fill(std::iter::from_fn(|| self.wanted.pop()).take(table.step()));
-            return Some(MapMessage::Entries(HashRange::NONE, batch.entries));
+            batch.fill(std::iter::from_fn(|| self.wanted.pop()).filter(is_current).take(table.step()));
+            if !batch.entries.is_empty() {
+                self.stage = ComparisonStage::Send;
+                return Some(MapMessage::Entries(HashRange::NONE, batch.entries));
+            }
         }
         if self.buckets.is_empty() {
             self.stage = ComparisonStage::Retired;
-            return self.retired_after.clone().map(MapMessage::Retired);
+            return self.retired.as_ref().map(|scan| MapMessage::Retired(scan.after.clone()));
         }
         self.stage = ComparisonStage::Fetch;
         let mut buckets = Vec::new();

@@ -23,7 +23,7 @@ pub(super) const CLOCK_MAX: u64 = 221_845_392_000_000_000;
 const STAMP_MAX: u64 = CLOCK_MAX + (1 << 50);
 
 /// The most entries in a message.
-const BATCH: usize = 2048;
+pub(super) const BATCH: usize = 2048;
 
 /// A batch ends with the entry that takes it to this many bytes.
 const BATCH_BYTES: usize = 1 << 20;
@@ -54,7 +54,7 @@ pub(super) enum MapResponse {
     /// To `Fetch`: the entries that weren't listed, of `finished` whole buckets and of the next one up to the id
     /// `after`. `wanted` are the fingerprints in the finished buckets that the responder lacks.
     Batch { finished: u16, after: Vec<u8>, wanted: Vec<u64>, entries: Vec<MapEntry> },
-    /// To `Retired`. It is empty after the last tombstone.
+    /// To `Retired`.
     Retired(Vec<MapEntry>),
     /// Try again later.
     Busy,
@@ -212,9 +212,13 @@ impl EntryBatch {
         entries.any(|entry| {
             self.bytes += entry.size();
             self.entries.push(entry);
-            self.entries.len() >= BATCH || self.bytes >= BATCH_BYTES
+            is_full(self.entries.len(), self.bytes)
         })
     }
+}
+
+pub(super) fn is_full(entries: usize, bytes: usize) -> bool {
+    entries >= BATCH || bytes >= BATCH_BYTES
 }
 
 /// Times travel as the time that is left, so that the clocks of members need not agree.

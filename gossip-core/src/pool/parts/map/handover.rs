@@ -1,10 +1,14 @@
 //! A leaving node may be the only one that has some entries, so it compares until a member has confirmed them.
+//!
+//! If members have all its writes, it only offers its copy, in case a member is still loading. It then waits for no
+//! member that doesn't respond.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::loading::Compared;
+use super::streams::RunningComparison;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
@@ -46,6 +50,11 @@ impl WriteHistory {
         self.lost.clear();
     }
 
+    fn spreading(&self, context: &Context) -> Duration {
+        let is_recent = self.written.is_some_and(|at| context.now().since(at) <= context.config.tcp_timeout);
+        if is_recent { SPREADING } else { Duration::ZERO }
+    }
+
     pub(super) fn on_failure(&mut self, node: &Arc<Node>) {
         if self.lost.len() == LOST_MAX {
             self.lost.pop_first();
@@ -62,13 +71,24 @@ pub(super) struct Handover {
     /// Members that have confirmed, or never will.
     settled: BTreeSet<NodeName>,
     /// Once a member has confirmed: when the hand-over ends at the latest.
-    pub(super) end: Option<Time>,
+    end: Option<Time>,
+    /// From then on it only waits for members that are responding.
+    patient_until: Time,
 }
 
 impl Handover {
-    /// Whether several members are tried at a time: one has confirmed, or many may be leaving.
-    pub(super) fn hurries(&self) -> bool {
-        !self.settled.is_empty()
+    pub(super) fn new(context: &Context, history: &WriteHistory) -> Self {
+        let offer_end = after(context, context.config.probe_timeout + history.spreading(context));
+        Self { patient_until: history.unconfirmed.map_or(offer_end, |_| Time::FAR), ..Self::default() }
+    }
+
+    pub(super) fn deadline(&self) -> Time {
+        self.end.unwrap_or(self.patient_until)
+    }
+
+    /// Whether several members are tried at a time: one has confirmed, many may be leaving, or there is little time.
+    pub(super) fn hurries(&self, history: &WriteHistory) -> bool {
+        !self.settled.is_empty() || history.unconfirmed.is_none()
     }
 
     /// The next member to try.
@@ -114,20 +134,31 @@ impl Handover {
         history: &WriteHistory,
         peer: &NodeName,
         result: &Compared,
+        has_responded: bool,
     ) {
         match result {
-            Compared::Busy | Compared::Failed => return,
-            Compared::Full if history.unconfirmed.is_some() => return,
-            Compared::Full | Compared::Absent => {}
-            _ => _ = self.end.get_or_insert_with(|| spreading_end(context, history)),
+            Compared::Busy | Compared::Failed if has_responded => {
+                let retry_end = context.now() + PAUSE + context.config.probe_timeout;
+                self.patient_until = self.patient_until.max(retry_end);
+                return;
+            }
+            Compared::Busy | Compared::Failed | Compared::Full if history.unconfirmed.is_some() => return,
+            Compared::Busy | Compared::Failed | Compared::Full | Compared::Absent => {}
+            _ => _ = self.end.get_or_insert_with(|| after(context, history.spreading(context))),
         }
         self.settled.insert(peer.clone());
     }
 
-    /// Whether there is nothing left to wait for. `is_comparing`: a comparison is under way.
-    pub(super) fn is_over(&self, context: &Context, history: &WriteHistory, is_comparing: bool) -> bool {
+    /// Whether there is nothing left to wait for.
+    pub(super) fn is_over<'a>(
+        &self,
+        context: &Context,
+        history: &WriteHistory,
+        mut running: impl Iterator<Item = &'a RunningComparison>,
+    ) -> bool {
         match self.end {
-            Some(end) => end <= context.now() || self.round.is_empty() && !is_comparing,
+            Some(end) => end <= context.now() || self.round.is_empty() && running.next().is_none(),
+            None if self.patient_until <= context.now() => running.all(|it| it.rest.responses == 0),
             None => self.heirs(context, history).next().is_none(),
         }
     }
@@ -137,13 +168,9 @@ fn has_left(context: &Context, node: &Node) -> bool {
     context.swim.roster().get(node.name.as_bytes()).is_some_and(|record| record.state == State::Left)
 }
 
-fn spreading_end(context: &Context, history: &WriteHistory) -> Time {
-    let now = context.now();
-    if history.written.is_none_or(|written| now.since(written) > context.config.tcp_timeout) {
-        return now;
-    }
-    // A silent member must not make the leave fail.
+/// The end of a wait, which must not make the leave fail.
+fn after(context: &Context, wait: Duration) -> Time {
     let leaves = context.tasks.of(|kind| matches!(kind, TaskKind::Leave { .. }));
     let timeout = leaves.into_iter().filter_map(|task| context.timers.get(Timer::TaskEnd(task))).min();
-    now + SPREADING.min(timeout.unwrap_or(Time::FAR).since(now) / 2)
+    context.now() + wait.min(timeout.unwrap_or(Time::FAR).since(context.now()) / 2)
 }

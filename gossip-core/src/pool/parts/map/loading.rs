@@ -17,7 +17,7 @@ use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
-use crate::pool::context::Context;
+use crate::pool::context::{Context, TaskKind};
 use crate::pool::exchange::ExchangeError;
 use crate::swim::node::{Member, Node, State};
 use crate::swim::roster::Record;
@@ -159,12 +159,20 @@ impl Load {
         });
     }
 
-    /// The nodes that a seed of this join has listed have had the time to answer.
-    pub(super) fn on_arrival(&mut self, task: TaskId) {
+    /// The nodes that a seed of this join has listed have had the time to answer. Returns whether the join waits.
+    pub(super) fn on_arrival(&mut self, context: &Context, task: TaskId, addr: SocketAddr) -> bool {
         if let Some(seed) = self.seeds.iter_mut().find(|seed| seed.pinging == Some(task)) {
             seed.pinging = None;
         }
         self.due = Time::ZERO;
+        let waits = context.tasks.kind(task) == Some(TaskKind::Join);
+        self.joins.extend(waits.then_some((task, addr)));
+        waits
+    }
+
+    /// Whether its success shows that this node has the map. A node that has joined this one may have none.
+    pub(super) fn has_evidence(&self) -> bool {
+        self.has_source() || self.seeds.iter().any(|seed| !seed.is_joiner)
     }
 
     fn is_pinging(&self, context: &Context) -> bool {

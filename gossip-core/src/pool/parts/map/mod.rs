@@ -1,16 +1,15 @@
 //! The shared map: small data that every member holds.
 //!
-//! A write enters the [`table`] and travels at once along a tree of the members that take part ([`spreading`]).
-//! Writes that come too fast for that travel over TCP ([`bulk`]). Nothing is numbered or repeated, because members send
-//! each other a sum over their maps ([`totals`]). If two differ, a [`comparison`] over TCP ([`streams`]) repairs packet
-//! loss and partitions alike. A node also compares when it joins ([`loading`]) and when it leaves ([`handover`]).
+//! A write enters the [`table`] and travels at once to the members that take part ([`spreading`]), in datagrams or on
+//! kept [`connections`]. Nothing is numbered or repeated, because members send each other a sum over their maps
+//! ([`totals`]). If two differ, a [`comparison`] over TCP ([`streams`]) repairs packet loss and partitions alike. A node
+//! also compares when it joins ([`joining`]) and when it leaves ([`handover`]).
 
-mod bulk;
 mod comparison;
-mod copying;
-mod first_event;
+mod connections;
 mod format;
 mod handover;
+mod joining;
 mod loading;
 mod retired;
 mod rules;
@@ -36,19 +35,18 @@ use crate::pool::api::error::CommandError;
 use crate::pool::api::map::{MapView, Put, check_entry};
 use crate::pool::api::map_entry::{EntryFields, EntryVersion, MapEntry};
 use crate::pool::api::stats::Stats;
-use crate::pool::context::{Context, Pace, Purpose, TaskKind, Timer};
+use crate::pool::context::{Context, Timer};
 use crate::pool::exchange::ExchangeError;
 use crate::swim::evidence::Death;
 use crate::swim::node::{Member, Node, State};
 use crate::swim::roster::Record;
-use crate::wire::push_pull::RemoteState;
-use bulk::BulkWrites;
-use first_event::FirstEvent;
-use format::{CLOCK_MAX, Holding};
+use connections::KeptConnections;
+use format::CLOCK_MAX;
 use handover::{Handover, WriteHistory};
-use loading::{Load, LoadStep};
+use joining::{Joining, MapLoaded};
+use loading::Load;
 use rules::EntryFate;
-use spreading::MapDatagram;
+use spreading::{MapDatagram, WriteBurst};
 use streams::RunningComparison;
 use table::MapTable;
 use totals::Totals;
@@ -63,31 +61,18 @@ const FULL_PAUSE_MAX: Duration = Duration::from_secs(120);
 /// The pause between two batches of work.
 const BATCH_PAUSE: Duration = Duration::from_millis(1);
 
-/// Once a joining node has met another node, its first pass waits this long for more seeds.
-const SEEDS_WAIT: Duration = Duration::from_secs(2);
-
 #[derive(Debug)]
 pub(crate) struct SharedMap {
     table: MapTable,
     totals: Totals,
-    first_event: FirstEvent,
+    joining: Joining,
     load: Option<Load>,
-    /// Since the node last joined without having members: when it met another node, and whether a seed has responded.
-    met: Option<Time>,
-    has_seed: bool,
-    /// A seed has been joined, and no member has sent its retired tombstones since.
-    lacks_retired: bool,
-    /// A load has failed. Until then, other nodes must not take this one's map for the whole.
-    failed_until: Time,
-    /// A load has ended early, and this node hasn't received the whole map since.
-    is_cut_short: bool,
     /// Datagrams to send. The host takes them after each input, or after a few writes.
     outbox: VecDeque<MapDatagram>,
-    pace: Pace,
-    bulk: BulkWrites,
-    /// The comparisons that this node began, the long entries that it is sending, and the comparisons that it serves.
+    burst: WriteBurst,
+    kept: KeptConnections,
+    /// The comparisons that this node began, and those that it serves.
     comparisons: BTreeMap<ExchangeId, RunningComparison>,
-    pushes: BTreeSet<ExchangeId>,
     served: BTreeSet<ExchangeId>,
     history: WriteHistory,
     handover: Option<Handover>,
@@ -125,26 +110,22 @@ pub(crate) enum MapNeed {
     EndJoin(TaskId, SocketAddr, Result<(), ExchangeError>),
     /// This node has a map, but its record is out of date, or came through a Go node and doesn't say so.
     PushPull(Arc<Node>),
+    /// This seed has joined a node that has yet to load the map. No automatic join tries a seed that is a member.
+    Join(Arc<Node>),
 }
 
 impl SharedMap {
     pub(crate) fn new(context: &Context) -> Self {
-        let pace = Pace::new(&context.config, context.now());
+        let burst = WriteBurst::new(context);
         Self {
             table: MapTable::new(&context.config, (context.swim.name().clone(), context.swim.start())),
-            totals: Totals::new(pace.period()),
-            first_event: FirstEvent::default(),
+            totals: Totals::new(burst.pace.period()),
+            joining: Joining::default(),
             load: None,
-            met: None,
-            has_seed: false,
-            lacks_retired: true,
-            failed_until: Time::ZERO,
-            is_cut_short: false,
             outbox: VecDeque::new(),
-            pace,
-            bulk: BulkWrites::default(),
+            burst,
+            kept: KeptConnections::default(),
             comparisons: BTreeMap::new(),
-            pushes: BTreeSet::new(),
             served: BTreeSet::new(),
             history: WriteHistory::default(),
             handover: None,
@@ -169,6 +150,12 @@ impl SharedMap {
         stats.map_old_deletion_bytes = self.table.retired.bytes() as u64;
         stats.map_departed_bytes = usage.hidden as u64;
         stats.map_forgotten = self.table.retired.forgotten;
+    }
+
+    /// What the recent deletions of these shared keys count towards `map_size`.
+    pub(crate) fn recent_deletion_bytes(&self, keys: &[String]) -> usize {
+        let found = keys.iter().filter_map(|key| self.table.find(key.as_bytes(), &EntryFields::default()));
+        found.filter(|it| it.fields().value.is_none() && !it.fields().is_retired).map(|it| it.cost()).sum()
     }
 
     /// Writes an entry, or deletes it if there is no `value`. Returns whether it had a value before.
@@ -202,7 +189,7 @@ impl SharedMap {
         };
         let entry = self.table.write(now, fields)?;
         context.stats.map_writes += 1;
-        self.first_event.is_active = true;
+        self.joining.is_active = true;
         self.history.on_write(now, own);
         self.totals.begin_rounds(now);
         self.must_advance = true;
@@ -270,10 +257,11 @@ impl SharedMap {
     }
 
     /// A member has joined, restarted, left or failed.
-    pub(crate) fn on_member(&mut self, context: &Context, member: &Member) {
+    pub(crate) fn on_member(&mut self, context: &mut Context, member: &Member) {
         let now = context.now();
         let name = member.name();
         let start = start_of(context, name.as_bytes());
+        self.kept.close(context, name);
         let record = context.swim.roster().last_known(name.as_bytes());
         let has_crashed = record.and_then(Record::death) == Some(Death::Crash);
         let is_replaced = start.is_some_and(|start| start != 0);
@@ -286,11 +274,7 @@ impl SharedMap {
             // It may bring the map of the other side of a partition.
             self.totals.begin_rounds(now);
             self.totals.adapt(true);
-            if self.met.is_none() && !self.view().is_announced() && !context.swim.has_left() {
-                self.load.get_or_insert_with(|| Load::new(now)).add_member(now, name.clone());
-            }
-            self.met.get_or_insert(now);
-            self.first_event.is_active = true;
+            self.on_newcomer(context, member);
         } else if !has_crashed && record.is_none_or(Record::has_map) {
             self.table.note_absence();
             if member.state == State::Dead {
@@ -313,84 +297,14 @@ impl SharedMap {
         }
     }
 
-    /// A join begins.
-    pub(crate) fn on_join(&mut self, context: &Context) {
-        self.handover.take_if(|_| !context.swim.has_left());
-        if !context.swim.has_peers() && self.load.is_none() {
-            self.met = None;
-            self.has_seed = false;
-        }
-        self.first_event.is_active = true;
-        self.must_advance = true;
-    }
-
-    /// All seeds of the configuration have been looked up.
-    pub(crate) fn on_lookup(&mut self, _: &Context) {
-        self.first_event.has_looked_up = true;
-    }
-
-    /// The join `task` has merged the state of a seed.
-    pub(crate) fn on_seed(&mut self, context: &Context, task: TaskId, state: &RemoteState) {
-        let now = context.now();
-        let seed = state.sender().and_then(|seed| context.swim.roster().get(&seed.name));
-        if context.swim.has_left() || seed.is_some_and(|seed| seed.node.name == *context.swim.name()) {
-            return;
-        }
-        let met = *self.met.get_or_insert(now);
-        let is_new = now < met + SEEDS_WAIT || !self.view().is_announced();
-        // A node that has had members for a while only needs one comparison when it reconnects to another.
-        if is_new || context.tasks.kind(task) == Some(TaskKind::Join) {
-            self.load.get_or_insert_with(|| Load::new(now)).add_seed(context, task, state);
-        } else if let Some(seed) = seed.filter(|seed| seed.has_map()) {
-            self.totals.insist(now, Arc::clone(&seed.node));
-        }
-        self.has_seed = true;
-        self.lacks_retired = true;
-        self.must_advance = true;
-    }
-
-    /// The join `task` has made this node a member. Returns whether it must wait for [`MapNeed::EndJoin`].
-    pub(crate) fn on_arrival(&mut self, context: &Context, task: TaskId, seed: SocketAddr) -> bool {
-        let Some(load) = &mut self.load else { return false };
-        load.on_arrival(task);
-        self.must_advance = true;
-        let waits = context.tasks.kind(task) == Some(TaskKind::Join);
-        if waits {
-            load.joins.push((task, seed));
-        }
-        waits
-    }
-
-    /// Whether the join waits for the map.
-    pub(crate) fn delays(&self, join: TaskId) -> bool {
-        self.load.iter().flat_map(|load| &load.joins).any(|(task, _)| *task == join)
-    }
-
-    /// What this node says about itself in a comparison.
-    fn holding(&self, context: &Context) -> (Holding, Vec<u64>) {
-        let now = context.now();
-        let awaits_seeds = || {
-            let is_joining = context.tasks.has(TaskKind::Join) || context.tasks.has(TaskKind::Rejoin);
-            is_joining && !self.has_seed
-                || !context.config.seeds.is_empty() && !self.first_event.has_looked_up
-                || context.streams.values().any(|stream| stream.purpose == Purpose::Join)
-        };
-        let holding = match &self.load {
-            _ if context.swim.has_left() => Holding::Leaving,
-            _ if self.overflow.is_some() => Holding::Full,
-            _ if self.met.is_none_or(|met| now < met + SEEDS_WAIT) && awaits_seeds() => Holding::Joining,
-            Some(load) => return load.holding(context, &self.table),
-            None if now < self.failed_until => Holding::Loading,
-            None => Holding::Whole,
-        };
-        (holding, Vec::new())
-    }
-
     pub(crate) fn on_leave(&mut self, context: &mut Context) {
         self.close_comparisons(context);
-        self.is_cut_short |= self.load.take().is_some();
+        self.joining.has_retired = false;
+        if self.load.take().is_some() {
+            self.joining.loaded = MapLoaded::Partly(context.now());
+        }
         let holds_anything = self.table.usage().shown() + self.table.retired.bytes() > 0;
-        self.handover = holds_anything.then(Handover::default);
+        self.handover = holds_anything.then(|| Handover::new(context, &self.history));
     }
 
     /// Whether this node leaves, and a member has yet to confirm that it has the map.
@@ -409,7 +323,7 @@ impl SharedMap {
 
     /// Does what follows from the latest inputs, and returns what other parts must do.
     pub(crate) fn poll_need(&mut self, context: &mut Context) -> Option<MapNeed> {
-        if !self.view().is_announced() && self.first_event.is_due(context) && self.load.is_none() {
+        if !self.view().is_announced() && self.joining.has_first_ended(context) && self.load.is_none() {
             self.table.announce();
             self.must_advance = true;
         }
@@ -432,18 +346,20 @@ impl SharedMap {
             self.take_turn(context);
             next_turn = self.next_turn(context);
         }
-        let is_comparing = !self.comparisons.is_empty();
-        if self.handover.take_if(|handover| handover.is_over(context, &self.history, is_comparing)).is_some()
+        let comparisons = || self.comparisons.values();
+        if self.handover.take_if(|handover| handover.is_over(context, &self.history, comparisons())).is_some()
         {
             self.close_comparisons(context);
         }
-        for change in self.table.end_step(self.overflow.is_some() || self.is_cut_short) {
+        self.update_completeness(context);
+        for change in self.table.end_step() {
             context.notify(Notice::Entry(change));
         }
-        let handover_end = self.handover.as_ref().and_then(|handover| handover.end);
-        let merging = self.comparisons.values().any(RunningComparison::has_unmerged).then_some(now);
-        let bulk = Some(self.bulk.advance(context, &mut self.rng));
-        let deadlines = [self.table.next_deadline(), self.totals.next_round(), handover_end, merging, bulk];
+        let handover_end = self.handover.as_ref().map(Handover::deadline).filter(|end| *end > now);
+        let merging = self.comparisons.values().any(|running| !running.unmerged.is_empty()).then_some(now);
+        let batches = Some(self.kept.advance(context, self.burst.pause(now)));
+        let deadlines =
+            [self.table.next_deadline(), self.totals.next_round(), handover_end, merging, batches];
         let due = deadlines.into_iter().flatten().fold(next_turn, Time::min).max(now + BATCH_PAUSE);
         if due < context.timers.get(Timer::Map).unwrap_or(Time::FAR) {
             context.timers.set(due, Timer::Map);
@@ -453,7 +369,7 @@ impl SharedMap {
     /// When the next comparison is to begin.
     fn next_turn(&self, context: &Context) -> Time {
         if let Some(handover) = &self.handover {
-            handover.due.max(self.free_at(context, handover.hurries()))
+            handover.due.max(self.free_at(context, handover.hurries(&self.history)))
         } else if let Some(load) = &self.load {
             load.due.max(self.free_at(context, load.has_source()))
         } else if let Some(due) =
@@ -479,44 +395,10 @@ impl SharedMap {
         }
     }
 
-    /// Returns the next member to compare with.
-    fn continue_load(&mut self, context: &mut Context) -> Option<Arc<Node>> {
-        self.follow_members(context);
-        let is_running =
-            |name: &NodeName| self.comparisons.values().any(|running| running.peer.name == *name);
-        match self.load.as_mut()?.next(context, &self.table, is_running, &mut self.rng) {
-            LoadStep::Compare(peer) => return Some(peer),
-            LoadStep::PushPull(seed) => self.needs.push_back(MapNeed::PushPull(seed)),
-            LoadStep::Wait => {}
-            LoadStep::Done(result) => {
-                self.is_cut_short = result.is_err();
-                if result.is_err() {
-                    self.failed_until = context.now() + context.config.tcp_timeout * 3;
-                }
-                // This node doesn't know which members went away before it joined.
-                self.table.note_absence();
-                self.totals.begin_rounds(context.now());
-                for (task, addr) in self.load.take()?.joins {
-                    self.needs.push_back(MapNeed::EndJoin(task, addr, result.clone()));
-                }
-            }
-        }
-        None
-    }
-
     /// Up to `count` different members that take part.
     fn random_members(&mut self, context: &mut Context, count: usize) -> Vec<Arc<Node>> {
         context.peers.refresh(context.now(), &context.swim);
         context.peers.with_map().sample(&mut self.rng, count)
-    }
-
-    /// For members that know each other from the start.
-    #[cfg(feature = "sim")]
-    pub(crate) fn skip_loading(&mut self) {
-        self.first_event.is_active = true;
-        self.first_event.has_looked_up = true;
-        self.met = Some(Time::ZERO);
-        self.load = None;
     }
 
     #[cfg(feature = "sim")]

@@ -1,18 +1,26 @@
-//! The datagrams of the map: new entries along the tree of relayed broadcasts, and totals.
+//! Sends new entries and totals to the members.
+//!
+//! An entry goes by datagram, along the tree of relayed broadcasts, if it fits and no burst is running. Otherwise it
+//! goes over the members' kept [connections](super::connections).
 
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tracing::debug;
 
 use super::SharedMap;
+use super::connections::CONNECTIONS_MAX;
 use super::format::{ENTRY_HEAD, MapMessage, TOTAL_LEN};
+use super::joining::MapLoaded;
 use super::rules::EntryFate;
 use crate::base::ids::ExchangeId;
 use crate::base::name::NodeName;
+use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::api::map_entry::MapEntry;
-use crate::pool::context::{Context, HashRange, Packer, Share};
+use crate::pool::context::{Context, HashRange, Pace, Packer, Share};
 use crate::swim::node::Node;
 use crate::wire::limits::{COMPOUND_OVERHEAD, COMPOUND_PART_OVERHEAD};
 use crate::wire::message::MessageType;
@@ -22,6 +30,51 @@ const ENTRIES_EACH: usize = 8;
 
 /// Datagrams that forwarding may cause for one input. The pace limits those of own writes.
 const OUTBOX_MAX: usize = 8 * ENTRIES_EACH;
+
+/// A writer sends to so many members itself. In a larger pool they forward long entries, and the other members fetch a
+/// burst from them.
+const DIRECT_MAX: usize = 16;
+
+/// More writes than this within the pause between two batches cost less in batches than in datagrams.
+const BURST: usize = 32;
+const BURST_PAUSE: Duration = Duration::from_millis(10);
+
+/// A writer on a busy host is often interrupted, so a burst outlasts its writes by this time.
+const BURST_LASTS: Duration = Duration::from_millis(100);
+
+/// Notices when this node writes too fast for datagrams.
+#[derive(Debug)]
+pub(super) struct WriteBurst {
+    pub(super) pace: Pace,
+    recent_writes: usize,
+    counted_until: Time,
+    until: Time,
+}
+
+impl WriteBurst {
+    pub(super) fn new(context: &Context) -> Self {
+        let pace = Pace::new(&context.config, context.now());
+        Self { pace, recent_writes: 0, counted_until: Time::ZERO, until: Time::ZERO }
+    }
+
+    /// Counts a write that would put `bytes` into datagrams, and returns whether a burst is running. `reaches_all`:
+    /// batches reach every member, so datagrams have no advantage.
+    fn includes(&mut self, now: Time, bytes: usize, reaches_all: bool) -> bool {
+        if now >= self.counted_until {
+            (self.counted_until, self.recent_writes) = (now + BURST_PAUSE, 0);
+        }
+        self.recent_writes += 1;
+        if reaches_all && self.recent_writes > BURST || now >= self.until && !self.pace.spend(now, bytes) {
+            self.until = now + BURST_LASTS;
+        }
+        now < self.until
+    }
+
+    /// For how long entries are gathered into a batch.
+    pub(super) fn pause(&self, now: Time) -> Duration {
+        if now < self.until { BURST_PAUSE } else { Duration::ZERO }
+    }
+}
 
 /// A datagram that waits to be sent.
 #[derive(Debug)]
@@ -33,15 +86,22 @@ pub(super) struct MapDatagram {
 }
 
 impl SharedMap {
-    /// Sends an entry of this node to all members. If the node writes too fast for datagrams, it uses TCP.
+    /// Sends an entry of this node to all members.
     pub(super) fn spread(&mut self, context: &mut Context, entry: &MapEntry) {
         context.peers.refresh(context.now(), &context.swim);
-        if !self.bulk.claims_write(context) && self.pace.spend(context.now(), entry.cost()) {
-            let shares = context.peers.with_map().share_all(&mut self.rng);
-            self.forward(context, shares, entry);
+        let members = context.peers.with_map();
+        let (fits, are_few) = (fits(context, entry), members.len() <= DIRECT_MAX);
+        let is_burst = self.burst.includes(context.now(), if fits { entry.cost() } else { 0 }, are_few);
+        // Kept connections need the same choice each time.
+        let same = &mut Rng::from_seed(context.swim.start());
+        if is_burst || are_few && !fits {
+            for to in members.sample(same, DIRECT_MAX) {
+                self.kept.add(context, Share { to, range: HashRange::NONE }, entry);
+            }
+            context.stats.map_deferred += u64::from(is_burst);
         } else {
-            context.stats.map_deferred += 1;
-            self.bulk.add(entry.clone());
+            let shares = members.share_all(if fits { &mut self.rng } else { same });
+            self.forward(context, shares, entry);
         }
     }
 
@@ -60,14 +120,22 @@ impl SharedMap {
     }
 
     pub(super) fn forward(&mut self, context: &mut Context, shares: Vec<Share>, entry: &MapEntry) {
-        for Share { to, range } in shares {
-            let message = MapMessage::Entries(range, vec![entry.clone()]);
-            if ENTRY_HEAD + entry.size() > context.packet_room() {
-                self.push(context, &to, &message);
-            } else {
-                self.post(context, to, message, ENTRY_HEAD + entry.size());
+        let mut shares = VecDeque::from(shares);
+        for _ in 0..CONNECTIONS_MAX {
+            let Some(Share { to, range }) = shares.pop_front() else { return };
+            if fits(context, entry) {
+                self.post(
+                    context,
+                    to,
+                    MapMessage::Entries(range, vec![entry.clone()]),
+                    ENTRY_HEAD + entry.size(),
+                );
+            } else if !self.kept.add(context, Share { to, range }, entry) {
+                // The members in its range must not wait for it.
+                shares.extend(context.peers.with_map().share_range(range, entry.writer()));
             }
         }
+        context.stats.map_deferred += shares.len() as u64;
     }
 
     /// Adds a message of `len` bytes to a recent datagram for the same member, or to a new one.
@@ -105,7 +173,10 @@ impl SharedMap {
         if total == self.table.total() {
             self.history.on_confirmed(context.now());
         }
-        if !self.totals.differs(context.now(), total) {
+        // Only a comparison shows whether the sender has the whole map.
+        let must_ask =
+            self.joining.loaded != MapLoaded::Yes && self.load.is_none() && self.overflow.is_none();
+        if !self.totals.differs(context.now(), total) && !must_ask {
             // What this node has dropped may be gone everywhere.
             self.must_advance |= self.overflow.take_if(|overflow| overflow.until <= context.now()).is_some();
             return;
@@ -113,7 +184,7 @@ impl SharedMap {
         let sender = context.peer_at(from).map(|(node, _)| Arc::clone(node));
         // Behind a NAT, datagrams don't come from the advertised address.
         if let Some(peer) = sender.or_else(|| self.random_members(context, 1).pop()) {
-            self.totals.propose(context.now(), peer, total);
+            self.totals.propose(context.now(), peer, Some(total).filter(|_| !must_ask));
             self.must_advance = true;
         }
     }
@@ -163,6 +234,10 @@ impl SharedMap {
         }
         Some(to.addr.socket_addr())
     }
+}
+
+fn fits(context: &Context, entry: &MapEntry) -> bool {
+    ENTRY_HEAD + entry.size() <= context.packet_room()
 }
 
 fn takes_part(context: &Context, name: &NodeName) -> bool {

@@ -1,4 +1,4 @@
-//! The TCP connections of the map: both ends of comparisons, and entries that are too long for a datagram.
+//! Both ends of the TCP connections of comparisons.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -7,8 +7,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use tracing::debug;
 
-use super::comparison::{self, Comparison, ComparisonStage};
-use super::format::{EntryBatch, Holding, MapMessage, MapResponse};
+use super::comparison::{self, Comparison, ComparisonStage, OrderedScan};
+use super::format::{BATCH, EntryBatch, Holding, MapMessage, MapResponse};
+use super::joining::MapLoaded;
 use super::loading::Compared;
 use super::rules::EntryFate;
 use super::{MapNeed, SharedMap};
@@ -28,11 +29,11 @@ const COMPARISONS_MAX: usize = 8;
 /// Comparisons that this node serves at a time; each holds a response of up to 2 MiB.
 const SERVED_MAX: usize = 8;
 
-/// Long entries that this node sends at a time, each to one member.
-const PUSHES_MAX: usize = 32;
+/// A copy asks for more while up to this many bytes aren't merged.
+const AHEAD_MAX: usize = 2 << 20;
 
 /// A peer that has been silent in a comparison for this long no longer holds up other comparisons.
-pub(super) const SILENCE: Duration = Duration::from_secs(2);
+const SILENCE: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(super) struct RunningComparison {
@@ -41,27 +42,12 @@ pub(super) struct RunningComparison {
     /// What to report if it runs to its end.
     result: Compared,
     has_news: bool,
-    /// A response whose entries are merged in several steps.
-    pub(super) unmerged: Option<MapResponse>,
-    /// Batches of [copied](super::copying) values that aren't merged yet.
-    pub(super) copied: VecDeque<Vec<MapEntry>>,
-    /// Only a copy merges entries while this is set.
-    pub(super) awaits_response: bool,
+    /// Entries that have arrived. They are merged in several steps.
+    pub(super) unmerged: VecDeque<MapEntry>,
+    awaits_response: bool,
     begun: Time,
-    /// When the last message was sent.
-    pub(super) asked: Time,
-}
-
-impl RunningComparison {
-    pub(super) fn has_unmerged(&self) -> bool {
-        self.unmerged.is_some() || !self.copied.is_empty()
-    }
-
-    pub(super) fn ask(&mut self, context: &mut Context, id: ExchangeId, message: &MapMessage) {
-        say(context, id, &self.peer.name, message);
-        self.asked = context.now();
-        self.awaits_response = true;
-    }
+    /// When the last message was sent, or entries were merged.
+    active: Time,
 }
 
 impl SharedMap {
@@ -72,8 +58,8 @@ impl SharedMap {
         }
         // The first response is short, so it takes little longer than an ack.
         let patience = |running: &RunningComparison| match running.rest.responses {
-            0 => running.asked + context.config.probe_timeout,
-            _ => running.asked + SILENCE,
+            0 => running.active + context.config.probe_timeout,
+            _ => running.active + SILENCE,
         };
         self.comparisons.values().filter(|_| !are_short).map(patience).max().unwrap_or_default()
     }
@@ -87,17 +73,15 @@ impl SharedMap {
         let timeout = (context.config.probe_timeout * 4).max(SILENCE).min(context.config.tcp_timeout);
         let id = open(context, &peer, &MapMessage::Sums(self.table.sums().collect()), timeout);
         let now = context.now();
-        let rest = Comparison::default();
         let running = RunningComparison {
             peer,
-            rest,
+            rest: Comparison::default(),
             result: Compared::Failed,
             has_news: false,
-            unmerged: None,
-            copied: VecDeque::new(),
+            unmerged: VecDeque::new(),
             awaits_response: true,
             begun: now,
-            asked: now,
+            active: now,
         };
         self.comparisons.insert(id, running);
     }
@@ -109,81 +93,70 @@ impl SharedMap {
         self.must_advance = true;
     }
 
-    pub(super) fn push(&mut self, context: &mut Context, to: &Node, message: &MapMessage) {
-        if self.pushes.len() < PUSHES_MAX {
-            self.pushes.insert(open(context, to, message, context.config.tcp_timeout));
-        } else {
-            context.stats.map_deferred += 1;
-        }
-    }
-
     /// A response has arrived on a connection that this node opened.
     pub(crate) fn on_response(&mut self, context: &mut Context, id: ExchangeId, bytes: &[u8]) {
-        if let Some(load) = &mut self.load {
-            load.heard = context.now();
-        }
-        let response = MapResponse::decode(context.now(), bytes);
-        if self.bulk.on_response(id, response.as_ref()) {
-            self.totals.postpone(context.now());
-            self.must_advance = true;
-            return;
-        }
-        let Some(running) = self.comparisons.remove(&id) else {
-            return context.act(Action::Finish { id });
-        };
-        match (response, running.rest.stage) {
-            (Some(MapResponse::Batch { entries, .. }), ComparisonStage::Copy) => {
-                self.on_copied(context, id, running, entries)
+        let now = context.now();
+        let response = MapResponse::decode(now, bytes);
+        self.must_advance = true;
+        let Some(mut running) = self.comparisons.remove(&id) else {
+            match matches!(response, Some(MapResponse::Merged))
+                .then(|| self.kept.on_merged(now, id))
+                .flatten()
+            {
+                Some(true) => self.totals.postpone(now),
+                Some(false) => {}
+                None => {
+                    self.kept.on_end(now, id);
+                    context.act(Action::Finish { id });
+                }
             }
-            (response, _) => self.proceed(context, id, running, response),
+            return;
+        };
+        if let Some(load) = &mut self.load {
+            load.heard = now;
         }
+        running.awaits_response = false;
+        if let Err(result) = self.take_response(context, &mut running, response) {
+            context.act(Action::Finish { id });
+            return self.end_comparison(context, RunningComparison { result, ..running });
+        }
+        // A copy asks for the next batch before it merges one, so that both members work at the same time.
+        if running.rest.copy.is_none() {
+            self.merge_part(context, &mut running);
+        }
+        self.proceed(context, id, running);
     }
 
     /// Merges the next part of a long response.
     pub(super) fn continue_merging(&mut self, context: &mut Context) {
-        let first = self.comparisons.extract_if(.., |_, running| running.has_unmerged()).next();
+        let first = self.comparisons.extract_if(.., |_, running| !running.unmerged.is_empty()).next();
         let Some((id, mut running)) = first else { return };
-        match running.unmerged.take() {
-            Some(response) => self.proceed(context, id, running, Some(response)),
-            None => self.merge_copied(context, id, running),
-        }
+        self.merge_part(context, &mut running);
+        self.proceed(context, id, running);
     }
 
-    fn proceed(
-        &mut self,
-        context: &mut Context,
-        id: ExchangeId,
-        mut running: RunningComparison,
-        mut response: Option<MapResponse>,
-    ) {
-        let now = context.now();
-        if let Some(MapResponse::Batch { entries, .. } | MapResponse::Retired(entries)) = &mut response
-            && entries.len() > self.table.step()
-        {
-            let part: Vec<_> = entries.drain(..self.table.step()).collect();
-            self.merge_batch(context, &mut running, &part);
-            self.comparisons.insert(id, RunningComparison { unmerged: response, asked: now, ..running });
-            return;
-        }
-        match self.take_response(context, &mut running, response) {
-            Ok(next) => {
-                running.ask(context, id, &next);
-                self.comparisons.insert(id, running);
-            }
-            Err(result) => {
+    /// Sends the next message or ends the comparison, unless it has to wait.
+    fn proceed(&mut self, context: &mut Context, id: ExchangeId, mut running: RunningComparison) {
+        let may_wait = if running.rest.copy.is_some() { BATCH } else { 0 };
+        let bytes: usize = running.unmerged.iter().take(may_wait).map(MapEntry::size).sum();
+        if !running.awaits_response && running.unmerged.len() <= may_wait && bytes <= AHEAD_MAX {
+            let Some(next) = running.rest.next(&self.table) else {
                 context.act(Action::Finish { id });
-                self.end_comparison(context, RunningComparison { result, ..running });
-            }
+                return self.end_comparison(context, running);
+            };
+            say(context, id, &running.peer.name, &next);
+            (running.active, running.awaits_response) = (context.now(), true);
         }
+        self.comparisons.insert(id, running);
     }
 
-    /// The next message of the comparison, or how it has ended.
+    /// Notes a response, or returns how it ends the comparison.
     fn take_response(
         &mut self,
         context: &mut Context,
         running: &mut RunningComparison,
         response: Option<MapResponse>,
-    ) -> Result<MapMessage, Compared> {
+    ) -> Result<(), Compared> {
         let is_leaving = context.swim.has_left();
         match (response, running.rest.stage) {
             (Some(MapResponse::Differences { holding: Holding::Leaving, .. }), _) if is_leaving => {
@@ -193,8 +166,9 @@ impl SharedMap {
                 if running.rest.responses == 0 {
                     let offers_retired =
                         matches!(holding, Holding::Whole | Holding::Leaving) && !details.is_empty();
-                    running.rest.retired_after =
-                        (offers_retired && self.lacks_retired && !is_leaving).then(Vec::new);
+                    let is_loading = self.load.is_some() || self.joining.loaded != MapLoaded::Yes;
+                    let wants_retired = is_loading && !self.joining.has_retired && !is_leaving;
+                    running.rest.retired = (offers_retired && wants_retired).then(OrderedScan::default);
                     running.result = match holding {
                         Holding::Whole => Compared::Whole,
                         Holding::Loading => Compared::Loading(details),
@@ -211,26 +185,21 @@ impl SharedMap {
                     running.rest.consider_copy(&self.table);
                 }
             }
+            (Some(MapResponse::Batch { entries, .. }), ComparisonStage::Copy) => {
+                running.rest.copy.take_if(|scan| scan.ends_with(&self.table, &entries));
+                running.unmerged.extend(entries);
+            }
             (Some(MapResponse::Batch { finished, after, wanted, entries }), ComparisonStage::Fetch) => {
-                let is_futile = self.merge_batch(context, running, &entries);
                 let wanted = if running.result == Compared::Absent { Vec::new() } else { wanted };
                 if !running.rest.on_batch(&self.table, finished, after, wanted) {
                     return Err(Compared::Failed);
                 }
-                if is_futile {
-                    running.rest.buckets.clear();
-                    running.rest.retired_after = None;
-                }
+                running.unmerged.extend(entries);
             }
             (Some(MapResponse::Retired(entries)), ComparisonStage::Retired) => {
-                self.merge_batch(context, running, &entries);
-                let has_received = running.rest.retired_after.as_ref().is_some_and(|after| !after.is_empty());
-                if entries.is_empty() && has_received {
-                    self.lacks_retired = false;
-                }
-                let last = entries.last().map(|entry| entry.id().to_vec());
-                running.rest.retired_after =
-                    last.filter(|last| Some(last) > running.rest.retired_after.as_ref());
+                let ended = running.rest.retired.take_if(|scan| scan.ends_with(&self.table, &entries));
+                self.joining.has_retired |= ended.is_some();
+                running.unmerged.extend(entries);
             }
             (Some(MapResponse::Merged), ComparisonStage::Send) => {}
             // The peer accepts no more entries, but still sends its own.
@@ -248,20 +217,15 @@ impl SharedMap {
                 return Err(Compared::Failed);
             }
         }
-        running.rest.next(&self.table).ok_or_else(|| running.result.clone())
+        Ok(())
     }
 
-    /// Returns whether fetching more is futile, because this node had no room for any of the new entries.
-    pub(super) fn merge_batch(
-        &mut self,
-        context: &mut Context,
-        running: &mut RunningComparison,
-        entries: &[MapEntry],
-    ) -> bool {
+    /// Merges as many entries as one step allows.
+    fn merge_part(&mut self, context: &mut Context, running: &mut RunningComparison) {
         let mut has_merged = false;
         let mut has_dropped = false;
-        for entry in entries {
-            match self.merge(context, entry) {
+        for entry in running.unmerged.drain(..self.table.step().min(running.unmerged.len())) {
+            match self.merge(context, &entry) {
                 EntryFate::New => has_merged = true,
                 EntryFate::Known => {}
                 EntryFate::Deleted(tombstone) => running.rest.wanted.push(tombstone),
@@ -273,27 +237,33 @@ impl SharedMap {
         if has_dropped {
             running.result = Compared::Overflowed;
         }
-        has_dropped && !has_merged
+        if has_dropped && !has_merged {
+            running.rest.stop_fetching();
+        }
+        if !running.awaits_response {
+            running.active = context.now();
+        }
     }
 
     /// A connection that this node opened has ended.
     pub(crate) fn on_end(&mut self, context: &mut Context, id: ExchangeId) {
-        self.pushes.remove(&id);
-        self.must_advance |= self.bulk.on_end(id);
+        self.kept.on_end(context.now(), id);
+        self.must_advance = true;
         if let Some(running) = self.comparisons.remove(&id) {
             self.end_comparison(context, RunningComparison { result: Compared::Failed, ..running });
         }
     }
 
     fn end_comparison(&mut self, context: &mut Context, ended: RunningComparison) {
-        let RunningComparison { peer, result, begun, has_news, .. } = ended;
+        let RunningComparison { peer, result, begun, has_news, rest, .. } = ended;
         debug!(member = %peer.name, ?result, "maps compared");
         self.must_advance = true;
         match result {
             Compared::Whole => {
                 self.overflow = None;
-                self.failed_until = Time::ZERO;
-                self.is_cut_short = false;
+                if self.load.is_none() {
+                    self.joining.loaded = MapLoaded::Yes;
+                }
                 self.totals.adapt(has_news);
                 self.history.on_confirmed(begun);
                 if context.swim.roster().get(peer.name.as_bytes()).is_some_and(|record| !record.has_map()) {
@@ -310,7 +280,7 @@ impl SharedMap {
             overflow.pause(context.now());
         }
         if let Some(handover) = &mut self.handover {
-            handover.on_compared(context, &self.history, &peer.name, &result);
+            handover.on_compared(context, &self.history, &peer.name, &result, rest.responses > 0);
         }
         if let Some(load) = &mut self.load {
             load.on_compared(context, &peer.name, result, begun, &mut self.rng);
@@ -364,7 +334,10 @@ impl SharedMap {
 
     fn admits(&mut self, context: &Context, id: ExchangeId) -> bool {
         // The peer would send the entries that this node is copying once more.
-        if self.is_copying(context) {
+        let is_copying = |it: &RunningComparison| {
+            it.rest.stage == ComparisonStage::Copy && context.now() < it.active + SILENCE
+        };
+        if self.comparisons.values().any(is_copying) {
             return false;
         }
         self.served.retain(|served| context.streams.contains_key(served));

@@ -72,7 +72,7 @@ pub(super) struct MapUsage {
 
 #[derive(Debug, Clone, Default)]
 struct MapBucket {
-    /// Its search is binary. `BTreeSet` would read twice as many entries, most of which aren't in the cache.
+    /// `BTreeSet` would read far more entries in a search, most of which aren't in the cache.
     entries: EntryTree,
     /// Of their fingerprints.
     sum: u64,
@@ -155,10 +155,13 @@ impl MapTable {
     }
 
     /// Ends a step, and returns the changes for the application.
-    pub(super) fn end_step(&mut self, is_partial: bool) -> Vec<MapChange> {
+    pub(super) fn end_step(&mut self) -> Vec<MapChange> {
         self.moves_left = self.step();
-        self.view.set_partial(is_partial);
         std::mem::take(&mut self.changes)
+    }
+
+    pub(super) fn set_whole(&mut self, is_whole: bool) {
+        self.view.set_whole(is_whole);
     }
 
     /// From now on the application is notified of changes.

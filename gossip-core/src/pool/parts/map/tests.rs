@@ -3,9 +3,9 @@
 use super::format::MapMessage;
 use super::*;
 use crate::pool::api::config::PoolConfig;
-use crate::pool::context::{HashRange, Packer, Share};
+use crate::pool::context::{HashRange, Packer, Purpose, Share};
 use comparison::ComparisonStage;
-use format::MapResponse;
+use format::{Holding, MapResponse};
 
 fn entry(rng: &mut Rng, now: Time) -> MapEntry {
     let expires = [now, now + rng.up_to(Duration::from_secs(100)), Time::FAR][rng.below(3)];

@@ -99,11 +99,11 @@ impl Totals {
         std::mem::take(&mut self.has_arrived)
     }
 
-    /// Compares with `node` soon, unless the entries that are on their way make up the difference.
-    pub(super) fn propose(&mut self, now: Time, node: Arc<Node>, total: u64) {
+    /// Compares with `node` soon, unless the entries that are on their way bring this node to its `total`.
+    pub(super) fn propose(&mut self, now: Time, node: Arc<Node>, total: Option<u64>) {
         let due = now + self.period / 2;
         let latest = now + self.period * PERIODS_MAX;
-        self.partner.get_or_insert(Partner { node, total: Some(total), due, latest });
+        self.partner.get_or_insert(Partner { node, total, due, latest });
     }
 
     /// A batch of entries has passed, and more are likely to be on their way. A comparison would fetch them twice.

@@ -1,0 +1,254 @@
+//! What joins mean for the map: when it is [loaded](super::loading), when the application gets its first event, and
+//! whether it is complete.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::format::Holding;
+use super::loading::{Load, LoadStep};
+use super::{MapNeed, SharedMap};
+use crate::base::addr::Target;
+use crate::base::ids::TaskId;
+use crate::base::name::NodeName;
+use crate::base::time::Time;
+use crate::pool::context::{Context, Purpose, TaskKind};
+use crate::swim::node::{Member, Node};
+use crate::wire::push_pull::RemoteState;
+
+/// Once a joining node has met another node, its first pass waits this long for more seeds.
+const SEEDS_WAIT: Duration = Duration::from_secs(2);
+
+/// The most addresses and names that are remembered from the application's joins.
+const CALLED_MAX: usize = 256;
+
+#[derive(Debug, Default)]
+pub(super) struct Joining {
+    pub(super) loaded: MapLoaded,
+    seeds: OtherSeeds,
+    /// Since the node last joined without having members: when it met another node, whether a seed has responded, and
+    /// whether a member has sent its retired tombstones.
+    met: Option<Time>,
+    has_seed: bool,
+    pub(super) has_retired: bool,
+    /// The node has written, has begun a join or has a member. Until then it may be about to join.
+    pub(super) is_active: bool,
+    /// The joins that the first event waits for: the application's first, and those after the first lookup.
+    first_called: Option<TaskId>,
+    first_automatic: Option<Vec<TaskId>>,
+}
+
+/// Whether this node has loaded the map from a member.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum MapLoaded {
+    #[default]
+    No,
+    Yes,
+    /// The last load has failed at this time.
+    Partly(Time),
+}
+
+/// The seeds that may be other nodes.
+#[derive(Debug, Default)]
+struct OtherSeeds {
+    /// The last lookup of the configured seeds: their addresses, and how many had none.
+    configured: Option<(Vec<SocketAddr>, usize)>,
+    /// The addresses that the application has joined, and its names without an address.
+    called: BTreeSet<SocketAddr>,
+    unresolved: BTreeSet<String>,
+    /// Addresses at which this very process has responded.
+    own: BTreeSet<SocketAddr>,
+}
+
+impl OtherSeeds {
+    fn addresses(&self) -> impl Iterator<Item = &SocketAddr> {
+        let configured = self.configured.iter().flat_map(|(addresses, _)| addresses);
+        configured.chain(&self.called).filter(|addr| !self.own.contains(addr))
+    }
+
+    fn awaits_lookup(&self, context: &Context) -> bool {
+        self.configured.is_none() && !context.config.seeds.is_empty()
+    }
+
+    fn is_empty(&self, context: &Context) -> bool {
+        let are_resolved =
+            self.unresolved.is_empty() && self.configured.as_ref().is_none_or(|(_, left)| *left == 0);
+        are_resolved && !self.awaits_lookup(context) && self.addresses().next().is_none()
+    }
+}
+
+impl Joining {
+    /// Whether the first join has ended, however it ended. To be called after each input, until the first event.
+    pub(super) fn has_first_ended(&mut self, context: &Context) -> bool {
+        let has_ended = |task: &TaskId| context.tasks.kind(*task).is_none();
+        if self.first_called.is_none() && context.tasks.has(TaskKind::Join) {
+            self.first_called = context.tasks.of(|kind| kind == TaskKind::Join).first().copied();
+        }
+        if self.seeds.configured.is_some() && self.first_automatic.is_none() {
+            self.first_automatic = Some(context.tasks.of(|kind| kind == TaskKind::Rejoin));
+        }
+        match &self.first_called {
+            Some(task) if !has_ended(task) => false,
+            Some(_) if context.swim.has_peers() => true,
+            _ if context.config.seeds.is_empty() => self.is_active,
+            _ => self.first_automatic.as_ref().is_some_and(|tasks| tasks.iter().all(has_ended)),
+        }
+    }
+}
+
+impl SharedMap {
+    /// Shows readers whether the map is complete.
+    pub(super) fn update_completeness(&mut self, context: &Context) {
+        let Joining { loaded, seeds, .. } = &mut self.joining;
+        let is_first_node = *loaded == MapLoaded::No && self.load.is_none() && seeds.is_empty(context);
+        if is_first_node && context.swim.has_peers() {
+            *loaded = MapLoaded::Yes;
+        }
+        self.table.set_whole((is_first_node || *loaded == MapLoaded::Yes) && self.overflow.is_none());
+    }
+
+    /// A join of these `targets` begins.
+    pub(crate) fn on_join(&mut self, context: &Context, kind: TaskKind, targets: &[Target]) {
+        let joining = &mut self.joining;
+        self.handover.take_if(|_| !context.swim.has_left());
+        if !context.swim.has_peers() && self.load.is_none() {
+            (joining.met, joining.has_seed, joining.has_retired) = (None, false, false);
+        }
+        if kind == TaskKind::Join && joining.seeds.called.len() < CALLED_MAX {
+            joining.seeds.called.extend(others(context, targets));
+        }
+        joining.is_active = true;
+        self.must_advance = true;
+    }
+
+    /// The `seeds` of a join that the application has called are `unresolved`, or have addresses.
+    pub(crate) fn on_called_lookup(&mut self, context: &Context, seeds: &[String], unresolved: Vec<String>) {
+        let names = &mut self.joining.seeds.unresolved;
+        names.retain(|name| !seeds.contains(name));
+        names.extend(unresolved.into_iter().take(CALLED_MAX - names.len()));
+        self.update_completeness(context);
+    }
+
+    /// All seeds of the configuration have been looked up.
+    pub(crate) fn on_lookup(&mut self, context: &Context, targets: &[Target], unresolved: usize) {
+        self.joining.seeds.configured = Some((others(context, targets).collect(), unresolved));
+        self.on_called_lookup(context, if unresolved == 0 { &context.config.seeds } else { &[] }, Vec::new());
+        if self.joining.loaded == MapLoaded::No && self.load.is_none() {
+            let member = others(context, targets).find_map(|addr| context.peer_at(addr));
+            self.needs.extend(member.map(|(seed, _)| MapNeed::Join(Arc::clone(seed))));
+        }
+    }
+
+    /// Another node has become a member.
+    pub(super) fn on_newcomer(&mut self, context: &Context, member: &Member) {
+        let now = context.now();
+        if self.joining.met.is_none() && !self.view().is_announced() && !context.swim.has_left() {
+            self.load.get_or_insert_with(|| Load::new(now)).add_member(now, member.name().clone());
+        }
+        let is_seed = || self.joining.seeds.addresses().any(|addr| *addr == member.addr());
+        if self.joining.loaded == MapLoaded::No && self.load.is_none() && is_seed() {
+            self.needs.push_back(MapNeed::Join(Arc::clone(&member.node)));
+        }
+        self.joining.met.get_or_insert(now);
+        self.joining.is_active = true;
+    }
+
+    /// The join `task` has merged the state of the seed at `addr`.
+    pub(crate) fn on_seed(&mut self, context: &Context, task: TaskId, addr: SocketAddr, state: &RemoteState) {
+        let now = context.now();
+        let joining = &mut self.joining;
+        self.must_advance = true;
+        if state.sender().is_some_and(|seed| seed.start == context.swim.start())
+            && joining.seeds.own.len() < CALLED_MAX
+        {
+            joining.seeds.own.insert(addr);
+        }
+        let seed = state.sender().and_then(|seed| context.swim.roster().get(&seed.name));
+        if context.swim.has_left() || seed.is_some_and(|seed| seed.node.name == *context.swim.name()) {
+            return;
+        }
+        joining.has_seed = true;
+        let is_new = now < *joining.met.get_or_insert(now) + SEEDS_WAIT || joining.loaded == MapLoaded::No;
+        // A node that has had members for a while only needs one comparison when it reconnects to another.
+        if is_new || !self.view().is_announced() || context.tasks.kind(task) == Some(TaskKind::Join) {
+            self.load.get_or_insert_with(|| Load::new(now)).add_seed(context, task, state);
+        } else if let Some(seed) = seed.filter(|seed| seed.has_map()) {
+            self.totals.insist(now, Arc::clone(&seed.node));
+        }
+    }
+
+    /// The join `task` has made this node a member. Returns whether it must wait for [`MapNeed::EndJoin`].
+    pub(crate) fn on_arrival(&mut self, context: &Context, task: TaskId, seed: SocketAddr) -> bool {
+        self.must_advance = true;
+        self.load.as_mut().is_some_and(|load| load.on_arrival(context, task, seed))
+    }
+
+    /// Whether the join waits for the map.
+    pub(crate) fn delays(&self, join: TaskId) -> bool {
+        self.load.iter().flat_map(|load| &load.joins).any(|(task, _)| *task == join)
+    }
+
+    /// What this node says about itself in a comparison.
+    pub(super) fn holding(&self, context: &Context) -> (Holding, Vec<u64>) {
+        let now = context.now();
+        let awaits_seeds = || {
+            let is_joining = context.tasks.has(TaskKind::Join) || context.tasks.has(TaskKind::Rejoin);
+            is_joining && !self.joining.has_seed
+                || self.joining.seeds.awaits_lookup(context)
+                || context.streams.values().any(|stream| stream.purpose == Purpose::Join)
+        };
+        let holding = match (&self.load, self.joining.loaded) {
+            _ if context.swim.has_left() => Holding::Leaving,
+            _ if self.overflow.is_some() => Holding::Full,
+            _ if self.joining.met.is_none_or(|met| now < met + SEEDS_WAIT) && awaits_seeds() => {
+                Holding::Joining
+            }
+            (Some(load), _) => return load.holding(context, &self.table),
+            // If no member with more appears, this part is all that is left.
+            (_, MapLoaded::Partly(at)) if now.since(at) < context.config.tcp_timeout * 3 => Holding::Loading,
+            _ => Holding::Whole,
+        };
+        (holding, Vec::new())
+    }
+
+    /// Returns the next member to compare with.
+    pub(super) fn continue_load(&mut self, context: &mut Context) -> Option<Arc<Node>> {
+        self.follow_members(context);
+        let is_running =
+            |name: &NodeName| self.comparisons.values().any(|running| running.peer.name == *name);
+        match self.load.as_mut()?.next(context, &self.table, is_running, &mut self.rng) {
+            LoadStep::Compare(peer) => return Some(peer),
+            LoadStep::PushPull(seed) => self.needs.push_back(MapNeed::PushPull(seed)),
+            LoadStep::Wait => {}
+            LoadStep::Done(result) => {
+                let load = self.load.take()?;
+                if result.is_err() {
+                    self.joining.loaded = MapLoaded::Partly(context.now());
+                } else if load.has_evidence() {
+                    self.joining.loaded = MapLoaded::Yes;
+                }
+                // This node doesn't know which members went away before it joined.
+                self.table.note_absence();
+                self.totals.begin_rounds(context.now());
+                for (task, addr) in load.joins {
+                    self.needs.push_back(MapNeed::EndJoin(task, addr, result.clone()));
+                }
+            }
+        }
+        None
+    }
+
+    /// For members that know each other from the start.
+    #[cfg(feature = "sim")]
+    pub(crate) fn skip_loading(&mut self) {
+        self.joining.seeds.configured.get_or_insert_default();
+        (self.joining.is_active, self.joining.met, self.load) = (true, Some(Time::ZERO), None);
+        self.joining.loaded = MapLoaded::Yes;
+    }
+}
+
+fn others<'a>(context: &'a Context, targets: &'a [Target]) -> impl Iterator<Item = SocketAddr> {
+    let others = targets.iter().filter(|seed| seed.name.as_ref() != Some(context.swim.name()));
+    others.map(|seed| seed.addr).filter(|addr| *addr != context.swim.addr().socket_addr())
+}

@@ -1,0 +1,153 @@
+//! A map is complete only if the node has loaded it from a member, or has no seed other than itself.
+
+use std::net::SocketAddr;
+
+use gossip_core::sim::seed::for_each_seed;
+
+use super::*;
+
+fn with_seeds() -> PoolConfig {
+    PoolConfig { seeds: vec!["seeds".to_owned()], ..config() }
+}
+
+/// A node with ten entries that can't be reached, and a node that has it and itself as seeds.
+fn stranded(world: &mut World) -> (HostId, HostId, impl Sized + use<>) {
+    let seed = world.spawn(1, &config())[0];
+    fill(world, seed, "key", 10);
+    let outage = world.isolate(seed);
+    let node = world.spawn(1, &with_seeds())[0];
+    world.set_dns("seeds", &[seed, node]);
+    world.run_for(SECOND * 40);
+    (seed, node, outage)
+}
+
+/// Runs until the map of the node is complete, and returns its size at that very moment.
+fn size_when_complete(world: &mut World, node: HostId) -> usize {
+    let end = world.now() + SECOND * 60;
+    while !map(world, node).is_complete() {
+        assert!(!world.run_some(end, 1), "the map doesn't become complete");
+    }
+    map(world, node).len()
+}
+
+#[test]
+fn a_node_whose_seeds_are_down_may_write_but_is_not_complete_until_it_has_loaded() {
+    for_each_seed(3, |world| {
+        let (_, node, outage) = stranded(world);
+        world.put(node, "mine", b"1", SHARED).unwrap();
+        assert!(map(world, node).is_announced() && !map(world, node).is_complete());
+
+        drop(outage);
+
+        assert_eq!(size_when_complete(world, node), 11);
+    });
+}
+
+#[test]
+fn a_node_whose_seeds_are_down_is_completed_only_by_a_member_with_a_map() {
+    for_each_seed(3, |world| {
+        let (_, node, _outage) = stranded(world);
+        let without = world.spawn(1, &PoolConfig::lan(1))[0];
+        world.join(without, node);
+        world.run_for(SECOND * 10);
+        assert!(!map(world, node).is_complete());
+
+        let with = world.spawn(1, &config())[0];
+        let entries = world.rng().below(2) * 10;
+        fill(world, with, "other", entries);
+        world.join(with, node);
+
+        assert_eq!(size_when_complete(world, node), entries);
+    });
+}
+
+#[test]
+fn a_seed_name_without_an_address_may_be_another_node() {
+    for_each_seed(1, |world| {
+        let node = world.spawn(1, &with_seeds())[0];
+        world.run_for(SECOND * 5);
+        assert!(map(world, node).is_announced() && !map(world, node).is_complete());
+
+        world.set_dns("seeds", &[node]);
+
+        assert_eq!(size_when_complete(world, node), 0);
+    });
+}
+
+#[test]
+fn a_failed_join_ends_completeness_unless_the_node_has_had_members() {
+    for_each_seed(3, |world| {
+        let [alone, founder, member, down] = world.spawn(4, &config())[..] else { unreachable!() };
+        world.crash(down);
+        for node in [alone, founder] {
+            world.put(node, "key", b"1", SHARED).unwrap();
+            assert!(map(world, node).is_complete());
+        }
+        world.join(member, founder);
+        world.run_for(SECOND * 3);
+
+        for node in [alone, founder, member] {
+            world.join(node, down);
+            world.run_for(SECOND * 20);
+            world.join(node, node);
+        }
+        world.run_for(SECOND);
+
+        assert_eq!([alone, founder, member].map(|node| map(world, node).is_complete()), [false, true, true]);
+    });
+}
+
+#[test]
+fn another_address_of_the_node_itself_is_no_other_seed() {
+    for_each_seed(1, |world| {
+        let node = world.spawn(1, &config())[0];
+        let other = SocketAddr::from(([10, 9, 9, 9], 7946));
+        world.also_reach_at(node, other);
+
+        let join = world.task(node, |machine, now| machine.join(now, vec![other.into()], None));
+
+        finish_joins(world, vec![(node, join)], |world, node| assert!(map(world, node).is_complete()));
+    });
+}
+
+#[test]
+fn the_map_is_complete_if_no_member_of_the_seeds_pool_has_one() {
+    for_each_seed(3, |world| {
+        let without = pool(world, 3, &PoolConfig::lan(1));
+        let node = world.spawn(1, &config())[0];
+
+        let join = world.join(node, without[0]);
+
+        finish_joins(world, vec![(node, join)], |world, node| assert!(map(world, node).is_complete()));
+    });
+}
+
+#[test]
+fn a_seed_without_a_map_that_joins_the_node_counts_as_reached() {
+    for_each_seed(3, |world| {
+        let seed = world.spawn(1, &PoolConfig::lan(1))[0];
+        world.set_dns("seeds", &[seed]);
+        let outage = world.isolate(seed);
+        let node = world.spawn(1, &with_seeds())[0];
+        world.run_for(SECOND * 100);
+        drop(outage);
+
+        world.join(seed, node);
+
+        assert_eq!(size_when_complete(world, node), 0);
+    });
+}
+
+#[test]
+fn nodes_that_start_one_after_the_other_are_complete_although_a_seed_stays_down() {
+    for_each_seed(5, |world| {
+        let (down, first, _outage) = stranded(world);
+
+        let second = world.spawn(1, &with_seeds())[0];
+        world.set_dns("seeds", &[down, first, second]);
+
+        world.run_until(SECOND * 5, |world| {
+            [first, second].iter().all(|&node| map(world, node).is_complete())
+        });
+    });
+}
