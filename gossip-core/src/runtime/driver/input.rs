@@ -50,8 +50,6 @@ pub(crate) enum Input {
     Broadcast { name: Bytes, message: Bytes },
     /// A datagram of the application, for which room was reserved in `Shared::datagrams`.
     Send { to: Target, message: Bytes },
-    /// A thread has written to the shared map while the machine was [lent](super::lending).
-    Written,
     /// A call of the application.
     Command(CallId, Command),
     /// The caller has stopped waiting.

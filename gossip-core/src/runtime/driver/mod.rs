@@ -15,7 +15,6 @@ mod deadline;
 mod first_request;
 mod inbound;
 pub(crate) mod input;
-pub(crate) mod lending;
 pub(crate) mod permits;
 mod publishing;
 mod seeds;
@@ -45,7 +44,6 @@ use crate::pool::exchange::{Broken, Exchange, ExchangeNews, Opening, Refusal};
 use crate::pool::hosted::HostedPool;
 use crate::pool::machine::{Machine, Received};
 use crate::runtime::driver::input::{CallId, Input};
-use crate::runtime::driver::lending::LentPool;
 use crate::runtime::driver::sleep::Sleep;
 use crate::runtime::driver::stream::{LONG_TURN, Streams};
 use crate::runtime::driver::waiting::WaitingCalls;
@@ -86,7 +84,7 @@ const TOLD_MAX: usize = 4096;
 const TOLD_BYTES_MAX: usize = 4 << 20;
 
 pub(crate) struct Driver {
-    hosted: LentPool,
+    hosted: HostedPool,
     shared: Arc<Shared>,
     control: UnboundedReceiver<Input>,
     packets: InboxReceiver,
@@ -148,7 +146,7 @@ impl Driver {
         );
         let wants = shared.wants();
         Self {
-            hosted: LentPool::new(HostedPool::new(machine), shared.loan.clone(), shared.site.clock),
+            hosted: HostedPool::new(machine),
             shared,
             control,
             packets: port.packets,
@@ -183,12 +181,9 @@ impl Driver {
         self.publish(self.now());
         self.deliver();
         while !self.stopping {
-            let due = self.due().min(self.hosted.lend());
+            let due = self.due();
             let first = self.wait(due).await;
             let mut begun = self.now();
-            if self.hosted.take_back(begun).await {
-                self.drain(begun);
-            }
             let waiting = self.packets.len();
             if let Some(input) = first {
                 self.handle(input);
@@ -365,7 +360,6 @@ impl Driver {
                 let shared = Arc::clone(&self.shared);
                 shared.site.scope.enter(|| self.command(now, call, command));
             }
-            Input::Written => {}
             Input::Abandon(call) => self.abandoned.push(call),
             Input::Stop => self.stopping = true,
         }

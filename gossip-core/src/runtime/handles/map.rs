@@ -1,9 +1,8 @@
-//! The shared map. Readers get snapshots. A writer uses the machine itself if it is idle, and otherwise waits for the
-//! pool's task.
+//! The shared map. Readers get snapshots, and writers wait for the pool's task.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering::{AcqRel, Acquire};
 
+use crate::base::time::Time;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::map::{MapView, Put, check_entry};
 use crate::pool::api::map_entry::MapEntry;
@@ -24,6 +23,12 @@ brief!(
     /// Deletes the shared entry `key`, or this member's own. Returns whether this node had the entry.
     pub async fn remove(&self, key: &str, own: bool) -> Result<bool, Error> {
         self.write(key, None, Put { own, ttl: None }).await
+    }
+
+    /// What the recent deletions of these shared keys count towards `map_size`. Writing the keys again frees it.
+    #[doc(hidden)]
+    pub async fn recent_deletion_bytes(&self, keys: Vec<String>) -> Result<usize, Error> {
+        self.0.with_machine(move |machine, _| machine.recent_deletion_bytes(&keys)).await
     }
 );
 
@@ -48,41 +53,41 @@ immediate!(
 impl AsyncPool {
     async fn write(&self, key: &str, value: Option<&[u8]>, put: Put) -> Result<bool, Error> {
         check_entry(key, value.unwrap_or_default())?;
-        if let Some(written) = self.write_at_once(key, value, put) {
-            return Ok(written?);
-        }
         let key = key.to_owned();
         let value = value.map(<[u8]>::to_vec);
-        let pool = Arc::downgrade(&self.0);
-        let write = move |machine: &mut Machine, now| {
-            let existed = machine.write_entry(now, Clock::wall(), &key, value.as_deref(), put);
-            if let Some(pool) = pool.upgrade() {
-                // Before the reply, so that the caller reads its own write.
-                pool.publish_map(machine);
-                pool.writes_queued.fetch_sub(1, AcqRel);
-            }
-            existed
-        };
-        self.0.writes_queued.fetch_add(1, AcqRel);
-        let written = self.0.with_machine(write).await;
-        if let Err(Error::NotStarted) = written {
-            self.0.writes_queued.fetch_sub(1, AcqRel);
-        }
-        written
+        self.change_map(move |machine, now| {
+            machine.write_entry(now, Clock::wall(), &key, value.as_deref(), put)
+        })
+        .await
     }
 
-    /// `None` if the write has to go through the pool's task.
-    fn write_at_once(&self, key: &str, value: Option<&[u8]>, put: Put) -> Option<Result<bool, CommandError>> {
-        let pool = &self.0;
-        // A queued write must not be overtaken: its caller may have dropped the future and made this one.
-        if pool.writes_queued.load(Acquire) > 0 || pool.running(|_| ()).is_err() {
-            return None;
+    /// Notes which of the `seeds` of a join have no address, or none yet.
+    pub(super) async fn note_lookups(
+        &self,
+        seeds: Vec<String>,
+        unresolved: Vec<String>,
+    ) -> Result<(), Error> {
+        if self.config().map_size == 0 {
+            return Ok(());
         }
-        let write = |machine: &mut Machine| {
-            let existed = machine.write_entry(pool.site.clock.now(), Clock::wall(), key, value, put)?;
-            pool.publish_map(machine);
-            Ok(existed)
+        let note = move |machine: &mut Machine, _| {
+            machine.note_lookups(&seeds, unresolved);
+            Ok(())
         };
-        pool.loan.as_ref()?.try_write(&pool.site.inputs, value.map_or(0, <[u8]>::len), write)
+        self.change_map(note).await
+    }
+
+    /// Runs `change` in the pool's task. The caller can read the result when this returns.
+    async fn change_map<T: Send + 'static>(
+        &self,
+        change: impl FnOnce(&mut Machine, Time) -> Result<T, CommandError> + Send + 'static,
+    ) -> Result<T, Error> {
+        let pool = Arc::downgrade(&self.0);
+        let command = move |machine: &mut Machine, now| {
+            let result = change(machine, now);
+            pool.upgrade().inspect(|pool| _ = pool.publish_map(machine));
+            result
+        };
+        self.0.with_machine(command).await
     }
 }

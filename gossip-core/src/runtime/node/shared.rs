@@ -34,7 +34,6 @@ use crate::pool::hosted::Task;
 use crate::pool::machine::Machine;
 use crate::runtime::call::Response;
 use crate::runtime::driver::input::{CallId, Change, Command, Input, Progress};
-use crate::runtime::driver::lending::Loan;
 use crate::runtime::driver::permits::BroadcastPermits;
 use crate::runtime::driver::stream::INBOUND_MAX;
 use crate::runtime::error::{Error, from_net};
@@ -59,10 +58,6 @@ pub(crate) struct Shared {
     pub(crate) config: CheckedPool,
     pub(crate) view: ArcSwap<View>,
     pub(crate) map: ArcSwap<MapView>,
-    /// `None` without a map.
-    pub(crate) loan: Option<Arc<Loan>>,
-    /// Writes to the map that are on their way to the driver.
-    pub(crate) writes_queued: AtomicUsize,
     pub(crate) broadcast_limit: AtomicUsize,
     pub(crate) permits: BroadcastPermits,
     pub(crate) callbacks: Arc<Callbacks>,
@@ -126,8 +121,6 @@ impl Shared {
         Ok(Arc::new(Self {
             callbacks: Callbacks::new(delegate, *message_queue_depth, &site),
             site,
-            loan: (config.config().map_size > 0).then(Arc::default),
-            writes_queued: AtomicUsize::new(0),
             config,
             view: ArcSwap::default(),
             map: ArcSwap::default(),
