@@ -86,8 +86,9 @@ impl AsyncPool {
         let deadline = self.0.site.clock.now() + timeout;
         let pool = self.clone();
         let join = async move {
-            let lookups = pool.0.lookup().seeds(seeds, timeout, true);
-            pool.join_found(leaves, lookups, deadline).await
+            pool.note_lookups(seeds.clone(), seeds.clone()).await?;
+            let lookups = pool.0.lookup().seeds(seeds.clone(), timeout, true);
+            pool.join_found(leaves, seeds, lookups, deadline).await
         };
         let joined = self.0.on_node(join).await?;
         // A callback of this pool must not wait for the merge, which runs after it.
@@ -102,7 +103,13 @@ impl AsyncPool {
     }
 
     /// Joins seeds as soon as their addresses are found.
-    async fn join_found(&self, leaves: usize, mut lookups: Lookups, deadline: Time) -> Result<Joined, Error> {
+    async fn join_found(
+        &self,
+        leaves: usize,
+        seeds: Vec<String>,
+        mut lookups: Lookups,
+        deadline: Time,
+    ) -> Result<Joined, Error> {
         let mut report = Joined::default();
         let mut joins = JoinSet::new();
         let mut lookup_timer = pin!(sleep(LOOKUP_GRACE));
@@ -142,6 +149,8 @@ impl AsyncPool {
                 None => {}
             }
         }
+        self.note_lookups(seeds, lookups.resolved.failed.iter().map(|failed| failed.seed.clone()).collect())
+            .await?;
         let is_name_in_use =
             report.failed.iter().any(|seed| matches!(seed.exchange, Some(ExchangeError::NameInUse(_))));
         if is_name_in_use && self.num_members() <= 1 {
