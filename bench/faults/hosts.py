@@ -2,9 +2,11 @@
 
 import os
 import shutil
+import signal
 import subprocess
 import sys
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import NoReturn
 
@@ -26,10 +28,30 @@ def enter() -> None:
     if os.environ.get(INSIDE):
         # Where `ip netns` keeps the names of namespaces; the machine's own names stay out of it.
         subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/run"], check=True)
+        end_on_signals()
         return
     alone = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     os.environ[INSIDE] = "1"
     os.execvp(alone[0], [*alone, *sys.orig_argv])
+
+
+def end_on_signals() -> None:
+    """Lets `timeout`, Ctrl-C and a closed terminal end the program.
+
+    The first process of a PID namespace gets only the signals that it handles (pid_namespaces(7)). The members share
+    its process group, so they would end alone, and that would look like their fault.
+    """
+
+    def end(number: int, _: object) -> None:
+        with suppress(OSError):
+            os.write(2, f"faults: stopped by {signal.Signals(number).name}\n".encode())
+        # At once, so that no result is stored. The kernel ends the rest of the namespace.
+        os._exit(128 + number)
+
+    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+        # Under nohup, for example, the members ignore the signal too.
+        if signal.getsignal(number) != signal.SIG_IGN:
+            signal.signal(number, end)
 
 
 def stop(why: str) -> NoReturn:

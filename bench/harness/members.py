@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from math import inf
 from pathlib import Path
+from signal import Signals
 
 from .programs import Missing
 from .runs import Command, gist
@@ -40,10 +41,12 @@ class Cluster:
         self.listing_themselves: set[str] = set()
         self._folder = tempfile.TemporaryDirectory()
         self._read: dict[str, int] = {}
+        self._commands: dict[str, str] = {}
 
     def start(self, name: str, command: Command) -> None:
         """Starts a member."""
         self._read[name] = 0
+        self._commands[name] = " ".join(map(str, command))
         self.views[name] = set()
         with self._log(name).open("wb") as log:
             self.processes[name] = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log)
@@ -73,7 +76,9 @@ class Cluster:
             process = self.processes.get(name)
             if process is not None and process.poll() is not None:
                 output = gist(self._log(name).read_text(errors="replace"))
-                raise Missing(f"{name} ({process.args!r}) has ended with status {process.returncode}: {output}")
+                status = process.returncode
+                how = f"by {Signals(-status).name}" if status < 0 else f"with status {status}"
+                raise Missing(f"{name} has ended {how}; its command: {self._commands[name]}; its output: {output}")
             if self._log(name).stat().st_size == self._read[name]:
                 continue
             with self._log(name).open("rb") as log:
