@@ -18,14 +18,17 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
-from cases import CASES
+from cases import CASES, HEADLINES
 from harness import document, store
 from harness.case import Options
 from harness.machine import Machine
-from harness.programs import PROFILE, Broken, ours, peers
+from harness.peers import FORMER_COMMIT
+from harness.programs import PROFILE, Broken, former, ours, peers
 from harness.runs import Overdue
 from harness.tables import Row, Table
 from harness.units import cost
+
+WRITTEN = "wrote bench/results.md, docs/performance.md and README.md"
 
 
 def overdue(*_: object) -> None:
@@ -54,7 +57,12 @@ def run(name: str, options: Options, is_limited: bool) -> Table:
 def arguments() -> argparse.Namespace:
     """The command line."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("case", nargs="*", metavar="CASE", help=f"any of: {', '.join(CASES)} (default: all)")
+    parser.add_argument(
+        "case",
+        nargs="*",
+        metavar="CASE",
+        help=f"any of: {', '.join(CASES)}; or headlines, for those in the manual (default: all)",
+    )
     parser.add_argument("--rounds", type=int, help="how often each contender runs (the default depends on the case)")
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--short", action="store_true", help="use tiny sizes, only to check that the cases run")
@@ -62,6 +70,8 @@ def arguments() -> argparse.Namespace:
     mode.add_argument("--build", action="store_true", help="only build this library and the peers")
     mode.add_argument("--pages", action="store_true", help="only write the pages from the stored results")
     options = parser.parse_args()
+    names = [each for name in options.case for each in (HEADLINES if name == "headlines" else [name])]
+    options.case = list(dict.fromkeys(names))
     if unknown := [name for name in options.case if name not in CASES]:
         parser.error(f"unknown case {', '.join(unknown)}; choose from {', '.join(CASES)}")
     if options.rounds is not None and options.rounds < 1:
@@ -69,19 +79,13 @@ def arguments() -> argparse.Namespace:
     return options
 
 
-def publish() -> None:
-    """Writes the pages from the stored results."""
-    results = store.load(CASES)
-    if absent := [name for name in CASES if name not in [result.table.case for result in results]]:
-        raise Broken(
-            f'the pages were not written, because results are missing: make bench PUBLISH=1 CASE="{" ".join(absent)}"'
-        )
-    document.write(results)
-
-
 def summarise(tables: list[Table]) -> int:
     """Prints the rows that need attention, and returns the exit status."""
-    rows = [(f"{table.case}: {row.figure} ({row.peer or 'no peer'})", row) for table in tables for row in table.rows]
+    rows = [
+        (f"{table.case}: {row.figure} ({row.peer or 'no peer'})", row)
+        for table in tables
+        for row in [*table.rows, *table.changes]
+    ]
     for what in ("missed", "not run"):
         if names := [name for name, row in rows if row.verdict() == what]:
             print(f"\n{what}:\n  " + "\n  ".join(names))
@@ -92,15 +96,18 @@ def summarise(tables: list[Table]) -> int:
 
 def main(options: argparse.Namespace) -> int:
     if options.pages:
-        publish()
+        document.write(store.load(CASES))
+        print(WRITTEN)
         return 0
     PROFILE.release = not options.short
     is_published = options.publish or not (options.case or options.short)
-    # Ten thousand connections need as many descriptors.
+    # Each node in a process of its own needs three pipes.
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     print("building; the first time takes several minutes", flush=True)
     ours()
+    if FORMER_COMMIT:
+        former(FORMER_COMMIT)
     if is_published or options.build:
         peers()
     if options.build:
@@ -116,11 +123,13 @@ def main(options: argparse.Namespace) -> int:
         print(f"\n{seconds:.0f} s", flush=True)
         if is_published:
             store.save(store.Result(tables[-1], machine, seconds))
+            # After each case, so that the pages match the results if the run is stopped.
+            document.write(store.load(CASES))
     status = summarise(tables)
     if not options.short:
         print(f"\n{machine.measured()}")
     if is_published:
-        publish()
+        print(WRITTEN)
     return status
 
 

@@ -1,5 +1,6 @@
 #!/bin/sh
 # Runs today's benchmarks with the library of another commit: former.sh COMMIT MAKE_ARGUMENT...
+# Without arguments for make, it only prepares the copy and prints its path.
 # Everything is built and written in target/former/COMMIT. The benchmarks use only released functions for this reason.
 set -eu
 cd "$(dirname "$0")/.."
@@ -12,11 +13,15 @@ if [ ! -e "$copy/Cargo.toml" ]; then
     git archive "$commit" | tar -x -C "$copy"
 fi
 # tar keeps the times of the files, so cargo builds only what has changed.
-rm -rf "$copy/bench/rust" "$copy/bench/go" "$copy/bench/cases"
+rm -rf "$copy/bench/rust" "$copy/bench/go" "$copy/bench/cases" "$copy/bench/results"
 tar -c --exclude=bench/results --exclude=bench/core --exclude=__pycache__ \
     bench bindings/python/bench.py docs/performance.md docs/operations.md Makefile | tar -x -C "$copy"
+if [ $# -eq 0 ]; then
+    echo "$copy"
+    exit
+fi
 # The peers don't depend on the commit.
 mkdir -p "$target/bench/peers" "$target/bench/jgroups" "$copy/target/bench"
 ln -sfn "$target/bench/jgroups" "$copy/target/bench/jgroups"
-export BENCH_PEERS="$PWD/bench/peers" BENCH_PEERS_TARGET="$target/bench/peers"
+export BENCH_COMMIT="$commit" BENCH_PEERS="$PWD/bench/peers" BENCH_PEERS_TARGET="$target/bench/peers"
 CARGO_TARGET_DIR=$copy/target exec make -C "$copy" "$@"

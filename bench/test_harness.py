@@ -1,10 +1,15 @@
 #!/usr/bin/env python3
 """Tests of the tables and pictures: python3 bench/test_harness.py."""
 
+import os
+import shutil
+import signal
+import subprocess
 import sys
 import tempfile
 import unittest
 import xml.dom.minidom
+from collections.abc import Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 from math import inf
@@ -13,20 +18,21 @@ from unittest.mock import Mock, patch
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
-from cases import CASES
-from cases.broadcast import limit
+from cases import CASES, HEADLINES
+from cases.broadcast import delays
 from cases.join import storm
+from cases.sustained import limit
 from faults import table as fault_table
 from harness import document, pages, plot, store
 from harness.machine import Machine
 from harness.members import Cluster, wait
-from harness.peers import GO
-from harness.programs import Broken, Missing
-from harness.runs import Figures, interleaved, serving
-from harness.tables import Goal, Table, ratio, value
+from harness.peers import FORMER, GO
+from harness.programs import BENCH, Broken, Missing
+from harness.runs import Figures, interleaved, serving, with_best
+from harness.tables import Goal, Row, Table, ratio, value
 from harness.units import cost, duration, number, rate
 
-QUIET = Machine(0.1, 2, "a machine", "a compiler", "2030-01-01")
+QUIET = Machine(0.1, 2, "a machine", "a compiler", "2030-01-01", "abc1234")
 
 
 def absent() -> Figures:
@@ -78,11 +84,24 @@ class Rounds(unittest.TestCase):
         self.assertEqual(limit(lambda tried: tried < 400, 100, 10_000), 338)
         self.assertEqual(limit(lambda tried: tried < 50, 100, 10_000), 0)
 
-    def test_all_cases_together_are_planned_for_15_minutes(self) -> None:
-        self.assertLessEqual(sum(seconds for _, seconds in CASES.values()), 15 * 60)
+    def test_a_join_that_does_not_finish_has_no_cpu_time(self) -> None:
+        node = Mock(**{"cpu.return_value": 0, "ask.return_value": {"members": 0}})
+        with patch("cases.join.started", return_value=nullcontext(node)), patch("cases.join.JOIN_LIMIT", 0.02):
+            self.assertEqual(storm("a", 1, 0.01), {"seconds": 0.02, "all cpu": 0})
 
-    def test_only_the_first_round_runs_after_the_time_limit(self) -> None:
-        self.assertEqual(interleaved({"a": lambda: {"rate": 1.0}}, 3, seconds=0).of("a", "rate"), [1.0])
+    def test_the_trial_that_chooses_a_peer_is_not_a_sample(self) -> None:
+        lucky = iter([9.0, 2.0, 3.0])
+        candidates = {"absent": absent, "slow": lambda: {"x": 1.0}, "fast": lambda: {"x": next(lucky)}}
+        samples, best = with_best({"ours": lambda: {"x": 5.0}}, candidates, "x", 2)
+        self.assertEqual((best, samples.of(best, "x"), samples.of("ours", "x")), ("fast", [2, 3], [5, 5]))
+
+    def test_a_broadcast_ends_with_its_last_receiver(self) -> None:
+        heard = [{"1": 22.0}, {"0": 13.0}, {"0": 11.0}]
+        nodes = [Mock(**{"ask.return_value": times}) for times in heard]
+        self.assertEqual(delays(nodes, [(nodes[0], 10), (nodes[1], 20)]), [3, inf])
+
+    def test_the_cases_of_the_manual_are_planned_for_8_minutes(self) -> None:
+        self.assertLessEqual(sum(CASES[name][1] for name in HEADLINES), 8 * 60)
 
 
 class Servers(unittest.TestCase):
@@ -116,10 +135,82 @@ class Members(unittest.TestCase):
         self.assertEqual(cluster.known_dead_after(10, ["c", "d"]), inf)
         self.assertFalse(cluster.is_whole())
 
+    def test_a_member_that_ends_is_named_with_its_signal(self) -> None:
+        cluster = Cluster()
+        self.addCleanup(cluster.end)
+        cluster.start("a", [sys.executable, "-c", "input()"])
+        cluster.signal(["a"], signal.SIGTERM)
+        with self.assertRaisesRegex(Missing, "a has ended by SIGTERM"):
+            wait([cluster], lambda _: False, 60)
+
+
+@unittest.skipUnless(
+    shutil.which("unshare")
+    and subprocess.run(
+        ["unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "true"], capture_output=True
+    ).returncode
+    == 0,
+    "needs the right to create namespaces",
+)
+class Namespaces(unittest.TestCase):
+    def test_a_signal_to_the_process_group_ends_the_run_and_not_only_its_members(self) -> None:
+        script = "from faults import hosts; hosts.enter(); print(flush=True); input(); print('still running')"
+        with subprocess.Popen(
+            [sys.executable, "-c", script],
+            cwd=BENCH,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            start_new_session=True,
+        ) as run:
+            assert run.stdout
+            run.stdout.readline()
+            # As `timeout` does.
+            os.killpg(run.pid, signal.SIGTERM)
+            output, _ = run.communicate("\n", timeout=60)
+        self.assertEqual(output, "faults: stopped by SIGTERM\n")
+        self.assertNotEqual(run.returncode, 0)
+
+
+class Differences(unittest.TestCase):
+    def row(self, ours: Sequence[float], theirs: Sequence[float]) -> Row:
+        return Row("time", duration(), list(ours), "peer", list(theirs), ratio(1), limit=20)
+
+    def test_a_difference_needs_samples_that_show_it(self) -> None:
+        for ours, theirs, expected in (
+            ([5.9, 6.7, 7.7], [6.8, 7.6, 8.9], "the same"),
+            ([1, 2, 3], [3, 3, 4], "the same"),
+            ([4, 14, 17], [1.2, 1.6, 6], "the samples overlap"),
+            ([1, 1, 1], [1.04, 1.04, 1.04], "the same"),
+            ([4.5, 4.5, 4.5], [4.2, 4.24, 4.3], "1.06 × slower"),
+            ([1, 1, 1], [9, 9], "too few samples"),
+            ([9], [1, 1, 1], "too few samples"),
+            ([0, 0, 0], [0, 0, 0], "the same"),
+            ([1, 1, 1], [2, 3, 20], "3 × faster"),
+        ):
+            self.assertEqual(self.row(ours, theirs).comparison(), expected, (ours, theirs))
+
+    def test_one_step_of_a_search_is_no_difference(self) -> None:
+        words = [
+            Row("rate", rate(), [ours] * 3, "peer", [1200] * 3, resolution=1.55).comparison() for ours in (1800, 2700)
+        ]
+        self.assertEqual(words, ["the same", "2.25 × faster"])
+
+    def test_a_time_limit_is_no_figure(self) -> None:
+        for late in ([20.0], [3.0, 20, 20], [3.0, 4, 20, 20]):
+            for row in (self.row([1, 1, 1], late), self.row(late, [1, 1, 1])):
+                self.assertEqual((row.middle(late), row.comparison()), ("did not finish in 20 s", ""))
+        self.assertEqual(self.row([], []).spread([2, 3, 20]), "3 s (n = 3, 1 unfinished)")
+        self.assertEqual(self.row([20] * 3, [20] * 3).verdict(), "missed")
+
+    def test_too_few_samples_can_miss_a_goal_but_not_meet_it(self) -> None:
+        self.assertEqual([self.row([ours], [2]).verdict() for ours in (1, 3)], ["not shown", "missed"])
+
 
 class Tables(unittest.TestCase):
     def setUp(self) -> None:
-        ours, theirs = iter([10.0, 30.0, 20.0]), iter([20.0, 5.0, 10.0])
+        ours, theirs = iter([16.0, 30.0, 20.0]), iter([15.0, 5.0, 10.0])
         self.samples = interleaved(
             {"ours": lambda: {"x": next(ours)}, "Go": lambda: {"x": next(theirs)}, "foca": absent}, 3
         )
@@ -131,7 +222,7 @@ class Tables(unittest.TestCase):
 
     def test_the_difference_is_that_of_the_medians(self) -> None:
         self.verdict("Go", ratio(2))
-        row = "| rate | 20 /s (−50 +50 %) | Go | 10 /s (−50 +100 %) | 2 × faster | at least 2 × faster | met |"
+        row = "| rate | 20 /s (n = 3, −20 +50 %) | Go | 10 /s (n = 3, −50 +50 %) | 2 × faster | at least 2 × faster | met |"
         self.assertIn(row, self.table.markdown())
 
     def test_a_factor_is_never_below_one(self) -> None:
@@ -169,41 +260,59 @@ class Tables(unittest.TestCase):
 
 class Documents(unittest.TestCase):
     def setUp(self) -> None:
-        figures = {"ours": {"a": 1.0, "b": 3.0, "c": 1.0, "d": 2.0}, GO: {"a": 4.0, "b": 1.0, "c": 1.05, "d": 0.0}}
-        samples = interleaved({"ours": figures["ours"].copy, GO: figures[GO].copy, "bare": figures[GO].copy}, 1)
+        figures = {"ours": {"a": 1.0, "b": 3.0}, GO: {"a": 4.0, "b": 1.0}, FORMER: {"a": 2.0, "b": 3.0}}
         table = Table("case", "about", notes=["a note"])
-        for key, peer in (("a", GO), ("c", GO), ("a", "absent")):
-            table.add(f"main {key}", duration(), samples, key, peer, ratio(1))
-            table.headline()
-        for key, peer in (("a", GO), ("b", GO), ("b", "bare"), ("d", GO)):
-            table.add(f"detail {key}", duration(), samples, key, peer)
-        self.result = store.Result(table, QUIET, 60)
+        for figure, key, rounds in (("win", "a", 5), ("loss", "b", 5), ("hasty", "a", 4)):
+            samples = interleaved({name: figures[name].copy for name in figures}, rounds)
+            table.add(figure, duration(), samples, key, GO, ratio(1), settings="timeout 4 s", limit=20)
+            table.headline(readme=figure != "loss")
+        table.add("detail", duration(), samples, "b", GO)
+        self.printed = table.markdown()
+        self.result = store.Result(replace(table, changes=[]), QUIET, 60)
+        self.with_changes = replace(self.result, table=table)
 
-    def test_the_manual_shows_every_row_in_which_a_library_is_ahead(self) -> None:
-        text = document.manual([self.result])
-        rows = [line for line in text.splitlines() if line.startswith(("###", "| main", "| detail", "| | | "))]
-        expected = [
-            "### Behind",
-            f"| detail b | 3 s | {GO} | 1 s | 3 × slower |",
-            f"| detail d | 2 s | {GO} | 0 s | |",
-            "### Within 10 %",
-            f"| main c | 1 s | {GO} | 1.05 s | 1.05 × faster |",
-            "### Ahead",
-            f"| main a | 1 s | {GO} | 4 s | 4 × faster |",
-            "### Not compared",
-            "| main a | 1 s | absent | no result | |",
+    def test_the_manual_has_one_table_and_asks_for_five_samples(self) -> None:
+        rows = [
+            f"| win | 1 s | {GO} (timeout 4 s) | 4 s | 4 × faster |",
+            f"| loss | 3 s | {GO} (timeout 4 s) | 1 s | 3 × slower |",
+            f"| hasty | 1 s | {GO} (timeout 4 s) | 4 s | too few samples |",
         ]
-        self.assertEqual(rows, expected)
+        self.assertEqual(document.manual([self.result]).splitlines()[2:], [*rows, "", QUIET.measured()])
+        self.assertEqual(document.readme([self.result]).splitlines()[2:], rows[::2])
+
+    def test_each_case_names_its_commit_and_day(self) -> None:
+        later = store.Result(
+            replace(self.result.table, case="later"), replace(QUIET, date="2031-01-01", commit="def"), 1
+        )
+        self.assertIn("- `case`: Measured on 2030-01-01 with commit abc1234,", document.manual([self.result, later]))
+        self.assertIn("- `later`: Measured on 2031-01-01 with commit def,", document.manual([self.result, later]))
+        self.assertIn(
+            "later: about\n\nMeasured on 2031-01-01 with commit def,", document.everything([self.result, later])
+        )
 
     def test_a_busy_machine_is_named_on_every_page(self) -> None:
         busy = replace(self.result, machine=replace(QUIET, load=1.5))
-        for page in (document.manual, document.everything):
+        for page in (document.readme, document.manual, document.everything):
             self.assertIn("not idle", page([self.result, busy]))
             self.assertNotIn("not idle", page([self.result]))
 
-    def test_a_stored_result_is_read_back_unchanged(self) -> None:
+    def test_a_former_commit_is_compared_in_print(self) -> None:
+        self.assertIn(f"| win | 1 s (n = 5) | {FORMER} | 2 s (n = 5) | 2 × faster |", self.printed)
+
+    def test_the_published_tables_are_those_of_the_stored_results(self) -> None:
+        results = store.load(CASES)
+        for page, text in (
+            (pages.README, document.readme),
+            (pages.PERFORMANCE, document.manual),
+            (document.DOCUMENT, document.everything),
+        ):
+            self.assertTrue(text(results) in page.read_text(), f"{page.name} is stale: make bench-pages")
+        shown = {result.table.case for result in results if any(row.in_manual for row in result.table.rows)}
+        self.assertLessEqual(shown, set(HEADLINES))
+
+    def test_a_stored_result_is_read_back_without_a_former_commit(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
-            store.save(self.result, Path(folder))
+            store.save(self.with_changes, Path(folder))
             self.assertEqual(store.load(["other", "case"], Path(folder)), [self.result])
 
     def test_the_table_of_faults_shows_time_outs_and_missing_rows(self) -> None:

@@ -1,7 +1,8 @@
 /* A server on bare sockets: what the system gives when nothing is between.
  *
- *   bare tcp     accepts, reads, answers a byte, closes; epoll, one thread
- *   bare udp     receives datagrams and counts them
+ *   bare tcp       accepts, reads, answers a byte, closes; epoll, one thread
+ *   bare udp       receives datagrams and counts them
+ *   bare batches   the same with recvmmsg
  *
  * Prints where it serves; answers each line of its input with what it has counted.
  */
@@ -68,11 +69,33 @@ static void *udp(void *unused)
     return NULL;
 }
 
+static void *batches(void *unused)
+{
+    (void)unused;
+    enum { BATCH = 64 };
+    static char buffers[BATCH][65536];
+    struct sockaddr_in from[BATCH];
+    struct iovec parts[BATCH];
+    struct mmsghdr messages[BATCH];
+    for (int i = 0; i < BATCH; i++) {
+        parts[i] = (struct iovec){buffers[i], sizeof buffers[i]};
+        messages[i].msg_hdr =
+            (struct msghdr){.msg_name = &from[i], .msg_namelen = sizeof from[i], .msg_iov = &parts[i], .msg_iovlen = 1};
+    }
+    for (;;) {
+        int received = recvmmsg(fd, messages, BATCH, MSG_WAITFORONE, NULL);
+        if (received > 0)
+            atomic_fetch_add_explicit(&count, received, memory_order_relaxed);
+    }
+    return NULL;
+}
+
 int main(int argc, char **argv)
 {
     int stream = argc == 2 && strcmp(argv[1], "tcp") == 0;
-    if (argc != 2 || (!stream && strcmp(argv[1], "udp") != 0)) {
-        fprintf(stderr, "usage: bare tcp|udp\n");
+    int batched = argc == 2 && strcmp(argv[1], "batches") == 0;
+    if (argc != 2 || (!stream && !batched && strcmp(argv[1], "udp") != 0)) {
+        fprintf(stderr, "usage: bare tcp|udp|batches\n");
         return 2;
     }
     fd = socket(AF_INET, (stream ? SOCK_STREAM | SOCK_NONBLOCK : SOCK_DGRAM) | SOCK_CLOEXEC, 0);
@@ -85,7 +108,7 @@ int main(int argc, char **argv)
         setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &buffer, sizeof buffer);
     getsockname(fd, (struct sockaddr *)&addr, &len);
     pthread_t thread;
-    if (pthread_create(&thread, NULL, stream ? tcp : udp, NULL) != 0)
+    if (pthread_create(&thread, NULL, stream ? tcp : batched ? batches : udp, NULL) != 0)
         die("pthread_create");
     printf("{\"addr\": \"127.0.0.1:%d\"}\n", ntohs(addr.sin_port));
     fflush(stdout);

@@ -1,11 +1,7 @@
 /* What bears on a server: the same for all contenders.
  *
  *   load tcp  HOST PORT FIRST CLIENTS SECONDS     connect, say FIRST, await a byte, end; again and again
- *   load hold HOST PORT FIRST COUNT               so many connections that say FIRST and no more, until input ends
- *   load drip HOST PORT FIRST COUNT               the same, but each says one byte of FIRST a second
- *   load reset HOST PORT FIRST RATE               so many a second that say a part of FIRST and are reset, until input ends
- *   load udp  HOST PORT FIRST SIZE RATE SECONDS   datagrams that begin with FIRST; a rate of 0 is as fast as it goes,
- *                                                 and 0 seconds are until input ends
+ *   load udp  HOST PORT FIRST SIZE RATE SECONDS   datagrams that begin with FIRST; a rate of 0 is as fast as it goes
  *
  * FIRST is in hexadecimal and may be empty (-). Each prints a line of JSON.
  */
@@ -14,12 +10,10 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
@@ -152,97 +146,6 @@ static void tcp(int clients, double seconds)
            (double)answered / (now - begun), share(0.5), share(0.99), failed);
 }
 
-/* Whether the input ends within so many milliseconds; -1 is no limit. */
-static int input_ends(int within)
-{
-    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
-    char line[64];
-    return poll(&input, 1, within) > 0 && read(STDIN_FILENO, line, sizeof line) <= 0;
-}
-
-/* Tells that the load has begun, on so many connections. */
-static void begun_with(int count)
-{
-    printf("{\"addr\": \"-:0\", \"count\": \"%d\"}\n", count);
-    fflush(stdout);
-}
-
-/* From many addresses, as clients are: a server may bound how many of one address it listens to. */
-static int connected(unsigned number)
-{
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return -1;
-    struct sockaddr_in source = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(0x7f000100u + number / 50 % 1000)};
-    bind(fd, (struct sockaddr *)&source, sizeof source);
-    if (connect(fd, (struct sockaddr *)&server, sizeof server) < 0) {
-        close(fd);
-        return -1;
-    }
-    return fd;
-}
-
-static void hold(int count)
-{
-    struct rlimit limit;
-    getrlimit(RLIMIT_NOFILE, &limit);
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit);
-    int held = 0;
-    for (; held < count; held++) {
-        int fd = connected((unsigned)held);
-        if (fd < 0)
-            break;
-        if (first_len && send(fd, first, first_len, MSG_NOSIGNAL) < 0)
-            break;
-    }
-    begun_with(held);
-    while (!input_ends(-1))
-        ;
-}
-
-static void drip(int count)
-{
-    int *fds = malloc((size_t)count * sizeof *fds);
-    size_t *said = calloc((size_t)count, sizeof *said);
-    if (!fds || !said)
-        die("malloc");
-    for (int i = 0; i < count; i++)
-        if ((fds[i] = connected((unsigned)i)) < 0)
-            die("connect");
-    begun_with(count);
-    do {
-        for (int i = 0; i < count; i++) {
-            unsigned char *byte = &first[said[i]++ % first_len];
-            if (fds[i] >= 0 && send(fds[i], byte, 1, MSG_NOSIGNAL | MSG_DONTWAIT) == 1)
-                continue;
-            /* The server has ended it. */
-            close(fds[i]);
-            fds[i] = connected((unsigned)i);
-            said[i] = 0;
-        }
-    } while (!input_ends(1000));
-}
-
-static void reset(double rate)
-{
-    begun_with(0);
-    double begun = seconds_now();
-    for (unsigned done = 0; !input_ends(0);) {
-        if (done >= (seconds_now() - begun) * rate) {
-            struct timespec pause = {0, 1000000};
-            nanosleep(&pause, NULL);
-            continue;
-        }
-        int fd = connected(done);
-        struct linger linger = {1, 0};
-        if (fd >= 0 && send(fd, first, done % (first_len + 1), MSG_NOSIGNAL) >= 0)
-            setsockopt(fd, SOL_SOCKET, SO_LINGER, &linger, sizeof linger);
-        close(fd);
-        done++;
-    }
-}
-
 /* Not with UDP_SEGMENT: few senders use it, and only a receiver with UDP_GRO would gain from it. */
 static long send_batch(int fd, unsigned char *buffer, size_t size, long count)
 {
@@ -273,9 +176,7 @@ static void udp(size_t size, double rate, double seconds)
     memcpy(buffer, first, first_len);
     double begun = seconds_now(), now = begun;
     long sent = 0;
-    if (seconds == 0)
-        begun_with(1);
-    while (seconds == 0 ? !input_ends(0) : now < begun + seconds) {
+    while (now < begun + seconds) {
         long due = rate == 0 ? BATCH : (long)((now - begun) * rate) - sent;
         if (due > 0) {
             long done = send_batch(fd, buffer, size, due);
@@ -284,7 +185,7 @@ static void udp(size_t size, double rate, double seconds)
             else if (errno != EAGAIN && errno != ENOBUFS && errno != ECONNREFUSED)
                 die("send");
         } else {
-            struct timespec pause = {0, rate > 10000 ? 100000 : 1000000};
+            struct timespec pause = {0, rate >= 10000 ? 100000 : 1000000};
             nanosleep(&pause, NULL);
         }
         now = seconds_now();
@@ -298,12 +199,6 @@ int main(int argc, char **argv)
         target(argv[2], argv[3], argv[4]);
     if (argc == 7 && strcmp(argv[1], "tcp") == 0)
         tcp(atoi(argv[5]), atof(argv[6]));
-    else if (argc == 6 && strcmp(argv[1], "hold") == 0)
-        hold(atoi(argv[5]));
-    else if (argc == 6 && strcmp(argv[1], "drip") == 0 && first_len)
-        drip(atoi(argv[5]));
-    else if (argc == 6 && strcmp(argv[1], "reset") == 0)
-        reset(atof(argv[5]));
     else if (argc == 8 && strcmp(argv[1], "udp") == 0)
         udp((size_t)atol(argv[5]), atof(argv[6]), atof(argv[7]));
     else {

@@ -1,9 +1,10 @@
 /* Reliable messages between two nodes of this process, through the C interface, or over a kept TCP connection.
  *
- *   messages default|uncompressed|tcp SIZE IN_FLIGHT SECONDS
+ *   messages default|tcp MESSAGE IN_FLIGHT SECONDS
  *
- * A message is in flight until the receiving program has it and the sender knows that. The bytes are random, so they
- * don't compress. Prints the messages per second, and the CPU time of both sides for each, as a line of JSON.
+ * MESSAGE is in hexadecimal; its first eight bytes are replaced by the time of sending. A message is in flight until the
+ * receiving program has it and the sender knows that. Prints a line of JSON: the messages per second, and for each the
+ * CPU time of both sides and the seconds until the receiving program has it.
  */
 #include <gossip/gossip.h>
 
@@ -25,6 +26,7 @@ static unsigned char *message;
 static size_t size;
 static long in_flight;
 static atomic_long received;
+static atomic_llong one_way_ns;
 
 static void die(const char *what)
 {
@@ -49,6 +51,20 @@ static double seconds_on(clockid_t clock)
     return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
 }
 
+static void stamp(void)
+{
+    const double now = seconds_on(CLOCK_MONOTONIC);
+    memcpy(message, &now, sizeof now);
+}
+
+static void arrive(const unsigned char *data)
+{
+    double sent;
+    memcpy(&sent, data, sizeof sent);
+    atomic_fetch_add(&one_way_ns, (long long)((seconds_on(CLOCK_MONOTONIC) - sent) * 1e9));
+    atomic_fetch_add(&received, 1);
+}
+
 /* This library */
 
 static gossip_pool_t *sender;
@@ -56,13 +72,12 @@ static gossip_queue_t *results;
 
 static void count(void *user_data, const uint8_t *data, size_t len, const gossip_message_t *details)
 {
-    (void)user_data, (void)data, (void)details;
+    (void)user_data, (void)details;
     if (len == size)
-        atomic_fetch_add(&received, 1);
+        arrive(data);
 }
 
-static gossip_pool_t *start(const char *name, const char *compression, const gossip_delegate_t *delegate,
-                            gossip_addr_t *addr)
+static gossip_pool_t *start(const char *name, const gossip_delegate_t *delegate, gossip_addr_t *addr)
 {
     gossip_config_t *config;
     gossip_pool_config_t *lan;
@@ -76,7 +91,6 @@ static gossip_pool_t *start(const char *name, const char *compression, const gos
     OK(gossip_new(config, &node, &err));
     gossip_config_free(config);
     OK(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &lan, &err));
-    OK(gossip_pool_config_set(lan, "enable_compression", compression, &err));
     OK(gossip_register_pool(node, lan, delegate, &pool, &err));
     gossip_pool_config_free(lan);
     OK(gossip_start(node, &err));
@@ -84,16 +98,16 @@ static gossip_pool_t *start(const char *name, const char *compression, const gos
     return pool;
 }
 
-static void start_nodes(const char *compression)
+static void start_nodes(void)
 {
     const gossip_delegate_t delegate = {.struct_size = sizeof delegate, .notify_msg = count};
     gossip_addr_t addr;
     char text[32];
     const char *seed = text;
 
-    start("receiver", compression, &delegate, &addr);
+    start("receiver", &delegate, &addr);
     snprintf(text, sizeof text, "127.0.0.1:%d", addr.port);
-    sender = start("sender", compression, NULL, &addr);
+    sender = start("sender", NULL, &addr);
     OK(gossip_pool_join(sender, &seed, 1, PATIENCE_MS, NULL, &err));
     OK(gossip_queue_new(10000, 64 << 20, &results));
 }
@@ -131,7 +145,7 @@ static void *acknowledge(void *unused)
     unsigned char *buffer = malloc(size);
     (void)unused;
     while (buffer && recv(far_end, buffer, size, MSG_WAITALL) == (ssize_t)size) {
-        atomic_fetch_add(&received, 1);
+        arrive(buffer);
         if (send(far_end, "k", 1, MSG_NOSIGNAL) != 1)
             break;
     }
@@ -180,8 +194,10 @@ static long run(void (*send_one)(void), long (*acks)(void), double seconds)
     long sent = 0, done = 0;
 
     do {
-        for (; sent - done < in_flight; sent++)
+        for (; sent - done < in_flight; sent++) {
+            stamp();
             send_one();
+        }
         done += acks();
     } while (seconds_on(CLOCK_MONOTONIC) < end);
     while (done < sent)
@@ -194,26 +210,27 @@ int main(int argc, char **argv)
     void (*send_one)(void) = send_to_node;
     long (*acks)(void) = acks_of_node;
 
-    if (argc != 5) {
-        fprintf(stderr, "usage: messages default|uncompressed|tcp SIZE IN_FLIGHT SECONDS\n");
+    if (argc != 5 || strlen(argv[2]) / 2 < sizeof(double)) {
+        fprintf(stderr, "usage: messages default|tcp MESSAGE IN_FLIGHT SECONDS\n");
         return 2;
     }
-    size = (size_t)atol(argv[2]);
+    size = strlen(argv[2]) / 2;
     in_flight = atol(argv[3]);
     const double seconds = atof(argv[4]);
     if (!(message = malloc(size)))
         die("malloc");
     for (size_t i = 0; i < size; i++)
-        message[i] = (unsigned char)(random() >> 8);
+        sscanf(argv[2] + 2 * i, "%2hhx", &message[i]);
     if (strcmp(argv[1], "tcp") == 0) {
         start_connection();
         send_one = send_on_connection;
         acks = acks_of_connection;
     } else {
-        start_nodes(strcmp(argv[1], "uncompressed") == 0 ? "false" : "true");
+        start_nodes();
     }
 
     const long warm_up = run(send_one, acks, seconds / 5);
+    atomic_store(&one_way_ns, 0);
     const double begun = seconds_on(CLOCK_MONOTONIC), used = seconds_on(CLOCK_PROCESS_CPUTIME_ID);
     const long done = run(send_one, acks, seconds);
     const double wall = seconds_on(CLOCK_MONOTONIC) - begun, cpu = seconds_on(CLOCK_PROCESS_CPUTIME_ID) - used;
@@ -221,6 +238,7 @@ int main(int argc, char **argv)
         fprintf(stderr, "%ld messages were acknowledged, but %ld arrived\n", warm_up + done, atomic_load(&received));
         return 1;
     }
-    printf("{\"rate\": %f, \"cpu_us\": %f}\n", (double)done / wall, cpu * 1e6 / (double)done);
+    printf("{\"rate\": %f, \"cpu_us\": %f, \"one_way\": %.9f}\n", (double)done / wall, cpu * 1e6 / (double)done,
+           (double)atomic_load(&one_way_ns) / 1e9 / (double)done);
     return 0;
 }

@@ -5,17 +5,18 @@ from collections.abc import Callable
 from harness.case import Options
 from harness.tables import Table
 
-from .abuse import abuse
 from .accept import accept
 from .broadcast import broadcast
 from .codec import codec
-from .crash import crash
+from .crash import crash, outage
 from .datagrams import datagrams
+from .dial import dial
 from .flood import flood
 from .idle import idle
-from .join import join
+from .join import big_join, join
 from .map_join import map_join
-from .map_write import map_write
+from .map_read import map_read
+from .map_write import map_burst, map_write
 from .memory import memory
 from .messages import messages
 from .process import process
@@ -23,28 +24,35 @@ from .push_pull import push_pull
 from .python import python
 from .shared_map import shared_map
 from .steady import steady
-from .stream import stream
+from .sustained import sustained
 
 CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
-    "crash": (crash, 145),
+    "crash": (crash, 45),
+    "outage": (outage, 190),
     "process": (process, 100),
-    "idle": (idle, 20),
-    "steady": (steady, 35),
-    "memory": (memory, 30),
-    "join": (join, 95),
+    "idle": (idle, 60),
+    "steady": (steady, 100),
+    "memory": (memory, 90),
+    "join": (join, 60),
+    "bigjoin": (big_join, 100),
     "pushpull": (push_pull, 20),
-    "broadcast": (broadcast, 95),
-    "map": (shared_map, 35),
-    "mapwrite": (map_write, 75),
-    "mapjoin": (map_join, 55),
-    "stream": (stream, 8),
+    "broadcast": (broadcast, 45),
+    "sustained": (sustained, 190),
+    "map": (shared_map, 45),
+    "mapwrite": (map_write, 90),
+    "mapburst": (map_burst, 40),
+    "mapread": (map_read, 15),
+    "mapjoin": (map_join, 70),
+    "dial": (dial, 2),
     "accept": (accept, 25),
-    "abuse": (abuse, 30),
-    "datagrams": (datagrams, 17),
-    "flood": (flood, 18),
+    "datagrams": (datagrams, 30),
+    "flood": (flood, 27),
     "codec": (codec, 12),
-    "python": (python, 25),
+    "python": (python, 55),
     # Last, because it leaves thousands of sockets in TIME_WAIT.
-    "messages": (messages, 16),
+    "messages": (messages, 30),
 }
 """For each name: the case, and about how many seconds it takes on two idle CPUs."""
+
+HEADLINES = ("crash", "process", "join", "broadcast", "map", "mapwrite", "mapread", "dial", "messages")
+"""The cases that have a row in the manual."""

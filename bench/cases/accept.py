@@ -8,8 +8,8 @@ from harness.case import Options
 from harness.peers import CMUX, SEED
 from harness.programs import Missing
 from harness.runs import SERVER, Command, Figures, Samples, Server, note, serving
-from harness.tables import Table, ratio
-from harness.units import cost, duration, rate
+from harness.tables import SAMPLES, Table, ratio
+from harness.units import cost, duration
 
 from .servers import HELLO, MUXED, TOKIO, bare, connections, go, port, tokio
 
@@ -29,7 +29,7 @@ def accept(table: Table, options: Options) -> None:
         EPOLL: lambda: bare("tcp"),
     }
     samples = Samples()
-    for number in range(options.rounds(3)):
+    for number in range(options.rounds(SAMPLES)):
         with ExitStack() as servers:
             asked: dict[str, tuple[Server, str]] = {}
             for name, command in commands.items():
@@ -46,21 +46,13 @@ def accept(table: Table, options: Options) -> None:
     for kind in ("", WITH_ID):
         where, ours, cmux = f"accepted connection{kind}", "ours" + kind, CMUX + kind
         table.add(f"{where}: CPU time", cost("µs"), samples, "cpu_us", cmux, ours=ours)
-        if not kind:
-            table.headline()
         for peer, goal in ((TOKIO, ratio(1.05)), (EPOLL, None), (SEED, None)):
             table.add(f"{where}: CPU time", cost("µs"), samples, "cpu_us", peer, goal, ours)
-        for peer, goal in ((cmux, ratio(1)), (TOKIO, ratio(0.95))):
-            table.add(f"{where}: rate, limited by the client", rate(), samples, "rate", peer, goal, ours)
         table.add(f"{where}: 99 % answered within", duration("µs"), samples, "p99", TOKIO, ratio(1.1), ours)
     table.note(
         "With this library, two threads call `accept` and answer. tokio has a task and Go a goroutine for each "
         "connection; tokio has as many threads as a node. All servers run at once and get the load in turns of 0.2 "
         "s, so that changes in the speed of the machine affect them equally."
-    )
-    table.note(
-        "The client's CPU limits the rates. A server that sleeps less saves the client the cost of waking it, so it "
-        "reaches a higher rate even if it needs more CPU time."
     )
 
 

@@ -1,30 +1,62 @@
-"""Broadcasts."""
+"""Single broadcasts, with one node in each process.
 
-from collections.abc import Callable
+`PROGRAM listener NAME [OPTION...]` prints its address once it listens, and answers each line of its input:
+
+    an address, or nothing   joins that address; tells the number of members and of queued updates
+    send NUMBER              broadcasts 100 bytes that begin with the number; tells when the call began
+    heard                    tells for each number when its broadcast arrived
+
+Times are seconds since 1970.
+"""
+
+from collections.abc import Sequence
+from contextlib import ExitStack
 from functools import partial
+from math import inf
+from statistics import median
+from time import monotonic, sleep
 
 from harness.case import Options
-from harness.peers import FOCA, GO
+from harness.peers import GO, OWN
 from harness.programs import Missing
-from harness.runs import Figures, in_series, interleaved, serving
-from harness.tables import Table, label, ratio
-from harness.units import duration, rate
+from harness.runs import Figures, Server, in_series, serving
+from harness.tables import HEADLINE_SAMPLES, Table, ratio
+from harness.units import cost, duration
 
-from .clusters import program, told
+from .clusters import program
+from .processes import JOIN_LIMIT, assemble
 
 GOSSIP, DIRECT = f"{GO}, gossip", f"{GO}, to each member"
-PROGRAMS = {"ours": ("ours",), GOSSIP: (GO, "gossip"), DIRECT: (GO, "direct"), FOCA: (FOCA,)}
-ALL, TIMES = 100, 5
-NODES = 50
-FIRST_RATES = {"ours": 800, GOSSIP: 15, DIRECT: 800}
-STEP, HIGHEST = 1.5, 100_000
-DELIVERED = 0.999
+WAYS = {GOSSIP: "gossip", DIRECT: "direct"}
+NODES = 100
+SERIES = 5
+"""The broadcasts of one sample."""
+# Seconds. Without a pause the CPUs and their caches stay warm, and a broadcast takes half the time.
+PAUSE = 0.1
+PATIENCE = 5.0
 
 
 def broadcast(table: Table, options: Options) -> None:
-    """100 bytes to every member, in one process, LAN preset"""
-    single(table, options)
-    sustained(table, options)
+    """100 bytes to every member, one node in each process, LAN preset"""
+    count, series = options.count(NODES, 5), options.rounds(HEADLINE_SAMPLES)
+    samples = in_series({name: partial(measure, name, count, series) for name in (*OWN, *WAYS)}, 1)
+    for peer, goal in ((GOSSIP, ratio(1)), (DIRECT, None)):
+        figure = f"a broadcast reaches {count} members, without loss"
+        table.add(figure, duration(), samples, "seconds", peer, goal, limit=PATIENCE)
+        table.headline()
+    for peer in WAYS:
+        table.add(
+            f"{1 / PAUSE:g} broadcasts per second: a node's CPU time per second", cost("ms"), samples, "cpu", peer
+        )
+    table.note(
+        f"The members send in turns, {PAUSE * 1e3:g} ms apart. A sample is the median of {SERIES} broadcasts, and the first "
+        f"{SERIES} are a warm-up. CPU time includes that of an idle node."
+    )
+    explain(table)
+
+
+def explain(table: Table) -> None:
+    """The notes for all rows on broadcasts."""
     table.note(
         "A Go program has two ways to reach all members. With *gossip*, each receiver queues the message again, and the "
         "rate is limited by the datagrams that the preset allows per interval. *To each member* calls `SendBestEffort`, "
@@ -36,61 +68,49 @@ def broadcast(table: Table, options: Options) -> None:
     )
 
 
-def single(table: Table, options: Options) -> None:
-    """One message, until the last member has it."""
-    count, times = options.count(ALL, 5), options.count(TIMES, 2)
-    contenders = {
-        name: partial(told, library, "broadcast", count, times, *way) for name, (library, *way) in PROGRAMS.items()
-    }
-    samples = in_series(contenders, options.rounds(1))
-    for peer in (GOSSIP, DIRECT, FOCA):
-        goal = ratio(1) if peer == GOSSIP else None
-        table.add(f"a broadcast reaches {count} members, without loss", duration(), samples, "seconds", peer, goal)
-        if peer != FOCA:
-            table.headline()
-    for name, rounds in samples.rounds.items():
-        if lost := sum(1 for round_ in rounds if not round_["complete"]):
-            table.note(
-                f"{lost} of {len(rounds)} single messages of {label(name)} did not reach all members, and count as 5 s."
-            )
+def measure(name: str, count: int, series: int) -> list[Figures]:
+    """Starts a cluster, and returns a sample for each series of broadcasts."""
+    command = program(GO if name in WAYS else name)
+    more = [WAYS[name], str(count)] if name in WAYS else []
+    with ExitStack() as stack:
+        nodes = assemble(count, lambda at: stack.enter_context(serving([*command, "listener", f"node-{at:04}", *more])))
+        wait_for_rest(nodes)
+        sent: list[tuple[Server, float]] = []
+        cpu = []
+        for _ in range(1 + series):
+            begun, before = monotonic(), sum(node.cpu() for node in nodes)
+            for _ in range(SERIES):
+                sender = nodes[len(sent) * 37 % count]
+                sent.append((sender, sender.ask(f"send {len(sent)}")["at"]))
+                sleep(PAUSE)
+            cpu.append((sum(node.cpu() for node in nodes) - before) * 1e3 / (monotonic() - begun) / count)
+        deadline = monotonic() + PATIENCE
+        while inf in (seconds := delays(nodes, sent)) and monotonic() < deadline:
+            # Rarely, because the questions take CPU time from the last broadcasts.
+            sleep(1)
+        for node in nodes:
+            node.process.kill()
+    return [
+        {"seconds": min(median(seconds[at * SERIES :][:SERIES]), PATIENCE), "cpu": cpu[at]}
+        for at in range(1, 1 + series)
+    ]
 
 
-def sustained(table: Table, options: Options) -> None:
-    """The highest rate that each library sustains."""
-    count, span = options.count(NODES, 5), options.of(2, 0.3)
-
-    def measure(name: str) -> Figures:
-        library, *way = PROGRAMS[name]
-
-        def climb(first: int) -> int:
-            with serving([*program(library), "sustained", str(count), *way]) as cluster:
-                highest = first if options.short else HIGHEST
-                found = limit(lambda rate_: cluster.ask(f"{rate_} {span}")["delivered"] >= DELIVERED, first, highest)
-                # It may still be busy with the last series.
-                cluster.process.kill()
-                return found
-
-        # A series that fails leaves a backlog, so a lower start needs a new cluster.
-        for first in (FIRST_RATES[name], FIRST_RATES[name] // 3):
-            if found := climb(first):
-                return {"rate": found}
-        raise Missing(f"does not even sustain {first} broadcasts per second")
-
-    samples = interleaved({name: partial(measure, name) for name in FIRST_RATES}, options.rounds(1))
-    for peer in (GOSSIP, DIRECT):
-        goal = ratio(5) if peer == GOSSIP else None
-        table.add(f"sustained broadcasts, {count} members", rate(), samples, "rate", peer, goal)
-        table.headline()
-    table.note(
-        f"A rate is sustained if the members send in turns for {span:g} s, and {DELIVERED:.1%} of the copies have arrived one "
-        f"second later. For each library the rate rises in steps of {STEP:g} × until that fails, so a difference of one step "
-        "is not significant. All members share the CPUs."
-    )
+def wait_for_rest(nodes: Sequence[Server]) -> None:
+    """Returns when the gossip about the joins has ended."""
+    deadline = monotonic() + 2 * JOIN_LIMIT
+    for node in nodes:
+        while node.ask("")["queued"]:
+            if monotonic() > deadline:
+                raise Missing(f"still gossips {2 * JOIN_LIMIT:.0f} s after the joins")
+            sleep(0.1)
+    sleep(1)
 
 
-def limit(is_sustained: Callable[[int], bool], first: int, highest: int) -> int:
-    """Raises the rate from `first` until it fails, and returns the last that was sustained, or 0."""
-    found, tried = 0, first
-    while tried <= highest and is_sustained(tried):
-        found, tried = tried, round(tried * STEP)
-    return found
+def delays(nodes: Sequence[Server], sent: Sequence[tuple[Server, float]]) -> list[float]:
+    """For each broadcast, the seconds until the last other member had it; inf if one lacks it."""
+    heard = [(node, node.ask("heard")) for node in nodes]
+    return [
+        max(times.get(str(number), inf) for node, times in heard if node is not sender) - at
+        for number, (sender, at) in enumerate(sent)
+    ]

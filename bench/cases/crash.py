@@ -2,108 +2,156 @@
 
 import socket
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from itertools import count
 from secrets import token_hex
 from signal import SIGSTOP
+from typing import NamedTuple
 
 from harness.case import Options
 from harness.members import Cluster, wait
 from harness.peers import GO, JGROUPS, erlang
 from harness.programs import Missing, erlang_modules, jgroups_classes
 from harness.runs import Command, Figures, Samples, attempt, note
-from harness.tables import Table, label, ratio, value
+from harness.tables import HEADLINE_SAMPLES, SAMPLES, Table, label, ratio, value
 from harness.units import cost, duration
 
 from .clusters import program
 
-MEMBERS, TIMES = 8, 3
+MEMBERS = 8
 MANY, SURVIVORS = 23, 3
+HOW = ("killed", "silent")
+# The seconds for which a cluster is left alone after a join.
+REST = 1.5
 START_LIMIT = 60.0
 PATIENCE = 170.0
 # Below the ports that the system chooses for outgoing connections. JGroups also listens 100 above a member's port,
 # and a step of 7 keeps that port free.
 PORTS = count(22_000, 7)
+# The default settings that decide how long a peer needs.
+GO_TIMEOUTS = "`ProbeInterval` 1 s, `SuspicionMult` 4"
+JGROUPS_CHECK = "`VERIFY_SUSPECT2` 1.5 s"
+JGROUPS_TIMEOUTS = f"`FD_ALL3` 40 s, {JGROUPS_CHECK}"
+ERLANG_TIMEOUT = "`net_ticktime` 60 s"
 
 
 def crash(table: Table, options: Options) -> None:
-    """processes are killed or go silent, until all other members know; default settings"""
-    members, times = options.count(MEMBERS, 3), options.rounds(TIMES)
-    many, survivors = options.count(MANY, 4), options.count(SURVIVORS, 2)
-    rest = options.of(2, 0.5)
-    one, most = Samples(), Samples()
-    with ExitStack() as stack:
-        # Failures that take minutes to be found are caused first, and looked at last.
-        pending: list[tuple[Samples, str, Callable[[], list[Figures]]]] = []
-
-        def lose_most(name: str, how: str) -> list[Figures]:
-            cluster = stack.enter_context(running(name, many, rest))
-            pending.append((most, name, cluster.lose(how, many - survivors)))
-            return []
-
-        def lose_one(name: str) -> list[Figures]:
-            cluster = stack.enter_context(running(name, members, rest))
-            kills = cluster.lose_in_turn("killed", times, rest)
-            one.rounds[name].extend(kills)
-            if name in ("ours", GO):
-                return cluster.lose_in_turn("silent", times, rest)
-            if not options.short:
-                pending.append((one, name, cluster.lose("silent", 1)))
-            return []
-
-        for name in (GO, "ours"):
-            for how in ("killed", "silent"):
-                attempt(most, name, partial(lose_most, name, how))
-        for name in ("ours", erlang(), JGROUPS, GO):
-            note(f"one member of {label(name)} fails")
-            attempt(one, name, partial(lose_one, name))
-        for samples, name, outcome in pending:
-            attempt(samples, name, outcome)
+    """a process is killed or goes silent, until all other members know; default settings"""
+    members, times = options.count(MEMBERS, 3), options.rounds(HEADLINE_SAMPLES)
+    samples = Samples()
+    for name in ("ours", erlang()):
+        attempt(samples, name, partial(kill_in_turn, name, members, times, options))
+    slow = [(GO, "killed"), (GO, "silent"), ("ours", "silent")]
+    side_by_side([Failure(samples, name, how, members, 1) for name, how in slow] * times, options)
 
     figure = f"1 of {members} processes is killed: until all know"
-    table.add(figure, duration(), one, "killed", GO, value(0.1))
+    table.add(figure, duration(), samples, "killed", GO, value(0.1), settings=GO_TIMEOUTS, limit=PATIENCE)
     table.headline(readme=True)
-    for peer in (JGROUPS, erlang()):
-        table.add(figure, duration(), one, "killed", peer)
-        table.headline()
-    for peer in (GO,) if options.short else (GO, JGROUPS, erlang()):
-        table.add(f"1 of {members} goes silent: until all know", duration(), one, "silent", peer)
-        table.headline(readme=peer == GO)
-    figure = f"1 of {members} goes silent: from the first suspicion until all know"
-    table.add(figure, duration(), one, "silent, suspected", GO, ratio(1.05))
-    for how, words, goal in (("killed", "are killed", 15), ("silent", "go silent", 20)):
-        table.add(f"{many - survivors} of {many} {words}: until all know", duration(), most, how, GO, value(goal))
-        table.headline()
-    table.add(f"{many - survivors} of {many} fail: survivors declared dead", cost(), most, "false", GO, value(0))
-    explain(table, times)
-    for samples in (one, most):
-        for name, rounds in samples.rounds.items():
-            if any(PATIENCE in figures.values() for figures in rounds):
-                table.note(
-                    f"A failure was not known to all members of {label(name)} within {PATIENCE:.0f} s, and counts as that."
-                )
-
-
-def explain(table: Table, times: int) -> None:
-    """The notes that are the same in every run."""
-    table.note(
-        "The processes get `SIGKILL`, or `SIGSTOP` to go silent. A stopped process still has its sockets; `make faults` "
-        "also cuts hosts off. The time ends with the last member's callback."
-    )
-    table.note(
-        f"Single failures are repeated {times} times, and a new member replaces each victim. The failures of many members, "
-        "and the silent members of JGroups and Erlang, run once, while the other clusters are measured: they mostly wait."
-    )
+    table.add(figure, duration(), samples, "killed", erlang(), limit=PATIENCE)
+    table.headline()
+    figure = f"1 of {members} goes silent"
+    table.add(f"{figure}: until all know", duration(), samples, "silent", GO, settings=GO_TIMEOUTS, limit=PATIENCE)
+    table.headline(readme=True)
+    figure += ": from the first suspicion until all know"
+    table.add(figure, duration(), samples, "silent, suspected", GO, ratio(1.05), settings=GO_TIMEOUTS)
+    explain(table)
     table.note(
         "The time until the first suspicion depends on when the member happens to be probed; the time after it doesn't. "
         "Go's first suspicion is read from its log."
     )
-    table.note(
-        "JGroups runs its stack `tcp.xml`, on loopback with a fixed seed. Erlang runs plain distribution without a port mapper. It "
-        "treats any broken connection as a death, whereas JGroups and this library check first."
+
+
+def outage(table: Table, options: Options) -> None:
+    """most processes fail at once, and the failures that other libraries need long to find; default settings"""
+    members, times = options.count(MEMBERS, 3), options.rounds(SAMPLES)
+    many, survivors = options.count(MANY, 4), options.count(SURVIVORS, 2)
+    one, most = Samples(), Samples()
+    for name in ("ours", JGROUPS):
+        attempt(one, name, partial(kill_in_turn, name, members, times, options))
+    timeouts = {} if options.short else {JGROUPS: JGROUPS_TIMEOUTS, erlang(): ERLANG_TIMEOUT}
+    failures = [Failure(one, name, "silent", members, 1) for name in ("ours", *timeouts)]
+    failures += [Failure(most, name, how, many, many - survivors) for name in (GO, "ours") for how in HOW]
+    side_by_side(failures * times, options)
+
+    add = partial(table.add, limit=PATIENCE)
+    add(
+        f"1 of {members} processes is killed: until all know",
+        duration(),
+        one,
+        "killed",
+        JGROUPS,
+        settings=JGROUPS_CHECK,
     )
+    for peer, settings in timeouts.items():
+        add(f"1 of {members} goes silent: until all know", duration(), one, "silent", peer, settings=settings)
+    where = f"{many - survivors} of {many}"
+    for how, words, goal in (("killed", "are killed", 15), ("silent", "go silent", 20)):
+        add(f"{where} {words}: until all know", duration(), most, how, GO, value(goal), settings=GO_TIMEOUTS)
+    table.add(f"{where} fail: survivors declared dead", cost(), most, "false", GO, value(0))
+    explain(table)
+    table.note(
+        "JGroups runs its stack `tcp.xml` with a fixed seed. `jgroups/loopback.xml` replaces all of its transport settings "
+        "(`tcp-default.xml`). The rows of JGroups and Erlang mostly show their default timeouts, which users can shorten."
+    )
+
+
+def explain(table: Table) -> None:
+    """The notes of both cases."""
+    table.note(
+        "The processes get `SIGKILL`, or `SIGSTOP` to go silent. A stopped process still has its sockets; `make faults` "
+        "also cuts hosts off. The time ends with the last member's callback. This library has the same probe interval "
+        "and suspicion timeout as Go."
+    )
+    table.note(
+        "Failures that a timer finds are measured side by side, in a cluster for each sample. The others are measured "
+        "alone, and a new member replaces each victim."
+    )
+    table.note(
+        "Erlang runs plain distribution without a port mapper. It treats any broken connection as a death, whereas "
+        "JGroups and this library check first."
+    )
+
+
+class Failure(NamedTuple):
+    """What happens to one cluster, and where its figures go."""
+
+    samples: Samples
+    contender: str
+    how: str
+    members: int
+    victims: int
+
+
+def kill_in_turn(name: str, members: int, times: int, options: Options) -> list[Figures]:
+    """Kills one member after the other, and replaces each."""
+    note(f"one member of {label(name)} is killed")
+    samples = []
+    with running(name, members) as local:
+        for _ in range(times):
+            time.sleep(options.of(REST, 0.5))
+            samples += local.lose("killed", 1)()
+            local.grow(1)
+    return samples
+
+
+def side_by_side(failures: Sequence[Failure], options: Options) -> None:
+    """Starts a cluster for each failure, and causes the failures once all are at rest. Then they only wait."""
+    note(f"{len(failures)} clusters lose members")
+    with ExitStack() as stack:
+        clusters: list[tuple[Failure, Local]] = []
+
+        def start(failure: Failure) -> list[Figures]:
+            clusters.append((failure, stack.enter_context(running(failure.contender, failure.members))))
+            return []
+
+        for failure in failures:
+            attempt(failure.samples, failure.contender, partial(start, failure))
+        time.sleep(options.of(2 * REST, 0.5))
+        outcomes = [(failure, local.lose(failure.how, failure.victims)) for failure, local in clusters]
+        for failure, outcome in outcomes:
+            attempt(failure.samples, failure.contender, outcome)
 
 
 class Local:
@@ -115,8 +163,8 @@ class Local:
         self.cluster = Cluster()
         self.seed = ""
 
-    def grow(self, members: int, rest: float) -> None:
-        """Starts members, and returns `rest` seconds after all list each other."""
+    def grow(self, members: int) -> None:
+        """Starts members, and returns when all list each other."""
         for _ in range(members):
             port = free_port()
             address = f"127.0.0.1:{port}"
@@ -132,7 +180,6 @@ class Local:
             else:
                 self.wait_until(partial(has_joined, name))
         self.wait_until(Cluster.is_whole)
-        time.sleep(rest)
 
     def wait_until(self, is_done: Callable[[Cluster], bool]) -> None:
         """Waits for members to list each other."""
@@ -161,21 +208,13 @@ class Local:
 
         return outcome
 
-    def lose_in_turn(self, how: str, times: int, rest: float) -> list[Figures]:
-        """Loses one member after the other, and replaces each."""
-        samples = []
-        for _ in range(times):
-            samples += self.lose(how, 1)()
-            self.grow(1, rest / 2)
-        return samples
-
 
 @contextmanager
-def running(name: str, members: int, rest: float) -> Iterator[Local]:
+def running(name: str, members: int) -> Iterator[Local]:
     """A cluster of the contender `name`."""
     local = Local(name)
     try:
-        local.grow(members, rest)
+        local.grow(members)
         yield local
     finally:
         local.cluster.end()

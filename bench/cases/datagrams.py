@@ -1,6 +1,7 @@
 """Datagrams to the application."""
 
 import socket
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
@@ -11,44 +12,49 @@ from harness.case import Options
 from harness.peers import SEED
 from harness.programs import c
 from harness.runs import LOAD, SERVER, Command, Figures, interleaved, lines, serving
-from harness.tables import Table, ratio, value
-from harness.units import cost, duration, rate
+from harness.tables import SAMPLES, Table, ratio, value
+from harness.units import cost, duration
 
 from .servers import HELLO, TOKIO, bare, datagrams_of, go, port, tokio
 
-BARE = "a `recvfrom` loop"
+BARE, BATCHES = "a `recvfrom` loop", "a `recvmmsg` loop"
+USUAL = 10_000
+"""Datagrams per second that are no flood."""
 SIZES = (200, 1400)
 # For pool 1: memberlist's message 0 with the fields {"SeqNo": 1}.
 PING = b"\xfe\x01\x00\x81\xa5SeqNo\x01"
 
 
 def datagrams(table: Table, options: Options) -> None:
-    """datagrams delivered to the program at full speed, sender and receiver on one CPU each"""
-    seconds = options.of(0.3, 0.2)
-    servers = {"ours": port, TOKIO: lambda: tokio("udp"), SEED: lambda: go("seed"), BARE: lambda: bare("udp")}
-    for size in SIZES:
-        measure = {
-            name: partial(lambda command, size: datagrams_of(command(), size, seconds), command, size)
-            for name, command in servers.items()
-        }
-        samples = interleaved(measure, options.rounds(3))
-        where = f"datagram of {size} bytes"
-        table.add(f"{where}: CPU time", cost("µs"), samples, "cpu_us", BARE, ratio(0.9))
-        if size == SIZES[0]:
-            table.headline()
-        for peer in (TOKIO, SEED):
+    """datagrams delivered to the program, sender and receiver on one CPU each"""
+    seconds, rounds = options.of(0.3, 0.2), options.rounds(SAMPLES)
+    servers: dict[str, Callable[[], Command]] = {
+        "ours": port,
+        BARE: partial(bare, "udp"),
+        BATCHES: partial(bare, "batches"),
+        TOKIO: partial(tokio, "udp"),
+        SEED: partial(go, "seed"),
+    }
+
+    def measure(name: str, size: int, rate: int) -> Figures:
+        return datagrams_of(servers[name](), size, rate, seconds)
+
+    for size, rate in ((SIZES[0], USUAL), *((size, 0) for size in SIZES)):
+        samples = interleaved({name: partial(measure, name, size, rate) for name in servers}, rounds)
+        where = f"datagram of {size} bytes, {f'{rate:,} per second' if rate else 'in a flood'}"
+        table.add(f"{where}: CPU time", cost("µs"), samples, "cpu_us", BARE, None if rate else ratio(0.9))
+        for peer in (BATCHES, TOKIO, SEED):
             table.add(f"{where}: CPU time", cost("µs"), samples, "cpu_us", peer)
-        for peer, goal in ((TOKIO, 1.5), (SEED, 1.7)):
-            table.add(f"{where}: rate", rate("k/s", 1e-3), samples, "rate", peer, ratio(goal))
-        # Threads start and buffers are made at first; what is allowed is less than one in a thousand.
-        table.add(f"{where}: allocations", cost(), samples, "allocations", goal=value(0.001))
-    samples = interleaved({"ours": partial(pings_meanwhile, seconds)}, options.rounds(3))
-    table.add("ping of a pool meanwhile: median", duration(), samples, "seconds")
+        if not rate:
+            # Threads start and buffers are made at first; what is allowed is less than one in a thousand.
+            table.add(f"{where}: allocations", cost(), samples, "allocations", goal=value(0.001))
+    samples = interleaved({"ours": partial(pings_meanwhile, seconds)}, rounds)
+    table.add("ping of a pool in a flood: median", duration(), samples, "seconds")
     table.note(
-        "The sender uses `sendmmsg`. A receiver that keeps up with it shows the sender's rate, so CPU time is the better "
-        "comparison. This library also counts its allocations here, which costs it a little."
+        "In a flood, the sender uses `sendmmsg` as fast as it can. Above 200,000 datagrams per second, this library lets "
+        "them gather for up to 250 µs, so these rows don't hold for lower rates. The pings show what that costs."
     )
-    table.note("At this rate the library lets datagrams gather for up to 250 µs. The pings show what that costs.")
+    table.note("This library also counts its allocations here, which costs it a little.")
 
 
 def pings_meanwhile(seconds: float) -> Figures:

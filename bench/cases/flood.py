@@ -9,8 +9,8 @@ from harness.case import Options
 from harness.peers import SEED
 from harness.programs import c
 from harness.runs import LOAD, SERVER, Command, Figures, interleaved, lines, pinning, serving
-from harness.tables import Table, label, value
-from harness.units import rate, share
+from harness.tables import SAMPLES, Table, label, value
+from harness.units import share
 
 from .servers import go, port
 
@@ -30,10 +30,9 @@ def flood(table: Table, options: Options) -> None:
             name: partial(lambda command, flooding: measure(command(), flooding, seconds), command, flooding)
             for name, command in {"ours": port, SEED: lambda: go("seed")}.items()
         }
-        samples = interleaved(contenders, options.rounds(2))
+        samples = interleaved(contenders, options.rounds(SAMPLES))
         where = f"flood of {flooding:,} per second"
         table.add(f"{where}: delivered in the other pool", share(), samples, "beside", SEED, value(goal))
-        table.add(f"{where}: delivered in the flooded pool", rate("k/s", 1e-3), samples, "flooded", SEED)
         for name, rounds in samples.rounds.items():
             offered = min((round_["offered"] for round_ in rounds), default=flooding)
             if offered < 0.9 * flooding:
@@ -67,6 +66,5 @@ def measure(command: Command, rate: int, seconds: float) -> Figures:
         after = server.ask("count")
         return {
             "beside": (after["pool2"] - before["pool2"]) / sent,
-            "flooded": (after["pool1"] - before["pool1"]) / (seconds * 1.4),
             "offered": offered["rate"],
         }

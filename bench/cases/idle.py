@@ -3,7 +3,7 @@
 from harness.case import Options
 from harness.peers import GO
 from harness.runs import interleaved
-from harness.tables import Table, ratio, value
+from harness.tables import SAMPLES, Table, ratio, value
 from harness.units import cost
 
 from .clusters import once
@@ -15,9 +15,10 @@ def idle(table: Table, options: Options) -> None:
     """256 idle pools of three members on one port, LAN preset"""
     pools, span = options.count(POOLS, 4), options.of(5, 0.5)
     rest = options.of(3, 0)
-    samples = interleaved({name: once(name, "idle", pools, rest, span) for name in ("ours", GO)}, options.rounds(1))
+    samples = interleaved(
+        {name: once(name, "idle", pools, rest, span) for name in ("ours", GO)}, options.rounds(SAMPLES)
+    )
     table.add(f"{pools} idle pools: CPU time per second", cost("ms"), samples, "cpu_ms", GO, ratio(0.1))
-    table.headline()
     table.add("idle pool: resident memory", cost("KiB", 1 / 1024), samples, "memory", GO, value(64))
     table.note(
         "Three nodes share a process, and each is a member of every pool. Go needs a memberlist and a port for each member "

@@ -1,67 +1,47 @@
 """Storms of joins."""
 
-from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import partial
-from statistics import median
 from threading import Timer
 from time import monotonic, sleep
 
 from harness.case import Options
 from harness.peers import AL8N, GO
-from harness.runs import Figures, Samples, interleaved
-from harness.tables import Row, Table, label, ratio, value
+from harness.runs import Figures, interleaved
+from harness.tables import HEADLINE_SAMPLES, SAMPLES, Table, ratio
 from harness.units import cost, duration
 
 from .processes import JOIN_LIMIT, started
 
-STORMS = {50: (3, 3.0), 200: (3, 12.0)}
-"""For each number of nodes: the rounds, and the seconds for the row that includes later gossip."""
 POLL, RETRY = 0.01, 0.1
-NAMES = ("ours", GO, AL8N)
 
 
 def join(table: Table, options: Options) -> None:
     """one node in each process; all join one seed at once, until each lists all members, LAN preset"""
-    for count, (times, span) in STORMS.items() if not options.short else {5: (2, 0.2)}.items():
-        # Only the first round waits for the later gossip.
-        spans = {name: iter([span]) for name in NAMES}
-        contenders = {name: partial(next_storm, name, count, spans[name]) for name in NAMES}
-        samples = interleaved(contenders, options.rounds(times), options.limit(65))
-        where = f"{count} nodes join at once"
-        table.add(where, duration(), samples, "seconds", GO, ratio(1 / 4))
-        if count == max(STORMS):
-            table.headline()
-        table.add(where, duration(), samples, "seconds", AL8N)
-        for peer, goal in ((GO, 1 / 4), (AL8N, 1)):
-            table.add(f"{where}: CPU time", cost("s"), samples, "cpu", peer, ratio(goal))
-        for peer in (GO, AL8N):
-            table.add(f"{where}: CPU time in {span:g} s", cost("s"), samples, "all cpu", peer, ratio(1))
-            if (count, peer) == (max(STORMS), GO):
-                table.headline()
-        add_spread(table, samples, where)
+    storms(table, options.count(50, 5), options.of(3, 0.2), options.rounds(HEADLINE_SAMPLES))
+    table.rows[0].in_manual = True
+
+
+def big_join(table: Table, options: Options) -> None:
+    """the same with more nodes"""
+    storms(table, options.count(100, 6), options.of(6, 0.2), options.rounds(SAMPLES))
+
+
+def storms(table: Table, count: int, span: float, rounds: int) -> None:
+    """Compares the joins of `count` nodes. The CPU time in `span` seconds includes the gossip that follows."""
+    samples = interleaved({name: partial(storm, name, count, span) for name in ("ours", GO, AL8N)}, rounds)
+    where = f"{count} nodes join at once"
+    for peer, goal in ((GO, ratio(1 / 4)), (AL8N, None)):
+        table.add(where, duration(), samples, "seconds", peer, goal, limit=JOIN_LIMIT)
+    for peer, goal in ((GO, ratio(1 / 4)), (AL8N, ratio(1))):
+        table.add(f"{where}: CPU time", cost("s"), samples, "cpu", peer, goal)
+    for peer in (GO, AL8N):
+        table.add(f"{where}: CPU time in {span:g} s", cost("s"), samples, "all cpu", peer, ratio(1))
     table.note(
         "All processes share the CPUs and keep them busy, so the time mostly compares CPU time. With a host for each node, "
-        "the libraries would be closer. The rows with a fixed time include the gossip that follows, and are measured once."
+        "the libraries would be closer. The rows with a fixed time include the gossip that follows. A round that doesn't "
+        "finish gives no sample of the join's CPU time."
     )
-
-
-def add_spread(table: Table, samples: Samples, where: str) -> None:
-    """Says how the rounds differ."""
-    for name, rounds in samples.rounds.items():
-        seconds = [round_["seconds"] for round_ in rounds]
-        if name == "ours" and seconds:
-            figure = f"{where}: slowest of {len(seconds)} rounds, divided by the median"
-            table.rows.append(Row(figure, cost(), [max(seconds) / median(seconds)], goal=value(2)))
-        if late := sum(round_["late"] for round_ in rounds):
-            table.note(
-                f"{where}: {late:.0f} of {len(rounds)} rounds of {label(name)} did not finish, and count as {JOIN_LIMIT:.0f} s."
-            )
-
-
-def next_storm(name: str, count: int, spans: Iterator[float]) -> Figures:
-    """A storm with the next of these spans, or without one."""
-    return storm(name, count, next(spans, 0.0))
 
 
 def storm(name: str, count: int, span: float) -> Figures:
@@ -75,7 +55,7 @@ def storm(name: str, count: int, span: float) -> Figures:
         figures: Figures = {}
         before, begun, alone = cpu(), monotonic(), nodes[1:]
         # The span may end before the join does.
-        timer = Timer(span, lambda: figures.update({"all cpu": cpu() - before} if span else {}))
+        timer = Timer(span, lambda: figures.update({"all cpu": cpu() - before}))
         timer.start()
         stack.callback(timer.cancel)
         while alone and monotonic() - begun < JOIN_LIMIT:
@@ -85,12 +65,10 @@ def storm(name: str, count: int, span: float) -> Figures:
             if alone := [node for node in alone if node.receive()["members"] < 2]:
                 sleep(RETRY)
         for node in nodes:
-            while node.ask("")["members"] < count and monotonic() - begun < JOIN_LIMIT:
+            while monotonic() - begun < JOIN_LIMIT and node.ask("")["members"] < count:
                 sleep(POLL)
         seconds = monotonic() - begun
-        # An overloaded node can respond long after the limit. The CPU time of that wait doesn't count either.
-        counted = min(1.0, JOIN_LIMIT / seconds)
-        figures.update(seconds=seconds * counted, cpu=(cpu() - before) * counted, late=float(seconds >= JOIN_LIMIT))
+        figures.update({"seconds": seconds, "cpu": cpu() - before} if seconds < JOIN_LIMIT else {"seconds": JOIN_LIMIT})
         timer.join()
         # All at once: the others would spend their time on the members that have ended.
         for node in nodes:

@@ -8,7 +8,7 @@ from harness.case import Options
 from harness.peers import GO
 from harness.programs import Missing, ours
 from harness.runs import Figures, Server, interleaved, serving
-from harness.tables import Table, ratio, value
+from harness.tables import SAMPLES, Table, ratio, value
 from harness.units import cost
 
 from .clusters import program
@@ -30,10 +30,9 @@ def memory(table: Table, options: Options) -> None:
         return {kind: (large[kind] - small[kind]) / (many - few) for kind in ("held", "resident")}
 
     contenders = {"ours": lambda: measure("ours", options.of(REST, 0)), GO: lambda: measure(GO, 0)}
-    samples = interleaved(contenders, options.rounds(1))
+    samples = interleaved(contenders, options.rounds(SAMPLES))
     table.add("memory per member: allocated", cost("bytes"), samples, "held", GO, value(200))
     table.add("memory per member: resident", cost("bytes"), samples, "resident", GO, ratio(1.1))
-    table.headline()
     table.note(
         f"The difference between nodes with {few:,} and {many:,} members, with names of 12 bytes and metadata of 32 bytes, "
         f"once no update is queued. Go is measured after a garbage collection, and this library after {REST:.0f} s, because "

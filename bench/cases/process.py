@@ -1,5 +1,6 @@
 """One node in each process, as users run it."""
 
+from collections.abc import Sequence
 from contextlib import ExitStack
 from functools import partial
 from statistics import mean, median
@@ -9,16 +10,16 @@ from harness.case import Options
 from harness.peers import AL8N, FOCA, GO
 from harness.programs import Missing
 from harness.runs import Figures, Server, in_series
-from harness.tables import Table, ratio
+from harness.tables import HEADLINE_SAMPLES, Table, ratio
 from harness.units import cost, duration
 
 from .clusters import PINGS
-from .processes import JOIN_LIMIT, PYTHON, started
+from .processes import PYTHON, assemble, incomplete, introduce, started
 
 NODES = 50
 # Seconds. Gossiping about 50 joins takes about 2.5.
 SETTLE = 4.0
-WINDOW = 2.0
+WINDOW = 1.0
 PEERS = (GO, FOCA, AL8N, PINGS)
 FIGURES = {
     "cpu": ("CPU time per second", cost("ms")),
@@ -34,7 +35,13 @@ ENCRYPTED = ", encrypted"
 def process(table: Table, options: Options) -> None:
     """an idle node in a process of its own, LAN preset"""
     count = options.count(NODES, 3)
-    cluster = partial(measure, count=count, settle=options.of(SETTLE, 0), window=options.of(WINDOW, 0.3))
+    cluster = partial(
+        measure,
+        count=count,
+        settle=options.of(SETTLE, 0),
+        window=options.of(WINDOW, 0.3),
+        samples=options.count(HEADLINE_SAMPLES, 1),
+    )
     # The closest contender comes next to this library, because the speed of the machine drifts.
     contenders = {name: partial(cluster, name) for name in (PINGS, "ours", GO, FOCA, AL8N, PYTHON)}
     contenders |= {name + ENCRYPTED: partial(cluster, name, "encrypted") for name in ("ours", GO)}
@@ -42,8 +49,8 @@ def process(table: Table, options: Options) -> None:
     for key, (figure, unit) in FIGURES.items():
         for peer in PEERS:
             table.add(f"idle node: {figure}", unit, samples, key, peer, GOALS.get((key, peer)))
-            if peer == GO and key in ("cpu", "resident", "private"):
-                table.headline(readme=key != "private")
+            if (key, peer) in (("cpu", GO), ("resident", GO), ("resident", FOCA)):
+                table.headline(readme=peer == GO)
     for key in ("cpu", "resident"):
         figure, unit = FIGURES[key]
         table.plots[f"process-{key}"] = f"idle node: {figure}"
@@ -51,11 +58,9 @@ def process(table: Table, options: Options) -> None:
     for key in ("cpu", "wake-ups", "resident"):
         figure, unit = FIGURES[key]
         table.add(f"idle Python node: {figure}", unit, samples, key, GO, ours=PYTHON)
-        if key == "cpu":
-            table.headline()
     table.note(
-        f"Each cluster of {count} processes runs alone, with default settings. The figures are averages per process, in "
-        "three consecutive periods. Wake-ups are voluntary context switches. Start-up time is the median time from "
+        f"Each cluster of {count} processes runs alone, with default settings. The figures are averages per process. A sample "
+        "of CPU time or wake-ups is a period, and one of memory or start-up time a group of processes. Wake-ups are voluntary context switches. Start-up time is the median time from "
         "starting a process until it listens."
     )
     table.note(
@@ -69,42 +74,36 @@ def process(table: Table, options: Options) -> None:
     table.note("The measurement ends before Go's memberlist begins its periodic push/pulls.")
 
 
-def measure(name: str, *node_options: str, count: int, settle: float, window: float) -> list[Figures]:
-    """Starts a cluster, and after `settle` seconds measures it three times for `window` seconds."""
+def measure(name: str, *node_options: str, count: int, settle: float, window: float, samples: int) -> list[Figures]:
+    """Starts a cluster, and after `settle` seconds takes each sample from a period and a group of processes of its own."""
     with ExitStack() as stack:
-        nodes: list[Server] = []
         starts = []
-        for number in range(count):
+
+        def start(number: int) -> Server:
             begun = monotonic()
-            nodes.append(stack.enter_context(started(name, number, *node_options)))
+            node = stack.enter_context(started(name, number, *node_options))
             starts.append(monotonic() - begun)
-            if name == PINGS:
-                for other in nodes[:-1]:
-                    other.ask(nodes[-1].address)
-                    nodes[-1].ask(other.address)
-            elif number:
-                nodes[-1].ask(nodes[0].address)
-            # Spreads the probes over their interval, as in a real cluster.
-            sleep(max(0, begun + 1 / count - monotonic()))
-        deadline = monotonic() + JOIN_LIMIT
-        while behind := incomplete(nodes):
-            if monotonic() > deadline:
-                raise Missing(f"{len(behind)} nodes did not list all members within {JOIN_LIMIT:.0f} s")
-            for node in behind:
-                node.ask(nodes[-1 if node is nodes[0] else 0].address)
-            sleep(0.5)
+            return node
+
+        nodes = assemble(count, start, introduce_to_all if name == PINGS else introduce)
         sleep(0 if name == PINGS else settle)
-        windows = [idle(nodes, window) for _ in range(3)]
+        figures = [idle(nodes, window) for _ in range(samples)]
+        for at, sample in enumerate(figures[:count]):
+            sample["start"] = median(starts[at::samples])
+            sample["resident"] = mean(node.resident() for node in nodes[at::samples])
+            sample["private"] = mean(node.private() for node in nodes[at::samples])
         if incomplete(nodes):
             raise Missing("members were lost during the measurement")
         for node in nodes:
             node.process.kill()
-        return [*windows, {"start": median(starts)}]
+        return figures
 
 
-def incomplete(nodes: list[Server]) -> list[Server]:
-    """The nodes that don't list all members."""
-    return [node for node in nodes if node.ask("")["members"] != len(nodes)]
+def introduce_to_all(node: Server, others: Sequence[Server]) -> None:
+    """Bare pings don't gossip, so each process is told of every other."""
+    for other in others:
+        other.ask(node.address)
+        node.ask(other.address)
 
 
 def idle(nodes: list[Server], seconds: float) -> Figures:
@@ -117,9 +116,4 @@ def idle(nodes: list[Server], seconds: float) -> Figures:
     for node, used, woken in before:
         cpu += node.cpu() - used
         wake_ups += (node.wake_ups() - woken).total()
-    return {
-        "cpu": cpu * 1e3 / node_seconds,
-        "wake-ups": wake_ups / node_seconds,
-        "resident": mean(node.resident() for node in nodes),
-        "private": mean(node.private() for node in nodes),
-    }
+    return {"cpu": cpu * 1e3 / node_seconds, "wake-ups": wake_ups / node_seconds}

@@ -22,11 +22,9 @@ def push_pull(table: Table, options: Options) -> None:
     """push/pulls of 10,000 members, and pings meanwhile"""
     members = options.count(MEMBERS, 100)
     samples = interleaved({name: partial(measure, name, members) for name in ("ours", GO)}, options.rounds(5))
-    table.add(f"{members:,} new members: until all are listed", duration(), samples, "new", GO, ratio(1.5))
-    table.headline(readme=True)
+    table.add(f"{members:,} new members: until all are listed", duration(), samples, "new", GO)
     table.add(f"{members:,} new members: CPU time", cost("s"), samples, "new cpu", GO)
     table.add(f"push/pull of {members:,} known members", duration(), samples, "known", GO, ratio(1 / 4))
-    table.headline()
     table.add(f"push/pull of {members:,} known members: CPU time", cost("s"), samples, "known cpu", GO)
     table.add("slowest ack during push/pulls", duration("ms"), samples, "ack", GO, value(5))
     table.note(

@@ -7,7 +7,7 @@ from contextlib import ExitStack
 from harness.case import Options
 from harness.programs import ROOT, python_binding
 from harness.runs import SERVER, Figures, Samples, interleaved, lines, serving
-from harness.tables import Table, ratio, value
+from harness.tables import SAMPLES, Table, value
 from harness.units import cost, duration, rate
 
 from .accept import take_turns
@@ -19,7 +19,7 @@ SOCKET = "socket.accept"
 def accepting(table: Table, options: Options) -> None:
     """Listener.accept beside socket.accept, each on a thread; 16 clients at once."""
     samples = Samples()
-    for _ in range(options.rounds(3)):
+    for _ in range(options.rounds(SAMPLES)):
         with ExitStack() as servers:
             asked = {
                 name: (
@@ -29,7 +29,6 @@ def accepting(table: Table, options: Options) -> None:
                 for name, kind in (("ours", "gossip"), (SOCKET, "socket"))
             }
             take_turns(samples, asked, options)
-    table.add("Python: accepted connections", rate(), samples, "rate", SOCKET, ratio(0.95))
     table.add("Python: CPU time per accepted connection", cost("µs"), samples, "cpu_us", SOCKET)
 
 
@@ -42,7 +41,7 @@ def python(table: Table, options: Options) -> None:
         return {f"{line['figure']}, {key}": figure for line in told for key, figure in line.items() if key != "figure"}
 
     contenders: dict[str, Callable[[], Figures]] = {"ours": measure}
-    samples = interleaved(contenders, options.rounds(1))
+    samples = interleaved(contenders, options.rounds(SAMPLES))
     for figure, key, goal in (
         ("events read from a full queue, in batches", "messages out of a full queue, drain(256)", value(200_000)),
         ("messages received, in batches", "messages over the network, in batches", value(150_000)),

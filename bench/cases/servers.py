@@ -6,8 +6,6 @@ from harness.runs import LOAD, SERVER, Command, Figures, Server, lines, serving
 TOKIO = "bare tokio"
 MUXED = "0101"
 """The id of a listener, in hexadecimal."""
-NEGLECTED = "0202"
-"""That of a listener on which the program never accepts."""
 HELLO = b"GET / HTTP/1.1".hex()
 
 
@@ -32,7 +30,7 @@ def go(name: str) -> Command:
 
 
 def connections(server: Server, first: str, seconds: float, clients: int = 16) -> Figures:
-    """Connections per second, how long they wait for their answer, what they cost the server."""
+    """How long connections wait for their answer, and what they cost the server."""
     told: Figures = {}
     # The first part warms it up.
     for part in (seconds / 5, seconds):
@@ -42,27 +40,26 @@ def connections(server: Server, first: str, seconds: float, clients: int = 16) -
     if told["rate"] == 0:
         raise Missing("did not answer any client")
     return {
-        "rate": told["rate"],
         "p99": told["p99_us"],
         "cpu_us": told["cpu"] / (told["rate"] * seconds) * 1e6,
         "failed": told["failed"],
     }
 
 
-def datagrams_of(command: Command, size: int, seconds: float) -> Figures:
-    """Datagrams per second that arrive, and what each costs the server; clients send as fast as they can."""
+def datagrams_of(command: Command, size: int, rate: int, seconds: float) -> Figures:
+    """What each datagram costs the server. With a rate of 0, the client sends as fast as it can."""
     with serving(command, SERVER) as server:
         result: Figures = {}
         # The first part warms it up: as many buffers are made as ever wait at once.
         for part in (seconds, seconds):
-            load: Command = [c("load"), "udp", server.host, server.port, HELLO, str(size), "0", str(part)]
+            load: Command = [c("load"), "udp", server.host, server.port, HELLO, str(size), str(rate), str(part)]
             before, cpu = server.ask("count"), server.cpu()
             lines(load, LOAD)
             after, cpu = server.ask("count"), server.cpu() - cpu
             arrived = after["count"] - before["count"]
             if not arrived:
                 raise Missing("did not receive any datagram")
-            result = {"rate": arrived / part, "cpu_us": cpu / arrived * 1e6}
+            result = {"cpu_us": cpu / arrived * 1e6}
             if "allocations" in after:
                 result["allocations"] = (after["allocations"] - before["allocations"]) / arrived
         return result

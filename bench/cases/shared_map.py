@@ -3,13 +3,15 @@
 from functools import partial
 
 from harness.case import Options
-from harness.peers import CHITCHAT
-from harness.programs import Peer, ours
+from harness.peers import CHITCHAT, OWN
+from harness.programs import Peer
 from harness.runs import Command, Figures, in_series, lines
-from harness.tables import Table, ratio
+from harness.tables import HEADLINE_SAMPLES, SAMPLES, Table, ratio
 from harness.units import cost, duration
 
-NODES, CHANGES = 50, 5
+from . import clusters
+
+NODES = 50
 # chitchat's gossip intervals in seconds: as often as this library probes, and a short one that two CPUs can bear.
 SLOW, FAST = 1.0, 0.1
 
@@ -18,11 +20,12 @@ def shared_map(table: Table, options: Options) -> None:
     """the shared map: one change, and the cost at rest"""
     count = options.count(NODES, 4)
 
-    def cluster(interval: float | None) -> list[Figures]:
-        return lines([*program(interval), "map", str(count), str(options.of(4, 1)), str(options.count(CHANGES, 1))])
+    def cluster(contender: str | float) -> list[Figures]:
+        sizes = (count, options.of(2, 1), options.count(SAMPLES, 1), options.count(HEADLINE_SAMPLES, 1))
+        return lines([*program(contender), "map", *map(str, sizes)])
 
     peers = {every(interval): partial(cluster, interval) for interval in (SLOW, FAST)}
-    samples = in_series({"ours": partial(cluster, None), **peers}, options.rounds(1))
+    samples = in_series({name: partial(cluster, name) for name in OWN} | peers, options.rounds(1))
     for figure, unit, key in (
         (f"map: a change reaches {count} members", duration(), "seconds"),
         ("map: idle traffic", cost("bytes/s"), "bytes"),
@@ -30,7 +33,7 @@ def shared_map(table: Table, options: Options) -> None:
     ):
         for peer in peers:
             table.add(figure, unit, samples, key, peer, ratio(1))
-            if key == "seconds" or (key, peer) == ("bytes", every(SLOW)):
+            if (key, peer) == ("seconds", every(FAST)):
                 table.headline()
     table.note(
         "Both get the same keys of 20 bytes and values of 100 random hexadecimal digits, as own entries: chitchat has no "
@@ -41,6 +44,7 @@ def shared_map(table: Table, options: Options) -> None:
         "time of a change against the cost at rest, so it runs with two. Traffic is the payload that a member sends "
         "over UDP and TCP, including failure detection. No packets are lost."
     )
+    table.note("The changes are 100 ms apart, and the first is a warm-up. A sample at rest is a period of 2 s.")
 
 
 def every(interval: float) -> str:
@@ -48,6 +52,6 @@ def every(interval: float) -> str:
     return f"{CHITCHAT}, every {duration().show(interval)}"
 
 
-def program(interval: float | None) -> Command:
-    """The command of chitchat with this interval, or without one that of this library."""
-    return [Peer("chitchat").path(), str(interval)] if interval else [ours()]
+def program(contender: str | float) -> Command:
+    """The command of a version of this library, or that of chitchat with this interval."""
+    return clusters.program(contender) if isinstance(contender, str) else [Peer("chitchat").path(), str(contender)]

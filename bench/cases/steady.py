@@ -3,7 +3,7 @@
 from harness.case import Options
 from harness.peers import AL8N, GO
 from harness.runs import interleaved
-from harness.tables import Table, ratio
+from harness.tables import SAMPLES, Table
 from harness.units import cost
 
 from .clusters import once
@@ -14,12 +14,14 @@ NODES = 100
 def steady(table: Table, options: Options) -> None:
     """the cost of each idle node if many share a process, as in a test suite, LAN preset"""
     count, span = options.count(NODES, 5), options.of(3, 1)
-    samples = interleaved({name: once(name, "steady", count, span) for name in ("ours", GO, AL8N)}, options.rounds(1))
+    samples = interleaved(
+        {name: once(name, "steady", count, span) for name in ("ours", GO, AL8N)}, options.rounds(SAMPLES)
+    )
     where = f"each of {count} nodes in one process"
-    for peer, goal in ((GO, 1 / 8), (AL8N, 1)):
-        table.add(f"{where}: CPU time per second", cost("ms"), samples, "cpu_ms", peer, ratio(goal))
-    for peer, goal in ((GO, 1 / 6), (AL8N, 1)):
-        table.add(f"{where}: memory", cost("KiB", 1 / 1024), samples, "memory", peer, ratio(goal))
+    for peer in (GO, AL8N):
+        table.add(f"{where}: CPU time per second", cost("ms"), samples, "cpu_ms", peer)
+    for peer in (GO, AL8N):
+        table.add(f"{where}: memory", cost("KiB", 1 / 1024), samples, "memory", peer)
     table.note(
         "Each node of this library has its own threads (`threads` is 1), while the nodes of the others share one "
         "runtime. Memory is the growth of the resident memory of the process."

@@ -3,7 +3,7 @@
 Each host is a network namespace with one member of each cluster, in the LAN preset of both libraries. A fault of
 a host affects both members at the same moment. Needs root, on Linux; no packet leaves the machine.
 
-A run of all faults writes the table in docs/performance.md. A run of selected faults only prints, unless it is to
+A run of all faults writes the table in bench/faults.md. A run of selected faults only prints, unless it is to
 publish them.
 """
 
@@ -12,7 +12,6 @@ import sys
 import traceback
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from contextlib import ExitStack
 from functools import partial
 from math import inf
 from queue import SimpleQueue
@@ -75,8 +74,8 @@ def arguments() -> argparse.Namespace:
 def publish() -> None:
     """Writes the table from the stored results."""
     titles = {name: title for name, (title, _) in faults(False).items()}
-    pages.fill(pages.PERFORMANCE, "make faults", table.text(titles, table.load()))
-    print("wrote docs/performance.md")
+    pages.fill(pages.FAULTS, "make faults", table.text(titles, table.load()))
+    print("wrote bench/faults.md")
 
 
 def main(options: argparse.Namespace) -> int:
@@ -108,9 +107,7 @@ def main(options: argparse.Namespace) -> int:
 
     results: dict[str, table.Result] = {}
     failures = []
-    with ThreadPoolExecutor(NETWORKS) as threads, ExitStack() as stack:
-        # After Ctrl-C, no further fault may begin.
-        stack.callback(threads.shutdown, cancel_futures=True)
+    with ThreadPoolExecutor(NETWORKS) as threads:
         names = {threads.submit(measure, scenario): name for name, (_, scenario) in chosen.items()}
         for done in as_completed(names):
             name = names[done]

@@ -47,7 +47,10 @@ def text(titles: Mapping[str, str], results: Mapping[str, Result]) -> str:
         counts = [" / ".join(f"{count:.0f}" for count in figures.get(key, [])) for key in COUNTS]
         times = [" / ".join(seconds(key, each) for each in figures.get(key, [])) for key in TIMES]
         rows.append([title if figures else f"{title}: no result", *counts, *times])
-    measured = " ".join(dict.fromkeys(result["measured"] for name, result in results.items() if name in titles))
+    runs: dict[str, list[str]] = {}
+    for name in filter(results.__contains__, titles):
+        runs.setdefault(results[name]["measured"], []).append(name)
+    measured = " ".join(f"{', '.join(names)}: {run}" if len(runs) > 1 else run for run, names in runs.items())
     table = markdown(["fault", *COUNTS.values(), *TIMES.values()], rows)
     return f"{table}\nEach cell shows this library / {GO}. {measured}"
 

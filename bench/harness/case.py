@@ -1,7 +1,6 @@
 """The options that every case receives."""
 
 from dataclasses import dataclass
-from math import inf
 
 
 @dataclass(frozen=True)
@@ -14,10 +13,6 @@ class Options:
     def rounds(self, usual: int) -> int:
         """How often each contender runs, where `usual` is this case's own number."""
         return self.wanted or (1 if self.short else usual)
-
-    def limit(self, seconds: float) -> float:
-        """The time after which no further round begins, unless the user has asked for a number of rounds."""
-        return inf if self.wanted else seconds
 
     def of(self, usual: float, short: float) -> float:
         """A size or a length of time: the usual one, or that of a short run."""

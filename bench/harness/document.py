@@ -3,15 +3,14 @@
 from statistics import median
 
 from . import pages, plot
+from .machine import NOT_IDLE
 from .programs import BENCH, ROOT
 from .store import Result
-from .tables import OURS, Row, Table, grouped, line, middle
+from .tables import HEADLINE_SAMPLES, OURS, Row, Table, grouped, line
 
 DOCUMENT = BENCH / "results.md"
 METHOD = BENCH / "method.md"
 PICTURES = ROOT / "docs" / "performance"
-# Runs of unchanged code differ by about this factor.
-LEVEL = 1.1
 
 
 def write(results: list[Result]) -> None:
@@ -24,8 +23,7 @@ def write(results: list[Result]) -> None:
             (PICTURES / f"{name}.svg").write_text(picture(result.table, figure))
     DOCUMENT.write_text(everything(results))
     pages.fill(pages.PERFORMANCE, "make bench", manual(results))
-    pages.fill(pages.README, "make bench", listing([row for row in rows_of(results) if row.in_readme]))
-    print("\nwrote bench/results.md, docs/performance.md and README.md")
+    pages.fill(pages.README, "make bench", readme(results))
 
 
 def rows_of(results: list[Result]) -> list[Row]:
@@ -45,48 +43,42 @@ def picture(table: Table, figure: str) -> str:
 
 
 def manual(results: list[Result]) -> str:
-    """The headline rows, and every row in which another library is ahead, sorted into sections by their results."""
-    sections: dict[str, list[Row]] = {"Behind": [], "Within 10 %": [], "Ahead": [], "Not compared": []}
-    for row in rows_of(results):
-        lead = row.lead()
-        if lead is None:
-            section = "Not compared"
-        elif lead < 1 / LEVEL:
-            section = "Behind"
-        else:
-            section = "Ahead" if lead > LEVEL else "Within 10 %"
-        if row.in_manual or (section == "Behind" and row.is_library):
-            sections[section].append(row)
-    parts = [f"### {title}\n\n{listing(rows)}" for title, rows in sections.items() if rows]
-    return "\n\n".join([*parts, measured(results)])
+    """The headline rows, whatever their results."""
+    shown = [result for result in results if any(row.in_manual for row in result.table.rows)]
+    return f"{listing([row for row in rows_of(shown) if row.in_manual])}\n\n{measured(shown)}"
+
+
+def readme(results: list[Result]) -> str:
+    """The headline rows of the README. It leaves dates and machines to the manual, except a busy machine."""
+    shown = [result for result in results if any(row.in_readme for row in result.table.rows)]
+    table = listing([row for row in rows_of(shown) if row.in_readme])
+    return f"{table}\n\n{NOT_IDLE}" if any(result.machine.is_busy() for result in shown) else table
 
 
 def listing(rows: list[Row]) -> str:
     """Rows without their goals."""
     lines = ["| | this library | compared with | its figure | difference |", "| --- | ---: | --- | ---: | --- |"]
     for row, is_first in grouped(rows):
-        own = [row.figure, middle(row.ours, row.unit) or "no result"] if is_first else ["", ""]
-        theirs = middle(row.theirs, row.unit) or ("no result" if row.peer else "")
-        lines.append(line([*own, row.peer, theirs, row.comparison()]))
+        own = [row.figure, row.middle(row.ours) or "no result"] if is_first else ["", ""]
+        theirs = row.middle(row.theirs) or ("no result" if row.peer else "")
+        lines.append(line([*own, row.peer, theirs, row.comparison(HEADLINE_SAMPLES)]))
     return "\n".join(lines)
 
 
 def measured(results: list[Result]) -> str:
-    """The dates and machines of the results."""
-    return " ".join(dict.fromkeys(result.machine.measured() for result in results))
+    """The dates, commits and machines of the results. If they differ, each names its cases."""
+    runs: dict[str, list[str]] = {}
+    for result in results:
+        runs.setdefault(result.machine.measured(), []).append(f"`{result.table.case}`")
+    return "\n".join(f"- {', '.join(cases)}: {run}" if len(runs) > 1 else run for run, cases in runs.items())
 
 
 def everything(results: list[Result]) -> str:
     """bench/results.md"""
     tools = "; ".join(dict.fromkeys(result.machine.tools for result in results))
-    minutes = sum(result.seconds for result in results) / 60
-    parts = [
-        "# Results of `make bench`",
-        METHOD.read_text().strip(),
-        f"{measured(results)} Built with {tools}. All cases together took {minutes:.0f} minutes.",
-    ]
+    parts = ["# Results of `make bench`", METHOD.read_text().strip(), f"Built with {tools}."]
     for result in results:
         table = result.table
-        parts += [f"## {table.case}: {table.about}", table.markdown()]
+        parts += [f"## {table.case}: {table.about}", result.machine.measured(), table.markdown()]
         parts += [f"![{figure}](../docs/performance/{name}.svg)" for name, figure in table.plots.items()]
     return "\n\n".join(parts) + "\n"

@@ -9,6 +9,8 @@ from pathlib import Path
 
 from . import programs
 
+NOT_IDLE = "**The machine was not idle**, so the figures are unreliable."
+
 
 @dataclass(frozen=True)
 class Machine:
@@ -19,6 +21,7 @@ class Machine:
     hardware: str
     tools: str
     date: str
+    commit: str
 
     @classmethod
     def look(cls, seconds: float = 3.0) -> "Machine":
@@ -26,16 +29,19 @@ class Machine:
         cpus = os.cpu_count() or 1
         info = Path("/proc/cpuinfo").read_text()
         model = info.partition("model name")[2].partition("\n")[0].strip("\t :") or platform.machine()
-        hardware = f"{cpus} × {model}, {platform.system()} {platform.release().partition('-')[0]}"
-        tools = ", ".join(filter(None, [version("rustc", "--version"), version("go", "version")]))
-        return cls(busy_cpus(seconds), cpus, hardware, tools, time.strftime("%Y-%m-%d", time.gmtime()))
+        kind = "virtual CPUs" if "hypervisor" in info.split() else "CPUs"
+        hardware = f"{cpus} {kind} ({model}), {platform.system()} {platform.release().partition('-')[0]}"
+        tools = ", ".join(filter(None, [output("rustc", "--version"), output("go", "version")]))
+        return cls(busy_cpus(seconds), cpus, hardware, tools, time.strftime("%Y-%m-%d", time.gmtime()), commit())
 
     def measured(self) -> str:
         """A sentence for the end of a table."""
-        text = f"Measured on {self.date} on {self.hardware}."
-        if self.load > 0.25 * self.cpus:
-            text += " **The machine was not idle**, so the figures are unreliable."
-        return text
+        text = f"Measured on {self.date} with commit {self.commit}, on {self.hardware}."
+        return f"{text} {NOT_IDLE}" if self.is_busy() else text
+
+    def is_busy(self) -> bool:
+        """Whether other programs used so much CPU time that they distort the figures."""
+        return self.load > 0.25 * self.cpus
 
 
 def busy_cpus(seconds: float) -> float:
@@ -51,6 +57,17 @@ def busy_cpus(seconds: float) -> float:
     return (after[0] - before[0]) / max(after[1] - before[1], 1) * (os.cpu_count() or 1)
 
 
-def version(*command: str) -> str:
-    """What a tool calls itself; nothing if it is not there."""
+def commit() -> str:
+    """The commit of the library. Results and pages don't count as changes, because a run writes them."""
+    if former := os.environ.get("BENCH_COMMIT"):
+        return former
+    head = output("git", "rev-parse", "--short=7", "HEAD")
+    if not head:
+        return "unknown"
+    written = (":!bench/results", ":!docs", ":!*.md")
+    return f"{head} and uncommitted changes" if output("git", "diff", "--name-only", "HEAD", "--", *written) else head
+
+
+def output(*command: str) -> str:
+    """What a tool prints; nothing if it is not there."""
     return programs.run(list(command), programs.ROOT).stdout.strip() if shutil.which(command[0]) else ""

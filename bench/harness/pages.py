@@ -8,6 +8,7 @@ README = ROOT / "README.md"
 PERFORMANCE = ROOT / "docs" / "performance.md"
 OPERATIONS = ROOT / "docs" / "operations.md"
 RELIABILITY = ROOT / "bench" / "reliability.md"
+FAULTS = ROOT / "bench" / "faults.md"
 END = "<!-- end -->"
 
 

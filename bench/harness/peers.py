@@ -1,5 +1,6 @@
 """The names of the other libraries, with the versions that are built."""
 
+import os
 import re
 import shutil
 from functools import cache
@@ -30,6 +31,10 @@ AL8N = f"al8n memberlist {crate('al8n', 'memberlist')}"
 """memberlist's port to Rust, with a wire format of its own."""
 CHITCHAT = f"chitchat {crate('chitchat', 'chitchat')}"
 JGROUPS = f"JGroups {JGROUPS_VERSION}"
+FORMER_COMMIT = os.environ.get("BENCH_FORMER", "").strip()
+FORMER = f"this library at {FORMER_COMMIT}"
+OWN = ("ours", FORMER) if FORMER_COMMIT else ("ours",)
+"""The versions of this library that take turns in the cases of broadcasts and of the map."""
 
 
 @cache
@@ -39,8 +44,3 @@ def erlang() -> str:
         return "Erlang"
     release = run(["erl", "-noshell", "-eval", "io:put_chars(erlang:system_info(otp_release)), halt()."], ROOT)
     return f"Erlang {release.stdout.strip()}"
-
-
-def is_library(contender: str) -> bool:
-    """Whether a contender is another library, rather than a bare socket or this library under other conditions."""
-    return contender.startswith((GO, CMUX, SEED, FOCA, AL8N, CHITCHAT, JGROUPS, "Erlang"))

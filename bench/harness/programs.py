@@ -18,7 +18,7 @@ JGROUPS_VERSION = "5.5.7"
 
 @dataclass
 class Profile:
-    """The build profile of this library. A short run reuses the debug build of the tests."""
+    """The build profile of the Rust programs. A short run reuses the debug build of the tests."""
 
     release: bool = True
 
@@ -26,9 +26,9 @@ class Profile:
         """The flags for cargo."""
         return ["--release"] if self.release else []
 
-    def folder(self) -> Path:
-        """Where cargo puts it."""
-        return TARGET / ("release" if self.release else "debug")
+    def folder(self, target: Path = TARGET) -> Path:
+        """Where cargo puts a program."""
+        return target / ("release" if self.release else "debug")
 
 
 PROFILE = Profile()
@@ -63,6 +63,20 @@ def ours() -> Path:
     if built.returncode != 0:
         raise Broken(built.stderr)
     return PROFILE.folder() / "gossip-bench"
+
+
+@cache
+def former(commit: str) -> Path:
+    """Builds today's bench/rust with the library of another commit."""
+    copied = run(["sh", BENCH / "former.sh", commit], ROOT)
+    if copied.returncode != 0:
+        raise Broken(f"BENCH_FORMER={commit} is not a commit of this checkout: {last_line(copied.stderr)}")
+    copy = Path(copied.stdout.strip())
+    command: list[str | Path] = [CARGO, "build", "--locked", *PROFILE.flags(), "-p", "gossip-bench"]
+    built = run([*command, "--bin", "gossip-bench"], copy, CARGO_TARGET_DIR=str(copy / "target"))
+    if built.returncode != 0:
+        raise Broken(built.stderr)
+    return PROFILE.folder(copy / "target") / "gossip-bench"
 
 
 @cache
@@ -199,10 +213,10 @@ def rust(name: str) -> Path | str:
     target = Path(os.environ.get("BENCH_PEERS_TARGET", OUT / "peers"))
     if (fetched := run([CARGO, "fetch", "--locked"], folder)).returncode != 0:
         return "its crates could not be fetched: " + last_line(fetched.stderr)
-    built = run([CARGO, "build", "--locked", "--release"], folder, CARGO_TARGET_DIR=str(target))
+    built = run([CARGO, "build", "--locked", *PROFILE.flags()], folder, CARGO_TARGET_DIR=str(target))
     if built.returncode != 0:
         raise Broken(f"bench/peers/{name} does not build:\n{built.stderr}")
-    return target / "release" / f"gossip-bench-{name}"
+    return PROFILE.folder(target) / f"gossip-bench-{name}"
 
 
 def last_line(text: str) -> str:

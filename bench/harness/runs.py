@@ -9,7 +9,6 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from math import inf
 from pathlib import Path
 
 from .programs import Broken, Missing
@@ -170,27 +169,39 @@ class Samples:
         return values
 
 
-def interleaved(contenders: Mapping[str, Callable[[], Figures]], rounds: int, seconds: float = inf) -> Samples:
+def interleaved(contenders: Mapping[str, Callable[[], Figures]], rounds: int) -> Samples:
     """Like `in_series`, for contenders that return one sample per round."""
 
     def single(measure: Callable[[], Figures]) -> Callable[[], list[Figures]]:
         return lambda: [measure()]
 
-    return in_series({name: single(measure) for name, measure in contenders.items()}, rounds, seconds)
+    return in_series({name: single(measure) for name, measure in contenders.items()}, rounds)
 
 
-def in_series(contenders: Mapping[str, Callable[[], list[Figures]]], rounds: int, seconds: float = inf) -> Samples:
-    """Runs each contender once per round, until it fails. No further round begins after `seconds`."""
+def in_series(contenders: Mapping[str, Callable[[], list[Figures]]], rounds: int) -> Samples:
+    """Runs each contender once per round, until it fails."""
     samples = Samples()
-    deadline = time.monotonic() + seconds
     for number in range(rounds):
-        if number and time.monotonic() >= deadline:
-            break
         for name, measure in contenders.items():
             note(f"round {number + 1} of {rounds}: {name}")
             attempt(samples, name, measure)
     note("")
     return samples
+
+
+def with_best(
+    contenders: Mapping[str, Callable[[], Figures]],
+    candidates: Mapping[str, Callable[[], Figures]],
+    key: str,
+    rounds: int,
+) -> tuple[Samples, str]:
+    """Tries each candidate once, and then runs the one with the highest `key` in turns with the contenders.
+
+    Returns its name too. Its trial is not a sample, because the best of several runs is partly luck.
+    """
+    trials = interleaved(candidates, 1)
+    best = max(candidates, key=lambda name: max((figures[key] for figures in trials.rounds[name]), default=0))
+    return interleaved({**contenders, best: candidates[best]}, rounds), best
 
 
 def attempt(samples: Samples, name: str, measure: Callable[[], list[Figures]]) -> None:

@@ -25,7 +25,9 @@ class Result:
 def save(result: Result, folder: Path = FOLDER) -> None:
     """Replaces the stored result of its case."""
     folder.mkdir(exist_ok=True)
-    (folder / f"{result.table.case}.json").write_text(json.dumps(asdict(result), ensure_ascii=False) + "\n")
+    stored = asdict(result)
+    del stored["table"]["changes"]
+    (folder / f"{result.table.case}.json").write_text(json.dumps(stored, ensure_ascii=False) + "\n")
 
 
 def load(cases: Iterable[str], folder: Path = FOLDER) -> list[Result]:

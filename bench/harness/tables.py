@@ -2,14 +2,22 @@
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
-from statistics import median
+from statistics import median, median_high
 
-from .peers import is_library
+from .peers import FORMER
 from .programs import Missing
 from .runs import Samples
 from .units import Unit
 
 OURS = "this library"
+SAME, TOO_FEW = "the same", "too few samples"
+# The samples that each side needs. If both sides are equal, their samples lie apart by chance in 1 of 10 runs with
+# three samples, and in 1 of 126 with five.
+SAMPLES, HEADLINE_SAMPLES = 3, 5
+# The samples of one run share its conditions, so they can agree more closely than two runs do.
+RESOLUTION = 1.05
+# The factor between two medians up to which overlapping samples are called the same.
+CLOSE = 1.5
 
 
 @dataclass(frozen=True)
@@ -56,43 +64,61 @@ class Row:
     """Why there is nothing to compare with, or no figure at all."""
     failed: bool = False
     """Whether this library or a program of this repository is the cause."""
-    is_library: bool = False
     in_manual: bool = False
-    """The manual also lists every row in which another library is ahead."""
     in_readme: bool = False
+    limit: float | None = None
+    """The time limit of a sample. One that reaches it has not finished."""
+    resolution: float = RESOLUTION
+    """The factor up to which two figures count as the same."""
 
-    def ratio(self) -> float | None:
-        """The median of this library divided by that of the peer."""
-        if not self.ours or not self.theirs or not median(self.ours) or not median(self.theirs):
-            return None
-        return median(self.ours) / median(self.theirs)
+    def is_late(self, values: list[float]) -> bool:
+        """Whether the median of these samples is unknown, because too many of them did not finish."""
+        return bool(values) and self.limit is not None and median_high(values) >= self.limit
 
-    def lead(self) -> float | None:
-        """The factor by which this library is ahead. Below 1 it is behind."""
-        if not self.ours or not self.theirs:
-            return None
-        if ratio_ := self.ratio():
-            return self.unit.lead(ratio_)
+    def middle(self, values: list[float]) -> str:
+        """The median with its unit."""
+        if self.limit is not None and self.is_late(values):
+            return f"did not finish in {self.unit.show(self.limit)}"
+        return self.unit.show(median(values)) if values else ""
+
+    def spread(self, values: list[float]) -> str:
+        """The median, and in brackets the number of samples and how far they lie from it."""
+        if not values:
+            return ""
+        details = [f"n = {len(values)}"]
+        if self.limit is not None and max(values) >= self.limit:
+            details.append(f"{sum(each >= self.limit for each in values)} unfinished")
+        elif len(set(values)) > 1 and median(values):
+            low, high = (100 * abs(end / median(values) - 1) for end in (min(values), max(values)))
+            details.append(f"−{low:.0f} +{high:.0f} %")
+        return f"{self.middle(values)} ({', '.join(details)})"
+
+    def comparison(self, samples: int = SAMPLES) -> str:
+        """The difference in words, as far as this number of samples on each side shows it."""
+        if not self.ours or not self.theirs or self.is_late(self.ours) or self.is_late(self.theirs):
+            return ""
+        if min(len(self.ours), len(self.theirs)) < samples:
+            return TOO_FEW
         ours, theirs = median(self.ours), median(self.theirs)
-        if ours == theirs:
-            return 1.0
-        return float("inf") if (ours > theirs) == self.unit.higher_is_better else 0.0
-
-    def comparison(self) -> str:
-        """The difference in words."""
-        ratio_ = self.ratio()
-        return self.unit.compare(ratio_) if ratio_ else ""
+        low, high = sorted((ours, theirs))
+        if high <= low * self.resolution:
+            return SAME
+        if min(self.ours) <= max(self.theirs) and min(self.theirs) <= max(self.ours):
+            # "The same" would hide what may be a large loss.
+            return SAME if high <= low * CLOSE else "the samples overlap"
+        return self.unit.compare(ours / theirs) if low > 0 else ""
 
     def verdict(self) -> str:
-        """`met`, `missed` or `not run`, or nothing where there is no goal."""
+        """`met`, `missed`, `not shown` or `not run`, or nothing where there is no goal."""
         if not self.goal:
             return "not run" if self.why else ""
-        if not self.ours or (self.goal.is_ratio and not self.theirs):
+        sides = [self.ours, self.theirs] if self.goal.is_ratio else [self.ours]
+        if not all(sides):
             return "not run"
-        if not self.goal.is_ratio:
-            return "met" if self.goal.is_met(median(self.ours), self.unit) else "missed"
-        limit = self.goal.limit * median(self.theirs)
-        return "met" if Goal(limit, is_ratio=False).is_met(median(self.ours), self.unit) else "missed"
+        limit = self.goal.limit * (median(self.theirs) if self.goal.is_ratio else 1)
+        if self.is_late(self.ours) or not Goal(limit, is_ratio=False).is_met(median(self.ours), self.unit):
+            return "missed"
+        return "met" if min(map(len, sides)) >= SAMPLES else "not shown"
 
 
 @dataclass
@@ -105,6 +131,8 @@ class Table:
     notes: list[str] = field(default_factory=list)
     plots: dict[str, str] = field(default_factory=dict)
     """For the name of a picture, the figure that it shows."""
+    changes: list[Row] = field(default_factory=list)
+    """The figures beside those of a former commit. They are printed, but never stored."""
 
     def add(
         self,
@@ -115,17 +143,32 @@ class Table:
         peer: str = "",
         goal: Goal | None = None,
         ours: str = "ours",
+        *,
+        settings: str = "",
+        limit: float | None = None,
+        resolution: float = RESOLUTION,
     ) -> None:
-        """Adds a row with the figure `key` of the contenders `ours` and `peer`."""
-        row = Row(figure, unit, [], peer, goal=goal, is_library=is_library(peer))
-        try:
-            row.ours = [sample * unit.scale for sample in samples.of(ours, key)]
-            if peer:
-                row.theirs = [sample * unit.scale for sample in samples.of(peer, key)]
-        except Missing as why:
-            row.failed = not row.ours or peer in samples.broken
-            row.why = f"{peer if row.ours else OURS}: {why}"
-        self.rows.append(row)
+        """Adds a row with the figure `key` of the contenders `ours` and `peer`.
+
+        `settings` names the peer's timeouts if they decide its figure.
+        """
+
+        def compared(peer: str, name: str, goal: Goal | None) -> Row:
+            row = Row(figure, unit, [], name, goal=goal, limit=limit, resolution=resolution)
+            try:
+                row.ours = [sample * unit.scale for sample in samples.of(ours, key)]
+                if peer:
+                    row.theirs = [sample * unit.scale for sample in samples.of(peer, key)]
+            except Missing as why:
+                row.failed = not row.ours or peer in samples.broken
+                row.why = f"{peer if row.ours else OURS}: {why}"
+            return row
+
+        self.rows.append(compared(peer, f"{peer} ({settings})" if settings else peer, goal))
+        if (FORMER in samples.rounds or FORMER in samples.missing) and all(
+            row.figure != figure for row in self.changes
+        ):
+            self.changes.append(compared(FORMER, FORMER, None))
 
     def headline(self, readme: bool = False) -> None:
         """Shows the last row in the manual whatever its result, and perhaps in the README."""
@@ -142,10 +185,10 @@ class Table:
             "| figure | this library | compared with | its figure | this library is | goal | |",
             "| --- | ---: | --- | ---: | --- | --- | --- |",
         ]
-        for row, is_first in grouped(self.rows):
-            own = [row.figure, spread(row.ours, row.unit)] if is_first else ["", ""]
+        for row, is_first in grouped([*self.rows, *self.changes]):
+            own = [row.figure, row.spread(row.ours)] if is_first else ["", ""]
             goal = row.goal.text(row.unit) if row.goal else ""
-            text.append(line([*own, row.peer, spread(row.theirs, row.unit), row.comparison(), goal, outcome(row)]))
+            text.append(line([*own, row.peer, row.spread(row.theirs), row.comparison(), goal, outcome(row)]))
         if self.notes:
             text += ["", *(f"- {note}" for note in self.notes)]
         return "\n".join(text)
@@ -181,16 +224,3 @@ def line(cells: Iterable[str]) -> str:
 def markdown(heads: list[str], rows: Iterable[list[str]]) -> str:
     """A table whose first column is text, and whose other columns are numbers."""
     return "".join(f"{line(cells)}\n" for cells in [heads, ["---"] + ["---:"] * (len(heads) - 1), *rows])
-
-
-def middle(values: list[float], unit: Unit) -> str:
-    """The median with its unit."""
-    return unit.show(median(values)) if values else ""
-
-
-def spread(values: list[float], unit: Unit) -> str:
-    """The median, and in brackets how far the samples lie from it."""
-    if len(set(values)) < 2 or not median(values):
-        return middle(values, unit)
-    low, high = (100 * abs(end / median(values) - 1) for end in (min(values), max(values)))
-    return f"{middle(values, unit)} (−{low:.0f} +{high:.0f} %)"

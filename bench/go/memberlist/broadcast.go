@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,34 +16,14 @@ import (
 )
 
 const (
-	size           = 100
-	many           = 1 << 20
-	grace          = 1.0
-	singlePatience = 5.0
+	size  = 100
+	many  = 1 << 20
+	grace = 1.0
 )
-
-// heard is who has heard what: for each message how many, and when the last did.
-type heard struct {
-	begun since
-	count [many]atomic.Int64
-	last  [many]atomic.Int64
-}
-
-func (h *heard) add(message []byte) {
-	number := binary.BigEndian.Uint64(message)
-	at := int64(h.begun.wall() * 1e6)
-	for last := &h.last[number]; ; {
-		known := last.Load()
-		if known >= at || last.CompareAndSwap(known, at) {
-			break
-		}
-	}
-	h.count[number].Add(1)
-}
 
 // gossiper hands each message on, once: memberlist's queue passes on nothing by itself.
 type gossiper struct {
-	heard *heard
+	heard receiver
 	queue *memberlist.TransmitLimitedQueue
 	lock  sync.Mutex
 	seen  map[uint64]bool
@@ -62,7 +43,7 @@ func (g *gossiper) send(message []byte) bool {
 
 func (g *gossiper) NotifyMsg(message []byte) {
 	if g.send(append([]byte(nil), message...)) {
-		g.heard.add(message)
+		g.heard(message)
 	}
 }
 
@@ -79,38 +60,30 @@ func (b broadcast) Invalidates(memberlist.Broadcast) bool { return false }
 func (b broadcast) Message() []byte                       { return b }
 func (b broadcast) Finished()                             {}
 
-// listening starts a cluster, and returns a function that broadcasts from one of its members:
+// broadcaster makes a member pass broadcasts to `heard`, and returns the function with which it sends them:
 // through memberlist's queue if `way` is "gossip", and otherwise with a datagram to each member.
-func listening(way string, count int) (*cluster, func(from int, message []byte), *heard) {
-	heard := &heard{begun: now()}
+func broadcaster(way string, count int, config *memberlist.Config, heard receiver) func(*memberlist.Memberlist, []byte) {
 	if way != "gossip" {
-		c := settled(count, io.Discard, func(_ int, config *memberlist.Config) {
-			config.Delegate = receiver(heard.add)
-			config.EnableCompression = false
-		})
-		return c, func(from int, message []byte) {
-			list := c.lists[from]
-			own := list.LocalNode().Name
+		config.Delegate = heard
+		config.EnableCompression = false
+		return func(list *memberlist.Memberlist, message []byte) {
 			for _, member := range list.Members() {
-				if member.Name != own {
+				if member.Name != config.Name {
 					check(list.SendBestEffort(member, message))
 				}
 			}
-		}, heard
-	}
-	gossipers := make([]*gossiper, count)
-	c := settled(count, io.Discard, func(number int, config *memberlist.Config) {
-		gossipers[number] = &gossiper{
-			heard: heard,
-			queue: &memberlist.TransmitLimitedQueue{
-				NumNodes:       func() int { return count },
-				RetransmitMult: config.RetransmitMult,
-			},
-			seen: map[uint64]bool{},
 		}
-		config.Delegate = gossipers[number]
-	})
-	return c, func(from int, message []byte) { gossipers[from].send(message) }, heard
+	}
+	g := &gossiper{
+		heard: heard,
+		queue: &memberlist.TransmitLimitedQueue{
+			NumNodes:       func() int { return count },
+			RetransmitMult: config.RetransmitMult,
+		},
+		seen: map[uint64]bool{},
+	}
+	config.Delegate = g
+	return func(_ *memberlist.Memberlist, message []byte) { g.send(message) }
 }
 
 func message(number int) []byte {
@@ -119,30 +92,50 @@ func message(number int) []byte {
 	return message
 }
 
-// single makes one broadcast after the other, and waits until all have it.
-func single(arguments []string) {
-	count, times := number(arguments[0]), number(arguments[1])
-	c, send, heard := listening(arguments[2], count)
-	for number := range times {
-		at := heard.begun.wall()
-		send((number*37)%count, message(number))
-		others := int64(count - 1)
-		for heard.count[number].Load() < others && heard.begun.wall() < at+singlePatience {
-			time.Sleep(look)
+// listener runs one node until its input ends. cases/broadcast.py describes the dialogue.
+func listener(arguments []string) {
+	var lock sync.Mutex
+	heard := fields{}
+	var send func(*memberlist.Memberlist, []byte)
+	c := start(1, io.Discard, func(_ int, config *memberlist.Config) {
+		config.Name = arguments[0]
+		send = broadcaster(arguments[1], number(arguments[2]), config, func(message []byte) {
+			lock.Lock()
+			defer lock.Unlock()
+			heard[strconv.FormatUint(binary.BigEndian.Uint64(message), 10)] = timeOfDay()
+		})
+	})
+	list := c.lists[0]
+	fmt.Printf("{\"addr\": \"%s\"}\n", c.seed())
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		line := lines.Text()
+		if wanted, ok := strings.CutPrefix(line, "send "); ok {
+			at := timeOfDay()
+			send(list, message(number(wanted)))
+			tell("sent", fields{"at": at})
+		} else if line == "heard" {
+			lock.Lock()
+			tell("heard", heard)
+			lock.Unlock()
+		} else {
+			if line != "" {
+				_, _ = list.Join([]string{line})
+			}
+			tell("state", fields{"members": float64(list.NumMembers()), "queued": float64(broadcastsOf(list).NumQueued())})
 		}
-		seconds, complete := singlePatience, 0.0
-		if heard.count[number].Load() >= others {
-			seconds, complete = float64(heard.last[number].Load())/1e6-at, 1
-		}
-		tell("broadcast", fields{"seconds": seconds, "complete": complete})
 	}
-	c.end()
 }
 
 // sustained sends a series of broadcasts for each line of its input, `RATE SECONDS`. The members take turns.
 func sustained(arguments []string) {
 	count := number(arguments[0])
-	c, send, heard := listening(arguments[1], count)
+	heard := make([]atomic.Int64, many)
+	sends := make([]func(*memberlist.Memberlist, []byte), count)
+	c := settled(count, io.Discard, func(at int, config *memberlist.Config) {
+		sends[at] = broadcaster(arguments[1], count, config, func(message []byte) {
+			heard[binary.BigEndian.Uint64(message)].Add(1)
+		})
+	})
 	fmt.Printf("{\"addr\": \"%s\"}\n", c.seed())
 	first := 0
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
@@ -159,11 +152,12 @@ func sustained(arguments []string) {
 				time.Sleep(time.Millisecond)
 			}
 			number := first + sent
-			senders.Go(func() { send((number*37)%count, message(number)) })
+			from := number * 37 % count
+			senders.Go(func() { sends[from](c.lists[from], message(number)) })
 		}
 		delivered := func() (share float64) {
 			for number := first; number < first+total; number++ {
-				share += float64(heard.count[number].Load())
+				share += float64(heard[number].Load())
 			}
 			return share / float64(total*(count-1))
 		}

@@ -110,6 +110,9 @@ func now() since { return since{time.Now(), used()} }
 func (s since) wall() float64 { return time.Since(s.at).Seconds() }
 func (s since) cpu() float64  { return used() - s.used }
 
+// timeOfDay is the seconds since 1970, for times that are compared between processes.
+func timeOfDay() float64 { return float64(time.Now().UnixMicro()) / 1e6 }
+
 // used is the processor time of all threads so far.
 func used() float64 {
 	var usage syscall.Rusage

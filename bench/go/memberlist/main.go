@@ -12,11 +12,11 @@ import (
 func main() {
 	log.SetFlags(0)
 	cases := map[string]func([]string){
-		"broadcast": single,
 		"codec":     func([]string) { codec() },
 		"member":    member,
 		"messages":  messages,
 		"idle":      idle,
+		"listener":  listener,
 		"node":      node,
 		"quiet":     quiet,
 		"steady":    steady,

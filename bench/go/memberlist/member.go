@@ -15,7 +15,7 @@ import (
 type observer struct{}
 
 func report(what, name string) {
-	fmt.Printf("%.6f %s %s\n", float64(time.Now().UnixMicro())/1e6, what, name)
+	fmt.Printf("%.6f %s %s\n", timeOfDay(), what, name)
 }
 
 func (observer) NotifyJoin(node *memberlist.Node)  { report("join", node.Name) }

@@ -1,10 +1,12 @@
 package main
 
 import (
-	"crypto/rand"
+	"encoding/binary"
+	"encoding/hex"
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/memberlist"
 )
@@ -21,15 +23,18 @@ func (receiver) GetBroadcasts(int, int) [][]byte { return nil }
 // messages does what c/messages.c does, with SendReliable. That call doesn't wait for the
 // receiver, so a message counts as in flight until NotifyMsg has it.
 func messages(arguments []string) {
-	size, inFlight, span := number(arguments[0]), number(arguments[1]), seconds(arguments[2]).Seconds()
+	inFlight, span := number(arguments[2]), seconds(arguments[3]).Seconds()
+	epoch := time.Now()
+	var oneWay atomic.Int64
 	arrived := make(chan struct{}, inFlight)
 	c := start(2, io.Discard, func(_ int, config *memberlist.Config) {
-		config.Delegate = receiver(func([]byte) { arrived <- struct{}{} })
-		config.EnableCompression = false
+		config.Delegate = receiver(func(message []byte) {
+			oneWay.Add(int64(time.Since(epoch)) - int64(binary.NativeEndian.Uint64(message)))
+			arrived <- struct{}{}
+		})
+		config.EnableCompression = arguments[0] != "uncompressed"
 	})
 	must(c.lists[1].Join([]string{c.seed()}))
-	message := make([]byte, size)
-	must(rand.Read(message))
 	to := c.lists[0].LocalNode()
 
 	run := func(span float64) float64 {
@@ -38,7 +43,9 @@ func messages(arguments []string) {
 		begun := now()
 		for range inFlight {
 			senders.Go(func() {
+				message := must(hex.DecodeString(arguments[1]))
 				for {
+					binary.NativeEndian.PutUint64(message, uint64(time.Since(epoch)))
 					check(c.lists[1].SendReliable(to, message))
 					<-arrived
 					done.Add(1)
@@ -52,7 +59,12 @@ func messages(arguments []string) {
 		return float64(done.Load())
 	}
 	run(span / 5)
+	oneWay.Store(0)
 	begun := now()
 	done := run(span)
-	tell("messages", fields{"rate": done / begun.wall(), "cpu_us": begun.cpu() * 1e6 / done})
+	tell("messages", fields{
+		"rate":    done / begun.wall(),
+		"cpu_us":  begun.cpu() * 1e6 / done,
+		"one_way": float64(oneWay.Load()) / 1e9 / done,
+	})
 }

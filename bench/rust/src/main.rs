@@ -4,7 +4,9 @@
 
 mod cluster;
 mod codec;
+mod dial;
 mod idle;
+mod listener;
 mod map;
 mod measure;
 mod member;
@@ -13,7 +15,6 @@ mod push_pull;
 mod records;
 mod serve;
 mod simulated;
-mod stream;
 
 use std::process::ExitCode;
 use std::str::FromStr;
@@ -27,10 +28,13 @@ fn main() -> ExitCode {
     match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["codec"] => codec::run(),
         ["steady", count, seconds] => cluster::steady::run(number(count), span(seconds)),
-        ["broadcast", count, times] => cluster::broadcast::single(number(count), number(times)),
-        ["sustained", count] => cluster::broadcast::sustained(number(count)),
+        ["listener", name] => listener::run(name),
+        ["sustained", count] => cluster::sustained::run(number(count)),
         ["member", name, addr, seed] => member::run(name, number(addr), seed),
-        ["map", count, seconds, changes] => map::cluster(number(count), span(seconds), number(changes)),
+        ["map", count, seconds, periods, changes] => {
+            map::cluster(number(count), span(seconds), number(periods), number(changes))
+        }
+        ["map-read", entries, reads] => map::read(number(entries), number(reads)),
         ["map-write", count, writers, entries] => map::write(number(count), number(writers), number(entries)),
         ["map-seed", entries] => map::seed(number(entries)),
         ["map-join", seed, entries] => map::join(seed, number(entries)),
@@ -41,7 +45,7 @@ fn main() -> ExitCode {
         ["simulated", count, preset, keys] => simulated::run(number(count), preset, keys == "encrypted"),
         ["tokio-tcp"] => serve::tokio_tcp(),
         ["tokio-udp"] => serve::tokio_udp(),
-        ["stream", way, seconds] => stream::run(way == "shared", span(seconds)),
+        ["dial", way, times] => dial::run(way == "shared", number(times)),
         _ => {
             eprintln!(
                 "usage: gossip-bench CASE [ARGUMENT...]; see bench/cases for the cases and their arguments"

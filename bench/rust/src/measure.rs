@@ -5,7 +5,7 @@
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::fmt::Write;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use rustix::time::{ClockId, clock_gettime};
 
@@ -36,6 +36,11 @@ pub(crate) fn tell(figure: &str, values: &[(&str, f64)]) {
         write!(line, ", \"{name}\": {value}").expect("a string takes all");
     }
     println!("{line}}}");
+}
+
+/// Seconds since 1970, for times that are compared between processes.
+pub(crate) fn time_of_day() -> f64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64()
 }
 
 /// Time on the clock and on the processors since some moment.

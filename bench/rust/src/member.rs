@@ -4,9 +4,11 @@ use std::io::{BufRead, Write, stdin, stdout};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use gossip_core::{Config, Delegate, EventKind, EventKinds, Gossip, Member, PoolConfig};
+
+use crate::measure::time_of_day;
 
 const PATIENCE: Duration = Duration::from_secs(5);
 /// The pause after a join that failed.
@@ -16,13 +18,8 @@ const AGAIN: Duration = Duration::from_millis(200);
 struct Observer;
 
 impl Observer {
-    #[allow(
-        clippy::disallowed_methods,
-        reason = "the lines of many programs are compared by the clock of the day"
-    )]
     fn tell(what: &str, member: &Member) {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let line = format!("{:.6} {what} {}\n", now.as_secs_f64(), member.name());
+        let line = format!("{:.6} {what} {}\n", time_of_day(), member.name());
         // The program that reads these lines may have ended first.
         let _ = stdout().lock().write_all(line.as_bytes());
     }

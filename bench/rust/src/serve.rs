@@ -15,9 +15,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use crate::measure::{allocations, held};
 use crate::node;
 
-/// The listener's id, and that of a listener on which the program never accepts.
+/// The listener's id.
 const ID: u16 = 0x0101;
-const NEGLECTED: u16 = 0x0202;
 /// Threads of the application for each listener.
 const ACCEPTERS: usize = 2;
 /// Threads of tokio: as many as a node has.
@@ -34,7 +33,6 @@ pub(crate) fn port() {
         messages
     });
     let listeners = [node.listen_tcp(), node.listen(ID)].map(|listener| listener.expect("a listener"));
-    let _neglected = node.listen(NEGLECTED).expect("a listener");
     for listener in listeners.iter().flat_map(|listener| vec![listener.clone(); ACCEPTERS]) {
         let count = Arc::clone(&count);
         thread::spawn(move || answer(&listener, &count));

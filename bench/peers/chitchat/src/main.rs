@@ -17,7 +17,7 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::runtime::Runtime;
 use tokio::time::sleep;
 
-use workload::{ENTRIES_EACH, LIMIT, READS, key, poll_after, read_at, value, writer};
+use workload::{ENTRIES_EACH, LIMIT, PAUSE, READER, key, poll_after, read_at, value, writer};
 
 /// After this time, the writes that have arrived so far give the rate. With too short an interval, requests pile up
 /// faster than they are answered, and the rest may take minutes.
@@ -28,11 +28,15 @@ fn main() -> Result<()> {
     let span = |seconds: &str| seconds.parse().map(Duration::from_secs_f64);
     Runtime::new()?.block_on(async {
         match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-            [interval, "map", count, seconds, changes] => {
-                cluster(span(interval)?, count.parse()?, span(seconds)?, changes.parse()?).await
+            [interval, "map", count, seconds, periods, changes] => {
+                cluster(span(interval)?, count.parse()?, span(seconds)?, periods.parse()?, changes.parse()?)
+                    .await
             }
             [interval, "map-write", count, writers, entries] => {
                 write(span(interval)?, count.parse()?, writers.parse()?, entries.parse()?).await
+            }
+            [interval, "map-read", entries, reads] => {
+                read(span(interval)?, entries.parse()?, reads.parse()?).await
             }
             [interval, "map-seed", entries] => seed(span(interval)?, entries.parse()?).await,
             [interval, "map-join", seed, entries] => {
@@ -90,7 +94,13 @@ async fn wait_for_all(
     Ok(())
 }
 
-async fn cluster(interval: Duration, count: usize, span: Duration, changes: usize) -> Result<()> {
+async fn cluster(
+    interval: Duration,
+    count: usize,
+    span: Duration,
+    periods: usize,
+    changes: usize,
+) -> Result<()> {
     let mut nodes = Vec::new();
     for number in 0..count {
         let entries = number * ENTRIES_EACH..(number + 1) * ENTRIES_EACH;
@@ -106,25 +116,30 @@ async fn cluster(interval: Duration, count: usize, span: Duration, changes: usiz
     .await?;
     sleep(interval).await;
 
-    let (before, used, begun) = (transport::sent(), cpu(), Instant::now());
-    sleep(span).await;
-    let node_seconds = begun.elapsed().as_secs_f64() * count as f64;
-    let cpu_ms = (cpu() - used) * 1e3 / node_seconds;
-    let bytes = (transport::sent() - before) as f64 / node_seconds;
-    println!(r#"{{"figure": "idle", "cpu_ms": {cpu_ms}, "bytes": {bytes}}}"#);
+    for _ in 0..periods {
+        let (before, used, begun) = (transport::sent(), cpu(), Instant::now());
+        sleep(span).await;
+        let node_seconds = begun.elapsed().as_secs_f64() * count as f64;
+        let cpu_ms = (cpu() - used) * 1e3 / node_seconds;
+        let bytes = (transport::sent() - before) as f64 / node_seconds;
+        println!(r#"{{"figure": "idle", "cpu_ms": {cpu_ms}, "bytes": {bytes}}}"#);
+    }
 
-    for change in 0..changes {
+    for change in 0..=changes {
+        sleep(PAUSE).await;
         let (writer, number, begun) = (&nodes[writer(change, count)], entries + change, Instant::now());
         writer.with_chitchat(|node| node.self_node_state().set(key(number), value(number))).await;
         wait_for_all(&nodes, "a change", |node| has(node, writer.chitchat_id(), number)).await?;
-        println!(r#"{{"figure": "change", "seconds": {}}}"#, begun.elapsed().as_secs_f64());
+        // The first change is a warm-up.
+        if change > 0 {
+            println!(r#"{{"figure": "change", "seconds": {}}}"#, begun.elapsed().as_secs_f64());
+        }
     }
     Ok(())
 }
 
 async fn write(interval: Duration, count: usize, writers: usize, entries: usize) -> Result<()> {
     let data: Vec<_> = (0..entries).map(|number| (key(number), value(number))).collect();
-    let reads = read(interval, &data).await?;
     let mut nodes = Vec::new();
     for number in 0..count {
         nodes.push(start(&format!("node-{number:04}"), interval, nodes.first().map(address), 0..0).await?);
@@ -150,24 +165,28 @@ async fn write(interval: Duration, count: usize, writers: usize, entries: usize)
     }
     let writes = arrived as f64 / begun.elapsed().as_secs_f64();
     let cpu_us = (cpu() - used) * 1e6 / arrived.max(1) as f64;
-    println!(r#"{{"figure": "write", "writes": {writes}, "cpu_us": {cpu_us}, "reads": {reads}}}"#);
+    println!(r#"{{"figure": "write", "writes": {writes}, "cpu_us": {cpu_us}}}"#);
     // The runtime would first let the members answer all requests that have piled up.
     std::process::exit(0)
 }
 
-/// The reads per second of a member that has written all entries itself.
-async fn read(interval: Duration, data: &[(String, String)]) -> Result<f64> {
-    let reader = start("reader", interval, None, 0..data.len()).await?;
-    let begun = Instant::now();
-    for step in 0..READS {
-        let key = &data[read_at(step, data.len())].0;
-        let read =
-            |node: &mut Chitchat| black_box(node.node_state(reader.chitchat_id())?.get(key)).map(str::len);
-        reader.with_chitchat(read).await.context("an entry is missing")?;
-    }
-    let reads = READS as f64 / begun.elapsed().as_secs_f64();
-    reader.abort();
-    Ok(reads)
+async fn read(interval: Duration, entries: usize, reads: usize) -> Result<()> {
+    let keys: Vec<_> = (0..entries).map(key).collect();
+    let reader = start(READER, interval, None, 0..entries).await?;
+    let seconds_of = async |steps: usize| -> Result<f64> {
+        let begun = Instant::now();
+        for step in 0..steps {
+            let key = &keys[read_at(step, entries)];
+            let read = |node: &mut Chitchat| {
+                black_box(node.node_state(reader.chitchat_id())?.get(key)).map(str::len)
+            };
+            reader.with_chitchat(read).await.context("an entry is missing")?;
+        }
+        Ok(begun.elapsed().as_secs_f64())
+    };
+    seconds_of(entries).await?;
+    println!(r#"{{"figure": "read", "reads": {}}}"#, reads as f64 / seconds_of(reads).await?);
+    Ok(())
 }
 
 /// The entries of all members together. Each write raises its writer's version by one, and they arrive in order.

@@ -1,4 +1,4 @@
-//! `gossip-bench-node node NAME [wan] [encrypted]` runs one node until standard input ends.
+//! `gossip-bench-node node NAME [encrypted]` runs one node until standard input ends.
 //! `cases/processes.py` describes the dialogue.
 //!
 //! Like the peers, it is a program of its own: the other benchmarks and the simulator would add to its private memory.
@@ -14,10 +14,9 @@ use gossip_core::{Key, Keyring, PoolConfig};
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 fn main() {
-    let name = std::env::args().nth(2).expect("usage: gossip-bench-node node NAME [wan] [encrypted]");
-    let has = |option| std::env::args().skip(3).any(|given| given == option);
-    let mut config = if has("wan") { PoolConfig::wan(1) } else { PoolConfig::lan(1) };
-    if has("encrypted") {
+    let name = std::env::args().nth(2).expect("usage: gossip-bench-node node NAME [encrypted]");
+    let mut config = PoolConfig::lan(1);
+    if std::env::args().nth(3).is_some_and(|option| option == "encrypted") {
         config.keyring = Keyring::new([], Key::new(&[7; 32]).ok()).expect("the key is valid");
     }
     let (node, pool) = node::start(&name, config);

@@ -3,6 +3,7 @@
 mod workload;
 
 use std::hint::black_box;
+use std::slice;
 use std::thread;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use crate::cluster::{Cluster, name};
 use crate::measure::{Since, resident, tell};
 use crate::node;
 use crate::serve::serve;
-use workload::{ENTRIES_EACH, LIMIT, READS, key, poll_after, read_at, value, writer};
+use workload::{ENTRIES_EACH, LIMIT, PAUSE, READER, key, poll_after, read_at, value, writer};
 
 /// The threads that fill a seed. In older releases each `put` waits for the pool, so one thread would take a minute.
 const FILLERS: usize = 32;
@@ -41,8 +42,8 @@ fn wait_for_all(pools: &[Pool], what: &str, is_done: impl Fn(&Pool) -> bool) {
     }
 }
 
-/// Measures `count` idle members for `span`, then how long each of `changes` takes to reach all of them.
-pub(crate) fn cluster(count: usize, span: Duration, changes: usize) {
+/// Measures `count` idle members in `periods` of `span`, then how long each of `changes` takes to reach all of them.
+pub(crate) fn cluster(count: usize, span: Duration, periods: usize, changes: usize) {
     let cluster = Cluster::start(count, &config(), |_| None);
     cluster.settle();
     let (pools, entries) = (&cluster.pools, count * ENTRIES_EACH);
@@ -57,21 +58,30 @@ pub(crate) fn cluster(count: usize, span: Duration, changes: usize) {
         let stats = pools.iter().map(|pool| pool.stats().expect("it runs").machine);
         stats.map(|stats| stats.bytes_sent + stats.stream_bytes_sent).sum()
     };
-    let (before, begun) = (sent(), Since::now());
-    thread::sleep(span);
-    let (cpu, node_seconds) = (begun.cpu(), begun.wall() * count as f64);
-    tell("idle", &[("cpu_ms", cpu * 1e3 / node_seconds), ("bytes", (sent() - before) as f64 / node_seconds)]);
+    for _ in 0..periods {
+        let (before, begun) = (sent(), Since::now());
+        thread::sleep(span);
+        let (cpu, node_seconds) = (begun.cpu(), begun.wall() * count as f64);
+        tell(
+            "idle",
+            &[("cpu_ms", cpu * 1e3 / node_seconds), ("bytes", (sent() - before) as f64 / node_seconds)],
+        );
+    }
 
-    for change in 0..changes {
+    for change in 0..=changes {
+        thread::sleep(PAUSE);
         let (writer, begun) = (writer(change, count), Since::now());
         put(&pools[writer], entries + change);
         wait_for_all(pools, "a change", |pool| has(pool, &name(writer), entries + change));
-        tell("change", &[("seconds", begun.wall())]);
+        // The first change is a warm-up.
+        if change > 0 {
+            tell("change", &[("seconds", begun.wall())]);
+        }
     }
     cluster.end();
 }
 
-/// The first `writers` of `count` members write `entries` together, as fast as they can. Then the last member reads.
+/// The first `writers` of `count` members write `entries` together, as fast as they can.
 pub(crate) fn write(count: usize, writers: usize, entries: usize) {
     let cluster = Cluster::start(count, &config(), |_| None);
     cluster.settle();
@@ -91,17 +101,29 @@ pub(crate) fn write(count: usize, writers: usize, entries: usize) {
     });
     wait_for_all(pools, "the writes", |pool| pool.map().is_ok_and(|map| map.len() == entries));
     let (writes, cpu_us) = (entries as f64 / begun.wall(), begun.cpu() * 1e6 / entries as f64);
-
-    let names: Vec<_> = (0..writers).map(name).collect();
-    let begun = Since::now();
-    for step in 0..READS {
-        let number = read_at(step, entries);
-        let map = pools[count - 1].map().expect("the pool has a map");
-        let entry = map.get_own(&data[number].0, names[number % writers].as_bytes());
-        black_box(entry.expect("the entry has arrived").value());
-    }
-    tell("write", &[("writes", writes), ("cpu_us", cpu_us), ("reads", READS as f64 / begun.wall())]);
+    tell("write", &[("writes", writes), ("cpu_us", cpu_us)]);
     cluster.end();
+}
+
+/// A lone member writes `entries`, reads each of them once, and then measures `reads`.
+pub(crate) fn read(entries: usize, reads: usize) {
+    let (_node, pool) = node::start(READER, config());
+    let keys: Vec<_> = (0..entries).map(key).collect();
+    (0..entries).for_each(|number| put(&pool, number));
+    wait_for_all(slice::from_ref(&pool), "the writes", |pool| {
+        pool.map().is_ok_and(|map| map.len() == entries)
+    });
+    let seconds_of = |steps: usize| {
+        let begun = Since::now();
+        for step in 0..steps {
+            let map = pool.map().expect("the pool has a map");
+            let entry = map.get_own(&keys[read_at(step, entries)], READER.as_bytes());
+            black_box(entry.expect("the entry is there").value());
+        }
+        begun.wall()
+    };
+    seconds_of(entries);
+    tell("read", &[("reads", reads as f64 / seconds_of(reads))]);
 }
 
 /// Writes `entries`, prints its address, and serves until standard input ends.

@@ -7,8 +7,10 @@ use std::time::Duration;
 pub(crate) const ENTRIES_EACH: usize = 5;
 /// The time limit for a change, for a join, and for the first entries to reach all members.
 pub(crate) const LIMIT: Duration = Duration::from_secs(30);
-/// How many entries a member reads after a series of writes.
-pub(crate) const READS: usize = 200_000;
+/// The pause before each change. Without it the CPUs and their caches would stay warm.
+pub(crate) const PAUSE: Duration = Duration::from_millis(100);
+/// The name of the member that reads its own entries.
+pub(crate) const READER: &str = "reader";
 
 /// The pause before a result is polled for again. It grows with the wait, so that polling costs next to no CPU time.
 pub(crate) fn poll_after(waited: Duration) -> Duration {

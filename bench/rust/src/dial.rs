@@ -1,16 +1,25 @@
+<<<<<<< Updated upstream
 //! A bulk transfer between two nodes, through the shared port or over a plain socket, while one pings the other.
+=======
+//! New connections between two nodes, through the shared port or to a plain socket.
+>>>>>>> Stashed changes
 
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::thread;
 use std::time::Duration;
 
+<<<<<<< Updated upstream
 use gossip_core::{Pool, PoolConfig};
+=======
+use gossip_core::PoolConfig;
+>>>>>>> Stashed changes
 
 use crate::measure::{Since, tell};
 use crate::node;
 
 const ID: u16 = 0x0101;
+<<<<<<< Updated upstream
 const CHUNK: usize = 64 << 10;
 const DIALS: usize = 200;
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -19,6 +28,12 @@ const PAUSE: Duration = Duration::from_millis(2);
 
 /// Measures connections through the port if `is_shared`, and otherwise to a socket of their own.
 pub(crate) fn run(is_shared: bool, span: Duration) {
+=======
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Measures connections through the port if `is_shared`, and otherwise to a socket of their own.
+pub(crate) fn run(is_shared: bool, times: usize) {
+>>>>>>> Stashed changes
     let (receiver, _pool) = node::start("receiver", PoolConfig::lan(1));
     let (_sender, pool) = node::start("sender", PoolConfig::lan(1));
     let port = receiver.local_addr().to_string();
@@ -31,7 +46,11 @@ pub(crate) fn run(is_shared: bool, span: Duration) {
                 receive(stream);
             }
         });
+<<<<<<< Updated upstream
         measure(&pool, span, || pool.dial(&port, Some(ID), PATIENCE).expect("it listens"));
+=======
+        measure(times, || pool.dial(&port, Some(ID), PATIENCE).expect("it listens"));
+>>>>>>> Stashed changes
     } else {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has a free port");
         let addr = listener.local_addr().expect("it is bound");
@@ -40,6 +59,7 @@ pub(crate) fn run(is_shared: bool, span: Duration) {
                 receive(stream);
             }
         });
+<<<<<<< Updated upstream
         measure(&pool, span, || TcpStream::connect(addr).expect("it listens"));
     }
 }
@@ -54,10 +74,28 @@ fn receive(mut stream: TcpStream) {
 
 fn measure(pool: &Pool, span: Duration, connect: impl Fn() -> TcpStream) {
     let open = || {
+=======
+        measure(times, || TcpStream::connect(addr).expect("it listens"));
+    }
+}
+
+/// Responds to the first byte.
+fn receive(mut stream: TcpStream) {
+    stream.read_exact(&mut [0]).expect("the client speaks");
+    stream.write_all(b"k").expect("the client listens");
+}
+
+/// Tells the median time from `connect` until the response.
+fn measure(times: usize, connect: impl Fn() -> TcpStream) {
+    let mut seconds = Vec::new();
+    for _ in 0..times {
+        let begun = Since::now();
+>>>>>>> Stashed changes
         let mut stream = connect();
         stream.set_nodelay(true).expect("it is a socket");
         stream.write_all(b"x").expect("the server listens");
         stream.read_exact(&mut [0]).expect("the server responds");
+<<<<<<< Updated upstream
         stream
     };
     let mut dials = Vec::new();
@@ -104,4 +142,10 @@ fn send(mut stream: TcpStream, span: Duration) -> f64 {
 fn quantile(values: &mut [f64], share: f64) -> f64 {
     values.sort_by(f64::total_cmp);
     values[((values.len() - 1) as f64 * share) as usize]
+=======
+        seconds.push(begun.wall());
+    }
+    seconds.sort_by(f64::total_cmp);
+    tell("dial", &[("seconds", seconds[times / 2])]);
+>>>>>>> Stashed changes
 }

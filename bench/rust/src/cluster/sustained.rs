@@ -1,4 +1,8 @@
+<<<<<<< Updated upstream
 //! Broadcasts: one to all, and many in a row.
+=======
+//! Many broadcasts in a row.
+>>>>>>> Stashed changes
 
 use std::io::stdin;
 use std::sync::Arc;
@@ -9,15 +13,23 @@ use std::time::Duration;
 use gossip_core::{Delegate, UserMessage};
 
 use super::Cluster;
+<<<<<<< Updated upstream
 use crate::measure::{Since, tell};
 use crate::number;
 
 /// Bytes of a message; it begins with its number.
 const SIZE: usize = 100;
+=======
+use crate::listener::{message, number_of};
+use crate::measure::{Since, tell};
+use crate::number;
+
+>>>>>>> Stashed changes
 /// The most messages of one process.
 const MANY: usize = 1 << 20;
 /// The seconds within which a series of broadcasts must arrive after its last one was sent.
 const GRACE: f64 = 1.0;
+<<<<<<< Updated upstream
 /// How long a single broadcast is waited for.
 const SINGLE_PATIENCE: f64 = 5.0;
 
@@ -75,6 +87,24 @@ pub(crate) fn single(count: usize, times: usize) {
 /// Sends a series of broadcasts for each line of the input, `RATE SECONDS`. The members take turns.
 pub(crate) fn sustained(count: usize) {
     let (cluster, heard) = listening(count);
+=======
+
+/// For each message, how many members have received it.
+struct Heard(Vec<AtomicU64>);
+
+impl Delegate for Heard {
+    fn notify_msg(&self, message: &UserMessage) {
+        if let Some(number) = number_of(message) {
+            self.0[number].fetch_add(1, Relaxed);
+        }
+    }
+}
+
+/// Sends a series of broadcasts for each line of the input, `RATE SECONDS`. The members take turns.
+pub(crate) fn run(count: usize) {
+    let heard = Arc::new(Heard((0..MANY).map(|_| AtomicU64::new(0)).collect()));
+    let cluster = Cluster::settled(count, |_| Some(Arc::clone(&heard) as _));
+>>>>>>> Stashed changes
     println!("{{\"addr\": \"{}\"}}", cluster.nodes[0].local_addr());
     let mut first = 0;
     for line in stdin().lines().map_while(Result::ok) {
@@ -97,7 +127,11 @@ pub(crate) fn sustained(count: usize) {
             let _ = cluster.pools[(number * 37) % count].broadcast(&message(number), Duration::ZERO);
         }
         let delivered = || {
+<<<<<<< Updated upstream
             let copies: u64 = heard.count[series.clone()].iter().map(|count| count.load(Relaxed)).sum();
+=======
+            let copies: u64 = heard.0[series.clone()].iter().map(|count| count.load(Relaxed)).sum();
+>>>>>>> Stashed changes
             copies as f64 / (total * (count - 1)) as f64
         };
         while delivered() < 1.0 && begun.wall() < end {
