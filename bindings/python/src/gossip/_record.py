@@ -19,14 +19,12 @@ _COMPILED = (
     "__hash__",
     "__setattr__",
     "__delattr__",
-    "__getstate__",
-    "__setstate__",
     "__match_args__",
     "__dataclass_fields__",
     "__dataclass_params__",
     *(["__replace__"] if sys.version_info >= (3, 13) else []),
 )
-"""The attributes that `dataclasses` adds to a class."""
+"""The attributes that `dataclasses` adds to a class, except those for pickling."""
 
 
 class _Pending:
@@ -71,7 +69,20 @@ def record(
         fields = tuple(cls.__annotations__)
         outside = {name: value for name, value in body.items() if name not in fields}
         pending = {name: _Pending(name, compile) for name in _COMPILED}
-        slotted = type(cls.__name__, cls.__bases__, {**outside, **pending, "__slots__": fields})
+        defaults = {name: body[name] for name in fields if name in body}
+
+        def get_state(self: Any) -> list[Any]:
+            from ._pickles import state_of
+
+            return state_of(self)
+
+        def set_state(self: Any, state: list[Any]) -> None:
+            from ._pickles import restore
+
+            restore(self, state, defaults)
+
+        added = {"__slots__": fields, "__getstate__": get_state, "__setstate__": set_state}
+        slotted = type(cls.__name__, cls.__bases__, {**outside, **pending, **added})
         return cast("type[T]", slotted)
 
     return decorate
