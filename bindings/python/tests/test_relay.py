@@ -1,16 +1,22 @@
 """The relay to a Unix socket."""
 
+import errno
 import os
 import random
 import socket
+import ssl
+import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
 
 import gossip
 import pytest
 from gossip.contrib.relay import Relay
-from support import DEADLINE
-from test_servers import thread
+from support import DEADLINE, eventually
+from test_servers import certificate, thread
+
+__all__ = ["certificate"]
 
 
 @pytest.fixture
@@ -114,3 +120,59 @@ def test_a_client_that_does_not_read_holds_back_the_server_but_not_the_end(node:
                 sent += served.send(bytes(1 << 20))
         assert sent < 64 << 20
         relay.close(timeout=0)
+
+
+def open_sockets() -> int:
+    found = 0
+    for descriptor in Path("/proc/self/fd").iterdir():
+        with suppress(FileNotFoundError):
+            found += os.readlink(descriptor).startswith("socket:")
+    return found
+
+
+@pytest.mark.parametrize("how", ["at once", "in two steps", "with TLS"])
+def test_a_connection_that_the_server_has_closed_is_freed(node: gossip.Gossip, certificate: Path, how: str) -> None:
+    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    context.load_cert_chain(certificate)
+    with Relay(node.listen(0x0101), ssl=context if how == "with TLS" else None) as relay, listen(relay) as server:
+        client = connect(node)
+        if how == "with TLS":
+            client = ssl.create_default_context(cafile=certificate).wrap_socket(client, server_hostname="127.0.0.1")
+        with client, server.accept()[0] as served:
+            before, begun = open_sockets(), time.monotonic()
+            served.sendall(b"bye")
+            if how == "in two steps":
+                served.shutdown(socket.SHUT_WR)
+                assert read_all(client) == b"bye"
+            served.close()
+
+            # The server's socket, and two of the relay.
+            eventually(lambda: open_sockets() <= before - 3)
+            assert time.monotonic() - begun < 20, "asyncio gives up on the end of TLS after 30 s"
+            assert read_all(client) == (b"" if how == "in two steps" else b"bye")
+
+
+@pytest.mark.parametrize("name", ["x" * 100, "é" * 50, "missing"])
+def test_the_path_fits_whatever_the_temporary_folder(
+    node: gossip.Gossip, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
+) -> None:
+    if name != "missing":
+        (tmp_path / name).mkdir()
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path / name))
+    with Relay(node.listen(0x0101)) as relay, both_ends(node, relay) as (client, served):
+        client.sendall(b"?")
+        assert served.recv(1) == b"?"
+
+    assert not list(tmp_path.glob("*/*")) and not Path(relay.path).parent.exists()
+
+
+def test_a_path_that_cannot_work_is_refused(node: gossip.Gossip, monkeypatch: pytest.MonkeyPatch) -> None:
+    def read_only(**_: object) -> str:
+        raise OSError(errno.EROFS, os.strerror(errno.EROFS))
+
+    monkeypatch.setattr("tempfile.mkdtemp", read_only)
+    with node.listen(0x0101) as listener:
+        with pytest.raises(ValueError, match="path has 200 bytes"):
+            Relay(listener, "x" * 200).close()
+        with pytest.raises(OSError, match="pass path="):
+            Relay(listener).close()

@@ -27,7 +27,7 @@ BYTES_ACKED = slice(120, 128)
 """The place of `tcpi_bytes_acked` in `struct tcp_info` of `linux/tcp.h`."""
 
 LINGER = 5.0
-"""Seconds that the end of a server's block waits for clients that read nothing."""
+"""Seconds that the end of a server's block waits for handlers, and for clients that read nothing."""
 
 POLL = 0.01
 """Seconds between checks for open connections. A transport reports its end only to its protocol."""
@@ -37,9 +37,9 @@ POLL = 0.01
 class Server:
     """A server that accepts from a listener, created by `start_server` or `create_server`.
 
-    The end of an `async with` block stops it, closes its connections, and waits for the handlers. Buffered data is
-    still sent, unless the clients read nothing for 5 s. For a graceful shutdown, first call `close()` and
-    `await drain(timeout)`. The server also ends when its node is shut down.
+    The end of an `async with` block stops it and closes its connections. It waits until buffered data has been sent and
+    the handlers have ended, and cancels them once the clients have read nothing for 5 s. For a graceful shutdown, first
+    call `close()` and `await drain(timeout)`. The server also ends when its node is shut down.
     """
 
     def __init__(
@@ -108,7 +108,7 @@ class Server:
         """Waits until the server has stopped accepting, and all handlers and connections have ended.
 
         Returns false if the timeout expires first, for example because a client keeps an idle connection open. It
-        closes nothing, so call `close` or `Gossip.stop_accepting` before it.
+        closes nothing, so call `close` before it.
         """
         try:
             async with time_limit(limit(timeout)):
@@ -137,7 +137,13 @@ class Server:
             self._has_aborted = True
             for transport in self._all_transports():
                 _abort(transport)
+            self._cancel_handlers()
         await self.wait_closed()
+
+    def _cancel_handlers(self) -> None:
+        for task in self._tasks:
+            # A task that hasn't begun must get its turn first, or it would drop the coroutine of its handler.
+            self._loop.call_soon(task.cancel)
 
     def _all_transports(self) -> list[asyncio.BaseTransport]:
         return [*self._transports, *self._by_socket.values()]

@@ -3,9 +3,11 @@
 import asyncio
 import logging
 import os
+import select
 import shutil
 import socket
 import ssl as tls
+import sys
 import tempfile
 import threading
 from collections.abc import Iterator
@@ -34,6 +36,15 @@ CONNECT_TIMEOUT = 10.0
 RETRY = 0.02
 """Seconds between attempts to connect."""
 
+RECHECK = 1.0
+"""The most seconds between checks whether a server that has finished sending has also closed the connection."""
+
+LONGEST_PATH = 103
+"""The bytes of a Unix socket's path. Linux allows 107, and macOS 103."""
+
+FOLDERS = ("/tmp", "/run", "/dev/shm")
+"""Where the socket goes if the temporary folder is unsuitable. Containers can write to the last one."""
+
 
 @final
 class Relay:
@@ -42,19 +53,22 @@ class Relay:
         with Relay(node.listen_prefix(b"PRI * HTTP/2.0")) as relay:
             server.add_insecure_port(f"unix:{relay.path}")
             server.start()
-            relay.wait()
+            stopping.wait()  # an event that your handler for SIGTERM sets
             server.stop(grace=20).wait()
 
     The server doesn't learn the client's address. Without a `path`, the relay chooses one in a temporary folder that
-    only this user can open. With `ssl`, clients use TLS, and the server gets the decrypted bytes.
+    only this user can open. With `ssl`, clients use TLS, and the server gets the decrypted bytes, but not the client's
+    certificate. If it needs that, leave TLS to the server, as with grpcio's `add_secure_port`.
     """
 
     def __init__(
         self, listener: AnyListener, path: str | os.PathLike[str] | None = None, *, ssl: tls.SSLContext | None = None
     ) -> None:
         self._listener = plain_socket(listener, "ssl=context")
-        self._folder = tempfile.mkdtemp(prefix="gossip-") if path is None else None
+        self._folder = _make_folder() if path is None else None
         self._path = os.path.join(self._folder or "", "socket" if path is None else path)
+        if (size := len(os.fsencode(self._path))) > LONGEST_PATH + (4 if sys.platform == "linux" else 0):
+            raise ValueError(f"path has {size} bytes, too many for a Unix socket; use at most {LONGEST_PATH}")
         self._dropped = 0
         self._has_stopped_accepting = threading.Event()
         # Its result is the timeout of `close`.
@@ -75,7 +89,7 @@ class Relay:
         return self._dropped
 
     def wait(self, timeout: Seconds | None = None) -> None:
-        """Waits until the listener has ended, as after `node.stop_accepting()`. Raises `TimeoutError`.
+        """Waits until the listener has ended, as after its `close()`. Raises `TimeoutError`.
 
         Open connections continue until you close the relay.
         """
@@ -121,8 +135,7 @@ class Relay:
             timeout = await asyncio.wrap_future(self._closing)
             server.close()
             if not await server.drain(timeout):
-                for task in server._tasks:
-                    task.cancel()
+                server._cancel_handlers()
 
     async def _forward(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with _closing(writer):
@@ -137,23 +150,46 @@ class Relay:
                 return
             with server:
                 async with asyncio.TaskGroup() as group:
+                    requests = group.create_task(_to_server(reader, server))
                     responses = group.create_task(_to_client(server, writer))
-                    await _to_server(reader, server)
-                    # A client that has only finished sending still gets its response.
-                    is_gone = group.create_task(_wait_closed(writer))
-                    await asyncio.wait([responses, is_gone], return_when=asyncio.FIRST_COMPLETED)
-                    responses.cancel()
+                    await asyncio.wait([requests, responses], return_when=asyncio.FIRST_COMPLETED)
+                    # Either side may have only finished sending, and still expect the other's bytes.
+                    is_gone = group.create_task(_hung_up(server) if responses.done() else _wait_closed(writer))
+                    rest = requests if responses.done() else responses
+                    await asyncio.wait([rest, is_gone], return_when=asyncio.FIRST_COMPLETED)
+                    rest.cancel()
                     is_gone.cancel()
+
+
+def _make_folder() -> str:
+    """Creates a private folder whose path is short enough for a socket."""
+    problems = []
+    for parent in (None, os.environ.get("XDG_RUNTIME_DIR") or None, *FOLDERS):
+        try:
+            folder = tempfile.mkdtemp(prefix="gossip-", dir=parent)
+        except OSError as error:
+            problems.append(str(error))
+            continue
+        if len(os.fsencode(os.path.join(folder, "socket"))) <= LONGEST_PATH:
+            return folder
+        os.rmdir(folder)
+        problems.append(f"{os.path.dirname(folder)} is too long")
+    raise OSError(f"no folder suits the relay's socket ({problems[0]}); pass path= with a short, writable one")
 
 
 @contextmanager
 def _closing(writer: asyncio.StreamWriter) -> Iterator[None]:
+    connection = writer.get_extra_info("socket")
     try:
         yield
     finally:
         # After a second `close`, a TLS transport of asyncio can't be aborted any more.
         if not writer.is_closing():
             writer.close()
+        # asyncio would wait 30 s for the client to confirm the end of TLS. This ends the wait, and loses nothing.
+        with suppress(AttributeError, OSError):
+            if not writer.can_write_eof() and not writer.transport.get_write_buffer_size():
+                connection.shutdown(socket.SHUT_RD)
 
 
 async def _connect(path: str) -> socket.socket:
@@ -198,6 +234,15 @@ async def _to_client(server: socket.socket, writer: asyncio.StreamWriter) -> Non
             writer.write_eof()
         elif not writer.is_closing():
             writer.close()
+
+
+async def _hung_up(server: socket.socket) -> None:
+    """Waits until a server that has finished sending doesn't read any more either. asyncio can't watch for that."""
+    poll, pause = select.poll(), RETRY
+    poll.register(server, select.POLLHUP)
+    while not poll.poll(0):
+        await asyncio.sleep(pause)
+        pause = min(2 * pause, RECHECK)
 
 
 async def _wait_closed(writer: asyncio.StreamWriter) -> None:
