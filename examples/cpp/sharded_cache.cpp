@@ -282,9 +282,10 @@ public:
         ended_.wait(lock, [this] { return open_.empty(); });
     }
 
-    // After `stop_accepting`, waits for the clients to finish.
+    // Stops accepting, and waits for the clients to finish.
     void drain(std::chrono::seconds timeout)
     {
+        listener_.close();
         accepting_.join();
         std::unique_lock<std::mutex> lock(mutex_);
         ended_.wait_for(lock, timeout, [this] { return open_.empty(); });
@@ -364,7 +365,6 @@ void run(const std::string &name, const std::vector<std::string> &seeds)
     pool.update_node("", 2s, ignored);
     events.close();
     following.join();
-    node.stop_accepting();
     clients.drain(2s);
     node.leave(5s);
 }

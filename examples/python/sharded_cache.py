@@ -169,8 +169,9 @@ async def main(name: str, *seeds: str) -> None:
             # The other copies stop sending requests before this one stops serving them.
             with suppress(TimeoutError):
                 await pool.update_node(b"", timeout=2)
-            node.stop_accepting()
+            clients.close()
             await clients.drain(timeout=2)
+            await node.leave()
         following.cancel()
         for peer in list(router.idle):
             router.forget(peer)

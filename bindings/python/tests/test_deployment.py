@@ -90,11 +90,13 @@ def test_four_copies_share_a_cache_and_are_replaced_under_load(start: Any, tmp_p
                     )
                     assert b" 100 " in slow.recv(1000)
                     copies[address].process.send_signal(how)
+                    if how == signal.SIGTERM:
+                        slow.sendall(b"jug")
+                        assert b" 204 " in slow.recv(1000)
                     wait_for(balancer.refused, address)
                     process = copies.pop(address).process
                     if how == signal.SIGTERM:
-                        slow.sendall(b"jug")
-                        assert b" 204 " in slow.recv(1000) and process.wait(DEADLINE) == 0
+                        assert process.wait(DEADLINE) == 0
                         while (event := departures.get(DEADLINE)).member.endpoint != address:
                             pass
                         assert not event.failed

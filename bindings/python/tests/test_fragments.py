@@ -10,6 +10,7 @@ import re
 import signal
 import socket
 import ssl
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -105,7 +106,7 @@ def test_sigterm(node: gossip.Gossip) -> None:
     pool = node.register_pool(gossip.PoolConfig.lan(1))
 
     async def main() -> None:
-        names = scope(config=config("service"), handler=greet)
+        names = scope(config=config("service"), handler=greet, delay=0)
         program = asyncio.create_task(execute(fragment("add_signal_handler"), names))
         await until(lambda: "server" in names or program.done())
         assert await is_echoed(*await asyncio.open_connection(*names["node"].address))
@@ -116,12 +117,15 @@ def test_sigterm(node: gossip.Gossip) -> None:
         await until(lambda: names["server"]._tasks)
         assert signal.getsignal(signal.SIGTERM) is not signal.SIG_DFL
         signal.raise_signal(signal.SIGTERM)
-        await until(lambda: pool.stats().members_left == 1)
+        await until(lambda: not names["server"].is_serving())
+        with names["node"].pool(1).sync.messages():
+            await asyncio.to_thread(pool.send_reliable, "service", bytes(100_000), timeout=DEADLINE)
         idle[1].write(b"request\n")
         assert await idle[0].read() == b"an unfinished request\n"
         idle[1].close()
         await program
         assert names["node"].closed
+        await until(lambda: pool.stats().members_left == 1)
 
     asyncio.run(asyncio.wait_for(main(), DEADLINE))
 
@@ -165,14 +169,38 @@ def test_grpcio(node: gossip.Gossip) -> None:
     grpc = need("grpc")
     # The block leaves it to the reader to add services.
     with_services = SimpleNamespace(server=lambda executor: grpc.server(executor, [echo_handler()]))
-    names = scope(node=node, grpc=with_services, ThreadPoolExecutor=ThreadPoolExecutor)
-    with thread(lambda: execute(fragment("Relay("), names)):
+    names = scope(node=node, grpc=with_services, ThreadPoolExecutor=ThreadPoolExecutor, stopping=threading.Event())
+    with thread(lambda: execute(fragment("add_insecure_port"), names)):
         eventually(node.listener_stats)
         try:
             with grpc.insecure_channel("{}:{}".format(*node.address), CHANNEL) as channel:
                 assert channel.unary_unary(METHOD)(b"hello", timeout=DEADLINE) == b"hello"
         finally:
-            node.stop_accepting()
+            names["stopping"].set()
+
+
+def test_grpcio_sees_the_certificate_of_its_client(node: gossip.Gossip, certificate: Path) -> None:
+    from gossip.contrib.relay import Relay
+
+    grpc, pem = need("grpc"), certificate.read_bytes()
+    who = grpc.unary_unary_rpc_method_handler(lambda _, call: call.auth_context()["x509_pem_cert"][0])
+    server = grpc.server(ThreadPoolExecutor(), [grpc.method_handlers_generic_handler("test.Echo", {"Echo": who})])
+    names = scope(node=node, grpc=grpc, server=server, Relay=Relay, key=pem, chain=pem, authority=pem)
+    execute(fragment("add_secure_port"), names)
+
+    def call(*identity: bytes) -> Any:
+        credentials = grpc.ssl_channel_credentials(pem, *identity)
+        with grpc.secure_channel("{}:{}".format(*node.address), credentials, CHANNEL) as channel:
+            return channel.unary_unary(METHOD)(b"", timeout=DEADLINE)
+
+    with names["relay"]:
+        server.start()
+        try:
+            assert (seen := call(pem, pem)).startswith(b"-----BEGIN CERTIFICATE") and seen in pem
+            with pytest.raises(grpc.RpcError):
+                call()
+        finally:
+            server.stop(grace=DEADLINE).wait()
 
 
 def test_grpcio_client(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -204,9 +232,27 @@ def test_owners() -> None:
         for cache in caches:
             sim.wait(cache.update_node(b"role=cache"))
         sim.run_until(lambda: sum(bool(member.meta) for member in agent) == 3)
-        execute(fragment("gossip.owners"), names := scope(pool=agent))
+        execute(fragment("first_two"), names := scope(pool=agent))
 
         assert len({member.name for member in names["first_two"]} - {agent.name}) == 2
+
+
+@pytest.mark.parametrize("zones", ["aaabbc", "aaaab", "aaa"])
+def test_replicas_in_different_zones(zones: str) -> None:
+    def replicas(members: list[gossip.Member]) -> list[gossip.Member]:
+        execute(fragment("zones"), names := scope(pool=SimpleNamespace(members=lambda: members)))
+        return list(names["replicas"])
+
+    for variant in range(50):
+        members = [
+            gossip.Member(name=f"{variant}-{number}", host="192.0.2.1", port=1, meta=zone.encode())
+            for number, zone in enumerate(zones)
+        ]
+        chosen = replicas(members)
+        assert len(set(chosen)) == 3 and {member.meta for member in chosen} == {member.meta for member in members}
+        assert chosen[0] == gossip.owners("user:42", members, 1)[0]
+        for gone in members:
+            assert set(replicas([member for member in members if member != gone])) >= set(chosen) - {gone}
 
 
 def test_seeds() -> None:

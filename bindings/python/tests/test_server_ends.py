@@ -231,10 +231,9 @@ from gossip.contrib.uvicorn import serve
 
 async def app(scope, receive, send):
     signal.raise_signal(signal.SIGTERM)
-    # The idle server ends first.
-    while idle.fileno() >= 0:
-        await asyncio.sleep(0.01)
     await asyncio.sleep(0.3)
+    # The request may need the other server.
+    assert idle.fileno() >= 0
     await send({{"type": "http.response.start", "status": 200, "headers": []}})
     await send({{"type": "http.response.body", "body": b"done"}})
 

@@ -43,6 +43,7 @@ class Listener(QueueSocket[tuple[int, Any]]):
         self._id = id
         self._prefix = prefix
         self._stop_accepting: Callable[[], Callable[[], None] | None] = lambda: None
+        self._is_inherited = False
         self._channel: Channel | None = None
         self._sharing = threading.RLock()
         self._proxies: Proxies | None = None

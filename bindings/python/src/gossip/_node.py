@@ -73,6 +73,7 @@ class Gossip(BaseNode, EventSource):
             raise TypeError(f"config must be a Config, such as Config(name='ada'), not {_described(config)}")
         refuse_green_threads()
         self._config = Config() if config is None else config
+        self._is_inherited = sockets is not None
         if sockets is None:
             self._core = _core.Gossip(self._config._values(), None)
         else:
@@ -268,6 +269,7 @@ class Gossip(BaseNode, EventSource):
 
         listener = self._track(Listener(source, self.address, **named))
         listener._stop_accepting = WeakMethod(self.stop_accepting)
+        listener._is_inherited = self._is_inherited
         return listener
 
     def _track(self, opened: S) -> S:
@@ -275,10 +277,14 @@ class Gossip(BaseNode, EventSource):
         return opened
 
     def _leave_gracefully(self, timeout: Seconds | None = None) -> None:
-        """Leaves all pools. Clients that connect meanwhile are refused, and can try another server."""
-        with suppress(GossipError):
-            self.stop_accepting()
+        self._yield_sockets()
         self.leave(timeout)
+
+    def _yield_sockets(self) -> None:
+        """On inherited sockets, lets new connections wait for the next process. Other ports stay open for the members."""
+        if self._is_inherited:
+            with suppress(GossipError):
+                self.stop_accepting()
 
     def _end_hooks(self, deadline: float) -> None:
         """Lets the hooks handle the remaining events, and waits for that."""

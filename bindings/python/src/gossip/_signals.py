@@ -1,8 +1,12 @@
 """Graceful exit on signals."""
 
 import signal
-import sys
+from collections.abc import Callable
+from math import inf
 from types import FrameType
+from weakref import ref
+
+from ._wait import monotonic
 
 __all__ = ["exit_on_signals"]
 
@@ -15,16 +19,27 @@ _LAST = {
 _LONG = {("threading", "_shutdown"), ("multiprocessing.process", "join")}
 """Functions that wait, during the exit, for threads and processes that may never end."""
 
-_came = False
-"""Whether a signal has arrived."""
+_ECHO = 1.0
+"""Seconds within which a further signal counts as a copy of the first. Launchers such as `uv run` repeat signals."""
+
+
+class _Exit(SystemExit):
+    """Unlike `SystemExit`, it allows a weak reference."""
+
+
+_came = -inf
+"""When the first signal arrived."""
+
+_raised: Callable[[], _Exit | None] = lambda: None  # noqa: E731
+"""Returns the exception that is ending the program, until the program has caught it or has ended."""
 
 
 def exit_on_signals(*signals: int) -> None:
     """Makes SIGTERM and SIGHUP, or the given signals, end the program like `sys.exit()`.
 
     By default they kill Python, and the other members report a failure. With this call, `with` blocks, `finally` and
-    `atexit` run, and every open node leaves its pools. A second signal cuts that short. Ignored signals, such as SIGHUP
-    under `nohup`, stay ignored.
+    `atexit` run, and every open node leaves its pools. Further signals don't cut that short, except for SIGINT. Ignored
+    signals, such as SIGHUP under `nohup`, stay ignored.
 
     Call it in the main thread before you create the node, and in each worker process that has its own node.
     """
@@ -35,11 +50,23 @@ def exit_on_signals(*signals: int) -> None:
 
 def _exit(number: int, frame: FrameType | None) -> None:
     global _came
-    is_first, _came = not _came, True
+    is_first = _came == -inf
+    if is_first:
+        _came = monotonic()
+    elif number == signal.SIGINT:
+        raise SystemExit
+    elif _raised() is not None or monotonic() < _came + _ECHO:
+        return
     # `multiprocessing.Pool.terminate()` lets workers end, and sends SIGTERM while they do so. An exception would then
     # interrupt the leave.
-    if not (is_first and _ends(frame)):
-        sys.exit()
+    if not _ends(frame):
+        raise _new_exit()
+
+
+def _new_exit() -> _Exit:
+    global _raised
+    _raised = ref(error := _Exit())
+    return error
 
 
 def _ends(frame: FrameType | None) -> bool:

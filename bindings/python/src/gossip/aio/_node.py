@@ -4,7 +4,6 @@ import asyncio
 import socket
 import ssl as tls
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from types import MappingProxyType, TracebackType
 from typing import Self, TypeVar, final
 
@@ -22,7 +21,7 @@ from .._node import Gossip as SyncGossip
 from .._pool import Pool as SyncPool
 from .._types import Buffer
 from .._wait import monotonic
-from ..errors import GossipError, NotJoinedError, UnknownPoolError
+from ..errors import NotJoinedError, UnknownPoolError
 from ._calls import Calls
 from ._delegate import Delegate, overridden
 from ._dial import open_connection
@@ -234,9 +233,7 @@ class Gossip(BaseNode, EventSource):
         """Leaves all pools and closes everything, if that is still necessary."""
         try:
             if not self.closed:
-                # Clients that connect from now on are refused, and can try another server.
-                with suppress(GossipError):
-                    self.stop_accepting()
+                self._sync._yield_sockets()
                 await self.leave()
         # A failed leave must not hide the block's own exception.
         except Exception as failure:

@@ -5,8 +5,9 @@ uvloop accepts directly on the file descriptor, which never has a connection. So
 
 import asyncio
 import socket
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
+from math import ceil
 from typing import Any
 
 import uvicorn
@@ -15,8 +16,8 @@ from .._listener import Listener as SyncListener
 from ..aio import AnyListener, Listener, Server, create_server
 from ..aio._queues import plain_socket
 from ..aio._unbroken import unbroken
-from ..errors import GossipError
-from ._sigterm import exit_on_sigterm
+from ._sigterm import exit_on_sigterm, wind_down
+from ._wind_down import Requests, WindDown
 
 __all__ = ["serve"]
 
@@ -52,6 +53,10 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
         super().__init__(config)
         self._listener = listener
         self._ending = False
+        self._requests = Requests()
+        self._wind_down: WindDown | None = None
+        self._is_draining = False
+        self.serving = asyncio.ensure_future(self.serve())
         self._failure: BaseException | None = None
 
     @contextmanager
@@ -63,13 +68,26 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
         """Stops the server, as a signal would."""
         self._ending = True
 
-    def drain(self) -> None:
-        """Makes the node refuse new connections. The server ends when it has served the accepted ones."""
+    def can_end(self) -> bool:
+        """Whether the wind-down is over. The first call begins it."""
         listener = self._listener.sync if isinstance(self._listener, Listener) else self._listener
-        stop_accepting = listener._stop_accepting() if isinstance(listener, SyncListener) else None
-        try:
-            (stop_accepting or self.end)()
-        except GossipError:
+        if not self.started:
+            self.drain()
+        # The clients of a shared listener go to the other workers.
+        if self._is_draining or self._ending or not isinstance(listener, SyncListener):
+            return True
+        if self._wind_down is None:
+            self._wind_down = WindDown(listener, self.config.timeout_graceful_shutdown)
+        return self._wind_down.is_over(self._requests.oldest, self._requests.latest)
+
+    def drain(self) -> None:
+        """Accepts no more connections. The server ends when it has served the accepted ones."""
+        if self._is_draining:
+            return
+        self._is_draining = True
+        if not self.started:
+            self.serving.cancel()
+        elif self._wind_down is None or not self._wind_down.refuse_clients():
             self.end()
 
     async def on_tick(self, counter: int) -> bool:
@@ -88,7 +106,7 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
             # Newer versions raise this. In a task, it would abort the event loop.
             has_failed = True
         finally:
-            config.loaded_app = application
+            config.loaded_app = self._counted(application)
         if has_failed:
             reason = "see uvicorn's log" if self._failure is None else repr(self._failure)
             raise RuntimeError(f"the application did not start: {reason}") from self._failure
@@ -113,7 +131,23 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
                 await asyncio.wait(connecting, timeout=HANDSHAKE)
         for _ in range(TURNS):
             await asyncio.sleep(0)
+        if self._wind_down is not None and self.config.timeout_graceful_shutdown:
+            self.config.timeout_graceful_shutdown = max(1, ceil(self._wind_down.left()))
         await super().shutdown(sockets)
+
+    def _counted(self, application: Any) -> Any:
+        """Wraps the application to record its requests. WebSockets don't count, because uvicorn closes them."""
+
+        async def counted(scope: Any, receive: Any, send: Any) -> Any:
+            if scope["type"] != "http":
+                return await application(scope, receive, send)
+            self._requests.begin(request := object())
+            try:
+                return await application(scope, receive, send if self._wind_down is None else _last(send))
+            finally:
+                self._requests.end(request)
+
+        return counted
 
     def _watched(self, application: Any) -> Any:
         """Wraps the application to record an exception of its lifespan, which uvicorn only logs."""
@@ -128,29 +162,47 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
         return watched
 
 
-async def serve(app: Any, listener: AnyListener, **options: Any) -> None:
-    """Serves an ASGI application until the task is cancelled, or the listener or its node is closed.
+def _last(send: Any) -> Any:
+    """Makes a response the last of its connection, so that the client asks its load balancer for another server."""
+
+    async def closing(message: Any) -> None:
+        if message["type"] == "http.response.start":
+            headers = [header for header in message.get("headers", ()) if header[0].lower() != b"connection"]
+            message = {**message, "headers": [*headers, (b"connection", b"close")]}
+        await send(message)
+
+    return closing
+
+
+async def serve(
+    app: Any, listener: AnyListener, *, shutdown_trigger: Callable[[], Awaitable[object]] | None = None, **options: Any
+) -> None:
+    """Serves an ASGI application until it is told to stop, the task is cancelled, or the listener or its node is closed.
 
     `app` and `options` are passed to `uvicorn.Config`; options for addresses, sockets, workers and reloading have no
-    effect. At the end it finishes the running requests within `timeout_graceful_shutdown`, ends the application's
-    lifespan, and closes the listener. A second cancellation skips the waiting.
+    effect. At the end it closes the listener, finishes the running requests within `timeout_graceful_shutdown`, and
+    ends the application's lifespan. A second cancellation skips the waiting.
 
-    If the program has no handler for SIGTERM, that signal starts a graceful shutdown: the node refuses new connections,
-    the accepted requests are answered, and `serve` raises `SystemExit(0)`, so that the node leaves. With several
-    servers, all wait for the last one, which raises it. If you have your own handler, call `node.stop_accepting()` in
-    it; `serve` then returns normally.
+    If the program has no handler for SIGTERM, that signal starts a graceful shutdown. The server goes on until its
+    clients have gone, while the node stays a reachable member. Then `serve` raises `SystemExit(0)`, so that the node
+    leaves. With several servers, all wait for the last one, which raises it. Further SIGTERMs change nothing.
+
+    If you have your own handler, let it set an `asyncio.Event`, and pass `shutdown_trigger=event.wait`. The same
+    shutdown starts when that returns, and `serve` then returns normally.
 
     Raises `RuntimeError` if the application can't be loaded, or its lifespan fails at the start.
     """
     plain_socket(listener, "ssl_certfile and ssl_keyfile")
     try:
         server = _Server(_loaded(uvicorn.Config(app, **options)), listener)
-        serving = asyncio.ensure_future(server.serve())
+        serving = server.serving
+        triggered = asyncio.ensure_future(_stop_after(shutdown_trigger, server))
         try:
-            async with exit_on_sigterm(lambda: server.drain() if server.started else serving.cancel()):
+            async with exit_on_sigterm(server):
                 await asyncio.wait([serving])
-                if not serving.cancelled():
-                    serving.result()
+                for task in (serving, triggered):
+                    if task.done() and not task.cancelled():
+                        task.result()
         except asyncio.CancelledError:
             if server.started:
                 server.end()
@@ -159,8 +211,20 @@ async def serve(app: Any, listener: AnyListener, **options: Any) -> None:
             # Clients may stay for ever: a second cancellation stops waiting for them.
             await unbroken(asyncio.wait([serving]), serving.cancel)
             raise
+        finally:
+            triggered.cancel()
     finally:
         listener.close()
+
+
+async def _stop_after(trigger: Callable[[], Awaitable[object]] | None, server: _Server) -> None:
+    if trigger is not None:
+        try:
+            await trigger()
+        except Exception:
+            server.end()
+            raise
+        await wind_down([server])
 
 
 def _loaded(config: uvicorn.Config) -> uvicorn.Config:

@@ -1,0 +1,75 @@
+"""When a server that has been told to stop closes its listener.
+
+Members and clients connect to the same port, so the port can't refuse clients and stay reachable. A server therefore
+keeps serving until its clients have gone, and closes only its listener. If they keep coming, their load balancer is
+waiting for a refused connection, and the port has to close before the last requests have ended.
+"""
+
+from collections.abc import Hashable
+from contextlib import suppress
+from math import inf
+
+from .._listener import Listener
+from .._wait import monotonic
+from ..errors import GossipError
+
+__all__ = ["Requests", "WindDown"]
+
+QUIET = 1.0
+"""Seconds without a new request after which the clients count as gone."""
+
+PATIENCE = 3.0
+"""Seconds that load balancers get to notice the stop. Requests that begin later don't keep the port open."""
+
+
+class Requests:
+    """The start times of a server's requests."""
+
+    def __init__(self) -> None:
+        self._running: dict[Hashable, float] = {}
+        self.latest = -inf
+
+    @property
+    def oldest(self) -> float:
+        """The start of the oldest running request, or infinity."""
+        return next(iter(self._running.values()), inf)
+
+    def begin(self, request: Hashable) -> None:
+        """Records the start of a request."""
+        self._running[request] = self.latest = monotonic()
+
+    def end(self, request: Hashable) -> None:
+        """Records the end of a request."""
+        self._running.pop(request, None)
+
+
+class WindDown:
+    """The time from the order to stop until the listener is closed. `limit` is for the whole stop, in seconds."""
+
+    def __init__(self, listener: Listener, limit: float | None) -> None:
+        now = monotonic()
+        self._listener = listener
+        self._deadline = inf if limit is None else now + limit
+        self._noticed = now + min(PATIENCE, (self._deadline - now) / 2)
+        self._is_quiet = False
+
+    def is_over(self, oldest: float, latest: float) -> bool:
+        """Whether to close the listener now. The arguments are those of `Requests`."""
+        now = monotonic()
+        self._is_quiet = now - latest >= QUIET and not self._listener.pending
+        if now >= self._deadline:
+            return True
+        return oldest == inf if self._is_quiet else min(now, oldest) > self._noticed
+
+    def left(self) -> float:
+        """The seconds that remain of the limit."""
+        return max(0.0, self._deadline - monotonic())
+
+    def refuse_clients(self) -> bool:
+        """Closes the port if clients are still coming. Returns false if the server has to close its listener."""
+        # On inherited sockets, new connections then wait for the next process.
+        if (not self._is_quiet or self._listener._is_inherited) and (stop := self._listener._stop_accepting()):
+            with suppress(GossipError):
+                stop()
+                return True
+        return False
