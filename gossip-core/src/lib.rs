@@ -104,6 +104,7 @@ pub use pool::action::kinds::{EventKind, EventKinds};
 pub use pool::action::{Asks, Delivery, Notice, Origin, Outcome, PeerState, Question, Reply, UserMessage};
 pub use pool::api::map::{MapChange, MapView, Put};
 pub use pool::api::map_entry::{MAP_KEY_MAX, MAP_VALUE_MAX, MapEntry};
+pub use pool::api::readiness::Readiness;
 pub use pool::api::rendezvous::owners;
 pub use pool::config::{BroadcastMode, PoolConfig};
 pub use pool::diagnosis::{Check, CheckKind, CheckResult, Diagnosis, Finding};

@@ -333,6 +333,16 @@ enum class delivery : std::int32_t {
     closed = GOSSIP_DELIVERY_CLOSED,
 };
 
+/// How `pool::wait_ready` has ended.
+enum class readiness : std::int32_t {
+    /// The node has joined another member, and has loaded the shared map if the pool has one.
+    joined = GOSSIP_READINESS_JOINED,
+    /// The node has no other member. It is the first to start, or it can't reach its seeds.
+    alone = GOSSIP_READINESS_ALONE,
+    /// The node has other members, but hasn't finished joining them or loading the map.
+    incomplete = GOSSIP_READINESS_INCOMPLETE,
+};
+
 /// `alive`, `suspect`, `dead`, `left`. The string is static.
 inline const char *to_string(state value) noexcept
 {
@@ -2263,6 +2273,13 @@ public:
         return static_cast<gossip::delivery>(gossip_event_delivery(c_handle()));
     }
 
+    /// The result of `pool::wait_ready_async`. Errors: as `result`.
+    gossip::readiness readiness(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        succeeded(fail);
+        return static_cast<gossip::readiness>(gossip_event_readiness(c_handle()));
+    }
+
     /// Takes the connection of `pool::dial_async` out of the event. Errors: as `result`.
     unique_fd take_fd(fd_mode mode GOSSIP_HPP_OR(blocking), on_error fail GOSSIP_HPP_OR_THROW) const
     {
@@ -3127,6 +3144,17 @@ public:
         fail.ok(gossip_pool_add_seeds(c_handle(), list.data(), lens.size(), fail.c_handle()));
     }
 
+    /// Waits until this node has joined another member and loaded the shared map, and tries the seeds
+    /// meanwhile. A timeout is not an error, because the first node has nobody to join.
+    ///
+    /// Blocks: up to `timeout`. Errors: invalid_state before the start or after a leave.
+    readiness wait_ready(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::int32_t result = 0;
+        fail.ok(gossip_pool_wait_ready(c_handle(), detail::c_timeout(timeout), &result, fail.c_handle()));
+        return static_cast<readiness>(result);
+    }
+
     /// Leaves gracefully, so that the other members list this node as left and not as dead.
     ///
     /// Blocks: up to `timeout`, until the members have acknowledged it. Errors: again, timeout; the leave
@@ -3264,6 +3292,27 @@ public:
         gossip_entries_t *made = nullptr;
         fail.ok(text.ok ? gossip_pool_entries(c_handle(), text.get(), &made, fail.c_handle()) : GOSSIP_OK);
         return map_entries(made);
+    }
+
+    /// The own entries that the live members have for exactly `key`, sorted by member.
+    ///
+    /// Errors: as `get`.
+    map_entries each(std::string_view key, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(key);
+        gossip_entries_t *made = nullptr;
+        fail.ok(text.ok ? gossip_pool_each(c_handle(), text.get(), &made, fail.c_handle()) : GOSSIP_OK);
+        return map_entries(made);
+    }
+
+    /// Whether this node has loaded the shared map from a member, or has no seed other than itself.
+    ///
+    /// Errors: as `get`.
+    bool map_is_complete(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::int32_t is_complete = 0;
+        fail.ok(gossip_pool_map_is_complete(c_handle(), &is_complete, fail.c_handle()));
+        return is_complete != 0;
     }
 
     /// Sends a message to all other members.
@@ -3501,6 +3550,13 @@ public:
             fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
         else
             start(gossip_pool_join_async, timeout, results, tag, fail, list.data(), lens.size());
+    }
+
+    /// Starts `wait_ready`. Read the result with `event::readiness`.
+    void wait_ready_async(milliseconds timeout, const queue &results, std::uint64_t tag,
+                          on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        start(gossip_pool_wait_ready_async, timeout, results, tag, fail);
     }
 
     /// Starts `leave`.

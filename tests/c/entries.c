@@ -112,6 +112,40 @@ static void own_entries_leave_with_their_member(struct peer ada, struct peer bob
     gossip_entries_free(entries);
 }
 
+static void a_ready_node_has_the_whole_map(void)
+{
+    struct peer cy = start_with_map("cy", NULL), di = start_with_map("di", NULL);
+    const char *seed = addr_of(cy.node);
+    gossip_entries_t *entries;
+    int32_t readiness, is_complete;
+
+    OK(gossip_pool_map_is_complete(di.pool, &is_complete, &err));
+    CHECK(is_complete == 0);
+    OK(gossip_pool_wait_ready(cy.pool, -1, &readiness, &err));
+    CHECK(readiness == GOSSIP_READINESS_ALONE);
+    put(cy, "web", "c", GOSSIP_PUT_OWN, 0);
+    put(cy, "web2", "longer key", GOSSIP_PUT_OWN, 0);
+    put(cy, "web", "shared", GOSSIP_PUT_SHARED, 0);
+
+    OK(gossip_pool_add_seeds(di.pool, &seed, 1, &err));
+    OK(gossip_pool_wait_ready_async(di.pool, PATIENCE_MS, di.queue, 7, &err));
+    gossip_event_t *result = await(di.queue, GOSSIP_EVENT_RESULT);
+    CHECK(gossip_event_readiness(result) == GOSSIP_READINESS_JOINED && gossip_event_readiness(NULL) == 0);
+    gossip_event_free(result);
+
+    OK(gossip_pool_map_is_complete(di.pool, &is_complete, &err));
+    CHECK(is_complete == 1);
+    OK(gossip_pool_each(di.pool, "web", &entries, &err));
+    CHECK(gossip_entries_len(entries) == 1 && is_entry(gossip_entries_get(entries, 0), "web", "c", "cy"));
+    gossip_entries_free(entries);
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_map_is_complete(di.pool, NULL, NULL));
+    OK(gossip_pool_wait_ready(di.pool, 0, NULL, &err));
+    OK(gossip_pool_leave(di.pool, PATIENCE_MS, &err));
+    EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_pool_wait_ready(di.pool, 0, &readiness, NULL));
+    free_peer(cy);
+    free_peer(di);
+}
+
 static void errors_point_to_map_size(void)
 {
     struct peer peer = start_peer(open_node("ada"), patient_pool(), NULL);
@@ -150,6 +184,7 @@ int main(void)
     own_entries_leave_with_their_member(ada, bob);
     free_peer(ada);
     free_peer(bob);
+    a_ready_node_has_the_whole_map();
     errors_point_to_map_size();
     return 0;
 }

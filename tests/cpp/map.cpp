@@ -25,9 +25,15 @@ int main()
     pool.put("web", "url", gossip::entry_kind::own, 1h);
     const gossip::map_entry own = pool.entries("web")[0];
     CHECK(pool.entries().size() == 3 && !pool.entries()[0].expires());
+    CHECK(pool.each("web").size() == 1 && pool.each("we").empty() && pool.map_is_complete());
     pool.remove("web", gossip::entry_kind::own);
     CHECK(pool.entries("web").empty() && own.is_own() && own.writer() == "ada" && own.value() == "url");
     CHECK(std::chrono::abs(pool.wall_clock(*own.expires()) - own.written_at() - 1h) < 5min);
+
+    CHECK(pool.wait_ready(patience) == gossip::readiness::alone);
+    const gossip::queue results(10, 1 << 20);
+    pool.wait_ready_async(patience, results, 7);
+    CHECK(results.poll(patience).readiness() == gossip::readiness::alone);
 
     THROWS(gossip::errc::map_full, pool.put("second", large));
     THROWS(gossip::errc::invalid_arg, pool.put(binary, "x"));

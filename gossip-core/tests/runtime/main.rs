@@ -28,6 +28,7 @@ mod migrate;
 mod optional_events;
 mod promises;
 mod queued_calls;
+mod ready;
 mod security;
 mod seeds;
 mod shutdown;

@@ -29,6 +29,7 @@ mod outbox;
 mod partition;
 mod pause;
 mod ports;
+mod ready;
 mod relay;
 mod relay_table;
 mod reliable;

@@ -62,6 +62,25 @@ pub unsafe extern "C-unwind" fn gossip_pool_join_async(
     })
 }
 
+/// Starts `gossip_pool_wait_ready`. Read the result with `gossip_event_readiness`.
+///
+/// Memory: copies the arguments. Threads: any. Blocks: no.
+/// Status: as gossip_pool_join_async.
+#[must_use]
+#[unsafe(no_mangle)]
+pub extern "C-unwind" fn gossip_pool_wait_ready_async(
+    pool: Option<&gossip_pool_t>,
+    timeout_ms: i32,
+    queue: Option<&gossip_queue_t>,
+    tag: u64,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        let (pool, events) = (pool_of(pool)?, events_of(queue)?);
+        Ok(events.wait_ready(&pool, Timeout(timeout_ms).duration(), tag)?)
+    })
+}
+
 /// Starts `gossip_pool_leave`.
 ///
 /// Memory: copies the arguments. Threads: any. Blocks: no.

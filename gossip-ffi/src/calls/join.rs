@@ -5,11 +5,12 @@ use std::mem::MaybeUninit;
 
 use crate::border::entry::cancellable;
 use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::pointers::{give, list, text};
+use crate::border::pointers::{give, list, offer, text};
 use crate::border::status::gossip_status_t;
 use crate::border::timeout::{Timeout, now};
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::values::joined::gossip_joined_t;
+use crate::values::readiness::readiness_code;
 
 /// Joins a pool by exchanging state with `count` seeds, each written as a *target*. It tries all
 /// addresses of all seeds, and succeeds if one responds. `joined` may be NULL; otherwise it
@@ -70,6 +71,29 @@ pub unsafe extern "C-unwind" fn gossip_pool_add_seeds(
         let pool = pool_of(pool)?;
         // SAFETY: the header's rules for arrays and texts.
         Ok(pool.add_seeds(&unsafe { texts(seeds, count) }?)?)
+    })
+}
+
+/// Waits until this node has joined another member and loaded the shared map, or `timeout_ms` has
+/// passed. Meanwhile it resolves and tries the pool's seeds every second. Call it once, before your
+/// program serves. `readiness` may be NULL; otherwise it receives a `gossip_readiness_t`.
+///
+/// A timeout is not an error, because the first node has nobody to join. A pool without seeds and
+/// members is ALONE at once. After JOINED, later calls return that at once, even during a network
+/// partition. Like `gossip_pool_join`, it also waits for `merge_remote_state`.
+///
+/// Memory: borrows `pool`. Threads: any. Blocks: up to `timeout_ms`.
+/// Status: NULL_ARG, CLOSED, FORKED, CANCELLED; INVALID_STATE before the start or after a leave.
+#[unsafe(no_mangle)]
+pub extern "C-unwind" fn gossip_pool_wait_ready(
+    pool: Option<&gossip_pool_t>,
+    timeout_ms: i32,
+    readiness: Option<&mut MaybeUninit<i32>>,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        offer(readiness, readiness_code(pool_of(pool)?.wait_ready(Timeout(timeout_ms).duration())?));
+        Ok(())
     })
 }
 

@@ -8,7 +8,7 @@ use gossip_core::{MAP_VALUE_MAX, Put};
 
 use crate::border::entry::cancellable;
 use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::pointers::{bytes_up_to, fill_array, give, text};
+use crate::border::pointers::{bytes_up_to, fill_array, give, text, write};
 use crate::border::status::Status::{GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_NOT_FOUND};
 use crate::border::status::gossip_status_t;
 use crate::calls::pool::{gossip_pool_t, pool_of};
@@ -81,7 +81,7 @@ fn put_of(kind: i32, ttl_ms: i64) -> Result<Put, Failure> {
 }
 
 /// Copies the value of the shared entry `key`, without adding a NUL. For own entries, use
-/// `gossip_pool_entries`.
+/// `gossip_pool_each`.
 ///
 /// Memory: `buf` and `len` as in *Arrays*. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, NOT_FOUND, BUFFER_TOO_SMALL, FORKED; CONFIG if `map_size` is 0.
@@ -121,4 +121,37 @@ pub unsafe extern "C-unwind" fn gossip_pool_entries(
         let (pool, prefix) = (pool_of(pool)?, unsafe { text(prefix, "prefix") }?);
         give(entries, "entries", || Ok(pool.entries(prefix)?.into()))
     })
+}
+
+/// Lists the own entries that the live members have for exactly `key`, sorted by member.
+///
+/// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
+/// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0.
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_each(
+    pool: Option<&gossip_pool_t>,
+    key: *const c_char,
+    entries: Option<&mut MaybeUninit<*mut gossip_entries_t>>,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        // SAFETY: the header's rule for texts.
+        let (pool, key) = (pool_of(pool)?, unsafe { text(key, "key") }?);
+        give(entries, "entries", || Ok(pool.map()?.each(key).cloned().collect::<Vec<_>>().into()))
+    })
+}
+
+/// Sets `is_complete` to 1 if this node has loaded the shared map from a member, or has no seed
+/// other than itself. It is 0 until then, and while the node drops entries because its `map_size` is
+/// too small. `gossip_pool_wait_ready` waits for the map.
+///
+/// Memory: borrows `pool`. Threads: any. Blocks: no.
+/// Status: NULL_ARG, FORKED; CONFIG if `map_size` is 0.
+#[unsafe(no_mangle)]
+pub extern "C-unwind" fn gossip_pool_map_is_complete(
+    pool: Option<&gossip_pool_t>,
+    is_complete: Option<&mut MaybeUninit<i32>>,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || write(is_complete, "is_complete", pool_of(pool)?.map()?.is_complete().into()))
 }

@@ -7,7 +7,7 @@ use std::sync::Mutex;
 
 use bytes::Bytes;
 use gossip_core::{
-    Answer, CallResult, Event, Member, NodeName, Notice, PeerState, Question, Response, Source,
+    Answer, CallResult, Event, Member, NodeName, Notice, PeerState, Question, Readiness, Response, Source,
 };
 use gossip_fork::Origin;
 
@@ -59,6 +59,7 @@ pub(crate) struct Outcome {
     pub(crate) result: Result<Response, Failure>,
     /// The connection of a dial, until the program takes it.
     pub(crate) connection: Mutex<Option<TcpStream>>,
+    pub(crate) readiness: Option<Readiness>,
 }
 
 impl From<Event> for gossip_event_t {
@@ -132,7 +133,8 @@ impl gossip_event_t {
             _ => {}
         }
         let result = call.result.map_err(|error| Failure::of_call(error, call.is_late));
-        Self { outcome: Some(Box::new(Outcome { result, connection: Mutex::new(call.connection) })), ..event }
+        let outcome = Outcome { result, connection: Mutex::new(call.connection), readiness: call.readiness };
+        Self { outcome: Some(Box::new(outcome)), ..event }
     }
 
     fn from_notice(notice: Notice) -> Self {

@@ -16,6 +16,7 @@ use crate::values::event::{Outcome, gossip_event_t};
 use crate::values::fd::{gossip_fd_t, hand_over};
 use crate::values::message::delivery_code;
 use crate::values::migration::gossip_migration_t;
+use crate::values::readiness::readiness_code;
 
 fn response_of(event: Option<&gossip_event_t>) -> Option<&Response> {
     event?.outcome.as_ref()?.result.as_ref().ok()
@@ -51,6 +52,14 @@ pub extern "C" fn gossip_event_delivery(event: Option<&gossip_event_t>) -> i32 {
         Some(Response::Sent(delivery)) => delivery_code(*delivery),
         _ => 0,
     })
+}
+
+/// Returns the `gossip_readiness_t` of a successful `gossip_pool_wait_ready_async`, or 0.
+///
+/// Memory: borrows `event`. Threads: any. Blocks: no.
+#[unsafe(no_mangle)]
+pub extern "C" fn gossip_event_readiness(event: Option<&gossip_event_t>) -> i32 {
+    getter(0, || event.and_then(|event| event.outcome.as_ref()?.readiness).map_or(0, readiness_code))
 }
 
 /// Takes the connection of a successful `gossip_pool_dial_async` out of its event. `flags` is a

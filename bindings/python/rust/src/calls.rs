@@ -11,11 +11,11 @@ use std::sync::{Arc, mpsc};
 
 use bytes::Bytes;
 use crossbeam_channel::bounded;
-use gossip_core::{Call, Delivery, Error, MigrationProgress, Request, Response};
+use gossip_core::{Call, Delivery, Error, MigrationProgress, Readiness, Request, Response};
 use parking_lot::Mutex;
 use pyo3::exceptions::PyBaseException;
 use pyo3::prelude::*;
-use pyo3::types::PyBytes;
+use pyo3::types::{PyBytes, PyString};
 
 use crate::convert::{self, Payload, Peer};
 use crate::diagnosis;
@@ -41,6 +41,7 @@ enum Update {
     /// Only migrations report progress.
     Progress(MigrationProgress),
     Answer(Result<Response, Error>),
+    Ready(Readiness),
 }
 
 /// Updates that Python hasn't read. Their number is bounded by the open calls, so the core never has to wait.
@@ -169,6 +170,10 @@ impl Calls {
                     ended.push((number, news, None, false));
                     continue;
                 }
+                Update::Ready(readiness) if inner.open.lock().calls.remove(&number).is_some() => {
+                    ended.push((number, PyString::new(py, readiness.name()).into_any(), None, true));
+                    continue;
+                }
                 Update::Answer(answer) if inner.open.lock().calls.remove(&number).is_some() => answer,
                 _ => continue,
             };
@@ -202,6 +207,18 @@ impl Calls {
 
     fn join(&self, pool: PyRef<'_, Pool>, seeds: Vec<String>, timeout: Option<f64>) -> PyResult<u64> {
         self.inner.get()?.request(&pool, Request::Join(seeds), timeout)
+    }
+
+    fn wait_ready(&self, pool: PyRef<'_, Pool>, timeout: Option<f64>) -> PyResult<u64> {
+        let (inner, pool) = (self.inner.get()?, pool.core()?);
+        inner.begin(|number| {
+            let ended = Arc::clone(&inner.ended);
+            let done = move |result| match result {
+                Ok(readiness) => ended.put(number, Update::Ready(readiness)),
+                Err(error) => ended.put(number, Update::Answer(Err(error))),
+            };
+            wait::at_once(|| pool.call_wait_ready(convert::limit(timeout), done))?.map_err(errors::to_python)
+        })
     }
 
     fn leave(&self, pool: PyRef<'_, Pool>, timeout: Option<f64>) -> PyResult<u64> {

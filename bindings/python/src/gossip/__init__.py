@@ -57,6 +57,7 @@ from ._types import (
     PoolStats,
     PortStats,
     QueueStats,
+    Readiness,
 )
 from .errors import (
     BusyError,
@@ -174,6 +175,7 @@ __all__ = [
     "PortStats",
     "QueueFullError",
     "QueueStats",
+    "Readiness",
     "Refusal",
     "RegistrationError",
     "Rejected",

@@ -15,7 +15,7 @@ from ._migration import MigrationProgress, MigrationReport, Step, progress_of
 from ._requests import complete, recheck_in, seed_of, seeds_of, unmet, wanted, wanted_of
 from ._source import EventSource
 from ._subscription import Subscription
-from ._types import Buffer, Delivery, JoinResult, Member, Message, host_port
+from ._types import Buffer, Delivery, JoinResult, Member, Message, Readiness, host_port
 from ._wait import deadline_of, left, monotonic
 from .errors import ClosedError
 
@@ -57,6 +57,23 @@ class Pool(BasePool, EventSource):
         if self._dispatcher is not None:
             self._dispatcher.wait_merged(max(0.0, deadline - monotonic()))
         return result
+
+    def wait_ready(self, timeout: Seconds | None = 30.0) -> Readiness:
+        """Waits until this node has joined another member and loaded the shared map, or the timeout has expired.
+
+        Meanwhile it resolves and tries the pool's seeds every second. Call it once, before your program serves. A
+        timeout is not an error, because the first node has nobody to join. A pool without seeds and members is `ALONE`
+        at once. After `JOINED`, later calls return that at once, even during a network partition.
+
+        Like `join`, it also waits for the delegate's `merge_remote_state`.
+        """
+        wait = limit(timeout)
+        deadline = deadline_of(wait)
+        readiness = Readiness(self._core.wait_ready(wait))
+        if readiness and self._dispatcher is not None:
+            rest = left(deadline)
+            self._dispatcher.wait_merged(seconds(self._config.tcp_timeout) if rest is None else rest)
+        return readiness
 
     def leave(self, timeout: Seconds | None = 5.0) -> None:
         """Notifies the other members that this node is leaving, so that they don't report a failure.

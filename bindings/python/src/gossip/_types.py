@@ -19,6 +19,7 @@ __all__ = [
     "PoolStats",
     "PortStats",
     "QueueStats",
+    "Readiness",
 ]
 
 Buffer: TypeAlias = bytes | bytearray | memoryview
@@ -126,6 +127,20 @@ class Member:
 
 
 _blank_member = blank(Member)
+
+
+class Readiness(Enum):
+    """How `wait_ready` has ended. Only `JOINED` is true in a condition."""
+
+    JOINED = "joined"
+    """The node has joined another member, and has loaded the shared map if the pool has one."""
+    ALONE = "alone"
+    """The node has no other member. It is the first to start, or it can't reach its seeds."""
+    INCOMPLETE = "incomplete"
+    """The node has other members, but hasn't finished joining them or loading the map."""
+
+    def __bool__(self) -> bool:
+        return self is Readiness.JOINED
 
 
 class Delivery(Enum):

@@ -12,6 +12,7 @@ pub mod map;
 pub mod map_entry;
 pub mod metric_label;
 pub mod migration;
+pub mod readiness;
 #[doc(hidden)]
 pub mod rendezvous;
 pub mod stats;

@@ -23,6 +23,8 @@ pub(crate) enum TaskKind {
     Doctor,
     Send,
     Migration,
+    /// A wait until the node is ready.
+    Ready,
 }
 
 #[derive(Debug, Default)]

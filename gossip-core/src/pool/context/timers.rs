@@ -21,6 +21,7 @@ pub(crate) enum Timer {
     Migration,
     Map,
     Crashes,
+    Startup,
 }
 
 /// Each timer has one deadline, except those that were [added](Self::add).

@@ -111,6 +111,7 @@ impl HostedPool {
                 self.retry_broadcasts(now);
                 self.machine.leave(now, timeout)
             }
+            Task::Ready => self.machine.wait_ready(now, timeout),
             Task::Update(meta) => self.machine.update(now, meta, timeout),
             Task::Send(to, message) => self.machine.send_reliable(now, to, message, timeout),
             Task::Ping(to) => self.machine.ping(now, to, timeout),

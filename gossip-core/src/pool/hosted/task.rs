@@ -15,6 +15,7 @@ pub enum Task {
         leaves: usize,
     },
     Leave,
+    Ready,
     Update(Bytes),
     Send(Target, Bytes),
     Ping(Target),

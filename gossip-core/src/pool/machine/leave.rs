@@ -37,6 +37,7 @@ impl Machine {
         self.cancel_all(|kind| {
             matches!(kind, TaskKind::Join | TaskKind::Rejoin | TaskKind::Update | TaskKind::Migration)
         });
+        self.reset_startup();
         let until_announcement = timeout.map(|timeout| timeout - (timeout / 4).min(ANNOUNCING_MAX));
         let gossiped = self.context.swim.has_announced_leave();
         let id = self.context.begin(TaskKind::Leave { gossiped }, until_announcement);

@@ -12,6 +12,7 @@ mod outbound;
 #[cfg(feature = "sim")]
 mod preload;
 mod queries;
+mod readiness;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -109,6 +110,7 @@ pub struct Machine {
     /// The generation of the layers that idle connections use.
     generation: u64,
     leaves: leave::Leaves,
+    startup: readiness::Startup,
 }
 
 impl Machine {
@@ -148,6 +150,7 @@ impl Machine {
             sample_due: if interval.is_zero() { Time::FAR } else { now + interval },
             generation: 0,
             leaves: leave::Leaves::default(),
+            startup: readiness::Startup::default(),
         };
         if machine.context.config.map_size > 0 {
             machine.map = Some(Box::new(SharedMap::new(&machine.context)));
@@ -200,6 +203,7 @@ impl Machine {
             Timer::Healed => self.rejoin.on_healed(context),
             Timer::Map => self.with_map(SharedMap::tick),
             Timer::Crashes => self.wake_crashes(),
+            Timer::Startup => self.advance_startup(),
             Timer::Doctor => self.doctor.tick(context),
             Timer::Migration => {
                 coordinator::tick(context);
@@ -232,9 +236,16 @@ impl Machine {
             self.sending.close_idle(&mut self.context, None);
             self.receiving.close_idle(&mut self.context);
         }
-        match &mut self.crashes {
+        let action = match &mut self.crashes {
             Some(crashes) => crashes.poll_action(&mut self.context),
             None => self.context.poll_action(),
+        };
+        match action {
+            Some(Action::Done { id, outcome }) if self.is_startup_join(id) => {
+                self.startup_join_ended(outcome);
+                self.poll_action()
+            }
+            action => action,
         }
     }
 
@@ -268,6 +279,7 @@ impl Machine {
                 self.rejoin.on_member(context, &member);
                 self.broadcast.on_member(context, lost_since);
                 self.doctor.on_member(&member);
+                self.wake_startup();
             }
             Effect::Left(member) => {
                 self.sending.close_idle(context, Some(member.addr()));

@@ -7,10 +7,12 @@ use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::base::ids::PoolId;
+use crate::pool::api::readiness::Readiness;
 use crate::runtime::call::{Call, Response};
 use crate::runtime::error::Error;
 
-/// The result of [`Events::call`](crate::Events::call) or [`Events::dial`](crate::Events::dial).
+/// The result of [`Events::call`](crate::Events::call), [`Events::dial`](crate::Events::dial) or
+/// [`Events::wait_ready`](crate::Events::wait_ready).
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct CallResult {
@@ -22,6 +24,8 @@ pub struct CallResult {
     pub result: Result<Response, Error>,
     /// The socket of a successful `dial`.
     pub connection: Option<TcpStream>,
+    /// The result of a successful `wait_ready`.
+    pub readiness: Option<Readiness>,
     /// Whether the timeout had expired when the call ended.
     pub is_late: bool,
     /// Frees the slot when the result is dropped.
@@ -49,8 +53,14 @@ struct OpenCall {
     call: Option<Call>,
 }
 
-/// The result of a call, with the socket if it was a `dial`.
-pub(crate) type CallOutcome = Result<(Response, Option<TcpStream>), Error>;
+/// What a successful call returns.
+pub(crate) enum CallValue {
+    Response(Response),
+    Connection(TcpStream),
+    Readiness(Readiness),
+}
+
+pub(crate) type CallOutcome = Result<CallValue, Error>;
 
 /// A result and its task. Drop the task outside the queue's lock, which it may need.
 pub(crate) type Ended = (CallResult, Option<Call>);
@@ -115,10 +125,12 @@ impl OpenCalls {
 impl OpenCall {
     fn end(self, outcome: CallOutcome, is_late: bool) -> Ended {
         let Self { tag, pool, slot, call } = self;
-        let (result, connection) = match outcome {
-            Ok((response, connection)) => (Ok(response), connection),
-            Err(error) => (Err(error), None),
+        let (result, connection, readiness) = match outcome {
+            Ok(CallValue::Response(response)) => (Ok(response), None, None),
+            Ok(CallValue::Connection(connection)) => (Ok(Response::Done), Some(connection), None),
+            Ok(CallValue::Readiness(readiness)) => (Ok(Response::Done), None, Some(readiness)),
+            Err(error) => (Err(error), None, None),
         };
-        (CallResult { tag, pool, result, connection, is_late, _slot: slot }, call)
+        (CallResult { tag, pool, result, connection, readiness, is_late, _slot: slot }, call)
     }
 }

@@ -13,7 +13,7 @@ use crate::pool::api::joined::Joined;
 use crate::pool::exchange::ExchangeError;
 use crate::pool::hosted::{HostedPool, Task};
 use crate::runtime::call::Response;
-use crate::runtime::driver::input::Input;
+use crate::runtime::driver::input::{CallId, Command, Input};
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
 use crate::runtime::node::lookup::{LOOKUP_GRACE, Lookups};
@@ -56,6 +56,9 @@ immediate!(
         PoolConfig { seeds: seeds.clone(), ..self.config().clone() }.check()?;
         let pool = self.clone();
         let leaves = self.0.leaves();
+        // Nothing waits for this command, so its number doesn't matter.
+        let expect_seeds = Command::Machine(Box::new(|machine, _| machine.expect_seeds()));
+        self.0.send(Input::Command(CallId(0), expect_seeds))?;
         self.0.runtime()?.spawn(self.0.site.scope.clone().run(async move {
             let timeout = HostedPool::added_seeds_timeout(pool.config().tcp_timeout);
             let tried = match pool.join_after(leaves, seeds.clone(), timeout).await {
@@ -91,6 +94,12 @@ impl AsyncPool {
             pool.join_found(leaves, seeds, lookups, deadline).await
         };
         let joined = self.0.on_node(join).await?;
+        self.await_merges(deadline).await;
+        Ok(joined)
+    }
+
+    /// Waits until the delegate has merged the states that have arrived.
+    pub(super) async fn await_merges(&self, deadline: Time) {
         // A callback of this pool must not wait for the merge, which runs after it.
         if let Ok(_waiting) = ShutdownWait::for_end_of(self.0.site.place()) {
             let callbacks = Arc::clone(&self.0.callbacks);
@@ -99,7 +108,6 @@ impl AsyncPool {
             // The join has succeeded even if this fails.
             let _ = self.0.on_node(merged).await;
         }
-        Ok(joined)
     }
 
     /// Joins seeds as soon as their addresses are found.

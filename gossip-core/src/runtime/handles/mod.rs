@@ -15,4 +15,5 @@ mod messages;
 pub mod pool;
 mod pool_calls;
 mod queued_calls;
+mod readiness;
 pub(crate) mod recipient;

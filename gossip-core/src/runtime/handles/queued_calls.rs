@@ -9,10 +9,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use crate::base::time::Time;
-use crate::runtime::call::{Call, Request, Response};
+use crate::runtime::call::{Call, Request};
 use crate::runtime::error::Error;
 use crate::runtime::events::backlog::Backlog;
-use crate::runtime::events::call_result::{CallOutcome, OpenCalls};
+use crate::runtime::events::call_result::{CallOutcome, CallValue, OpenCalls};
 use crate::runtime::events::queue::{Events, put_results};
 use crate::runtime::handles::pool::Pool;
 use crate::runtime::node::site::Site;
@@ -57,12 +57,12 @@ impl Events {
         tag: u64,
     ) -> Result<(), Error> {
         self.begin(pool, timeout, tag, |reply| {
-            pool.call(request, timeout, move |result| reply.give(result.map(|response| (response, None))))
+            pool.call(request, timeout, move |result| reply.give(result.map(CallValue::Response)))
         })
     }
 
     /// Begins [`Pool::dial`] and returns at once, like [`call`](Self::call). On success the result is
-    /// [`Response::Done`], and [`CallResult::connection`](crate::CallResult::connection) holds a blocking socket.
+    /// `Response::Done`, and [`CallResult::connection`](crate::CallResult::connection) holds a blocking socket.
     pub fn dial(
         self: &Arc<Self>,
         pool: &Pool,
@@ -74,8 +74,16 @@ impl Events {
         let dialer = pool.to_async();
         let to = to.to_owned();
         let dial =
-            async move { Ok((Response::Done, Some(dialer.dial_blocking_socket(&to, id, timeout).await?))) };
+            async move { dialer.dial_blocking_socket(&to, id, timeout).await.map(CallValue::Connection) };
         self.begin(pool, timeout, tag, |reply| pool.begin(dial, move |result| reply.give(result)))
+    }
+
+    /// Begins [`Pool::wait_ready`] and returns at once, like [`call`](Self::call). On success the result is
+    /// `Response::Done`, and [`CallResult::readiness`](crate::CallResult::readiness) says how the wait has ended.
+    pub fn wait_ready(self: &Arc<Self>, pool: &Pool, timeout: Duration, tag: u64) -> Result<(), Error> {
+        self.begin(pool, timeout, tag, |reply| {
+            pool.call_wait_ready(timeout, move |result| reply.give(result.map(CallValue::Readiness)))
+        })
     }
 
     /// Cancels the calls with this `tag` and returns their number. Their results, [`Error::Cancelled`], are queued when

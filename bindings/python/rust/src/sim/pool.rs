@@ -7,7 +7,8 @@ use gossip_core::pool::hosted::{BroadcastId, HostedPool, Task};
 use gossip_core::runtime::{OutcomeReader, metrics};
 use gossip_core::sim::world::World;
 use gossip_core::{
-    CommandError, Joined, Machine, NodeName, Notice, PoolId, PoolStats, SeedError, Step, Target, TaskId, Time,
+    CommandError, Error, Joined, Machine, NodeName, Notice, PoolId, PoolStats, Readiness, SeedError, Step,
+    Target, TaskId, Time,
 };
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyTuple};
@@ -40,6 +41,24 @@ impl SimulatedPool {
     fn join(&self, seeds: Vec<Peer>, leaves: usize, timeout: Option<f64>) -> PyResult<u64> {
         let seeds = seeds.into_iter().map(Target::from).collect();
         self.begin(Task::Join { seeds, leaves }, timeout)
+    }
+
+    fn wait_ready(&self, timeout: Option<f64>) -> PyResult<u64> {
+        self.begin(Task::Ready, timeout)
+    }
+
+    /// The result of a `wait_ready` that has ended.
+    fn readiness(&self, task: u64) -> PyResult<&'static str> {
+        self.world.see(|scene| {
+            let outcome = scene.world.outcome(scene.running(self.host)?, TaskId(task));
+            let readiness = outcome.and_then(Readiness::of);
+            readiness.map(Readiness::name).ok_or_else(|| errors::to_python(Error::Cancelled))
+        })?
+    }
+
+    /// Added seeds are about to be tried.
+    fn expect_seeds(&self) -> PyResult<()> {
+        self.world.command(self.host, |machine, _| machine.expect_seeds())
     }
 
     fn leave(&self, timeout: Option<f64>) -> PyResult<u64> {

@@ -13,7 +13,7 @@ from .._events import CHANGES
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._pool import Pool as SyncPool
 from .._requests import complete, recheck_in, seed_of, seeds_of, unmet, wanted, wanted_of
-from .._types import Buffer, Delivery, JoinResult, Member, Message, host_port
+from .._types import Buffer, Delivery, JoinResult, Member, Message, Readiness, host_port
 from .._wait import deadline_of, left, monotonic
 from ._calls import Calls
 from ._dial import dial, dial_in_thread
@@ -58,12 +58,31 @@ class Pool(BasePool, EventSource):
         wait = limit(timeout)
         deadline = monotonic() + (seconds(self.config.tcp_timeout) if wait is None else wait)
         found = await self._calls.run(self._calls.core.join, self._core, seeds_of(seeds), wait)
-        rest = max(0.0, deadline - monotonic())
-        if self._dispatcher is not None:
-            await self._dispatcher.merged(rest)
-        elif self._sync._dispatcher is not None and self._caller.hooks:
-            await threaded(self._sync._dispatcher.wait_merged, rest)
+        await self._wait_merged(max(0.0, deadline - monotonic()))
         return JoinResult._from_core(found)
+
+    async def wait_ready(self, timeout: Seconds | None = 30.0) -> Readiness:
+        """Waits until this node has joined another member and loaded the shared map, or the timeout has expired.
+
+        Meanwhile it resolves and tries the pool's seeds every second. Call it once, before your program serves. A
+        timeout is not an error, because the first node has nobody to join. A pool without seeds and members is `ALONE`
+        at once. After `JOINED`, later calls return that at once, even during a network partition.
+
+        Like `join`, it also waits for the delegate's `merge_remote_state`.
+        """
+        wait = limit(timeout)
+        deadline = deadline_of(wait)
+        readiness = Readiness(await self._calls.run(self._calls.core.wait_ready, self._core, wait))
+        if readiness:
+            rest = left(deadline)
+            await self._wait_merged(seconds(self.config.tcp_timeout) if rest is None else rest)
+        return readiness
+
+    async def _wait_merged(self, timeout: float) -> None:
+        if self._dispatcher is not None:
+            await self._dispatcher.merged(timeout)
+        elif self._sync._dispatcher is not None and self._caller.hooks:
+            await threaded(self._sync._dispatcher.wait_merged, timeout)
 
     async def leave(self, timeout: Seconds | None = 5.0) -> None:
         """Notifies the other members that this node is leaving, so that they don't report a failure.

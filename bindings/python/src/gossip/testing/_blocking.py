@@ -10,7 +10,7 @@ from .._events import Call
 from .._pool import Pool
 from .._requests import wanted_of
 from .._subscription import Subscription
-from .._types import Buffer
+from .._types import Buffer, Readiness
 from ._loop import Loop
 from ._subscription import PATIENCE, finite
 from ._task import Task
@@ -53,6 +53,10 @@ class BlockingPool(Pool):
 
     def broadcast(self, message: Buffer, *, name: str | Buffer = b"", timeout: Seconds | None = 0.0) -> None:
         self._wait(self._node._broadcast(as_bytes(name), message, limit(timeout)), timeout)
+
+    def wait_ready(self, timeout: Seconds | None = 30.0) -> Readiness:
+        readiness: Readiness = self._wait(self._node.wait_ready(timeout), timeout)
+        return readiness
 
     def wait_for(self, condition: int | Callable[[Pool], object], *, timeout: Seconds | None = None) -> None:
         wanted = wanted_of(condition)

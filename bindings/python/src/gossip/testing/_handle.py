@@ -56,6 +56,13 @@ class Handle:
         self._operations.add(operation)
         return operation
 
+    def wait_ready(self, timeout: float | None) -> Operation:
+        """Begins and follows a wait until the node is ready."""
+        number = self._pool.wait_ready(timeout)
+        operation = Operation(partial(self._pool.is_done, number), partial(self._pool.readiness, number))
+        self._operations.add(operation)
+        return operation
+
     def waiting_broadcast(self, number: int) -> Operation:
         """Follows a broadcast that waits for room."""
         operation = Operation(

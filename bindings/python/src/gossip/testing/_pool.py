@@ -19,7 +19,7 @@ from .._events import Call
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._requests import complete, seed_of, wanted
 from .._subscription import Subscription
-from .._types import Buffer, Delivery, HostPort, JoinResult, Member
+from .._types import Buffer, Delivery, HostPort, JoinResult, Member, Readiness
 from ..errors import ClosedError, JoinError
 from ._blocking import BlockingPool
 from ._clock import POLL, Clock
@@ -108,6 +108,16 @@ class SimulatedPool(aio.Pool):
             return JoinResult(result.joined, failed)
 
         exchange = self._task("join", self._pool.join(peers, leaves, limit(timeout)), read)
+        return self._when_merged("join", exchange, timeout)
+
+    def wait_ready(self, timeout: Seconds | None = 30.0) -> Task[Readiness]:
+        """Waits until this node has joined another member and loaded the shared map, or the timeout has expired."""
+        operation = self._host.wait_ready(limit(timeout))
+        waiting = Task(f"wait_ready of {self.name}", lambda: operation.is_done(), lambda: Readiness(operation.result()))
+        return self._when_merged("wait_ready", waiting, timeout)
+
+    def _when_merged(self, what: str, exchange: Task[T], timeout: Seconds | None) -> Task[T]:
+        """Delays the end of a task until the delegate has merged the states that have arrived."""
         hooks = self._hooks
         if serving.get() is hooks:
             return exchange
@@ -119,13 +129,14 @@ class SimulatedPool(aio.Pool):
             is_merged = is_merged or (exchange.done and (not hooks.is_merging() or self._clock.now >= deadline))
             return is_merged
 
-        return Task(f"join of {self.name}", is_done, exchange.result)
+        return Task(f"{what} of {self.name}", is_done, exchange.result)
 
     def add_seeds(self, seeds: "Iterable[Target]") -> None:
         """Adds seeds that the pool keeps trying to join. `SeedsTried` reports the first attempt."""
         added = self._seeds(seeds)
         self.config.replace(seeds=added)  # checks them
         self._check_up()
+        self._pool.expect_seeds()
         leaves = self._pool.leaves()
 
         async def attempt() -> JoinResult:

@@ -1,0 +1,24 @@
+//! The result of waiting until a node is ready.
+
+use gossip_core::Readiness;
+
+/// How `gossip_pool_wait_ready` has ended.
+#[repr(C)]
+#[derive(Debug, Clone, Copy)]
+pub enum gossip_readiness_t {
+    /// The node has joined another member, and has loaded the shared map if the pool has one.
+    GOSSIP_READINESS_JOINED = 1,
+    /// The node has no other member. It is the first to start, or it can't reach its seeds.
+    GOSSIP_READINESS_ALONE = 2,
+    /// The node has other members, but hasn't finished joining them or loading the map.
+    GOSSIP_READINESS_INCOMPLETE = 3,
+}
+
+/// The number in `gossip_readiness_t`.
+pub(crate) fn readiness_code(readiness: Readiness) -> i32 {
+    match readiness {
+        Readiness::Joined => gossip_readiness_t::GOSSIP_READINESS_JOINED as i32,
+        Readiness::Alone => gossip_readiness_t::GOSSIP_READINESS_ALONE as i32,
+        _ => gossip_readiness_t::GOSSIP_READINESS_INCOMPLETE as i32,
+    }
+}
