@@ -123,6 +123,11 @@ typedef enum {
     GOSSIP_DELIVERY_CLOSED = 2,
 } gossip_delivery_t;
 typedef enum {
+    GOSSIP_READINESS_JOINED = 1,
+    GOSSIP_READINESS_ALONE = 2,
+    GOSSIP_READINESS_INCOMPLETE = 3,
+} gossip_readiness_t;
+typedef enum {
     GOSSIP_MIGRATION_KEY = 1,
     GOSSIP_MIGRATION_ENCRYPTION = 2,
     GOSSIP_MIGRATION_LABEL = 3,
@@ -472,6 +477,10 @@ gossip_status_t gossip_pool_add_seeds(const gossip_pool_t *pool,
                                       const char *const *seeds,
                                       size_t count,
                                       gossip_error_t **err);
+gossip_status_t gossip_pool_wait_ready(const gossip_pool_t *pool,
+                                       int32_t timeout_ms,
+                                       int32_t *readiness,
+                                       gossip_error_t **err);
 size_t gossip_joined_len(const gossip_joined_t *joined);
 size_t gossip_joined_reached(const gossip_joined_t *joined);
 size_t gossip_joined_untried(const gossip_joined_t *joined);
@@ -586,6 +595,13 @@ gossip_status_t gossip_pool_entries(const gossip_pool_t *pool,
                                     const char *prefix,
                                     gossip_entries_t **entries,
                                     gossip_error_t **err);
+gossip_status_t gossip_pool_each(const gossip_pool_t *pool,
+                                 const char *key,
+                                 gossip_entries_t **entries,
+                                 gossip_error_t **err);
+gossip_status_t gossip_pool_map_is_complete(const gossip_pool_t *pool,
+                                            int32_t *is_complete,
+                                            gossip_error_t **err);
 size_t gossip_entries_len(const gossip_entries_t *entries);
 const gossip_entry_t *gossip_entries_get(const gossip_entries_t *entries, size_t index);
 void gossip_entries_free(gossip_entries_t *entries);
@@ -665,6 +681,11 @@ gossip_status_t gossip_pool_join_async(const gossip_pool_t *pool,
                                        const gossip_queue_t *queue,
                                        uint64_t tag,
                                        gossip_error_t **err);
+gossip_status_t gossip_pool_wait_ready_async(const gossip_pool_t *pool,
+                                             int32_t timeout_ms,
+                                             const gossip_queue_t *queue,
+                                             uint64_t tag,
+                                             gossip_error_t **err);
 gossip_status_t gossip_pool_leave_async(const gossip_pool_t *pool,
                                         int32_t timeout_ms,
                                         const gossip_queue_t *queue,
@@ -725,6 +746,7 @@ gossip_status_t gossip_pool_migrate_async(const gossip_pool_t *pool,
 gossip_status_t gossip_queue_cancel(const gossip_queue_t *queue, uint64_t tag);
 gossip_status_t gossip_event_result(const gossip_event_t *event, gossip_error_t **err);
 int32_t gossip_event_delivery(const gossip_event_t *event);
+int32_t gossip_event_readiness(const gossip_event_t *event);
 gossip_status_t gossip_event_take_fd(const gossip_event_t *event,
                                      uint32_t flags,
                                      gossip_fd_t *fd);

@@ -173,8 +173,8 @@
 //     gossip_pool_set_ack_payload gossip_pool_forget gossip_pool_disable_tcp_pings_for
 //     gossip_pool_shutdown gossip_pool_free
 // Joining
-//     gossip_pool_join gossip_pool_add_seeds gossip_joined_len gossip_joined_reached
-//     gossip_joined_untried gossip_joined_at gossip_joined_free
+//     gossip_pool_join gossip_pool_add_seeds gossip_pool_wait_ready gossip_joined_len
+//     gossip_joined_reached gossip_joined_untried gossip_joined_at gossip_joined_free
 // Members
 //     gossip_members_len gossip_members_version gossip_members_get gossip_members_find
 //     gossip_members_free gossip_member_clone gossip_member_name gossip_member_meta
@@ -189,9 +189,10 @@
 //     gossip_message_is_reliable gossip_message_is_encrypted gossip_message_received_ns
 //     gossip_message_origin_name gossip_message_broadcast_name gossip_message_origin
 // The shared map
-//     gossip_pool_put gossip_pool_get gossip_pool_entries gossip_entries_len gossip_entries_get
-//     gossip_entries_free gossip_entry_key gossip_entry_value gossip_entry_writer
-//     gossip_entry_is_own gossip_entry_written_ns gossip_entry_expires_ns
+//     gossip_pool_put gossip_pool_get gossip_pool_entries gossip_pool_each
+//     gossip_pool_map_is_complete gossip_entries_len gossip_entries_get gossip_entries_free
+//     gossip_entry_key gossip_entry_value gossip_entry_writer gossip_entry_is_own
+//     gossip_entry_written_ns gossip_entry_expires_ns
 // Callbacks
 //     gossip_delegate_init gossip_callback_failed gossip_buffer_append gossip_buffer_clear
 //     gossip_buffer_len gossip_buffer_limit
@@ -207,10 +208,11 @@
 //     gossip_event_joined gossip_event_entry gossip_event_record gossip_event_free
 //     gossip_event_deadline_ms gossip_event_reply_verdict gossip_event_reply_bytes
 // Asynchronous calls
-//     gossip_pool_join_async gossip_pool_leave_async gossip_pool_update_node_async
-//     gossip_pool_send_reliable_async gossip_pool_send_best_effort_async gossip_pool_ping_async
-//     gossip_pool_dial_async gossip_pool_doctor_async gossip_pool_migrate_async gossip_queue_cancel
-//     gossip_event_result gossip_event_delivery gossip_event_take_fd gossip_event_diagnosis
+//     gossip_pool_join_async gossip_pool_wait_ready_async gossip_pool_leave_async
+//     gossip_pool_update_node_async gossip_pool_send_reliable_async
+//     gossip_pool_send_best_effort_async gossip_pool_ping_async gossip_pool_dial_async
+//     gossip_pool_doctor_async gossip_pool_migrate_async gossip_queue_cancel gossip_event_result
+//     gossip_event_delivery gossip_event_readiness gossip_event_take_fd gossip_event_diagnosis
 //     gossip_event_migration
 // Interrupting blocked calls
 //     gossip_interrupt_new gossip_interrupt_attach gossip_interrupt_raise gossip_interrupt_free
@@ -487,6 +489,16 @@ typedef enum {
     /// acknowledging, once their delegate has returned.
     GOSSIP_DELIVERY_CLOSED = 2,
 } gossip_delivery_t;
+
+/// How `gossip_pool_wait_ready` has ended.
+typedef enum {
+    /// The node has joined another member, and has loaded the shared map if the pool has one.
+    GOSSIP_READINESS_JOINED = 1,
+    /// The node has no other member. It is the first to start, or it can't reach its seeds.
+    GOSSIP_READINESS_ALONE = 2,
+    /// The node has other members, but hasn't finished joining them or loading the map.
+    GOSSIP_READINESS_INCOMPLETE = 3,
+} gossip_readiness_t;
 
 /// The kinds of migration.
 typedef enum {
@@ -1569,6 +1581,22 @@ gossip_status_t gossip_pool_add_seeds(const gossip_pool_t *pool,
                                       size_t count,
                                       gossip_error_t **err);
 
+/// Waits until this node has joined another member and loaded the shared map, or `timeout_ms` has
+/// passed. Meanwhile it resolves and tries the pool's seeds every second. Call it once, before your
+/// program serves. `readiness` may be NULL; otherwise it receives a `gossip_readiness_t`.
+///
+/// A timeout is not an error, because the first node has nobody to join. A pool without seeds and
+/// members is ALONE at once. After JOINED, later calls return that at once, even during a network
+/// partition. Like `gossip_pool_join`, it also waits for `merge_remote_state`.
+///
+/// Memory: borrows `pool`. Threads: any. Blocks: up to `timeout_ms`.
+/// Status: NULL_ARG, CLOSED, FORKED, CANCELLED; INVALID_STATE before the start or after a leave.
+GOSSIP_API
+gossip_status_t gossip_pool_wait_ready(const gossip_pool_t *pool,
+                                       int32_t timeout_ms,
+                                       int32_t *readiness,
+                                       gossip_error_t **err);
+
 /// Returns the number of addresses that were tried, including seeds that didn't resolve, or 0 for
 /// NULL.
 ///
@@ -1944,7 +1972,7 @@ gossip_status_t gossip_pool_put(const gossip_pool_t *pool,
                                 gossip_error_t **err);
 
 /// Copies the value of the shared entry `key`, without adding a NUL. For own entries, use
-/// `gossip_pool_entries`.
+/// `gossip_pool_each`.
 ///
 /// Memory: `buf` and `len` as in *Arrays*. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, NOT_FOUND, BUFFER_TOO_SMALL, FORKED; CONFIG if `map_size` is 0.
@@ -1966,6 +1994,27 @@ gossip_status_t gossip_pool_entries(const gossip_pool_t *pool,
                                     const char *prefix,
                                     gossip_entries_t **entries,
                                     gossip_error_t **err);
+
+/// Lists the own entries that the live members have for exactly `key`, sorted by member.
+///
+/// Memory: free `entries` with gossip_entries_free. Threads: any. Blocks: no.
+/// Status: NULL_ARG, INVALID_UTF8, FORKED; CONFIG if `map_size` is 0.
+GOSSIP_API
+gossip_status_t gossip_pool_each(const gossip_pool_t *pool,
+                                 const char *key,
+                                 gossip_entries_t **entries,
+                                 gossip_error_t **err);
+
+/// Sets `is_complete` to 1 if this node has loaded the shared map from a member, or has no seed
+/// other than itself. It is 0 until then, and while the node drops entries because its `map_size` is
+/// too small. `gossip_pool_wait_ready` waits for the map.
+///
+/// Memory: borrows `pool`. Threads: any. Blocks: no.
+/// Status: NULL_ARG, FORKED; CONFIG if `map_size` is 0.
+GOSSIP_API
+gossip_status_t gossip_pool_map_is_complete(const gossip_pool_t *pool,
+                                            int32_t *is_complete,
+                                            gossip_error_t **err);
 
 /// Returns the number of entries in a list, or 0 for NULL.
 ///
@@ -2332,6 +2381,18 @@ gossip_status_t gossip_pool_join_async(const gossip_pool_t *pool,
                                        uint64_t tag,
                                        gossip_error_t **err);
 
+/// Starts `gossip_pool_wait_ready`. Read the result with `gossip_event_readiness`.
+///
+/// Memory: copies the arguments. Threads: any. Blocks: no.
+/// Status: as gossip_pool_join_async.
+GOSSIP_API
+GOSSIP_NODISCARD
+gossip_status_t gossip_pool_wait_ready_async(const gossip_pool_t *pool,
+                                             int32_t timeout_ms,
+                                             const gossip_queue_t *queue,
+                                             uint64_t tag,
+                                             gossip_error_t **err);
+
 /// Starts `gossip_pool_leave`.
 ///
 /// Memory: copies the arguments. Threads: any. Blocks: no.
@@ -2466,6 +2527,11 @@ GOSSIP_API gossip_status_t gossip_event_result(const gossip_event_t *event, goss
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 GOSSIP_API int32_t gossip_event_delivery(const gossip_event_t *event);
 
+/// Returns the `gossip_readiness_t` of a successful `gossip_pool_wait_ready_async`, or 0.
+///
+/// Memory: borrows `event`. Threads: any. Blocks: no.
+GOSSIP_API int32_t gossip_event_readiness(const gossip_event_t *event);
+
 /// Takes the connection of a successful `gossip_pool_dial_async` out of its event. `flags` is a
 /// `gossip_fd_flag_t`. `gossip_event_free` closes a connection that you haven't taken. Like
 /// your other sockets, the connection stays open in a forked child.
@@ -2507,10 +2573,10 @@ GOSSIP_API GOSSIP_NODISCARD gossip_status_t gossip_interrupt_new(gossip_interrup
 
 /// Attaches an interrupt to the calling thread, replacing the previous one. NULL detaches it.
 ///
-/// An interrupt cancels the calls on a pool that wait: join, leave, update, ping, reliable message,
-/// name lookup, dial, doctor, migration, and a broadcast that waits for room. It doesn't cancel a
-/// shutdown or `gossip_dial`. To end a wait on a queue, listener or packet receiver, close that
-/// object.
+/// An interrupt cancels the calls on a pool that wait: join, wait_ready, leave, update, ping,
+/// reliable message, name lookup, dial, doctor, migration, and a broadcast that waits for room. It
+/// doesn't cancel a shutdown or `gossip_dial`. To end a wait on a queue, listener or packet
+/// receiver, close that object.
 ///
 /// Memory: `interrupt` may be freed while it is attached. Threads: any. Blocks: no.
 /// Status: it always succeeds.

@@ -60,6 +60,12 @@ impl Pool {
         convert::joined(py, &wait::interruptible(py, move || pool.join(&seeds, limit))?)
     }
 
+    fn wait_ready(&self, py: Python<'_>, timeout: Option<f64>) -> PyResult<&'static str> {
+        let pool = self.pool.get()?.clone();
+        let limit = convert::limit(timeout);
+        Ok(wait::interruptible(py, move || pool.wait_ready(limit))?.name())
+    }
+
     fn add_seeds(&self, py: Python<'_>, seeds: Vec<String>) -> PyResult<()> {
         let pool = self.pool.get()?;
         wait::detached(py, || pool.add_seeds(&seeds))

@@ -323,7 +323,7 @@ impl Machine {
             Some(TaskKind::Doctor) => self.doctor.cancel(context),
             Some(TaskKind::Send) => self.sending.cancel(context, id),
             Some(TaskKind::Ping) => context.swim.cancel_ping(id),
-            Some(TaskKind::Leave { .. } | TaskKind::Update) | None => {}
+            Some(TaskKind::Leave { .. } | TaskKind::Update | TaskKind::Ready) | None => {}
         }
         context.finish(id, Outcome::Cancelled);
         if kind == Some(TaskKind::Rejoin) {
@@ -335,6 +335,7 @@ impl Machine {
         let context = &mut self.context;
         match context.tasks.kind(id) {
             Some(TaskKind::Migration) => self.end_migration(),
+            Some(TaskKind::Ready) => self.end_wait(id),
             Some(TaskKind::Join | TaskKind::Rejoin) => {
                 self.end_arrivals(Some(id));
                 // A state that arrives after the timeout must not be merged.

@@ -137,6 +137,18 @@ impl Rejoin {
         self.join(context, missing)
     }
 
+    /// Resolves the seeds ahead of their turn. Silent seeds are tried again only while that leaves room for new ones.
+    pub(crate) fn retry_seeds(&mut self, context: &mut Context) {
+        if !context.config.seeds.is_empty() {
+            self.seeds.resolve(context, self.running < RUNNING_MAX / 2);
+        }
+    }
+
+    /// Whether a seed may be a node that this one hasn't met.
+    pub(crate) fn lacks_seeds(&self, context: &Context) -> bool {
+        self.seeds.has_unmet(context)
+    }
+
     /// Some seeds have been resolved, while others are still pending.
     pub(crate) fn on_some_seeds(&mut self, context: &mut Context, mut seeds: Vec<Target>) -> Vec<Target> {
         seeds.retain(|seed| !is_self(context, seed) && !is_member_at(context, seed.addr));

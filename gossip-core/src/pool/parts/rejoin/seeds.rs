@@ -10,6 +10,7 @@ use crate::base::time::Time;
 use crate::pool::api::action::{Action, JoinReport};
 use crate::pool::context::Context;
 use crate::pool::exchange::ExchangeError;
+use crate::swim::node::State;
 
 /// Seeds often start a moment after this node, so failures are only logged once they have lasted this long.
 const SEED_GRACE: Duration = Duration::from_secs(5);
@@ -108,6 +109,17 @@ impl Seeds {
                 && !is_member_at(context, seed.addr)
         };
         self.targets.iter().filter(is_missing).cloned().collect()
+    }
+
+    /// Whether a seed has no address yet, or is missing without having left.
+    pub(super) fn has_unmet(&self, context: &Context) -> bool {
+        let has_left = |seed: &Target| {
+            let mut records = context.swim.roster().iter();
+            records.any(|it| it.state == State::Left && it.node.addr.socket_addr() == seed.addr)
+        };
+        self.unresolved > 0
+            || self.targets.is_empty() && !context.config.seeds.is_empty()
+            || !self.missing(context).iter().all(has_left)
     }
 
     /// Whether a seed that was added at run time is among the `missing` ones, or has no address yet.
