@@ -17,6 +17,7 @@ use crate::base::addr::NodeAddr;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::action::{Notice, UserMessage};
+use crate::sim::map_observer::Expiries;
 use crate::swim::node::{Member, State};
 
 /// Which incarnation each node has given itself at most, in any of its lives, and where
@@ -25,6 +26,7 @@ use crate::swim::node::{Member, State};
 pub(super) struct Ledger {
     claims: BTreeMap<NodeName, u32>,
     homes: BTreeSet<(NodeName, NodeAddr)>,
+    pub(super) expiries: Expiries,
 }
 
 impl Ledger {

@@ -21,6 +21,9 @@ use crate::sim::random::{self, Fingerprint, SeedPurpose};
 use crate::sim::stream::{SimStream, StreamId};
 use crate::swim::node::Node;
 
+/// A packet that takes longer than this counts as stalled.
+const STALL: Duration = Duration::from_millis(100);
+
 /// A datagram, or a piece of a stream, on its way.
 #[derive(Debug, Clone, Copy)]
 pub struct Packet<'a> {
@@ -98,8 +101,8 @@ pub(super) struct Fabric {
     pub(super) now: Time,
     pub(super) fingerprint: Fingerprint,
     pub(super) events: u64,
-    /// Whether any host has been suspended.
-    pub(super) has_paused: bool,
+    /// Until when data was last held up: by a suspended host, a retransmission or a very slow link.
+    pub(super) stalled_until: Option<Time>,
     /// The watches of each process, by its computer.
     pub(super) watches: BTreeMap<HostId, WatchTable>,
     pub(super) traffic: Vec<HostTraffic>,
@@ -200,6 +203,19 @@ impl Fabric {
 
     /// How long a packet takes, or `None` if it is lost.
     pub(super) fn fate(&mut self, packet: &Packet<'_>) -> Option<Duration> {
+        let delay = self.delay(packet)?;
+        if delay > STALL {
+            self.note_stall(delay);
+        }
+        Some(delay)
+    }
+
+    /// Data is held up for `time` from now.
+    pub(super) fn note_stall(&mut self, time: Duration) {
+        self.stalled_until = self.stalled_until.max(Some(self.now + time));
+    }
+
+    fn delay(&mut self, packet: &Packet<'_>) -> Option<Duration> {
         self.rules.retain(|(guard, _)| guard.strong_count() > 0);
         for (_, rule) in &mut self.rules {
             match rule.on_packet(packet) {

@@ -32,6 +32,31 @@ impl World {
         self.rule(move |packet: &Packet<'_>| drop_if(packet.from == from && packet.to == to))
     }
 
+    /// Cuts the way from each host of one group to each of another, but not back, until the guard is dropped.
+    pub fn cut_one_way(&mut self, from: &[HostId], to: &[HostId]) -> RuleGuard {
+        let [from, to] = [from, to].map(|hosts| self.computers(hosts));
+        self.rule(move |packet: &Packet<'_>| drop_if(from.contains(&packet.from) && to.contains(&packet.to)))
+    }
+
+    /// Drops all datagrams from and to these hosts until the guard is dropped, like a firewall that only allows TCP.
+    pub fn block_datagrams(&mut self, hosts: &[HostId]) -> RuleGuard {
+        self.limit_datagrams(hosts, 0)
+    }
+
+    /// Drops the datagrams from and to these hosts that have more than `size` bytes, until the guard is dropped. A
+    /// tunnel with a small MTU does that, while TCP adapts to it.
+    pub fn limit_datagrams(&mut self, hosts: &[HostId], size: usize) -> RuleGuard {
+        let hosts = self.computers(hosts);
+        self.rule(move |packet: &Packet<'_>| {
+            let is_affected = hosts.contains(&packet.from) || hosts.contains(&packet.to);
+            drop_if(is_affected && packet.carrier == Carrier::Datagram && packet.bytes.len() > size)
+        })
+    }
+
+    fn computers(&self, hosts: &[HostId]) -> BTreeSet<HostId> {
+        hosts.iter().map(|&host| self.fabric.ports.computer(host)).collect()
+    }
+
     /// Takes a host off the network until the guard is dropped. Unlike after a crash,
     /// those who dial it get no answer at all.
     pub fn isolate(&mut self, host: HostId) -> RuleGuard {
@@ -120,7 +145,6 @@ impl World {
     /// Freezes a host: what reaches it waits, its timers stand still. Its kernel still
     /// accepts connections.
     pub fn pause(&mut self, host: HostId) {
-        self.fabric.has_paused = true;
         for host in self.process(host) {
             self.hosts[host.index()].pause(self.fabric.now);
         }
@@ -128,6 +152,9 @@ impl World {
 
     /// Lets a frozen host go on: it handles what has waited, then timers that are due.
     pub fn resume(&mut self, host: HostId) {
+        if self.is_paused(host) {
+            self.fabric.note_stall(Duration::ZERO);
+        }
         for host in self.process(host) {
             self.hosts[host.index()].resume(&mut self.fabric);
             self.inspect(host);
@@ -137,7 +164,7 @@ impl World {
     /// Lets hosts handle messages only now and then. For `stuck` what is sent to them waits, and their own
     /// datagrams are lost; for `free` all is well; and so on until the guard is dropped. Their timers go on.
     pub fn congest(&mut self, hosts: &[HostId], stuck: Duration, free: Duration) -> RuleGuard {
-        let hosts: BTreeSet<_> = hosts.iter().map(|&host| self.fabric.ports.computer(host)).collect();
+        let hosts = self.computers(hosts);
         let since = self.now();
         let round = (stuck + free).as_nanos().max(1);
         self.rule(move |packet: &Packet<'_>| {

@@ -10,13 +10,19 @@ use crate::swim::node::State;
 
 impl Host {
     /// Checks what must hold after every event, and that no promise was broken.
-    pub(super) fn look(&mut self, now: Time, has_paused: bool, ledger: &mut Ledger) -> Result<(), String> {
+    pub(super) fn look(
+        &mut self,
+        now: Time,
+        stalled_until: Option<Time>,
+        ledger: &mut Ledger,
+    ) -> Result<(), String> {
         if let Some(what) = self.broken.take() {
             return Err(what);
         }
         let Some(HostedPool { machine, .. }) = &self.hosted else { return Ok(()) };
         if self.observer.is_some() {
-            self.map_observer.look(now, machine, has_paused).map_err(|what| format!("in its map, {what}"))?;
+            let result = self.map_observer.look(now, machine, stalled_until, &mut ledger.expiries);
+            result.map_err(|what| format!("in its map, {what}"))?;
         }
         if self.looked_at.replace(machine.version()) == Some(machine.version()) {
             return Ok(());

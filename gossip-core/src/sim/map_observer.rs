@@ -12,8 +12,11 @@ use crate::pool::machine::Machine;
 /// many changes as it has entries, so that the work stays linear.
 const SMALL: usize = 64;
 
-/// A host remembers an entry for at least this long after it has disappeared.
-const REMEMBERED: Duration = Duration::from_secs(60);
+/// A time to live is passed on as the time that is left, so the hops of a working network prolong it by up to this much.
+const TRAVEL: Duration = Duration::from_secs(1);
+
+/// How long deletions are remembered in a pool without a `reconnect_timeout`.
+const DAY: Duration = Duration::from_secs(24 * 3600);
 
 #[derive(Debug, Default)]
 pub(super) struct MapObserver {
@@ -21,10 +24,47 @@ pub(super) struct MapObserver {
     changes: Vec<MapChange>,
     /// The map that the events add up to, from the first one on.
     mirror: Option<BTreeSet<MapEntry>>,
-    /// Shared entries that have disappeared: when, their versions, and whether they had expired.
-    gone: BTreeMap<MapEntry, (Time, EntryVersion, bool)>,
+    /// Shared entries that have disappeared, and when.
+    gone: BTreeMap<MapEntry, Time>,
     /// The revision of the map and the version of the members at the last full check.
     checked: (u64, u64),
+}
+
+/// The shared entries with a time to live that any host of a pool has had.
+#[derive(Debug, Default)]
+pub(super) struct Expiries(BTreeMap<(MapEntry, EntryVersion), Expiry>);
+
+#[derive(Debug, Clone, Copy)]
+struct Expiry {
+    first_seen: Time,
+    /// The earliest of all copies, which is the writer's.
+    at: Time,
+}
+
+impl Expiries {
+    fn note(&mut self, now: Time, entry: &MapEntry) {
+        if let Some(at) = entry.expires().filter(|_| !entry.is_own()) {
+            let known =
+                self.0.entry((entry.clone(), version(entry))).or_insert(Expiry { first_seen: now, at });
+            known.at = known.at.min(at);
+        }
+    }
+
+    fn expired(&self, now: Time, entry: &MapEntry) -> Option<Expiry> {
+        self.0.get(&(entry.clone(), version(entry))).copied().filter(|expiry| expiry.at <= now)
+    }
+
+    /// Whether `entry` may appear although `gone`, which has the same or a higher version, has disappeared.
+    fn allow(&self, now: Time, entry: &MapEntry, gone: &MapEntry, stalled_until: Option<Time>) -> bool {
+        // map.md: "Of two concurrent writes, the later one by the writers' clocks wins everywhere, until it expires."
+        if version(entry).start != version(gone).start && self.expired(now, gone).is_some() {
+            return true;
+        }
+        // map.md: "A suspended member or a stalled connection can bring back expired entries"
+        self.expired(now, entry).is_some_and(|expiry| {
+            stalled_until >= Some(expiry.first_seen) || entry.expires() <= Some(expiry.at + TRAVEL)
+        })
+    }
 }
 
 impl MapObserver {
@@ -32,15 +72,30 @@ impl MapObserver {
         self.changes.push(change.clone());
     }
 
-    /// `has_paused` is whether any host of the world has been suspended.
-    pub(super) fn look(&mut self, now: Time, machine: &Machine, has_paused: bool) -> Result<(), String> {
+    /// `stalled_until` is when data was last held up in the world.
+    pub(super) fn look(
+        &mut self,
+        now: Time,
+        machine: &Machine,
+        stalled_until: Option<Time>,
+        expiries: &mut Expiries,
+    ) -> Result<(), String> {
         let Ok(map) = machine.map() else { return Ok(()) };
         for change in std::mem::take(&mut self.changes) {
             match change {
-                MapChange::Written(entry) => self.on_written(now, entry, has_paused)?,
+                MapChange::Written(entry) => {
+                    expiries.note(now, &entry);
+                    if let Some((gone, since)) = self.on_written(&entry)?
+                        && is_remembered(machine, now.since(since))
+                        && !expiries.allow(now, &entry, &gone, stalled_until)
+                    {
+                        return Err(format!("{entry:?} appears after {gone:?} has disappeared"));
+                    }
+                }
                 MapChange::Removed(entry) => self.on_removed(now, entry)?,
                 MapChange::Reload => {
                     // The map already shows the changes that follow.
+                    map.entries("").for_each(|entry| expiries.note(now, entry));
                     self.mirror = Some(map.entries("").cloned().collect());
                     break;
                 }
@@ -55,20 +110,11 @@ impl MapObserver {
         Ok(())
     }
 
-    fn on_written(&mut self, now: Time, entry: MapEntry, has_paused: bool) -> Result<(), String> {
-        let replaced = self.mirror()?.replace(entry.clone()).as_ref().map(version);
-        // An entry with a time to live gives way to the writes of other processes once it has expired. And a copy that
-        // was delayed on a connection has more time left (docs/map.md).
-        let gone = self.gone.remove(&entry).filter(|(since, before, has_expired)| {
-            let is_older_write = before.start == version(&entry).start && *before != version(&entry);
-            now.since(*since) < REMEMBERED && (!has_expired || is_older_write)
-        });
-        // A suspended member can bring back an entry that has expired meanwhile (docs/map.md).
-        let may_return = has_paused && entry.expires().is_some();
-        let gone = if may_return { None } else { gone };
-        match replaced.or_else(|| gone.map(|(_, version, _)| version)) {
-            Some(before) if before >= version(&entry) => Err(format!("{entry:?} follows {before:?}")),
-            _ => Ok(()),
+    /// Returns an entry of that key which has disappeared although it isn't older, and when it did.
+    fn on_written(&mut self, entry: &MapEntry) -> Result<Option<(MapEntry, Time)>, String> {
+        match self.mirror()?.replace(entry.clone()).as_ref().map(version) {
+            Some(before) if before >= version(entry) => Err(format!("{entry:?} follows {before:?}")),
+            _ => Ok(self.gone.remove_entry(entry).filter(|(gone, _)| version(gone) >= version(entry))),
         }
     }
 
@@ -77,11 +123,7 @@ impl MapObserver {
             return Err(format!("{entry:?} is removed, but wasn't there"));
         }
         if !entry.is_own() {
-            let since = entry.expires().map_or(now, |expires| expires.min(now));
-            self.gone.insert(
-                entry.clone(),
-                (since, version(&entry), entry.expires().is_some_and(|expires| expires <= now)),
-            );
+            self.gone.insert(entry, now);
         }
         Ok(())
     }
@@ -108,6 +150,44 @@ impl MapObserver {
     }
 }
 
+/// Whether the host must still know of a deletion that it received `ago`.
+fn is_remembered(machine: &Machine, ago: Duration) -> bool {
+    let timeout = machine.config().reconnect_timeout;
+    let memory = if timeout.is_zero() { DAY } else { timeout };
+    // The time counts from the deletion, which may have taken a while to arrive.
+    ago < memory / 2 && machine.stats().map_forgotten == 0
+}
+
 fn version(entry: &MapEntry) -> EntryVersion {
     entry.fields().version
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::pool::api::map_entry::EntryFields;
+
+    fn at(seconds: u64) -> Time {
+        Time::ZERO + Duration::from_secs(seconds)
+    }
+
+    fn copy(expires: u64) -> MapEntry {
+        let fields = EntryFields { key: b"k", value: Some(b"v"), ..EntryFields::default() };
+        EntryFields { expires: at(expires), kept: at(expires), ..fields }.at(Time::ZERO)
+    }
+
+    #[test]
+    fn an_entry_may_return_only_after_its_expiry_and_a_stall() {
+        let mut expiries = Expiries::default();
+        // The writer's copy, and one that was delayed for five seconds.
+        expiries.note(at(10), &copy(20));
+        expiries.note(at(15), &copy(25));
+        let may_return =
+            |now, stall: Option<u64>| expiries.allow(at(now), &copy(28), &copy(25), stall.map(at));
+
+        assert!(may_return(21, Some(18)));
+        assert!(!may_return(19, Some(18)));
+        assert!(!may_return(21, Some(9)));
+        assert!(!may_return(21, None));
+    }
 }

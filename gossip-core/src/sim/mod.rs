@@ -25,8 +25,8 @@
 //!   `after` for what is planned, `spawn_beside` for several pools on one port, `spawn_crowd` for thousands;
 //! - **commands**: `join`, `add_seeds`, `leave`, `update`, `send`, `broadcast`, `broadcast_within` (which waits for
 //!   room), and any other of the machine through `command` and `task`;
-//! - **faults** (`faults.rs`): `partition`, `cut`, `isolate`, `crash`, `restart`,
-//!   `restart_elsewhere`, `pause`, `resume`;
+//! - **faults** (`faults.rs`): `partition`, `cut`, `cut_one_way`, `isolate`, `block_datagrams`, `limit_datagrams`,
+//!   `crash`, `kill`, `restart`, `restart_elsewhere`, `pause`, `resume`;
 //! - **time**: `run_for`, `run_until` a condition holds, `run_until_agreed`;
 //! - and lets itself be **looked at** (`look.rs`): beliefs, agreement, what applications were
 //!   told, how commands ended, a [`report::Report`]. How long something may take is

@@ -167,6 +167,7 @@ impl Fabric {
     pub(super) fn resend(&mut self, id: StreamId, from: Side) {
         if let Some(stream) = self.streams.get_mut(&id) {
             stream.ways[from as usize].resending = false;
+            self.note_stall(Duration::ZERO);
             self.pump(id, from);
         }
     }

@@ -321,7 +321,7 @@ impl World {
         let now = self.fabric.now;
         let host = &mut self.hosts[id.index()];
         let ledger = self.ledgers.entry(host.pool_id()).or_default();
-        if let Err(what) = host.look(now, self.fabric.has_paused, ledger) {
+        if let Err(what) = host.look(now, self.fabric.stalled_until, ledger) {
             let what = format!("{}: {what}", host.identity.name);
             self.fail(&what);
         }

@@ -2,18 +2,15 @@
 
 use std::time::Duration;
 
-use gossip_core::Time;
-use gossip_core::base::rng::Rng;
-use gossip_core::sim::HostId;
-use gossip_core::sim::fabric::{Packet, PacketFate, RuleGuard};
-use gossip_core::sim::link::Quality;
+use gossip_core::Put;
 
-use crate::checks::failures;
+use crate::checks::{failures, map};
+use crate::manual::{millis, secs};
 use crate::mix::{SeedList, pick, some_of};
-use crate::network::Trouble;
 use crate::process::{Ending, Pid};
-use crate::run::{Run, millis, secs};
+use crate::run::Run;
 use crate::traffic;
+use crate::troubles::SMALL_DATAGRAM;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Episode {
@@ -23,6 +20,8 @@ pub enum Episode {
     RollingUpdate,
     /// Some processes end, and start again soon.
     Restart,
+    /// A process restarts twice within two seconds.
+    CrashLoop,
     /// One process ends for good.
     Failure,
     /// Most processes end at once.
@@ -35,11 +34,21 @@ pub enum Episode {
     LeaveInTrouble,
     /// A process leaves, and later joins again.
     LeaveAndReturn,
-    /// A receiver restarts between a reliable message and its acknowledgement.
+    /// The other processes end, and one that has only read leaves.
+    ReaderOutlives,
+    /// Nodes join while a member writes ascending keys.
+    NumberedKeys,
+    /// The acknowledgement of a reliable message is lost. The receiver may restart too.
     LostAcknowledgement,
     /// A host fails, and an operator later calls `forget`.
     Forget,
     Partition,
+    /// A partition or an outage of up to ten minutes, during which entries are deleted.
+    LongCut,
+    /// Packets from some hosts to others are lost, but not those in the other direction.
+    OneWayCut,
+    /// UDP is blocked, or the MTU is small.
+    NoDatagrams,
     /// One host is cut off.
     Outage,
     Pause,
@@ -60,6 +69,12 @@ impl Episode {
         Self::LostAcknowledgement,
         Self::Forget,
         Self::Partition,
+        Self::LongCut,
+        Self::OneWayCut,
+        Self::NoDatagrams,
+        Self::CrashLoop,
+        Self::ReaderOutlives,
+        Self::NumberedKeys,
         Self::Outage,
         Self::Pause,
         Self::Loss,
@@ -68,16 +83,8 @@ impl Episode {
 
 /// Starts the pool, and puts the episodes and the traffic on the agenda.
 pub fn plan(run: &mut Run) {
-    if run.mix.loss > 0.0 {
-        run.world.set_quality(Quality::lan().with_loss(run.mix.loss));
-        run.network.begin(Trouble::Loss, Time::FAR);
-    }
-    let hosts: Vec<_> = (0..run.mix.size).map(|_| run.install()).collect();
     let spread = if run.mix.start_together { millis(2) } else { secs(3) };
-    for host in hosts {
-        let delay = run.rng.up_to(spread);
-        run.after(delay, move |run| _ = run.start(host, false));
-    }
+    run.start_pool(spread);
     let mut time = spread + run.rng.up_to(secs(8));
     for episode in run.mix.episodes.clone() {
         run.after(time, move |run| begin(run, episode));
@@ -86,7 +93,7 @@ pub fn plan(run: &mut Run) {
     traffic::plan(run, time + secs(3));
 }
 
-fn begin(run: &mut Run, episode: Episode) {
+pub fn begin(run: &mut Run, episode: Episode) {
     let mut members = run.staying();
     run.rng.shuffle(&mut members);
     let Some(&one) = members.first() else { return };
@@ -95,6 +102,10 @@ fn begin(run: &mut Run, episode: Episode) {
         Episode::ScaleUp => scale_up(run),
         Episode::RollingUpdate => rolling_update(run, &members),
         Episode::Restart => restart(run, &members),
+        Episode::CrashLoop => {
+            let at_new_address = run.rng.chance(0.7);
+            crash_loop(run, one, at_new_address, 2);
+        }
         Episode::Failure => {
             let ending = any_ending(run);
             traffic::burst(run, one);
@@ -117,9 +128,9 @@ fn begin(run: &mut Run, episode: Episode) {
         Episode::LeaveInTrouble => {
             let time = millis(200) + run.rng.up_to(secs(5));
             if run.rng.chance(0.5) {
-                outage(run, one, time)
+                run.outage(one, time);
             } else {
-                loss(run, time)
+                loss(run, time);
             }
             work_and_leave(run, one);
         }
@@ -129,10 +140,38 @@ fn begin(run: &mut Run, episode: Episode) {
         }
         Episode::LostAcknowledgement => lose_acknowledgement(run, &members),
         Episode::Forget => forget(run, one),
-        Episode::Partition => partition(run, &members),
+        Episode::ReaderOutlives => outlive(run, &members),
+        Episode::NumberedKeys => {
+            traffic::write_numbered_keys(run, one, 260);
+            run.after(secs(2), |run| {
+                let host = run.install();
+                run.start(host, false);
+            });
+        }
+        Episode::Partition => {
+            let time = any_length(run);
+            let (one, other) = any_sides(run, &members);
+            run.partition(one, other, time);
+            work_meanwhile(run, time);
+        }
+        Episode::LongCut => long_cut(run, members),
+        Episode::OneWayCut => {
+            let time = any_length(run);
+            let (from, to) = any_sides(run, &members);
+            run.cut_one_way(from, to, time);
+            work_meanwhile(run, time);
+        }
+        Episode::NoDatagrams => {
+            let time = secs(5) + run.rng.up_to(secs(30));
+            let whose = pick(&[None, members.last().copied()], &mut run.rng);
+            let size = pick(&[0, SMALL_DATAGRAM], &mut run.rng);
+            run.limit_datagrams(whose, size, time);
+            traffic::broadcast_steadily(run, one, time / 4, 4);
+            work_meanwhile(run, time);
+        }
         Episode::Outage => {
             let time = any_length(run);
-            outage(run, one, time);
+            run.outage(one, time);
             work_meanwhile(run, time);
         }
         Episode::Pause => {
@@ -158,6 +197,12 @@ fn any_length(run: &mut Run) -> Duration {
     most / 4 + run.rng.up_to(most * 3 / 4)
 }
 
+/// Two groups of members. Sometimes a member is in neither, and so bridges them.
+fn any_sides<'a>(run: &mut Run, members: &'a [Pid]) -> (&'a [Pid], &'a [Pid]) {
+    let bridges = usize::from(members.len() > 2 && run.rng.chance(0.2));
+    members[bridges..].split_at(1 + run.rng.below(members.len() - bridges - 1))
+}
+
 fn work_meanwhile(run: &mut Run, time: Duration) {
     if run.mix.has_floods
         && time > secs(15)
@@ -180,7 +225,7 @@ fn work_and_leave(run: &mut Run, pid: Pid) {
     run.leave(pid, move |run| run.stop(pid, Ending::Crash));
 }
 
-fn scale_up(run: &mut Run) {
+pub fn scale_up(run: &mut Run) {
     let spread = Duration::from_micros(pick(&[50, 3000], &mut run.rng));
     let hosts: Vec<_> = (0..2 + run.rng.below(2)).map(|_| run.install()).collect();
     if run.rng.chance(0.5) {
@@ -226,10 +271,30 @@ fn restart(run: &mut Run, members: &[Pid]) {
         let delay = run.rng.up_to(longest);
         run.after(delay, move |run| {
             if let Some(pid) = run.start(host, at_new_address) {
-                run.after(run.round_trips(), move |run| traffic::burst(run, pid));
+                run.after(run.limits.round_trips, move |run| traffic::burst(run, pid));
             }
         });
     }
+}
+
+pub fn crash_loop(run: &mut Run, pid: Pid, at_new_address: bool, restarts: u32) {
+    run.stop(pid, Ending::Kill);
+    let delay = run.rng.up_to(millis(200));
+    run.after(delay, move |run| {
+        let Some(next) = run.start(run.processes[pid].host, at_new_address) else { return };
+        if restarts > 1 {
+            let life = run.rng.up_to(millis(1800));
+            run.after(life, move |run| crash_loop(run, next, at_new_address, restarts - 1));
+        }
+    });
+}
+
+fn outlive(run: &mut Run, members: &[Pid]) {
+    let Some(&reader) = members.iter().find(|&&pid| !traffic::can_publish(run, pid)) else { return };
+    for &pid in members.iter().filter(|&&pid| pid != reader) {
+        run.stop(pid, Ending::Crash);
+    }
+    run.leave(reader, move |run| run.stop(reader, Ending::Crash));
 }
 
 fn job(run: &mut Run) {
@@ -237,7 +302,7 @@ fn job(run: &mut Run) {
     run.hosts[host.index()].is_seed = false;
     run.update_dns();
     let Some(pid) = run.start(host, false) else { return };
-    let time = run.round_trips() + run.rng.up_to(secs(3));
+    let time = run.limits.round_trips + run.rng.up_to(secs(3));
     run.after(time, move |run| work_and_leave(run, pid));
 }
 
@@ -245,17 +310,19 @@ fn lose_acknowledgement(run: &mut Run, members: &[Pid]) {
     let &[sender, receiver, ..] = members else { return };
     // The first message leaves a connection open for the second.
     traffic::send_reliable(run, sender, receiver);
-    run.after(run.round_trips(), move |run| {
-        let host = run.processes[receiver].host;
-        let guard = run.world.cut(host, run.processes[sender].host);
-        let time = run.round_trips();
-        trouble(run, Trouble::Cut, guard, time);
+    run.after(run.limits.round_trips, move |run| {
+        // The sender repeats its message after a quarter of its timeout.
+        let is_restarted = run.rng.chance(0.4);
+        let time = if is_restarted { run.limits.round_trips } else { secs(2) + run.rng.up_to(secs(2)) };
+        run.cut_one_way(&[receiver], &[sender], time);
         traffic::send_reliable(run, sender, receiver);
-        run.after(time, move |run| {
-            let ending = any_ending(run);
-            run.stop(receiver, ending);
-            run.start(host, false);
-        });
+        if is_restarted {
+            run.after(time, move |run| {
+                let ending = any_ending(run);
+                run.stop(receiver, ending);
+                run.start(run.processes[receiver].host, false);
+            });
+        }
     });
 }
 
@@ -276,37 +343,46 @@ fn forget(run: &mut Run, pid: Pid) {
     });
 }
 
-fn partition(run: &mut Run, members: &[Pid]) {
-    let hosts: Vec<HostId> = members.iter().map(|&pid| run.processes[pid].host).collect();
-    let (one, other) = hosts.split_at(1 + run.rng.below(hosts.len() - 1));
-    let time = any_length(run);
-    run.step(|_| format!("{one:?} and {other:?} are apart for {time:?}"));
-    let guard = run.world.partition(&[one, other]);
-    trouble(run, Trouble::Cut, guard, time);
-    work_meanwhile(run, time);
-}
-
-fn outage(run: &mut Run, pid: Pid, time: Duration) {
-    run.step(|run| format!("{} is cut off for {time:?}", run.processes[pid]));
-    let guard = run.world.isolate(run.processes[pid].host);
-    trouble(run, Trouble::Cut, guard, time);
+/// One side has an entry that the other deletes, and lacks broadcasts of all ages.
+fn long_cut(run: &mut Run, members: Vec<Pid>) {
+    let writer = members[0];
+    let key = format!("old{}", run.writes.all.len());
+    if traffic::can_publish(run, writer) {
+        map::write(run, writer, key.clone(), Some(Put::default()));
+    }
+    run.after(run.limits.round_trips, move |run| {
+        let time = secs(pick(&[40, 100, 300, 600], &mut run.rng)) + run.rng.up_to(secs(30));
+        if run.rng.chance(0.5) {
+            let (one, other) = any_sides(run, &members);
+            run.partition(one, other, time);
+        } else {
+            run.outage(members[members.len() - 1], time);
+        }
+        if traffic::can_publish(run, writer) {
+            map::write(run, writer, key, None);
+        }
+        match run.rng.below(3) {
+            0 => {}
+            1 => traffic::broadcast_steadily(run, writer, time / 24, 24),
+            _ => {
+                traffic::broadcast_steadily(run, writer, secs(1), 2);
+                let delay = run.rng.up_to(time + run.limits.reunion);
+                run.after(delay, move |run| {
+                    if run.rng.chance(0.5) {
+                        work_and_leave(run, writer)
+                    } else {
+                        run.stop(writer, Ending::Kill)
+                    }
+                });
+            }
+        }
+    });
 }
 
 fn loss(run: &mut Run, time: Duration) {
-    let (share, kind) = pick(&[(0.03, Trouble::Loss), (0.3, Trouble::Cut)], &mut run.rng);
-    run.step(|_| format!("a share of {share} of the packets is lost for {time:?}"));
-    let mut rng = Rng::from_seed(run.rng.child_seed());
-    let guard = run
-        .world
-        .rule(move |_: &Packet<'_>| if rng.chance(share) { PacketFate::Drop } else { PacketFate::Pass });
-    trouble(run, kind, guard, time);
-}
-
-/// Keeps a rule of the network in force for some time.
-fn trouble(run: &mut Run, kind: Trouble, guard: RuleGuard, time: Duration) {
-    run.network.begin(kind, run.now() + time);
-    run.after(time, move |run| {
-        run.step(|_| format!("the trouble ends: {kind:?}"));
-        drop(guard);
-    });
+    if run.rng.chance(0.5) {
+        return run.heavy_loss(time);
+    }
+    let guard = run.light_loss(0.03);
+    run.after(time, move |_| drop(guard));
 }

@@ -15,10 +15,15 @@ pub struct Mix {
     pub seed_list: SeedList,
     /// The list of seeds also has a host that never responds.
     pub has_silent_seed: bool,
-    /// Some hosts are up to 80 ms away.
-    pub has_far_hosts: bool,
+    pub is_wan: bool,
+    /// The share of hosts that are up to 80 ms away.
+    pub far_hosts: f64,
     /// The share of packets that is lost all the time.
     pub loss: f64,
+    /// The share of datagrams that arrive twice.
+    pub duplication: f64,
+    /// The programs on the second host neither write nor broadcast.
+    pub has_reader: bool,
     pub is_encrypted: bool,
     pub has_map: bool,
     pub has_large_values: bool,
@@ -58,9 +63,9 @@ pub const DAY: Duration = Duration::from_secs(24 * 3600);
 impl Mix {
     pub fn choose(seed: u64, rng: &mut Rng) -> Self {
         let size = match rng.below(100) {
-            0..30 => 2,
-            30..60 => 3,
-            60..92 => 4 + rng.below(4),
+            0..20 => 2,
+            20..45 => 3,
+            45..92 => 4 + rng.below(4),
             92..99 => 8 + rng.below(9),
             _ => 17 + rng.below(34),
         };
@@ -71,6 +76,7 @@ impl Mix {
             episodes.push(pick(&kinds, rng));
         }
         let has_name = size <= 16 && rng.chance(0.5);
+        let is_wan = rng.chance(0.1);
         let mix = Self {
             size,
             start_together: rng.chance(0.5),
@@ -84,12 +90,15 @@ impl Mix {
                 SeedList::Addresses(size.min(1 + rng.below(4)))
             },
             has_silent_seed: rng.chance(0.2),
-            has_far_hosts: rng.chance(0.3),
+            is_wan,
+            far_hosts: if is_wan || rng.chance(0.25) { 0.4 } else { 0.0 },
+            duplication: pick(&[0.0, 0.0, 0.0, 0.05], rng),
+            has_reader: rng.chance(0.2),
             loss: pick(&[0.0, 0.0, 0.0, 0.02], rng),
             is_encrypted: rng.chance(0.25),
             has_map: activities.iter().any(|activity| activity.uses_map()),
             has_large_values: rng.chance(0.1),
-            has_floods: size <= 3 && activities.contains(&Activity::Broadcasts) && rng.chance(0.25),
+            has_floods: size <= 3 && activities.contains(&Activity::Broadcasts) && rng.chance(0.4),
             is_compressed: rng.chance(0.25),
             clock_error: Duration::from_secs(pick(&[0, 0, 0, 2, 3600], rng)),
             activities,
@@ -101,13 +110,63 @@ impl Mix {
         match seed % 1000 {
             950 => mix.with_churn(DAY),
             50 | 350 | 650 => mix.with_churn(Duration::from_secs(2400)),
-            _ => mix,
+            _ => mix.fitted(),
         }
+    }
+
+    /// A pool without any traffic or trouble, for a scenario.
+    pub fn plain() -> Self {
+        Self {
+            size: 2,
+            start_together: true,
+            joining: Joining::Setting,
+            seed_list: SeedList::Addresses(2),
+            has_silent_seed: false,
+            is_wan: false,
+            far_hosts: 0.0,
+            loss: 0.0,
+            duplication: 0.0,
+            has_reader: false,
+            is_encrypted: false,
+            has_map: false,
+            has_large_values: false,
+            has_floods: false,
+            is_compressed: false,
+            clock_error: Duration::ZERO,
+            activities: vec![Activity::Metadata],
+            episodes: Vec::new(),
+            gap: Duration::ZERO,
+            churn: None,
+        }
+    }
+
+    /// Adds what the episodes need, and keeps the expensive ones to small pools.
+    fn fitted(mut self) -> Self {
+        if self.episodes.contains(&Episode::NumberedKeys) {
+            let first = self.episodes.iter().position(|&episode| episode == Episode::NumberedKeys);
+            self.episodes.truncate(first.unwrap() + 1);
+            self.size = 2;
+            self.has_map = true;
+            self.far_hosts = 1.0;
+        }
+        if self.episodes.contains(&Episode::LongCut) {
+            self.size = self.size.min(4);
+            self.has_floods = false;
+            self.has_map = true;
+        }
+        if self.episodes.contains(&Episode::ReaderOutlives) {
+            self.has_reader = true;
+        }
+        if let SeedList::Addresses(count) = &mut self.seed_list {
+            *count = self.size.min(*count);
+        }
+        self
     }
 
     fn with_churn(self, time: Duration) -> Self {
         Self {
             size: 2,
+            has_reader: false,
             seed_list: SeedList::Name,
             has_map: true,
             has_large_values: false,

@@ -1,38 +1,138 @@
-//! When the network was in trouble. Promises with a time limit apply only outside of these periods.
+//! Which hosts were in trouble, and when. An exemption applies only to the hosts that the trouble concerns.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use gossip_core::Time;
+use gossip_core::base::rng::Rng;
+use gossip_core::sim::HostId;
+use gossip_core::sim::fabric::{Packet, PacketFate, Rule};
+
+use crate::manual::secs;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Trouble {
-    /// A few packets in a hundred are lost.
-    Loss,
-    /// Some members can't reach each other: a partition, an outage, heavy loss or a suspended process.
+    /// Nothing passes: a partition, an outage or a suspended process.
     Cut,
+    /// Too little passes for a conversation: only one direction works, or a third of the packets is lost.
+    Broken,
+    /// UDP is blocked, or long datagrams are dropped. TCP works.
+    NoDatagrams,
+}
+
+#[derive(Debug, Clone)]
+pub enum Scope {
+    All,
+    /// The links of one host.
+    Host(HostId),
+    /// The links between two groups.
+    Between(Vec<HostId>, Vec<HostId>),
+}
+
+struct Period {
+    trouble: Trouble,
+    scope: Scope,
+    begin: Time,
+    end: Time,
 }
 
 #[derive(Default)]
 pub struct Network {
-    /// Each trouble that has begun, and its end.
-    troubles: Vec<(Trouble, Time)>,
+    periods: Vec<Period>,
+    /// The packets that light loss has hit, in order of time, with their two hosts.
+    losses: Arc<Mutex<Vec<(Time, [HostId; 2])>>>,
+}
+
+impl Scope {
+    /// Whether it includes a link between two of the hosts.
+    fn separates(&self, hosts: &[HostId]) -> bool {
+        match self {
+            Self::Between(one, other) => {
+                [one, other].iter().all(|side| hosts.iter().any(|host| side.contains(host)))
+            }
+            _ => self.touches(hosts),
+        }
+    }
+
+    /// Whether it includes any link of the hosts.
+    fn touches(&self, hosts: &[HostId]) -> bool {
+        match self {
+            Self::All => true,
+            Self::Host(host) => hosts.contains(host),
+            Self::Between(one, other) => hosts.iter().any(|host| one.contains(host) || other.contains(host)),
+        }
+    }
 }
 
 impl Network {
-    pub fn begin(&mut self, trouble: Trouble, end: Time) {
-        self.troubles.push((trouble, end));
+    pub fn begin(&mut self, trouble: Trouble, scope: Scope, begin: Time, end: Time) {
+        self.periods.push(Period { trouble, scope, begin, end });
     }
 
-    /// Whether every packet since `time` has arrived.
-    pub fn is_perfect_since(&self, time: Time) -> bool {
-        self.troubles.iter().all(|&(_, end)| end < time)
+    /// A rule that loses a few packets in a hundred, and records them.
+    pub fn light_loss(&self, share: f64, mut rng: Rng) -> impl Rule + 'static {
+        let losses = Arc::clone(&self.losses);
+        move |packet: &Packet<'_>| {
+            if !rng.chance(share) {
+                return PacketFate::Pass;
+            }
+            losses.lock().unwrap().push((packet.sent, [packet.from, packet.to]));
+            PacketFate::Drop
+        }
     }
 
-    /// Whether all members could reach each other since `time`.
-    pub fn is_whole_since(&self, time: Time) -> bool {
-        self.end_of_cuts().is_none_or(|end| end < time)
+    fn cuts(&self) -> impl Iterator<Item = &Period> {
+        self.periods.iter().filter(|period| period.trouble != Trouble::NoDatagrams)
     }
 
-    /// The end of the last cut, which may lie in the future.
-    pub fn end_of_cuts(&self) -> Option<Time> {
-        self.troubles.iter().filter(|(trouble, _)| *trouble == Trouble::Cut).map(|&(_, end)| end).max()
+    /// The end of the last trouble, which may lie in the future.
+    pub fn end_of_troubles(&self) -> Time {
+        self.periods.iter().map(|period| period.end).max().unwrap_or_default()
+    }
+
+    /// The end of the last cut between two of the hosts, which may lie in the future.
+    pub fn end_of_cuts(&self, hosts: &[HostId]) -> Option<Time> {
+        self.cuts().filter(|period| period.scope.separates(hosts)).map(|period| period.end).max()
+    }
+
+    /// Whether two of the hosts couldn't reach each other at some time since `since`.
+    pub fn is_cut(&self, hosts: &[HostId], since: Time) -> bool {
+        self.end_of_cuts(hosts) >= Some(since)
+    }
+
+    /// Whether nothing has passed between two hosts from `since` until `now`.
+    pub fn is_cut_throughout(&self, hosts: &[HostId], since: Time, now: Time) -> bool {
+        self.periods.iter().any(|period| {
+            period.trouble == Trouble::Cut
+                && period.begin <= since
+                && now < period.end
+                && period.scope.separates(hosts)
+        })
+    }
+
+    /// The total length of the cuts between two of the hosts that reach into the time since `since`.
+    pub fn length_of_cuts(&self, hosts: &[HostId], since: Time, now: Time) -> Duration {
+        let cuts = self.cuts().filter(|period| period.end >= since && period.scope.separates(hosts));
+        cuts.map(|period| period.end.min(now).since(period.begin)).sum()
+    }
+
+    pub fn lacks_datagrams(&self, hosts: &[HostId], since: Time) -> bool {
+        self.periods.iter().any(|period| {
+            period.trouble == Trouble::NoDatagrams && period.end >= since && period.scope.touches(hosts)
+        })
+    }
+
+    /// Whether one of the hosts had trouble with any other host since `since`.
+    pub fn is_troubled(&self, hosts: &[HostId], since: Time) -> bool {
+        self.periods.iter().any(|period| period.end >= since && period.scope.touches(hosts))
+    }
+
+    /// How long the packets that the hosts have really lost since `since` can delay them. TCP repeats a lost attempt to
+    /// connect after 1, 3 and 7 s (RFC 6298).
+    pub fn delay_by_losses(&self, hosts: &[HostId], since: Time) -> Duration {
+        let losses = self.losses.lock().unwrap();
+        let recent = &losses[losses.partition_point(|(at, _)| *at < since)..];
+        let hits = recent.iter().filter(|(_, ends)| ends.iter().any(|end| hosts.contains(end)));
+        secs((1 << hits.take(3).count()) - 1)
     }
 }

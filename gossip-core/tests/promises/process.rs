@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::SocketAddr;
 
-use gossip_core::sim::HostId;
+use gossip_core::sim::{HostId, World};
 use gossip_core::{NodeName, Time};
 
 /// The number of a process in its run.
@@ -38,8 +38,22 @@ pub struct Process {
     pub last_death: Option<Time>,
     /// When it was last notified that others had declared it dead, and its incarnation afterwards.
     pub learnt_of_death: Option<(Time, u32)>,
-    /// Whether a member has reported a process of its name as gone since it started.
-    pub was_reported_gone: bool,
+    /// The incarnations under which members have declared its name dead since it started.
+    pub deaths: BTreeSet<u32>,
+    /// How often it was notified of that.
+    pub deaths_notified: usize,
+    /// How often it was notified that each process had replaced an earlier one.
+    pub restarts_notified: BTreeMap<Pid, u32>,
+    /// The address under which it last listed each host, unless that member has left.
+    pub last_addresses: BTreeMap<HostId, SocketAddr>,
+    /// When it first listed another member, since it became one itself.
+    pub first_met: Option<Time>,
+    /// The last time at which the host of a member that it no longer lists responded.
+    pub last_response: Time,
+    /// Whether it has written to the map or broadcast anything.
+    pub has_published: bool,
+    /// When it was last notified that it is isolated.
+    pub last_isolated: Option<Time>,
     pub is_isolated: bool,
     pub last_healed: Option<Time>,
 }
@@ -62,6 +76,44 @@ pub enum Ending {
 }
 
 impl Process {
+    /// The process that has just started on a host.
+    pub fn new(world: &World, host: HostId) -> Self {
+        Self {
+            host,
+            life: world.life(host),
+            name: world.name(host),
+            addr: world.addr(host),
+            started: world.now(),
+            member_since: world.now(),
+            left: None,
+            has_left_well: false,
+            ended: None,
+            is_paused: false,
+            last_pause: None,
+            listed: BTreeMap::new(),
+            met: BTreeSet::new(),
+            lost: BTreeSet::new(),
+            declared_dead: BTreeMap::new(),
+            last_death: None,
+            learnt_of_death: None,
+            deaths: BTreeSet::new(),
+            deaths_notified: 0,
+            restarts_notified: BTreeMap::new(),
+            last_addresses: BTreeMap::new(),
+            first_met: None,
+            last_response: Time::ZERO,
+            has_published: false,
+            last_isolated: None,
+            is_isolated: false,
+            last_healed: None,
+        }
+    }
+
+    /// Whether it has ended since `time`, without a successful leave.
+    pub fn has_failed_since(&self, time: Time) -> bool {
+        self.ended >= Some(time) && !self.has_left_well
+    }
+
     pub fn is_running(&self) -> bool {
         self.ended.is_none()
     }

@@ -1,6 +1,5 @@
 //! What programs and their operators do: install, start, join, leave and stop. Each call reports to the checks.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -8,11 +7,12 @@ use gossip_core::sim::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::{Asks, EventKind, EventKinds, Key, Keyring, NodeName, PoolConfig, Target};
 
-use crate::checks::{failures, joins, leaves};
+use crate::checks::{failures, joins, leaves, reunions};
+use crate::manual::{Limits, millis, secs};
 use crate::mix::{DAY, Joining, SeedList};
-use crate::network::Trouble;
+use crate::network::{Scope, Trouble};
 use crate::process::{Ending, Pid, Process};
-use crate::run::{Host, Returned, Run, TIMEOUT, millis, secs};
+use crate::run::{Host, Returned, Run, TIMEOUT};
 
 const DNS_NAME: &str = "pool.example";
 /// No host has this address.
@@ -21,6 +21,25 @@ const SILENT_SEED: ([u8; 4], u16) = ([10, 250, 0, 1], 7946);
 const JOIN_ATTEMPTS: u32 = 8;
 
 impl Run {
+    /// Sets up the network of the mix, and starts its processes within `spread`.
+    pub fn start_pool(&mut self, spread: Duration) {
+        self.log(format_args!("{:?}", self.mix));
+        self.limits = Limits::new(&self.config(), self.mix.far_hosts > 0.0);
+        self.world.set_quality(self.quality());
+        if self.mix.loss > 0.0 {
+            self.steady_loss = Some(self.light_loss(self.mix.loss));
+        }
+        for _ in 0..self.mix.size {
+            let host = self.install();
+            let delay = self.rng.up_to(spread);
+            self.after(delay, move |run| _ = run.start(host, false));
+        }
+    }
+
+    fn quality(&self) -> Quality {
+        Quality::lan().with_duplication(self.mix.duplication)
+    }
+
     /// Adds a host on which no process runs yet.
     pub fn install(&mut self) -> HostId {
         let index = self.hosts.len();
@@ -37,7 +56,7 @@ impl Run {
         if self.rng.chance(0.5) {
             self.world.set_clock_error(id, self.mix.clock_error.as_micros() as i64);
         }
-        if self.mix.has_far_hosts && self.rng.chance(0.4) {
+        if self.rng.chance(self.mix.far_hosts) {
             self.move_far_away(id);
         }
         self.update_dns();
@@ -45,7 +64,7 @@ impl Run {
     }
 
     fn config(&self) -> PoolConfig {
-        let mut config = PoolConfig::lan(1);
+        let mut config = if self.mix.is_wan { PoolConfig::wan(1) } else { PoolConfig::lan(1) };
         if self.mix.joining == Joining::Setting {
             config.seeds = self.seeds();
         }
@@ -77,11 +96,11 @@ impl Run {
 
     fn move_far_away(&mut self, host: HostId) {
         let least = millis(5) + self.rng.up_to(millis(70));
-        let quality = Quality::lan().with_latency(Latency::Uniform(least, least + millis(5)));
+        let quality = self.quality().with_latency(Latency::Uniform(least, least + millis(5)));
         for other in &self.hosts {
             if other.id != host {
-                self.world.set_quality_between(host, other.id, quality.clone().with_loss(self.mix.loss));
-                self.world.set_quality_between(other.id, host, quality.clone().with_loss(self.mix.loss));
+                self.world.set_quality_between(host, other.id, quality.clone());
+                self.world.set_quality_between(other.id, host, quality.clone());
             }
         }
     }
@@ -124,28 +143,7 @@ impl Run {
         }
         let pid = self.processes.len();
         self.hosts[host.index()].process = Some(pid);
-        self.processes.push(Process {
-            host,
-            life: self.world.life(host),
-            name: self.world.name(host),
-            addr: self.world.addr(host),
-            started: self.now(),
-            member_since: self.now(),
-            left: None,
-            has_left_well: false,
-            ended: None,
-            is_paused: false,
-            last_pause: None,
-            listed: BTreeMap::new(),
-            met: BTreeSet::new(),
-            lost: BTreeSet::new(),
-            declared_dead: BTreeMap::new(),
-            learnt_of_death: None,
-            was_reported_gone: false,
-            is_isolated: false,
-            last_healed: None,
-            last_death: None,
-        });
+        self.processes.push(Process::new(&self.world, host));
         self.last_change = self.now();
         self.step(|run| format!("{} starts at {}", run.processes[pid], run.processes[pid].addr));
         self.world.command(host, |machine, _| machine.set_local_state(pid.to_string().into())).unwrap();
@@ -157,6 +155,7 @@ impl Run {
             }
             Joining::Call => self.join(pid, JOIN_ATTEMPTS),
         }
+        reunions::on_start(self, pid);
         self.update_dns();
         Some(pid)
     }
@@ -190,6 +189,7 @@ impl Run {
             process.left = None;
             process.has_left_well = false;
             process.member_since = now;
+            process.first_met = None;
             self.last_change = now;
             self.join(pid, JOIN_ATTEMPTS);
         }
@@ -242,7 +242,7 @@ impl Run {
         }
         self.step(|run| format!("{} is suspended for {time:?}", run.processes[pid]));
         let host = self.processes[pid].host;
-        self.network.begin(Trouble::Cut, self.now() + time);
+        self.network.begin(Trouble::Cut, Scope::Host(host), self.now(), self.now() + time);
         self.processes[pid].is_paused = true;
         self.processes[pid].last_pause = Some((self.now(), self.now() + time));
         self.world.pause(host);
@@ -251,6 +251,7 @@ impl Run {
                 run.step(|run| format!("{} resumes", run.processes[pid]));
                 run.processes[pid].is_paused = false;
                 run.world.resume(host);
+                reunions::on_repair(run);
             }
         });
     }

@@ -15,8 +15,8 @@ use crate::checks;
 use crate::checks::broadcasts::Broadcasts;
 use crate::checks::reliable::Reliable;
 use crate::checks::writes::Writes;
-use crate::episodes;
 use crate::findings::Findings;
+use crate::manual::{Limits, millis, secs};
 use crate::mix::Mix;
 use crate::network::Network;
 use crate::process::{Pid, Process};
@@ -25,8 +25,11 @@ use crate::table::Promise;
 pub struct Run {
     pub world: World,
     pub mix: Mix,
+    pub limits: Limits,
     pub rng: Rng,
     pub network: Network,
+    /// Exists if packets are lost all the time.
+    pub steady_loss: Option<RuleGuard>,
     /// By the index of their `HostId`.
     pub hosts: Vec<Host>,
     pub names: BTreeMap<NodeName, HostId>,
@@ -39,7 +42,7 @@ pub struct Run {
     agenda: BTreeMap<(Time, u64), Job>,
     jobs_planned: u64,
     calls: Vec<Call>,
-    findings: Findings,
+    pub findings: Findings,
     is_replay: bool,
 }
 
@@ -77,25 +80,15 @@ pub enum Returned {
 /// The timeout of every call.
 pub const TIMEOUT: Duration = secs(10);
 
-pub const fn secs(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
-}
-
-pub const fn millis(milliseconds: u64) -> Duration {
-    Duration::from_millis(milliseconds)
-}
-
-pub fn play(seed: u64, is_replay: bool) -> Findings {
+/// Plays what `script` does and puts on the agenda.
+pub fn play(seed: u64, is_replay: bool, script: fn(&mut Run)) -> Findings {
     let mut run = Run::new(seed, is_replay);
-    run.log(format_args!("{:?}", run.mix));
     let result = Failure::catch(|| {
-        episodes::plan(&mut run);
-        while !run.agenda.is_empty() || !run.calls.is_empty() {
-            run.pass(secs(1));
-        }
+        script(&mut run);
+        run.finish_agenda();
         checks::ending::wait_for_agreement(&mut run);
     });
-    run.check(Promise::SimulatorInvariants, result.is_ok(), |_| result.unwrap_err().what);
+    run.check(Promise::SimulatorInvariants, &[], result.is_ok(), |_| result.unwrap_err().what);
     run.findings.events = run.world.report().events;
     run.findings
 }
@@ -107,7 +100,9 @@ impl Run {
         Self {
             world,
             mix: Mix::choose(seed, &mut rng),
+            limits: Limits::default(),
             rng,
+            steady_loss: None,
             network: Network::default(),
             hosts: Vec::new(),
             names: BTreeMap::new(),
@@ -138,16 +133,6 @@ impl Run {
         self.calls.push(Call { caller, task, begun: self.now(), then: Box::new(then) });
     }
 
-    /// Records that a promise applies now, and whether it is kept.
-    pub fn check(&mut self, promise: Promise, is_kept: bool, describe: impl FnOnce(&Self) -> String) {
-        *self.findings.checked.entry(promise).or_default() += 1;
-        if !is_kept && !self.findings.broken.contains_key(&promise) {
-            let what = describe(self);
-            self.log(format_args!("BROKEN {promise:?}: {what}"));
-            self.findings.broken.insert(promise, format!("at {:?}: {what}", self.now()));
-        }
-    }
-
     /// Records something that a program or a fault does.
     pub fn step(&mut self, what: impl FnOnce(&Self) -> String) {
         self.findings.steps += 1;
@@ -156,7 +141,7 @@ impl Run {
         }
     }
 
-    fn log(&self, line: fmt::Arguments<'_>) {
+    pub fn log(&self, line: fmt::Arguments<'_>) {
         if self.is_replay {
             println!("{:?} {line}", self.now());
         }
@@ -177,9 +162,10 @@ impl Run {
         self.processes.iter().rposition(|process| process.addr == addr && process.is_running())
     }
 
-    /// The time for a few round trips between any two hosts.
-    pub fn round_trips(&self) -> Duration {
-        if self.mix.has_far_hosts { millis(1500) } else { millis(100) }
+    fn finish_agenda(&mut self) {
+        while !self.agenda.is_empty() || !self.calls.is_empty() {
+            self.pass(secs(1));
+        }
     }
 
     /// Lets time pass, and runs the jobs that become due.
@@ -200,7 +186,7 @@ impl Run {
             let (_, job) = self.agenda.pop_first().unwrap();
             job(self);
         }
-        checks::broadcasts::look_at_missing(self);
+        checks::losses::look_at_missing(self);
     }
 
     fn take_events(&mut self) {
@@ -232,8 +218,12 @@ impl Run {
             let took = self.now().since(call.begun);
             let is_in_time = took <= TIMEOUT + millis(5) || caller.was_paused_since(call.begun);
             self.log(format_args!("{caller}: after {took:?}, a call returns {returned:?}"));
-            self.check(Promise::CallsKeepTimeouts, is_in_time, |_| format!("{returned:?} after {took:?}"));
             let call = self.calls.remove(index);
+            if took >= TIMEOUT {
+                self.check(Promise::CallsKeepTimeouts, &[call.caller], is_in_time, |_| {
+                    format!("{returned:?} after {took:?}")
+                });
+            }
             (call.then)(self, returned);
             self.take_events();
         }
@@ -266,7 +256,9 @@ fn describe(notice: &Notice) -> String {
         Notice::Conflict { existing, other } => {
             format!("conflict of {} with {}", existing.name(), other.addr)
         }
-        Notice::Message(message) => format!("message {:?} from {}", message.bytes, message.from),
+        Notice::Message(message) => {
+            format!("message {} from {}", String::from_utf8_lossy(&message.bytes).trim_end(), message.from)
+        }
         Notice::RemoteState { state, .. } => format!("state {state:?}"),
         Notice::Entry(change) => checks::writes::describe(change),
         other => format!("{other:?}"),

@@ -1,4 +1,4 @@
-//! The promises of `joining.md`, `messages.md`, `map.md` and `events.md` that the campaign checks.
+//! The promises of the manual that the campaign checks.
 
 macro_rules! promises {
     ($($name:ident: $page:literal, $text:literal, $when:literal;)+) => {
@@ -22,7 +22,7 @@ macro_rules! promises {
 
 // name: page, promise, when it is checked
 promises! {
-    AllListANewMember: "joining.md", "after a few round trips, a new node and all members list each other", "1 s after the join";
+    AllListANewMember: "joining.md", "after a few round trips, a new node and all members list each other", "after that time";
     OneSeedIsEnough: "joining.md", "one seed that responds is enough", "when join returns";
     AddedSeedsAreReported: "joining.md", "one event lists the result for each added seed", "after one attempt";
     JoinListsEverySeed: "joining.md", "join lists each seed as reached or as failed", "when join returns";
@@ -32,19 +32,22 @@ promises! {
     CallsKeepTimeouts: "joining.md", "join, leave and send_reliable end at their timeout", "when a call returns";
     OnlyRespondersAreListed: "joining.md", "a node that doesn't respond is never listed", "at the event joined";
     LeaveNotifiesAll: "joining.md", "the others list a node as left, even if many leave together", "when leave returns";
-    LeaveIsQuick: "joining.md", "leave doesn't wait for its timeout, even if all stop together", "when leave returns";
+    LeaveIsQuick: "joining.md", "leave takes milliseconds, or about a second if a member doesn't respond", "when leave returns";
     LeaveDeliversBroadcasts: "joining.md", "leave first delivers what was broadcast", "when leave returns";
     CallsFailAfterLeave: "joining.md", "after leave, broadcasts, updates and writes fail", "when leave returns";
-    RestartIsNoticed: "joining.md", "a restarted node is a member at once, and all get an event", "1 s after the join";
-    MoveIsNoticed: "joining.md", "a node at a new address is listed after a check of 2 s", "2.5 s after the join";
+    RestartIsNoticed: "joining.md", "a restarted node is a member at once, and all get an event", "after a few round trips";
+    MoveIsNoticed: "joining.md", "a node at a new address is listed after a check of 2 s", "after that time";
     NoFalseConflict: "joining.md", "a conflict means that two nodes have the same name", "at the event conflict";
     ForgetEndsAttempts: "joining.md", "no member tries the address of a forgotten one", "10 s after forget";
     KillIsKnownAtOnce: "joining.md", "all declare a killed process dead within 100 ms on a LAN", "after that time";
     DeclaredDeadIsNotified: "joining.md", "a node that was declared dead gets an event when it returns", "2 s after the event joined";
-    FailuresAreNoticed: "joining.md", "any number of failed members are found in 15, 20 or 40 s", "after that time";
+    OneFailureIsFound: "concepts.md", "in a pool of ten, all know of one failure within 10 s", "after that time";
+    FailuresAreNoticed: "concepts.md", "any number of failed members are found in 15, 20 or 40 s", "after that time";
+    PartsReunite: "joining.md", "the parts are one again about 30 s after the repair", "after that time";
+    LostMemberIsFound: "joining.md", "a member that was down for t seconds is back after about t + 1", "after that time";
     MembersAgree: "joining.md", "seeds and lost members are tried until the parts are one", "at the end of the run";
     IsolatedWhenAlone: "joining.md", "isolated comes when the last other member is gone", "at the events left and isolated";
-    HealedFollows: "joining.md", "healed follows isolated within 10 s of a member's return", "after that time";
+    HealedFollows: "joining.md", "healed comes within 10 s of a member's return", "after that time";
 
     AcknowledgedHasArrived: "messages.md", "an acknowledged message has been accepted", "when the call returns";
     RefusedNeverArrives: "messages.md", "after not taken or no connection, nothing is delivered", "at return and delivery";
@@ -53,6 +56,7 @@ promises! {
     MessageFieldsAreTrue: "messages.md", "from, sender, origin, reliable and encrypted are right", "at each delivery";
     BroadcastReachesAll: "messages.md", "every live member gets a broadcast, despite losses and crashes", "every second";
     LossesAreReported: "messages.md", "a member that misses a broadcast for good gets an event", "every second";
+    NoNeedlessLossEvent: "messages.md", "a member that has missed nothing for good gets no event", "at that event";
     BroadcastArrivesOnce: "messages.md", "every other member receives a broadcast once", "at each delivery";
     NothingFromBeforeTheJoin: "messages.md", "a member gets no broadcasts from before its join", "at each delivery";
     NewestNamedWins: "messages.md", "an older named broadcast never follows a newer one", "at each delivery";
@@ -60,16 +64,17 @@ promises! {
     RoomFollowsRefusal: "messages.md", "broadcast room says when to try again", "5 s after a refusal";
 
     WriterSeesItsWrite: "map.md", "a program sees its own writes at once", "after each write";
-    WritesSpread: "map.md", "other members see a write within about a second", "1.5 s after each write";
+    WritesSpread: "map.md", "others see a write in milliseconds, or a second after a loss", "after that time";
     WritesAreNotUndone: "map.md", "a write replaces what its writer had, and the later one wins", "at each event";
     DeletedStaysDeleted: "map.md", "deleted entries stay deleted", "at each event";
     EntriesExpire: "map.md", "a time to live doesn't depend on the clocks", "when it has passed";
     JoinBringsTheMap: "map.md", "a node has what each responding seed had or was loading", "when join succeeds";
     FirstEventHasTheMap: "map.md", "with seeds, the first event means the same", "at the first event";
+    CompleteNeedsEvidence: "map.md", "a node that has reached no seed has no complete map", "when its join has failed";
     FirstEventComes: "map.md", "the first event comes within the time of one attempt", "after that time";
     LeaveHandsOverTheMap: "map.md", "a successful leave has lost no write", "when leave returns";
     OwnEntriesPrecedeTheLeave: "map.md", "own entries reach the members before the leave", "at the event left";
-    MapsMergeAfterPartition: "map.md", "the sides have the same map soon after they meet", "3 s after the event joined";
+    MapsMergeAfterPartition: "map.md", "the sides have the same map soon after they meet", "about a second after the event joined";
     MapHasRoom: "map.md", "keys that come and go don't fill the map", "at each write";
     MapsAgree: "map.md", "every member holds the same map", "at the end of the run";
     EntriesSurvive: "map.md", "an entry survives while a member runs; own entries return", "at the end of the run";

@@ -5,9 +5,11 @@ use std::time::Duration;
 use gossip_core::{CommandError, Put};
 
 use crate::checks::{broadcasts, map, reliable};
+use crate::manual::{millis, secs};
 use crate::mix::{DAY, pick};
 use crate::process::Pid;
-use crate::run::{Run, TIMEOUT, millis, secs};
+use crate::run::{Run, TIMEOUT};
+use crate::troubles::SMALL_DATAGRAM;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Activity {
@@ -81,8 +83,14 @@ pub fn burst(run: &mut Run, pid: Pid) {
     }
 }
 
+/// Whether its program writes and broadcasts now.
+pub fn can_publish(run: &Run, pid: Pid) -> bool {
+    let process = &run.processes[pid];
+    process.can_act() && !(run.mix.has_reader && process.host.index() == 1)
+}
+
 fn act(run: &mut Run, pid: Pid) {
-    if !run.processes[pid].can_act() {
+    if !can_publish(run, pid) {
         return;
     }
     let key = format!("k{}", run.rng.below(5));
@@ -120,7 +128,7 @@ fn act(run: &mut Run, pid: Pid) {
 
 /// Fills the broadcast queue once a second. After 15 s, that is more than members store.
 pub fn flood(run: &mut Run, pid: Pid, seconds: u32) {
-    if !run.processes[pid].can_act() {
+    if !can_publish(run, pid) {
         return;
     }
     if seconds == 0 {
@@ -135,7 +143,24 @@ pub fn flood(run: &mut Run, pid: Pid, seconds: u32) {
     run.after(secs(1), move |run| flood(run, pid, seconds - 1));
 }
 
-fn broadcast(run: &mut Run, pid: Pid, name: &'static str, padding: usize) -> Result<(), CommandError> {
+/// A broadcast that is too long for a small MTU, at each `interval`.
+pub fn broadcast_steadily(run: &mut Run, pid: Pid, interval: Duration, count: u32) {
+    if count > 0 && can_publish(run, pid) {
+        _ = broadcast(run, pid, "", SMALL_DATAGRAM);
+        run.after(interval, move |run| broadcast_steadily(run, pid, interval, count - 1));
+    }
+}
+
+/// Messages as own entries with ascending keys, more than one for each round trip to a far host.
+pub fn write_numbered_keys(run: &mut Run, pid: Pid, count: u32) {
+    if count > 0 && can_publish(run, pid) {
+        let key = format!("message/{:06}", run.writes.all.len());
+        map::write(run, pid, key, Some(Put { own: true, ttl: Some(secs(1)) }));
+        run.after(millis(50), move |run| write_numbered_keys(run, pid, count - 1));
+    }
+}
+
+pub fn broadcast(run: &mut Run, pid: Pid, name: &'static str, padding: usize) -> Result<(), CommandError> {
     let mut text = format!("b{}", run.broadcasts.next_number()).into_bytes();
     text.resize(text.len() + padding, b' ');
     let result = run.world.broadcast_named(run.processes[pid].host, name.as_bytes(), &text);

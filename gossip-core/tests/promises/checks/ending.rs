@@ -1,33 +1,31 @@
 //! The end of a run: once nothing changes any more, all members must agree.
 
-use std::time::Duration;
-
 use crate::checks::map;
+use crate::manual::secs;
 use crate::mix::Joining;
 use crate::process::Pid;
-use crate::run::{Run, secs};
+use crate::run::Run;
 use crate::table::Promise;
 
-/// Members take turns at random to reconnect, so "about `reconnect_interval`" can be three of them.
-const REUNION: Duration = secs(95);
-
 pub fn wait_for_agreement(run: &mut Run) {
-    let calm = run.last_change.max(run.network.end_of_cuts().unwrap_or_default());
+    let calm = run.last_change.max(run.network.end_of_troubles());
     let groups = groups(run);
-    while member_difference(run, &groups).is_some() && run.now() < calm + REUNION {
+    // The parts meet, and a push/pull makes up for lost gossip. `reunions` and `failures` check the shorter limits.
+    let deadline = calm + (run.limits.reunion + run.limits.stored / 2).max(run.limits.aftermath);
+    while member_difference(run, &groups).is_some() && run.now() < deadline {
         run.pass(secs(1));
     }
-    let difference = member_difference(run, &groups);
-    let members_agree = difference.is_none();
-    run.check(Promise::MembersAgree, members_agree, |_| difference.unwrap());
-    if !members_agree {
-        return;
+    if let Some((concerned, what)) = member_difference(run, &groups) {
+        return run.check(Promise::MembersAgree, &concerned, false, |_| what);
+    }
+    if groups.iter().any(|group| group.len() > 1) {
+        run.arm(Promise::MembersAgree);
     }
     if run.mix.has_map {
         check_maps(run, &groups);
     }
-    let deadline = run.now() + secs(120);
-    while !run.broadcasts.are_all_delivered() && run.now() < deadline {
+    let deadline = run.now() + run.limits.stored + run.limits.repair * 3;
+    while !run.broadcasts.missing.is_empty() && run.now() < deadline {
         run.pass(secs(1));
     }
 }
@@ -54,24 +52,25 @@ fn groups(run: &Run) -> Vec<Vec<Pid>> {
     groups
 }
 
-fn member_difference(run: &Run, groups: &[Vec<Pid>]) -> Option<String> {
+fn member_difference(run: &Run, groups: &[Vec<Pid>]) -> Option<([Pid; 2], String)> {
     for group in groups {
         for &pid in group {
             let process = &run.processes[pid];
-            for &other in group {
-                let other = &run.processes[other];
+            for &subject in group {
+                let other = &run.processes[subject];
                 let truth = run.world.belief(other.host, other.host).unwrap();
                 let belief = run.world.belief(process.host, other.host);
                 let is_right = belief.as_ref().is_some_and(|belief| {
                     belief.state.is_live() && belief.addr() == truth.addr() && belief.meta() == truth.meta()
                 });
                 if !is_right {
-                    return Some(format!("{process} lists {other} as {belief:?}"));
+                    return Some(([pid, subject], format!("{process} lists {other} as {belief:?}")));
                 }
             }
             for (host, listing) in &process.listed {
                 if !run.running_at(listing.addr).is_some_and(|other| run.processes[other].is_staying()) {
-                    return Some(format!("{process} lists {}, which is gone", run.world.name(*host)));
+                    let name = run.world.name(*host);
+                    return Some(([pid, run.named(&name)], format!("{process} lists {name}, which is gone")));
                 }
             }
         }
@@ -80,17 +79,25 @@ fn member_difference(run: &Run, groups: &[Vec<Pid>]) -> Option<String> {
 }
 
 fn check_maps(run: &mut Run, groups: &[Vec<Pid>]) {
-    let deadline = run.now() + secs(30);
+    let deadline = run.now() + run.limits.attempt;
     while map_difference(run, groups).is_some() && run.now() < deadline {
         run.pass(secs(1));
     }
-    let difference = map_difference(run, groups);
-    run.check(Promise::MapsAgree, difference.is_none(), |_| difference.unwrap());
+    if let Some((concerned, what)) = map_difference(run, groups) {
+        run.check(Promise::MapsAgree, &concerned, false, |_| what);
+    } else if !run.writes.all.is_empty() && groups.iter().any(|group| group.len() > 1) {
+        run.arm(Promise::MapsAgree);
+    }
 
     for &pid in groups.iter().flatten() {
-        for id in run.read_all(pid) {
-            if let Some(owner) = run.writes.all[id].slot.1 {
-                run.check(Promise::OwnEntriesEndWithTheirProcess, run.processes[owner].is_staying(), |run| {
+        let shown = run.read_all(pid);
+        for id in
+            run.writes.copies.entry(pid).or_default().seen.iter().copied().chain(shown).collect::<Vec<_>>()
+        {
+            let write = &run.writes.all[id];
+            if let Some(owner) = write.slot.1.filter(|&owner| !run.processes[owner].is_staying()) {
+                let is_gone = run.read(pid, &write.slot) != Some(id);
+                run.check(Promise::OwnEntriesEndWithTheirProcess, &[pid, owner], is_gone, |run| {
                     format!("{} has w{id} of {}", run.processes[pid], run.processes[owner])
                 });
             }
@@ -103,16 +110,14 @@ fn check_maps(run: &mut Run, groups: &[Vec<Pid>]) {
     }
 }
 
-fn map_difference(run: &Run, groups: &[Vec<Pid>]) -> Option<String> {
+fn map_difference(run: &Run, groups: &[Vec<Pid>]) -> Option<([Pid; 2], String)> {
     for group in groups {
         let first = run.read_all(group[0]);
         for &other in &group[1..] {
             let second = run.read_all(other);
             if first != second {
-                return Some(format!(
-                    "{} has {first:?}, {} has {second:?}",
-                    run.processes[group[0]], run.processes[other]
-                ));
+                let (one, two) = (&run.processes[group[0]], &run.processes[other]);
+                return Some(([group[0], other], format!("{one} has {first:?}, {two} has {second:?}")));
             }
         }
     }

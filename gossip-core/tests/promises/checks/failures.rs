@@ -1,23 +1,28 @@
 //! How soon members notice that a process has ended, and that they stop looking for a forgotten one.
 
-use std::time::Duration;
-
 use gossip_core::Time;
 
-use crate::checks::{AFTERMATH, RECOVERY};
+use crate::manual::{millis, secs};
 use crate::process::{Ending, Pid, Process};
-use crate::run::{Run, millis, secs};
+use crate::run::Run;
 use crate::table::Promise;
 
 pub fn on_end(run: &mut Run, pid: Pid, ending: Ending) {
-    let ended = run.now();
-    let limit = if ending == Ending::Silence { secs(20) } else { secs(15) };
-    let is_listed = run.staying().iter().any(|&other| run.processes[other].lists(&run.processes[pid]));
-    if ending == Ending::Kill && run.processes[pid].left.is_none() && !run.mix.has_far_hosts {
+    if ending == Ending::Kill && run.processes[pid].left.is_none() && run.mix.far_hosts == 0.0 {
         expect_known_at_once(run, pid);
     }
-    if is_listed {
-        run.after(limit, move |run| check_noticed(run, pid, ended, limit));
+    for survivor in run.staying() {
+        if run.processes[survivor].lists(&run.processes[pid]) {
+            let size = run.processes[survivor].listed.len() + 1;
+            if ending != Ending::Kill && size <= 10 {
+                // concepts.md: "In a pool of ten, all members know of a silent host within 5 to 10 seconds"
+                run.after(run.limits.detection(10), move |run| check_single(run, survivor, pid));
+            }
+            // concepts.md: "any number of processes are killed | 15 s"
+            // concepts.md: "their hosts go silent | 20 s"
+            let limit = run.limits.detection(if ending == Ending::Silence { 20 } else { 15 });
+            run.after(limit, move |run| check_noticed(run, survivor, pid));
+        }
     }
 }
 
@@ -32,64 +37,87 @@ fn expect_known_at_once(run: &mut Run, pid: Pid) {
         let since_both = other.knows_since(process).zip(process.knows_since(other));
         since_both.is_some_and(|(one, other)| one.max(other) <= since)
     });
+    // joining.md: "within 100 ms on a LAN"
     run.after(millis(100), move |run| {
-        // A process has four witnesses. Those that have failed stay witnesses until they are declared dead.
-        let has_failed =
-            |process: &&Process| process.ended >= Some(killed - secs(40)) && !process.has_left_well;
-        let has_witness = run.processes.iter().filter(has_failed).count() <= 4;
-        let is_gone = run.hosts[run.processes[pid].host.index()].process == Some(pid);
-        if !has_witness || !is_gone || !run.network.is_perfect_since(killed - RECOVERY) {
+        // joining.md: "to four others"
+        // Those that have failed stay witnesses until they are declared dead.
+        let is_failed_member = |other: &&Process| other.ended.is_some() && run.processes[pid].lists(other);
+        if run.processes.iter().filter(is_failed_member).count() >= 4 || is_replaced(run, pid) {
             return;
         }
         for member in members {
-            if run.processes[member].has_stayed_since(since) {
-                run.check(
-                    Promise::KillIsKnownAtOnce,
-                    !run.processes[member].lists(&run.processes[pid]),
-                    |run| {
-                        format!("{} still lists {} after 100 ms", run.processes[member], run.processes[pid])
-                    },
-                );
+            let pair = [member, pid];
+            let is_calm = run.is_perfect(&pair, killed)
+                && !run.network.is_troubled(&run.hosts_of(&pair), killed - run.limits.recovery);
+            if is_calm && run.processes[member].has_stayed_since(since) {
+                check_unlisted(run, Promise::KillIsKnownAtOnce, member, pid);
             }
         }
     });
 }
 
-fn check_noticed(run: &mut Run, pid: Pid, ended: Time, limit: Duration) {
-    let host = run.processes[pid].host;
-    if run.hosts[host.index()].process != Some(pid) || !run.network.is_whole_since(ended - AFTERMATH) {
+fn is_replaced(run: &Run, pid: Pid) -> bool {
+    run.hosts[run.processes[pid].host.index()].process != Some(pid)
+}
+
+/// Whether the manual's times for probes apply to a survivor.
+fn can_probe(run: &Run, survivor: Pid, pid: Pid) -> bool {
+    let ended = run.processes[pid].ended.unwrap();
+    let process = &run.processes[survivor];
+    // concepts.md: "A node whose own probes often fail assumes that the problem is on its side"
+    process.has_stayed_since(ended)
+        && !is_replaced(run, pid)
+        && !run.network.is_troubled(&[process.host], ended - run.limits.aftermath)
+}
+
+fn check_unlisted(run: &mut Run, promise: Promise, survivor: Pid, pid: Pid) {
+    run.check(promise, &[survivor, pid], !run.processes[survivor].lists(&run.processes[pid]), |run| {
+        let time = run.now().since(run.processes[pid].ended.unwrap());
+        format!("{} still lists {} after {time:?}", run.processes[survivor], run.processes[pid])
+    });
+}
+
+fn check_single(run: &mut Run, survivor: Pid, pid: Pid) {
+    let since = run.processes[pid].ended.unwrap() - run.limits.detection(20);
+    // It is a single failure if all other members can confirm it.
+    let is_fine = |(other, process): (Pid, &Process)| {
+        other == pid
+            || process.ended.or(process.left).is_some_and(|ended| ended < since)
+            || process.is_staying() && !run.network.is_troubled(&[process.host], since)
+    };
+    let size = run.processes[survivor].listed.len();
+    if size < 10 && can_probe(run, survivor, pid) && run.processes.iter().enumerate().all(is_fine) {
+        check_unlisted(run, Promise::OneFailureIsFound, survivor, pid);
+    }
+}
+
+fn check_noticed(run: &mut Run, survivor: Pid, pid: Pid) {
+    if !can_probe(run, survivor, pid) {
         return;
     }
-    let is_silent = run.hosts[host.index()].silence.is_some();
-    let staying = run.staying();
-    // A node to which no host responds may take 40 s. A host refuses connections until its member is declared dead.
-    let last_response = |process: &Process| {
-        let refuses = run.hosts[process.host.index()].silence.is_none() && !process.has_left_well;
-        Some(process.ended? + if refuses { secs(15) } else { Duration::ZERO })
-    };
-    let alone_until = run.processes.iter().filter_map(last_response).max().unwrap() + secs(40);
-    let mut patience = Duration::ZERO;
-    for &survivor in &staying {
-        let process = &run.processes[survivor];
-        if !process.has_stayed_since(ended) {
-            continue;
-        }
-        let is_listed = process.lists(&run.processes[pid]);
-        let has_company = staying.iter().any(|&other| process.is_with(&run.processes[other], ended));
-        // If other members arrive meanwhile, the usual time begins then.
-        let arrival = process.listed.values().map(|listing| listing.since).max().unwrap_or_default();
-        let until = alone_until.max(arrival + secs(20));
-        if is_listed && is_silent && !has_company && run.now() < until {
-            patience = patience.max(until.since(run.now()));
-            continue;
-        }
-        run.check(Promise::FailuresAreNoticed, !is_listed, |run| {
-            format!("{} still lists {} after {limit:?}", run.processes[survivor], run.processes[pid])
-        });
+    match end_of_patience(run, survivor, pid).filter(|&until| until > run.now()) {
+        Some(until) => run.after(until.since(run.now()), move |run| check_noticed(run, survivor, pid)),
+        None => check_unlisted(run, Promise::FailuresAreNoticed, survivor, pid),
     }
-    if !patience.is_zero() {
-        run.after(patience, move |run| check_noticed(run, pid, ended, limit + patience));
+}
+
+/// The later deadline for a survivor that had no member to compare a silent host with.
+fn end_of_patience(run: &Run, survivor: Pid, pid: Pid) -> Option<Time> {
+    let process = &run.processes[survivor];
+    let failed = &run.processes[pid];
+    let has_company = run.staying().iter().any(|&other| {
+        process.is_with(&run.processes[other], failed.ended.unwrap())
+            && !run.is_cut(&[survivor, other], failed.ended.unwrap())
+    });
+    if has_company || !process.lists(failed) || run.hosts[failed.host.index()].silence.is_none() {
+        return None;
     }
+    // concepts.md: "to a node | 40 s"
+    let listed = run.processes.iter().filter(|other| process.lists(other));
+    let last_response = listed.filter_map(|other| other.ended).fold(process.last_response, Time::max);
+    // limits.md: "If new members reach a node to which no host had responded, the time to find the failed members begins again"
+    let arrival = process.listed.values().map(|listing| listing.since).max().unwrap_or_default();
+    Some((last_response + run.limits.detection(40)).max(arrival + run.limits.detection(20)))
 }
 
 /// `caller` has called `forget` for the host of `pid`.
@@ -99,20 +127,17 @@ pub fn on_forget(run: &mut Run, caller: Pid, pid: Pid) {
     let mut members = run.staying();
     members.retain(|&other| other == caller || run.processes[caller].is_with(&run.processes[other], called));
     run.after(secs(10), move |run| {
-        let is_gone = run.hosts[host.index()].process == Some(pid);
-        if !is_gone
-            || !run.processes[caller].has_stayed_since(called)
-            || !run.network.is_perfect_since(called - RECOVERY)
-        {
+        if is_replaced(run, pid) || !run.processes[caller].has_stayed_since(called) {
             return;
         }
         for member in members {
             let process = &run.processes[member];
-            if process.has_stayed_since(called) {
+            if process.has_stayed_since(called) && run.is_perfect(&[member, caller], called) {
                 let others = process.lost.iter().filter(|&&lost| lost != host).count() as u64;
                 let is_tried = run.world.machine(process.host).stats().members_lost > others;
                 run.check(
                     Promise::ForgetEndsAttempts,
+                    &[member, pid, caller],
                     !is_tried && !process.lists(&run.processes[pid]),
                     |run| format!("{} still looks for {}", run.processes[member], run.processes[pid]),
                 );

@@ -2,9 +2,9 @@
 
 use gossip_core::{CommandError, Put, State, Time};
 
-use crate::checks::{RECOVERY, broadcasts, map};
+use crate::checks::{losses, map};
 use crate::process::Pid;
-use crate::run::{Returned, Run, secs};
+use crate::run::{Returned, Run, TIMEOUT};
 use crate::table::Promise;
 
 /// The pool at the moment when `leave` was called.
@@ -13,58 +13,90 @@ pub struct Leave {
     pub begun: Time,
     /// The processes that listed the leaver, and that it listed.
     pub members: Vec<Pid>,
-    /// Whether every member that it listed was running and listed it, and none was lost. A lost one may be worth waiting
-    /// for. One that doesn't list it yet can exit without a word.
+    /// Whether it listed no others.
     all_respond: bool,
+    /// Whether it had declared a member dead that hasn't returned.
+    has_lost: bool,
+    /// The broadcasts in its queue.
+    queued: usize,
 }
 
 pub fn begin(run: &Run, leaver: Pid) -> Leave {
     let process = &run.processes[leaver];
     let mut members = run.staying();
     members.retain(|&other| process.is_with(&run.processes[other], run.now()));
-    let all_respond = process.lost.is_empty()
-        && process.listed.values().all(|listing| {
-            run.running_at(listing.addr).is_some_and(|other| run.processes[other].lists(process))
-        });
-    Leave { leaver, begun: run.now(), members, all_respond }
+    Leave {
+        leaver,
+        begun: run.now(),
+        all_respond: process.listed.len() == members.len(),
+        has_lost: !process.lost.is_empty(),
+        queued: run.world.machine(process.host).broadcasts_waiting(),
+        members,
+    }
 }
 
 pub fn on_return(run: &mut Run, leave: &Leave, returned: &Returned) {
     let has_succeeded = matches!(returned, Returned::Left);
-    let is_perfect = run.network.is_perfect_since(leave.begun - RECOVERY);
     check_calls_fail(run, leave.leaver);
-    if is_perfect {
-        check_duration(run, leave, returned);
-    }
-    if !has_succeeded {
-        return;
-    }
-    map::on_left(run, leave);
-    if run.network.is_whole_since(leave.begun - RECOVERY) {
-        broadcasts::on_left(run, leave);
-    }
-    if is_perfect {
+    check_duration(run, leave, returned);
+    if has_succeeded {
+        map::on_left(run, leave);
+        losses::on_left(run, leave);
         check_notified(run, leave);
     }
 }
 
 fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
-    let took = run.now().since(leave.begun);
-    let has_failed = |pid: &Pid| run.processes[*pid].ended.is_some() && !run.processes[*pid].has_left_well;
-    if leave.all_respond && !leave.members.iter().any(has_failed) {
-        // Members that leave at the same time stop responding, which costs a second. A full queue costs another.
-        let is_quick = matches!(returned, Returned::Left) && took <= secs(3) + run.round_trips() * 2;
-        run.check(Promise::LeaveIsQuick, is_quick, |run| {
-            format!("the leave of {} returns {returned:?} after {took:?}", run.processes[leave.leaver])
+    let process = &run.processes[leave.leaver];
+    let responds = |&member: &Pid| {
+        run.processes[member].has_stayed_since(leave.begun)
+            && run.delay(&[leave.leaver, member], leave.begun).is_some()
+    };
+    let responding = leave.members.iter().filter(|member| responds(member)).count();
+    let is_healthy = leave.all_respond && responding == leave.members.len();
+    let all_leave = leave.all_respond
+        && !leave.has_lost
+        && leave.members.iter().all(|&member| {
+            !run.processes[member].has_failed_since(leave.begun)
+                && run.delay(&[leave.leaver, member], leave.begun).is_some()
         });
+    // joining.md: "If no member confirms the broadcasts or the map in time, `leave` fails with a timeout"
+    if process.has_published && responding == 0 && !all_leave {
+        return;
     }
+    // joining.md: "takes milliseconds on a healthy network"
+    let mut limit = run.limits.round_trips * 2;
+    // joining.md: "If a member doesn't respond, `leave` retries for about a second"
+    if !is_healthy {
+        limit += run.limits.about_a_second;
+        // It may have waited as long for the member's confirmation.
+        if process.has_published {
+            limit += run.limits.about_a_second;
+        }
+    }
+    // messages.md: "up to 64 KiB more in each following `gossip_interval`"
+    limit += run.limits.gossip_interval * (leave.queued * 1400).div_ceil(64 << 10) as u32;
+    limit += run.network.delay_by_losses(&[process.host], leave.begun - run.limits.about_a_second);
+    if limit >= TIMEOUT {
+        return;
+    }
+    let took = run.now().since(leave.begun);
+    let is_quick = matches!(returned, Returned::Left) && took <= limit;
+    run.check(Promise::LeaveIsQuick, &[leave.leaver], is_quick, |run| {
+        format!(
+            "the leave of {} returns {returned:?} after {took:?}, not {limit:?}",
+            run.processes[leave.leaver]
+        )
+    });
 }
 
 fn check_notified(run: &mut Run, leave: &Leave) {
     for &member in &leave.members {
-        if run.processes[member].has_stayed_since(leave.begun) {
+        let pair = [member, leave.leaver];
+        // Light loss is no excuse: the notice is repeated.
+        if run.processes[member].has_stayed_since(leave.begun) && run.delay(&pair, leave.begun).is_some() {
             let state = run.world.state(run.processes[member].host, run.processes[leave.leaver].host);
-            run.check(Promise::LeaveNotifiesAll, state == Some(State::Left), |run| {
+            run.check(Promise::LeaveNotifiesAll, &pair, state == Some(State::Left), |run| {
                 format!(
                     "{} has left, but {} lists it as {state:?}",
                     run.processes[leave.leaver], run.processes[member]
@@ -85,7 +117,7 @@ fn check_calls_fail(run: &mut Run, leaver: Pid) {
     }
     let all_fail = results.iter().all(|result| *result == Err(CommandError::HasLeft));
     let is_gone = run.world.state(host, host) == Some(State::Left);
-    run.check(Promise::CallsFailAfterLeave, all_fail && is_gone, |_| format!("{results:?}"));
+    run.check(Promise::CallsFailAfterLeave, &[leaver], all_fail && is_gone, |_| format!("{results:?}"));
 }
 
 /// `pid` is notified that `leaver` has left.

@@ -1,14 +1,19 @@
 //! What programs can rely on in the shared map.
 
+use std::collections::BTreeMap;
+
 use gossip_core::{MapEntry, Put};
 
 use crate::checks::leaves::Leave;
-use crate::checks::writes::{Load, Slot, Write, WriteId, id_of};
-use crate::checks::{ATTEMPT, RECOVERY};
-use crate::mix::Joining;
+use crate::checks::writes::{Slot, Write, WriteId, id_of};
+use crate::judging::Deadline;
+use crate::manual::{millis, secs};
 use crate::process::Pid;
-use crate::run::{Run, millis, secs};
+use crate::run::Run;
 use crate::table::Promise;
+
+/// More writes of one process than this in a second count as bulk writes.
+const BULK: usize = 16;
 
 /// Writes an entry, or deletes a shared one.
 pub fn write(run: &mut Run, pid: Pid, key: String, put: Option<Put>) {
@@ -25,10 +30,11 @@ fn change(run: &mut Run, pid: Pid, slot: Slot, put: Option<Put>) {
     let host = run.processes[pid].host;
     let replaced = run.read(pid, &slot);
     run.step(|run| format!("{} writes w{id} to {slot:?}: {put:?}", run.processes[pid]));
+    let is_large = put.is_some() && run.mix.has_large_values && run.rng.chance(0.3);
     let result = match put {
         Some(put) => {
             let mut value = id.to_string().into_bytes();
-            if run.mix.has_large_values && run.rng.chance(0.3) {
+            if is_large {
                 value.resize(20_000, b' ');
             }
             run.world.put(host, &slot.0, &value, put)
@@ -36,24 +42,42 @@ fn change(run: &mut Run, pid: Pid, slot: Slot, put: Option<Put>) {
         None => run.world.remove(host, &slot.0, slot.1.is_some()).map(drop),
     };
     // No run has more live entries than fill a tenth of its map.
-    run.check(Promise::MapHasRoom, result.is_ok(), |_| format!("w{id} ({put:?}) fails: {result:?}"));
     if result.is_err() {
-        return;
+        return run.breach(Promise::MapHasRoom, &[pid], |_| format!("w{id} ({put:?}) fails: {result:?}"));
     }
+    if run.mix.churn.is_some() {
+        run.arm(Promise::MapHasRoom);
+    }
+    run.processes[pid].has_published = true;
     let shown = run.read(pid, &slot);
-    run.check(Promise::WriterSeesItsWrite, shown == put.map(|_| id), |_| format!("w{id} reads as {shown:?}"));
+    run.check(Promise::WriterSeesItsWrite, &[pid], shown == put.map(|_| id), |_| {
+        format!("w{id} reads as {shown:?}")
+    });
 
     let at = run.now();
     let expires = put.and_then(|put| put.ttl).map(|ttl| at + ttl);
     run.writes.by_slot.entry(slot.clone()).or_default().push(id);
-    run.writes.all.push(Write { writer: pid, slot, at, is_deletion: put.is_none(), expires, replaced });
+    let holders = BTreeMap::from([(pid, at)]);
+    let clock = run.world.clock(host);
+    let is_deletion = put.is_none();
+    run.writes.all.push(Write {
+        writer: pid,
+        slot,
+        at,
+        clock,
+        is_deletion,
+        expires,
+        replaced,
+        is_large,
+        holders,
+    });
     run.writes.copies.entry(pid).or_default().seen.insert(id);
     expect_spreading(run, id);
     if let Some(expires) = expires {
-        let margin = run.expiry_margin();
-        run.after(expires.since(at) + margin, move |run| {
-            if run.expiry_margin() == margin {
-                check_expired(run, id);
+        // A time to live is passed on as the time that is left, so each hop adds its latency.
+        run.after(expires.since(at) + run.limits.round_trips, move |run| {
+            for member in run.staying() {
+                check_expired(run, member, id);
             }
         });
     }
@@ -61,36 +85,59 @@ fn change(run: &mut Run, pid: Pid, slot: Slot, put: Option<Put>) {
 
 fn expect_spreading(run: &mut Run, id: WriteId) {
     let Write { writer, at, .. } = run.writes.all[id];
-    // A repair over TCP can itself lose packets, which costs up to three seconds each time.
-    let is_lossy = !run.network.is_perfect_since(at - RECOVERY);
-    let limit = run.round_trips() + if is_lossy { secs(8) } else { millis(1500) };
-    run.after(limit, move |run| {
-        let since = at - RECOVERY;
-        let is_calm =
-            if is_lossy { run.network.is_whole_since(since) } else { run.network.is_perfect_since(since) };
-        for member in run.staying() {
-            if is_calm && run.processes[writer].is_with(&run.processes[member], at) {
-                check_has(run, Promise::WritesSpread, member, id);
+    let mut members = run.staying();
+    members.retain(|&member| run.processes[writer].is_with(&run.processes[member], at));
+    // map.md: "milliseconds later"
+    run.after(run.limits.round_trips, move |run| {
+        let recent = run.writes.all.iter().rev().take_while(|write| write.at + secs(1) >= at);
+        let weights = recent
+            .filter(|write| write.writer == writer)
+            .map(|write| if write.is_large { BULK + 1 } else { 1 });
+        let is_bulk = weights.sum::<usize>() > BULK;
+        for member in members {
+            // A pool of more than nine passes a write on through other members, whose trouble delays it too.
+            let mut way = vec![member, writer];
+            if run.processes[writer].listed.len() > 8 {
+                way.extend(&run.processes[writer].met);
             }
+            let is_steady = run.have_stayed(&way, at) && run.is_perfect(&way, at);
+            // map.md: "Lost datagrams and bulk writes take up to about a second"
+            let mut limit = run.limits.round_trips;
+            if is_bulk || !is_steady {
+                limit += run.limits.about_a_second;
+            }
+            run.expect(
+                Deadline {
+                    promise: Promise::WritesSpread,
+                    concerned: vec![member, writer],
+                    begun: at,
+                    limit,
+                },
+                move |run| {
+                    run.processes[writer].is_with(&run.processes[member], at).then(|| run.has(member, id))
+                },
+                move |run| format!("{} lacks w{id}", run.processes[member]),
+            );
         }
     });
 }
 
-fn check_expired(run: &mut Run, id: WriteId) {
-    let at = run.writes.all[id].at;
-    if run.processes.iter().any(|process| process.was_paused_since(at)) {
-        return;
+fn check_expired(run: &mut Run, pid: Pid, id: WriteId) {
+    let write = &run.writes.all[id];
+    let Some(&received) = write.holders.get(&pid).filter(|_| run.processes[pid].can_act()) else { return };
+    let is_shown = run.read(pid, &write.slot) == Some(id);
+    // map.md: "for the time that they had left"
+    let latest = received + write.expires.unwrap().since(write.at) + run.limits.round_trips;
+    if is_shown && run.now() < latest && run.may_be_late(id) {
+        return run.after(latest.since(run.now()), move |run| check_expired(run, pid, id));
     }
-    for member in run.staying() {
-        let is_shown = run.read(member, &run.writes.all[id].slot) == Some(id);
-        run.check(Promise::EntriesExpire, !is_shown, |run| {
-            format!("{} still has w{id}", run.processes[member])
-        });
-    }
+    run.check(Promise::EntriesExpire, &[pid], !is_shown, |run| {
+        format!("{} still has w{id}", run.processes[pid])
+    });
 }
 
 pub fn check_has(run: &mut Run, promise: Promise, pid: Pid, id: WriteId) {
-    run.check(promise, run.has(pid, id), |run| {
+    run.check(promise, &[pid, run.writes.all[id].writer], run.has(pid, id), |run| {
         let shown = run.read(pid, &run.writes.all[id].slot);
         format!("{} lacks w{id}, and reads {shown:?}", run.processes[pid])
     });
@@ -101,17 +148,22 @@ pub fn on_written(run: &mut Run, pid: Pid, entry: &MapEntry) {
     let copy = run.writes.copies.entry(pid).or_default();
     let is_new = copy.seen.insert(id);
     let was_deleted = copy.deleted.contains(&id);
-    // A suspended member can bring back an entry after it, and so its tombstone, has expired.
-    let write = &run.writes.all[id];
-    let is_revived = write.expires.is_some_and(|expires| expires <= run.now())
-        && run.processes.iter().any(|process| process.was_paused_since(write.at));
-    run.check(Promise::DeletedStaysDeleted, !was_deleted || is_revived, |run| {
-        format!("w{id} returns to {}", run.processes[pid])
-    });
+    let now = run.now();
+    run.writes.all[id].holders.insert(pid, now);
+    // A tombstone expires with the entry that it has replaced.
+    let has_expired = run.writes.all[id].expires.is_some_and(|expires| expires <= now);
+    if was_deleted && !(has_expired && run.may_be_late(id)) {
+        run.breach(Promise::DeletedStaysDeleted, &[pid], |run| {
+            format!("w{id} returns to {}", run.processes[pid])
+        });
+    }
+    if has_expired {
+        run.after(run.limits.round_trips, move |run| check_expired(run, pid, id));
+    }
 
     // An own entry returns with its member. The event of the writer itself can follow its next write.
     let write = &run.writes.all[id];
-    if is_new && write.slot.1.is_none() {
+    if is_new && write.slot.1.is_none() && run.writes.by_slot[&write.slot].len() > 1 {
         let seen = &run.writes.copies[&pid].seen;
         let undone = run.writes.by_slot[&write.slot].iter().find(|&other| {
             let other_write = &run.writes.all[*other];
@@ -120,7 +172,7 @@ pub fn on_written(run: &mut Run, pid: Pid, entry: &MapEntry) {
             is_current && seen.contains(other) && run.must_win(*other, id)
         });
         let undone = undone.copied();
-        run.check(Promise::WritesAreNotUndone, undone.is_none(), |run| {
+        run.check(Promise::WritesAreNotUndone, &[pid, write.writer], undone.is_none(), |run| {
             format!("at {}, w{id} replaces w{}", run.processes[pid], undone.unwrap())
         });
     }
@@ -138,92 +190,26 @@ pub fn on_removed(run: &mut Run, pid: Pid, entry: &MapEntry) {
             || other_write.expires.is_some_and(|expires| expires <= run.now() + millis(5));
         is_gone && !run.must_win(id, other)
     });
-    run.check(Promise::WritesAreNotUndone, has_cause, |run| {
+    run.check(Promise::WritesAreNotUndone, &[pid, write.writer], has_cause, |run| {
         format!("w{id} disappears at {}", run.processes[pid])
     });
     run.writes.copies.entry(pid).or_default().deleted.insert(id);
-}
-
-/// Notes what the seeds have or are loading.
-pub fn on_join_begun(run: &mut Run, joiner: Pid, seeds: &[Pid]) {
-    if !run.mix.has_map {
-        return;
-    }
-    let mut load = Load { begun: run.now(), writes: Vec::new() };
-    for &seed in seeds {
-        for id in run.read_all(seed) {
-            load.writes.push((id, vec![seed]));
-        }
-        let Some(other) = run.writes.copies.get(&seed).and_then(|copy| copy.load.as_ref()) else { continue };
-        for (id, sources) in &other.writes {
-            // A seed that hasn't reached its own seed yet isn't loading anything.
-            if sources.len() == 1 && run.processes[seed].knows_since(&run.processes[sources[0]]).is_some() {
-                load.writes.push((*id, vec![sources[0], seed]));
-            }
-        }
-    }
-    run.writes.copies.entry(joiner).or_default().load = Some(load);
-}
-
-pub fn on_join_returned(run: &mut Run, joiner: Pid, has_succeeded: bool, reached: &[Pid]) {
-    let load = run.writes.copies.entry(joiner).or_default().load.take();
-    if let Some(load) = load
-        && has_succeeded
-    {
-        check_loaded(run, Promise::JoinBringsTheMap, joiner, &load, reached);
-    }
-}
-
-pub fn expect_first_event(run: &mut Run, pid: Pid) {
-    if !run.mix.has_map {
-        return;
-    }
-    let started = run.now();
-    run.after(ATTEMPT, move |run| {
-        if run.processes[pid].has_stayed_since(started) && !run.processes[pid].was_paused_since(started) {
-            run.check(Promise::FirstEventComes, run.writes.copies[&pid].has_first_event, |run| {
-                format!("{} has had no event for 31 s", run.processes[pid])
-            });
+    // The entry can return only from a member that misses the deletion.
+    run.after(run.limits.about_a_second, move |run| {
+        if run.staying().iter().any(|&other| run.read(other, &run.writes.all[id].slot) == Some(id)) {
+            run.arm(Promise::DeletedStaysDeleted);
         }
     });
-}
-
-pub fn on_first_event(run: &mut Run, pid: Pid) {
-    let shown = run.read_all(pid);
-    let copy = run.writes.copies.entry(pid).or_default();
-    copy.has_first_event = true;
-    copy.seen.extend(shown);
-    let process = &run.processes[pid];
-    if run.mix.joining == Joining::Setting
-        && process.has_stayed_since(process.started)
-        && let Some(load) = copy.load.take()
-    {
-        check_loaded(run, Promise::FirstEventHasTheMap, pid, &load, &[]);
-    }
-}
-
-fn check_loaded(run: &mut Run, promise: Promise, pid: Pid, load: &Load, reached: &[Pid]) {
-    let is_perfect = run.network.is_perfect_since(load.begun - RECOVERY);
-    for (id, sources) in &load.writes {
-        // With loss, a seed can take so long that it counts as silent.
-        if !is_perfect && !sources.iter().all(|source| reached.contains(source)) {
-            continue;
-        }
-        let owner = run.writes.all[*id].slot.1;
-        let is_steady = |source: &Pid| run.processes[*source].has_stayed_since(load.begun);
-        let is_visible =
-            owner.is_none_or(|owner| run.processes[pid].knows_since(&run.processes[owner]).is_some());
-        if sources.iter().chain(&owner).all(is_steady) && is_visible {
-            check_has(run, promise, pid, *id);
-        }
-    }
 }
 
 /// `leave` has succeeded, whatever the network did.
 pub fn on_left(run: &mut Run, leave: &Leave) {
     let has_heir = leave.members.iter().any(|&member| run.processes[member].has_stayed_since(leave.begun));
-    let heir_may_have_failed =
-        run.processes.iter().any(|process| process.ended >= Some(leave.begun) && !process.has_left_well);
+    let leaver = &run.processes[leave.leaver];
+    let heir_may_have_failed = run
+        .processes
+        .iter()
+        .any(|other| other.has_failed_since(leave.begun) && leaver.last_addresses.contains_key(&other.host));
     if !run.mix.has_map || !has_heir || heir_may_have_failed {
         return;
     }
@@ -234,7 +220,7 @@ pub fn on_left(run: &mut Run, leave: &Leave) {
         let write = &run.writes.all[id];
         if write.slot.1.is_none() && write.at <= leave.begun && write.writer == leave.leaver {
             let is_kept = others.iter().any(|&other| run.has(other, id));
-            run.check(Promise::LeaveHandsOverTheMap, is_kept, |run| {
+            run.check(Promise::LeaveHandsOverTheMap, &[leave.leaver], is_kept, |run| {
                 format!("{} has left, and no other process has w{id}", run.processes[leave.leaver])
             });
         }
@@ -243,7 +229,9 @@ pub fn on_left(run: &mut Run, leave: &Leave) {
 
 /// The recipe for large messages needs the own entries of a member that leaves at once.
 pub fn on_notice_of_leave(run: &mut Run, pid: Pid, leaver: Pid) {
-    let Some(copy) = run.writes.copies.get(&pid).filter(|copy| copy.has_first_event) else { return };
+    if !run.writes.copies.get(&pid).is_some_and(|copy| copy.has_first_event) {
+        return;
+    }
     let Some(known_since) = run.processes[pid].knows_since(&run.processes[leaver]) else { return };
     let Some(knows_since) = run.processes[leaver].knows_since(&run.processes[pid]) else { return };
     let mut results = Vec::new();
@@ -253,16 +241,13 @@ pub fn on_notice_of_leave(run: &mut Run, pid: Pid, leaver: Pid) {
         let is_live = !write.is_deletion && write.expires.is_none_or(|expires| expires > run.now());
         let were_members =
             known_since.max(knows_since) <= write.at && run.processes[pid].has_stayed_since(write.at);
-        if slot.1 == Some(leaver)
-            && is_live
-            && were_members
-            && run.network.is_perfect_since(write.at - RECOVERY)
+        if slot.1 == Some(leaver) && is_live && were_members && run.delay(&[pid, leaver], write.at).is_some()
         {
-            results.push((id, copy.seen.contains(&id)));
+            results.push((id, write.holders.contains_key(&pid)));
         }
     }
     for (id, was_seen) in results {
-        run.check(Promise::OwnEntriesPrecedeTheLeave, was_seen, |run| {
+        run.check(Promise::OwnEntriesPrecedeTheLeave, &[pid, leaver], was_seen, |run| {
             format!(
                 "{} is notified that {} has left, but never had w{id}",
                 run.processes[pid], run.processes[leaver]
@@ -279,13 +264,25 @@ pub fn on_reunion(run: &mut Run, pid: Pid, other: Pid) {
     let found = run.now();
     let mut writes = run.read_all(other);
     writes.retain(|&id| run.writes.all[id].slot.1.is_none_or(|owner| owner == other));
-    run.after(secs(3) + run.round_trips() * 2, move |run| {
-        if run.network.is_perfect_since(found)
-            && run.processes[pid].is_with(&run.processes[other], found + millis(500))
-        {
-            for id in writes {
-                check_has(run, Promise::MapsMergeAfterPartition, pid, id);
-            }
+    writes.retain(|&id| !run.has(pid, id));
+    // map.md: "once its sides have found each other again"
+    let limit = run.limits.about_a_second + run.limits.round_trips * 2;
+    run.after(limit, move |run| {
+        let pair = [pid, other];
+        let hosts = run.hosts_of(&pair);
+        // A comparison that the cut has stalled has to end first.
+        let stalled = run.network.end_of_cuts(&hosts).map_or(found, |end| end + run.limits.recovery);
+        let delay = stalled.since(found) + run.network.delay_by_losses(&hosts, found);
+        if run.is_cut(&pair, found) {
+            return;
         }
+        run.after(delay, move |run| {
+            let is_calm = !run.is_cut(&pair, found) && !run.network.lacks_datagrams(&hosts, found);
+            if is_calm && run.processes[pid].is_with(&run.processes[other], found + millis(500)) {
+                for id in writes {
+                    check_has(run, Promise::MapsMergeAfterPartition, pid, id);
+                }
+            }
+        });
     });
 }

@@ -1,10 +1,12 @@
 //! Events about members: each must be true when it is delivered.
 
+use gossip_core::sim::HostId;
 use gossip_core::{Member, State, Time};
 
-use crate::checks::{AFTERMATH, RECOVERY, leaves, map};
+use crate::checks::{broadcasts, leaves, map};
+use crate::manual::{millis, secs};
 use crate::process::{Listing, Pid};
-use crate::run::{Run, millis, secs};
+use crate::run::Run;
 use crate::table::Promise;
 
 pub fn on_joined(run: &mut Run, pid: Pid, member: &Member) {
@@ -19,9 +21,19 @@ pub fn on_joined(run: &mut Run, pid: Pid, member: &Member) {
     if let Some(declared) = run.processes[pid].declared_dead.remove(&subject) {
         expect_declared_dead(run, pid, subject, declared);
     }
+    let host = run.processes[subject].host;
+    let process = &run.processes[pid];
+    let is_return = process.lost.contains(&host) && process.last_addresses.get(&host) == Some(&member.addr());
+    if process.is_isolated || is_return && process.met.contains(&subject) {
+        expect_healed(run, pid, subject);
+    }
+    if run.processes[pid].last_addresses.get(&host).is_some_and(|&addr| addr != member.addr()) {
+        run.arm(Promise::NoFalseConflict);
+    }
     list(run, pid, subject, member);
-    if run.processes[pid].is_isolated {
-        expect_healed(run, pid);
+    if run.processes[pid].is_staying() && run.processes[pid].first_met.is_none() {
+        run.processes[pid].first_met = Some(run.now());
+        broadcasts::on_first_member(run, pid);
     }
 }
 
@@ -30,6 +42,7 @@ fn list(run: &mut Run, pid: Pid, subject: Pid, member: &Member) {
     let host = run.processes[subject].host;
     run.processes[pid].listed.insert(host, listing);
     run.processes[pid].lost.remove(&host);
+    run.processes[pid].last_addresses.insert(host, member.addr());
     let is_current = run.processes[subject].addr == member.addr() && run.processes[subject].is_staying();
     if is_current && run.processes[pid].is_staying() {
         run.processes[pid].met.insert(subject);
@@ -44,36 +57,55 @@ fn check_that_it_responded(run: &mut Run, pid: Pid, member: &Member) {
     {
         earliest = begin - secs(2);
     }
-    if !run.network.is_perfect_since(earliest - RECOVERY) {
-        earliest = earliest - RECOVERY;
+    let subject = run.named(member.name());
+    if !run.is_perfect(&[pid, subject], earliest) {
+        earliest = earliest - run.limits.recovery;
     }
     let has_run = run.processes.iter().any(|process| {
         process.name == *member.name()
             && process.addr == member.addr()
             && process.ended.is_none_or(|ended| ended >= earliest)
     });
-    run.check(Promise::OnlyRespondersAreListed, has_run, |run| {
-        format!("{} lists {} at {}, which ended long ago", run.processes[pid], member.name(), member.addr())
-    });
+    if !has_run {
+        run.breach(Promise::OnlyRespondersAreListed, &[pid, subject], |run| {
+            format!(
+                "{} lists {} at {}, which ended long ago",
+                run.processes[pid],
+                member.name(),
+                member.addr()
+            )
+        });
+    }
+    // The new member reports those that it lists.
+    let is_gone = |(host, listing): (&HostId, &Listing)| {
+        run.running_at(listing.addr).is_none() && !run.processes[pid].listed.contains_key(host)
+    };
+    if run.processes[subject].listed.iter().any(is_gone) {
+        run.arm(Promise::OnlyRespondersAreListed);
+    }
 }
 
 /// `pid` lists `subject` again, which it had declared dead at that time.
 fn expect_declared_dead(run: &mut Run, pid: Pid, subject: Pid, (declared, incarnation): (Time, u32)) {
     let returned = run.now();
-    // A node that was alone has declared all others dead. That says nothing about members that stayed together.
+    // joining.md: "It gets the event *isolated*, and those members aren't notified"
     let other = &run.processes[subject];
     if run.processes[pid].is_isolated && !other.is_isolated && !other.was_paused_since(declared) {
         return;
     }
-    run.after(secs(2) + run.round_trips(), move |run| {
+    run.after(secs(2) + run.limits.round_trips, move |run| {
         let process = &run.processes[subject];
         let both_stayed = process.has_stayed_since(declared) && run.processes[pid].has_stayed_since(declared);
-        if both_stayed && run.network.is_perfect_since(returned) {
+        let pair = [subject, pid];
+        if both_stayed
+            && !run.is_cut(&pair, returned)
+            && !run.network.lacks_datagrams(&run.hosts_of(&pair), returned)
+        {
             // Another member may have declared the same death earlier. Each incarnation dies once.
             let has_learnt = process
                 .learnt_of_death
                 .is_some_and(|(learnt, refuted)| learnt >= declared - secs(2) || refuted > incarnation);
-            run.check(Promise::DeclaredDeadIsNotified, has_learnt, |run| {
+            run.check(Promise::DeclaredDeadIsNotified, &pair, has_learnt, |run| {
                 format!(
                     "{} had declared {} dead, which got no event",
                     run.processes[pid], run.processes[subject]
@@ -87,24 +119,33 @@ pub fn on_declared_dead(run: &mut Run, pid: Pid) {
     let host = run.processes[pid].host;
     let incarnation = run.world.belief(host, host).unwrap().incarnation;
     run.processes[pid].learnt_of_death = Some((run.now(), incarnation));
-    // A member that has met only an earlier process of this name can't say which process it means (docs/limits.md).
+    run.processes[pid].deaths_notified += 1;
+    // limits.md: "A restarted node can get it needlessly from a member that has only met the earlier process"
     let process = &run.processes[pid];
     let is_mistaken = process.started < run.now() - secs(4)
         && run.processes.iter().any(|other| other.lost.contains(&process.host) && !other.met.contains(&pid));
-    run.check(Promise::DeclaredDeadIsTrue, process.was_reported_gone || is_mistaken, |run| {
-        format!("no member has declared {} dead", run.processes[pid])
+    let is_true = process.deaths_notified <= process.deaths.len();
+    if !is_true {
+        run.processes[pid].deaths_notified -= 1;
+    }
+    run.check(Promise::DeclaredDeadIsTrue, &[pid], is_true || is_mistaken, |run| {
+        format!("no member has declared {} dead since its last event", run.processes[pid])
     });
 }
 
-fn expect_healed(run: &mut Run, pid: Pid) {
+fn expect_healed(run: &mut Run, pid: Pid, subject: Pid) {
     let since = run.now();
+    // joining.md: "or after 10 s at the latest"
     run.after(secs(10) + millis(100), move |run| {
         let process = &run.processes[pid];
-        let has_member = process.listed.values().any(|listing| listing.since <= since);
+        let has_member = process.knows_since(&run.processes[subject]).is_some_and(|known| known <= since);
         if process.has_stayed_since(since) && !process.was_paused_since(since) && has_member {
             let is_healed = process.last_healed.is_some_and(|healed| healed >= since);
-            run.check(Promise::HealedFollows, is_healed, |run| {
-                format!("{} has had a member for 10 s, but no event", run.processes[pid])
+            run.check(Promise::HealedFollows, &[pid, subject], is_healed, |run| {
+                format!(
+                    "{} has had {} back for 10 s, but no event",
+                    run.processes[pid], run.processes[subject]
+                )
             });
         }
     });
@@ -119,11 +160,18 @@ pub fn on_left(run: &mut Run, pid: Pid, member: &Member) {
     let other = &run.processes[subject];
     let host = other.host;
     let is_about_this_process = run.processes[pid].knows_since(other).is_some();
-    // News about an earlier process of the name may still be on its way just after a restart.
-    if is_about_this_process && run.processes[pid].is_staying() && run.network.is_whole_since(now - AFTERMATH)
-    {
-        let is_healthy = other.has_stayed_since(now - secs(2));
-        run.check(Promise::HealthyMembersStay, !is_healthy, |run| {
+    // concepts.md: "A suspect that doesn't refute within a few seconds is *dead*"
+    let hosts = run.hosts_of(&[pid, subject]);
+    let could_refute = run.network.length_of_cuts(&hosts, now - run.limits.aftermath, now) < secs(2);
+    // concepts.md: "Every member must be able to reach every other member over UDP and TCP"
+    // Without UDP, one lost packet fails a probe, and the refutation has no way.
+    let since = now - run.limits.aftermath;
+    let had_a_way = !run.network.lacks_datagrams(&hosts, since)
+        || run.network.delay_by_losses(&hosts, since).is_zero() && !run.network.is_cut(&hosts, since);
+    if is_about_this_process && run.processes[pid].is_staying() && could_refute && had_a_way {
+        // News about an earlier process of the name may still be on its way just after a restart.
+        let is_healthy = other.has_stayed_since(now - run.limits.address_check);
+        run.check(Promise::HealthyMembersStay, &[pid, subject], !is_healthy, |run| {
             format!("{} lists {} as {}", run.processes[pid], run.processes[subject], member.state)
         });
     }
@@ -136,7 +184,15 @@ pub fn on_left(run: &mut Run, pid: Pid, member: &Member) {
     {
         run.processes[pid].declared_dead.insert(subject, (now, member.incarnation));
     }
-    run.processes[subject].was_reported_gone = true;
+    if member.state == State::Dead {
+        run.processes[subject].deaths.insert(member.incarnation);
+    } else {
+        run.processes[pid].last_addresses.remove(&host);
+    }
+    // joining.md: "A refused connection counts as a response"
+    let is_silent = run.hosts[host.index()].silence.is_some();
+    let responded = run.processes[subject].ended.filter(|_| is_silent).unwrap_or(now);
+    run.processes[pid].last_response = run.processes[pid].last_response.max(responded);
     run.processes[pid].listed.remove(&host);
     let is_one_of_several = run.processes[pid].last_death == Some(now);
     if member.state == State::Dead {
@@ -157,7 +213,7 @@ fn expect_isolated(run: &mut Run, pid: Pid) {
     run.after(secs(1), move |run| {
         let process = &run.processes[pid];
         if process.has_stayed_since(since) && !process.was_paused_since(since) && process.listed.is_empty() {
-            run.check(Promise::IsolatedWhenAlone, process.is_isolated, |run| {
+            run.check(Promise::IsolatedWhenAlone, &[pid], process.is_isolated, |run| {
                 format!("{} has lost its last member, but got no event", run.processes[pid])
             });
         }
@@ -166,8 +222,11 @@ fn expect_isolated(run: &mut Run, pid: Pid) {
 
 pub fn on_restarted(run: &mut Run, pid: Pid, member: &Member) {
     let subject = run.named(member.name());
-    let had_predecessor = run.processes[..subject].iter().any(|process| process.name == *member.name());
-    run.check(Promise::RestartedIsTrue, had_predecessor, |run| {
+    let count = run.processes[pid].restarts_notified.entry(subject).or_default();
+    *count += 1;
+    // limits.md: "The event *restarted* can occur twice"
+    let is_true = *count <= 2 && run.predecessor(subject).is_some();
+    run.check(Promise::RestartedIsTrue, &[pid, subject], is_true, |run| {
         format!("{} is notified that {} was restarted", run.processes[pid], run.processes[subject])
     });
     list(run, pid, subject, member);
@@ -175,14 +234,15 @@ pub fn on_restarted(run: &mut Run, pid: Pid, member: &Member) {
 
 /// No run has two processes of one name at the same time.
 pub fn on_conflict(run: &mut Run, pid: Pid, existing: &Member) {
-    run.check(Promise::NoFalseConflict, false, |run| {
+    run.breach(Promise::NoFalseConflict, &[pid, run.named(existing.name())], |run| {
         format!("{} is notified of a conflict over {}", run.processes[pid], existing.name())
     });
 }
 
 pub fn on_isolated(run: &mut Run, pid: Pid) {
     run.processes[pid].is_isolated = true;
-    run.check(Promise::IsolatedWhenAlone, run.processes[pid].listed.is_empty(), |run| {
+    run.processes[pid].last_isolated = Some(run.now());
+    run.check(Promise::IsolatedWhenAlone, &[pid], run.processes[pid].listed.is_empty(), |run| {
         format!("{} is isolated, but lists other members", run.processes[pid])
     });
 }

@@ -7,24 +7,18 @@ pub mod ending;
 pub mod failures;
 pub mod joins;
 pub mod leaves;
+pub mod loading;
+pub mod losses;
 pub mod map;
 mod members;
 pub mod reliable;
+pub mod reunions;
 pub mod writes;
-
-use std::time::Duration;
 
 use gossip_core::{MapChange, Notice, UserMessage};
 
 use crate::process::Pid;
-use crate::run::{Run, secs};
-
-/// One attempt of the automatic join takes at most three times `tcp_timeout`.
-const ATTEMPT: Duration = secs(31);
-/// After a cut, TCP may wait this long before it sends again.
-const RECOVERY: Duration = secs(10);
-/// After a cut, suspicions and health scores may last this long.
-const AFTERMATH: Duration = secs(60);
+use crate::run::Run;
 
 pub fn on_event(run: &mut Run, pid: Pid, notice: &Notice) {
     match notice {
@@ -39,9 +33,9 @@ pub fn on_event(run: &mut Run, pid: Pid, notice: &Notice) {
             reliable::on_message(run, pid, number_of(message), message);
         }
         Notice::Message(message) => broadcasts::on_message(run, pid, number_of(message), message),
-        Notice::BroadcastsLost => broadcasts::on_lost(run, pid),
+        Notice::BroadcastsLost => losses::on_event(run, pid),
         Notice::BroadcastRoom => broadcasts::on_room(run, pid),
-        Notice::Entry(MapChange::Reload) => map::on_first_event(run, pid),
+        Notice::Entry(MapChange::Reload) => loading::on_first_event(run, pid),
         Notice::Entry(MapChange::Written(entry)) => map::on_written(run, pid, entry),
         Notice::Entry(MapChange::Removed(entry)) => map::on_removed(run, pid, entry),
         _ => {}

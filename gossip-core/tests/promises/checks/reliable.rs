@@ -2,9 +2,9 @@
 
 use gossip_core::{ExchangeError, Time, UserMessage};
 
-use crate::checks::RECOVERY;
+use crate::manual::secs;
 use crate::process::Pid;
-use crate::run::{Returned, Run};
+use crate::run::{Returned, Run, TIMEOUT};
 use crate::table::Promise;
 
 pub struct Reliable {
@@ -26,26 +26,29 @@ pub fn begin(run: &mut Run, sender: Pid, receiver: Pid) -> usize {
 
 pub fn on_message(run: &mut Run, pid: Pid, number: usize, message: &UserMessage) {
     let earlier = run.reliable[number].delivered_to.replace(pid);
-    run.check(Promise::ReliableArrivesOnce, earlier.is_none(), |run| {
+    run.check(Promise::ReliableArrivesOnce, &[pid], earlier.is_none(), |run| {
         format!("r{number} reached {} and {}", run.processes[earlier.unwrap()], run.processes[pid])
     });
-    run.check(Promise::RefusedNeverArrives, !run.reliable[number].is_refused, |_| {
-        format!("r{number} arrives after its call has said that it won't")
-    });
+    if run.reliable[number].is_refused {
+        run.breach(Promise::RefusedNeverArrives, &[pid], |_| {
+            format!("r{number} arrives after its call has said that it won't")
+        });
+    }
     let sender = &run.processes[run.reliable[number].sender];
     let is_right = message.reliable
         && message.encrypted == run.mix.is_encrypted
         && message.origin.is_none()
         && message.from.ip() == sender.addr.ip()
         && message.sender.as_ref().is_none_or(|name| *name == sender.name);
-    run.check(Promise::MessageFieldsAreTrue, is_right, |_| format!("{message:?}"));
+    run.check(Promise::MessageFieldsAreTrue, &[pid], is_right, |_| format!("{message:?}"));
 }
 
 pub fn on_return(run: &mut Run, number: usize, returned: &Returned) {
-    let Reliable { receiver, sent, delivered_to, .. } = run.reliable[number];
+    let Reliable { sender, receiver, sent, delivered_to, .. } = run.reliable[number];
+    let pair = [sender, receiver];
     match returned {
         Returned::Acknowledged => {
-            run.check(Promise::AcknowledgedHasArrived, delivered_to.is_some(), |_| {
+            run.check(Promise::AcknowledgedHasArrived, &pair, delivered_to.is_some(), |_| {
                 format!("r{number} hasn't")
             });
         }
@@ -53,18 +56,24 @@ pub fn on_return(run: &mut Run, number: usize, returned: &Returned) {
             ExchangeError::NotTaken(_) | ExchangeError::Connect(_) | ExchangeError::ConnectTimeout,
         ) => {
             run.reliable[number].is_refused = true;
-            run.check(Promise::RefusedNeverArrives, delivered_to.is_none(), |_| {
+            run.check(Promise::RefusedNeverArrives, &pair, delivered_to.is_none(), |_| {
                 format!("r{number} has arrived, but the call returns {returned:?}")
             });
         }
         _ => {}
     }
-    // A connection to an earlier process at the address may still be open, and then the outcome is unknown.
+    // messages.md: "If the receiver has restarted meanwhile, you get the error *reset* or *timeout*"
+    // limits.md: "keep connections open for 10 seconds"
     let process = &run.processes[receiver];
-    let is_first = !run.processes[..receiver].iter().any(|old| old.addr == process.addr);
-    let is_steady = process.is_running() && (is_first || process.started < sent - RECOVERY);
-    if is_steady && run.network.is_perfect_since(sent - RECOVERY) {
-        run.check(Promise::ReliableSucceeds, matches!(returned, Returned::Acknowledged), |_| {
+    let may_have_connection = run.reliable[..number].iter().any(|earlier| {
+        let old = &run.processes[earlier.receiver];
+        earlier.sender == sender
+            && earlier.receiver != receiver
+            && old.addr == process.addr
+            && earlier.sent + TIMEOUT + secs(10) > sent
+    });
+    if process.is_running() && !may_have_connection && !run.is_cut(&pair, sent) {
+        run.check(Promise::ReliableSucceeds, &pair, matches!(returned, Returned::Acknowledged), |_| {
             format!("r{number} returns {returned:?}")
         });
     }

@@ -1,13 +1,14 @@
 //! All writes to the map, and which of two must win according to the manual.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::time::SystemTime;
 
 use gossip_core::{MapChange, MapEntry, Time};
 
 use crate::checks::leading_number;
+use crate::manual::millis;
 use crate::process::Pid;
-use crate::run::{Run, millis};
+use crate::run::Run;
 
 /// The value of an entry begins with the number of its write.
 pub type WriteId = usize;
@@ -26,10 +27,15 @@ pub struct Write {
     pub writer: Pid,
     pub slot: Slot,
     pub at: Time,
+    /// The writer's time of day.
+    pub clock: SystemTime,
     pub is_deletion: bool,
     pub expires: Option<Time>,
     /// The value that the writer saw.
     pub replaced: Option<WriteId>,
+    pub is_large: bool,
+    /// The processes that have had it, and when each last received it.
+    pub holders: BTreeMap<Pid, Time>,
 }
 
 /// What one process has had in its map.
@@ -41,6 +47,9 @@ pub struct MapCopy {
     /// Shared entries whose deletion it was notified of.
     pub deleted: BTreeSet<WriteId>,
     pub load: Option<Load>,
+    /// The seeds of its last join, and when that join ended.
+    pub sources: Vec<Pid>,
+    pub loaded: Option<Time>,
 }
 
 /// What a joining node must receive.
@@ -88,7 +97,9 @@ impl Run {
         older.writer == newer.writer
             || newer.replaced == Some(old)
             || older.at + self.mix.clock_error + millis(1) < newer.at
-            || older.expires.is_some_and(|expires| expires + self.expiry_margin() < newer.at)
+            || older
+                .expires
+                .is_some_and(|expires| expires + self.limits.round_trips < newer.at && !self.may_be_late(old))
     }
 
     /// Whether a process shows a write, or the effect of another one that may have won over it.
@@ -112,15 +123,24 @@ impl Run {
         })
     }
 
-    /// The manual's exception: a suspended member can bring back an entry that has expired meanwhile.
     fn may_have_been_revived(&self, id: WriteId) -> bool {
-        let write = &self.writes.all[id];
-        write.expires.is_some_and(|expires| expires < self.now())
-            && self.processes.iter().any(|process| process.was_paused_since(write.at))
+        self.writes.all[id].expires.is_some_and(|expires| expires < self.now()) && self.may_be_late(id)
     }
 
-    /// A time to live is passed on as the time that is left, so each hop adds its latency.
-    pub fn expiry_margin(&self) -> Duration {
-        if self.network.is_perfect_since(Time::ZERO) { self.round_trips() } else { super::RECOVERY }
+    /// Whether a process that has had an entry may have received it late, and so with too much time left.
+    pub fn may_be_late(&self, id: WriteId) -> bool {
+        // map.md: "A suspended member or a stalled connection can bring back expired entries"
+        let write = &self.writes.all[id];
+        let holders: Vec<_> = write.holders.keys().copied().collect();
+        // A node that is still loading passes entries on without having had an event for them.
+        let loaders = self.writes.copies.iter().filter(|(_, copy)| !copy.has_first_event);
+        let all: Vec<_> = loaders
+            .map(|(&pid, _)| pid)
+            .filter(|&pid| self.processes[pid].ended.is_none_or(|ended| ended > write.at))
+            .chain(holders)
+            .collect();
+        let hosts = self.hosts_of(&all);
+        self.network.is_cut(&hosts, write.at - self.limits.recovery)
+            || !self.network.delay_by_losses(&hosts, write.at - self.limits.about_a_second).is_zero()
     }
 }

@@ -1,0 +1,170 @@
+//! Every member gets every broadcast, or is notified that it hasn't, and only then.
+
+use std::time::Duration;
+
+use gossip_core::Time;
+
+use crate::checks::broadcasts::Broadcast;
+use crate::checks::leaves::Leave;
+use crate::process::Pid;
+use crate::run::Run;
+use crate::table::Promise;
+
+/// messages.md: "up to 4 MiB"
+const STORED_BYTES: usize = 4 << 20;
+
+/// Whether a member that asks for a broadcast at `time` is sure to find it in the stores.
+fn is_stored(run: &Run, broadcast: &Broadcast, time: Time) -> bool {
+    let asking = run.limits.about_a_second * 2 + run.limits.round_trips;
+    // messages.md: "if other members still store it"
+    time + asking <= broadcast.at + run.limits.stored
+        && run.broadcasts.bytes - broadcast.bytes_before <= STORED_BYTES
+}
+
+/// The processes that have a broadcast or know of it, and since when.
+fn knowers(broadcast: &Broadcast) -> impl Iterator<Item = (&Pid, &Time)> {
+    broadcast.holders.iter().chain(&broadcast.reported).chain(&broadcast.heirs)
+}
+
+/// The event *broadcasts lost*.
+pub fn on_event(run: &mut Run, pid: Pid) {
+    let now = run.now();
+    check_need(run, pid);
+    for (number, _) in run.broadcasts.missing.clone().into_iter().filter(|&(_, owed)| owed == pid) {
+        let broadcast = &run.broadcasts.sent[number];
+        // A program that reloads its data while it is still cut off doesn't get what the broadcast has changed.
+        let is_out_of_reach = knowers(broadcast).all(|(&other, _)| {
+            other != pid && run.network.is_cut_throughout(&run.hosts_of(&[pid, other]), broadcast.at, now)
+        });
+        if !is_out_of_reach {
+            run.broadcasts.sent[number].reported.insert(pid, now);
+        }
+    }
+}
+
+fn check_need(run: &mut Run, pid: Pid) {
+    let process = &run.processes[pid];
+    let is_lost = |broadcast: &Broadcast| {
+        // Members that had missed a broadcast pass its loss on to a node that joins them.
+        let is_owed = broadcast.at + run.limits.about_a_second * 2 >= process.started
+            || process.met.iter().any(|member| {
+                run.processes[*member].started < process.started && !broadcast.holders.contains_key(member)
+            });
+        is_owed && !broadcast.holders.contains_key(&pid) && !is_stored(run, broadcast, run.now())
+    };
+    // What a member broadcast before its restart can't be known to a node that was alone for longer than it is stored.
+    let cannot_know = process.last_isolated.is_some_and(|isolated| {
+        let is_replaced = |&member: &Pid| {
+            let old = &run.processes[member];
+            run.hosts[old.host.index()].process != Some(member)
+        };
+        run.now().since(isolated) + run.limits.detection(40) >= run.limits.stored
+            && process.met.iter().any(is_replaced)
+    });
+    let is_needed = cannot_know || run.broadcasts.sent.iter().any(is_lost);
+    run.check(Promise::NoNeedlessLossEvent, &[pid], is_needed, |run| {
+        format!("{} is notified of lost broadcasts, but has lost none", run.processes[pid])
+    });
+}
+
+/// `leave` has succeeded.
+pub fn on_left(run: &mut Run, leave: &Leave) {
+    let now = run.now();
+    let mut members = leave.members.clone();
+    // messages.md: "every member that responds"
+    members.retain(|&member| {
+        run.processes[member].has_stayed_since(leave.begun)
+            && !run.is_cut(&[member, leave.leaver], leave.begun)
+    });
+    for number in 0..run.broadcasts.sent.len() {
+        let broadcast = &mut run.broadcasts.sent[number];
+        if broadcast.author != leave.leaver || broadcast.at < run.processes[leave.leaver].member_since {
+            continue;
+        }
+        broadcast.heirs.extend(members.iter().map(|&member| (member, now)));
+        for &member in &members {
+            let broadcast = &run.broadcasts.sent[number];
+            let is_missing = run.broadcasts.missing.contains(&(number, member));
+            let was_missing = is_missing || broadcast.holders.get(&member) >= Some(&leave.begun);
+            if was_missing && is_stored(run, broadcast, now) && !broadcast.reported.contains_key(&member) {
+                run.check(Promise::LeaveDeliversBroadcasts, &[member, leave.leaver], !is_missing, |run| {
+                    format!(
+                        "{} has left, but {} lacks b{number}",
+                        run.processes[leave.leaver], run.processes[member]
+                    )
+                });
+            }
+        }
+    }
+}
+
+/// Runs once a second.
+pub fn look_at_missing(run: &mut Run) {
+    for (number, pid) in run.broadcasts.missing.clone() {
+        if is_settled(run, number, pid) {
+            run.broadcasts.missing.remove(&(number, pid));
+        }
+    }
+}
+
+/// Since when two processes have listed and reached each other.
+fn contact(run: &Run, pid: Pid, other: Pid) -> Option<Time> {
+    let (one, two) = (&run.processes[pid], &run.processes[other]);
+    if pid == other {
+        return Some(Time::ZERO);
+    }
+    let listed = one.knows_since(two)?.max(two.knows_since(one)?);
+    Some(listed.max(run.network.end_of_cuts(&[one.host, two.host]).unwrap_or_default()))
+}
+
+/// Whether there is nothing more to wait for.
+fn is_settled(run: &mut Run, number: usize, pid: Pid) -> bool {
+    let broadcast = &run.broadcasts.sent[number];
+    let Broadcast { author, at, .. } = *broadcast;
+    let receiver = &run.processes[pid];
+    let remains = |&(other, &since): &(&Pid, &Time)| {
+        run.processes[*other].has_stayed_since(since) && (*other == pid || receiver.met.contains(other))
+    };
+    // messages.md: "and remains one"
+    // A broadcast also ends with the last process that knows of it.
+    if !receiver.has_stayed_since(at) || !knowers(broadcast).any(|knower| remains(&knower)) {
+        return true;
+    }
+    let reached = |(&other, &since): (&Pid, &Time)| Some((contact(run, pid, other)?.max(since), other));
+    // A named broadcast of a process that has been replaced is reported instead.
+    let is_outdated = !broadcast.name.is_empty() && run.named(&run.processes[author].name) != author;
+    let holder = broadcast.holders.iter().filter(remains).filter_map(reached).min();
+    let holder = holder.filter(|&(since, holder)| {
+        !is_outdated && is_stored(run, broadcast, since + delay(run, [pid, holder], since))
+    });
+    if holder.is_none() && broadcast.reported.contains_key(&pid) {
+        run.arm(Promise::LossesAreReported);
+        return true;
+    }
+    // A node waits for a missing broadcast for as long as it may be stored.
+    let knower = || {
+        let (since, knower) = knowers(broadcast).filter(remains).filter_map(reached).min()?;
+        Some((since.max(at + run.limits.stored), knower))
+    };
+    let Some((since, other)) = holder.or_else(knower) else { return false };
+    // messages.md: "up to 64 KiB more in each following `gossip_interval`"
+    let backlog = run.limits.gossip_interval * (run.broadcasts.bytes.min(STORED_BYTES) >> 16) as u32;
+    if run.now() < since + run.limits.repair + backlog + delay(run, [pid, other], since) {
+        return false;
+    }
+    let promise = if holder.is_some() { Promise::BroadcastReachesAll } else { Promise::LossesAreReported };
+    run.check(promise, &[pid, author, other], false, |run| {
+        format!(
+            "{} lacks b{number}, although it has reached {} since {since:?}",
+            run.processes[pid], run.processes[other]
+        )
+    });
+    true
+}
+
+/// The time that lost packets, or a connection that a cut has stalled, can add to a repair.
+fn delay(run: &Run, pair: [Pid; 2], since: Time) -> Duration {
+    let hosts = pair.map(|pid| run.processes[pid].host);
+    let stalled = run.network.end_of_cuts(&hosts).map_or(Time::ZERO, |end| end + run.limits.recovery);
+    stalled.since(since) + run.network.delay_by_losses(&hosts, since)
+}

@@ -1,0 +1,67 @@
+//! The limits that the manual gives.
+//!
+//! Everywhere in the campaign, a limit or an exemption has a comment with the page and the words that allow it. A test
+//! looks each of these quotations up. The manual gives its times for the preset `lan`; they grow with the settings.
+
+use std::time::Duration;
+
+use gossip_core::PoolConfig;
+
+pub const fn secs(seconds: u64) -> Duration {
+    Duration::from_secs(seconds)
+}
+
+pub const fn millis(milliseconds: u64) -> Duration {
+    Duration::from_millis(milliseconds)
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Limits {
+    /// joining.md: "After a few round trips"
+    pub round_trips: Duration,
+    /// map.md: "about a second"
+    pub about_a_second: Duration,
+    /// joining.md: "four times `probe_timeout`"
+    pub address_check: Duration,
+    /// joining.md: "about `reconnect_interval`"
+    pub reunion: Duration,
+    /// messages.md: "two push/pull intervals"
+    pub stored: Duration,
+    /// The time to fetch a missing broadcast, even without UDP.
+    pub repair: Duration,
+    /// One attempt of the automatic join: connecting, writing and reading.
+    pub attempt: Duration,
+    /// A connection that a cut has stalled is given up after `tcp_timeout`.
+    pub recovery: Duration,
+    /// After a cut, suspicions and health scores may last this long.
+    pub aftermath: Duration,
+    pub gossip_interval: Duration,
+    /// How much longer than with the preset `lan` it takes to find a failure.
+    slowness: f64,
+}
+
+impl Limits {
+    pub fn new(config: &PoolConfig, has_far_hosts: bool) -> Self {
+        let probes = config.probe_interval.as_secs_f64();
+        let slowness = probes * f64::from(config.suspicion_mult) / 4.0;
+        Self {
+            // A round trip takes up to 160 ms to a far host, and otherwise up to 2 ms.
+            round_trips: if has_far_hosts { millis(1500) } else { millis(100) },
+            about_a_second: config.gossip_interval * 15 / 2,
+            address_check: config.probe_timeout * 4,
+            reunion: config.reconnect_interval + config.probe_interval * 5,
+            stored: config.push_pull_interval * 2,
+            repair: config.probe_interval * 10,
+            attempt: config.tcp_timeout * 3 + secs(1),
+            recovery: config.tcp_timeout,
+            aftermath: secs(60).mul_f64(slowness),
+            gossip_interval: config.gossip_interval,
+            slowness,
+        }
+    }
+
+    /// A time that the manual gives for the detection of failures.
+    pub fn detection(&self, seconds: u64) -> Duration {
+        secs(seconds).mul_f64(self.slowness)
+    }
+}
