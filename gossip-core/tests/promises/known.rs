@@ -4,7 +4,6 @@
 //! mend makes the test ask for the entry to be removed. The scenario then stays in `scenarios`.
 
 use crate::checks::joins::has_moved_since;
-use crate::manual::secs;
 use crate::process::Pid;
 use crate::run::Run;
 use crate::scenarios::{self, Scenario};
@@ -82,27 +81,6 @@ pub const KNOWN_FAILURES: &[KnownFailure] = &[
         explains: |run, concerned| {
             let process = &run.processes[concerned[0]];
             process.last_pause.is_some() || process.last_death.is_some()
-        },
-    },
-    KnownFailure {
-        cause: "the map counts as complete after a join that has reached no member",
-        scenario: scenarios::all_seeds_are_down,
-        promises: &[Promise::CompleteNeedsEvidence],
-        explains: |run, concerned| run.processes[concerned[0]].met.is_empty(),
-    },
-    KnownFailure {
-        cause: "a node without writes of its own still hands over the map",
-        scenario: scenarios::a_reader_outlives_its_peer,
-        promises: &[Promise::LeaveIsQuick],
-        explains: |run, concerned| run.mix.has_map && !run.processes[concerned[0]].has_published,
-    },
-    KnownFailure {
-        cause: "a scan of ascending keys never gets an empty response",
-        scenario: scenarios::a_node_joins_during_numbered_writes,
-        promises: &[Promise::OneSeedIsEnough, Promise::SilentSeedDelaysLittle, Promise::WritesSpread],
-        explains: |run, _| {
-            let mut recent = run.writes.all.iter().rev().take_while(|write| write.at + secs(5) > run.now());
-            recent.any(|write| write.slot.0.starts_with("message/"))
         },
     },
     KnownFailure {

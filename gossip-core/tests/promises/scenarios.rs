@@ -112,13 +112,13 @@ pub fn the_only_seed_restarts(run: &mut Run) {
 }
 
 pub fn a_seed_is_joined_before_its_own_attempt(run: &mut Run) {
-    let [_, seed, one, other] = settle(run, Mix { seed_list: SeedList::Addresses(4), ..Mix::plain() });
-    for pid in [seed, one, other] {
+    let [_, seed, others @ ..] = settle::<12>(run, Mix { seed_list: SeedList::Addresses(7), ..Mix::plain() });
+    for &pid in others[..5].iter().chain([&seed]) {
         run.leave(pid, move |run| run.stop(pid, Ending::Crash));
     }
     run.pass(secs(5));
     start_another(run);
-    run.pass(millis(3));
+    run.pass(millis(6));
     run.start(run.processes[seed].host, false);
 }
 

@@ -69,8 +69,8 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
     // joining.md: "If a member doesn't respond, `leave` retries for about a second"
     if !is_healthy {
         limit += run.limits.about_a_second;
-        // It may have waited as long for the member's confirmation.
-        if process.has_published {
+        // joining.md: "first delivers the node's broadcasts and hands over the map"
+        if process.has_published || run.mix.has_map {
             limit += run.limits.about_a_second;
         }
     }
