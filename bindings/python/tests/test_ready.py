@@ -61,3 +61,16 @@ def test_a_simulated_wait_takes_virtual_time() -> None:
 
         assert sim.wait(new.wait_ready()) is Readiness.JOINED
         assert new.map["flag"] == b"on"
+
+
+def test_the_default_addresses_have_both_families_but_a_given_one_stays_as_it_is() -> None:
+    assert Config().bind_addr == Config().replace(name="a").bind_addr == ("0.0.0.0", "::")
+    assert Config(bind_addr=("0.0.0.0",)).bind_addr == Config(bind_addr="0.0.0.0").bind_addr == ("0.0.0.0",)
+
+
+def test_a_simulated_seed_may_have_a_prefix() -> None:
+    with Simulation(seed=1) as sim:
+        first, second = sim.spawn(2, PoolConfig.lan(1, seeds=["dnssrv+n000"]))
+
+        assert sim.wait(second.wait_ready()) is Readiness.JOINED
+        assert sim.wait(second.join(["dns+n000:7946"])).joined == (first.address,)

@@ -53,7 +53,7 @@ impl Endpoint {
     }
 }
 
-fn trimmed(text: &str) -> &str {
+pub(super) fn trimmed(text: &str) -> &str {
     text.trim_matches(|letter: char| letter.is_whitespace() || letter == '\u{feff}')
 }
 
@@ -68,6 +68,9 @@ fn check_host(host: &str) -> Result<(), &'static str> {
         Ok(_) => return Ok(()),
         Err(_) if host.contains(':') => return Err("has an invalid IPv6 address"),
         Err(_) => {}
+    }
+    if host.contains('+') {
+        return Err("has a plus sign in its host name; only a seed may have a prefix such as dnssrv+");
     }
     let mut labels = host.strip_suffix('.').unwrap_or(host).split('.');
     let is_known = |letter: char| letter.is_alphanumeric() || letter == '-' || letter == '_';
@@ -89,7 +92,7 @@ fn check_host(host: &str) -> Result<(), &'static str> {
 }
 
 /// Go: `hasPort`.
-fn has_port(addr: &str) -> bool {
+pub(super) fn has_port(addr: &str) -> bool {
     match addr.rfind('[') {
         Some(0) => addr.rfind(']').is_some_and(|end| addr.rfind(':') > Some(end)),
         _ => addr.matches(':').count() == 1,

@@ -21,4 +21,6 @@ pub mod networks;
 pub mod rng;
 pub(crate) mod rows;
 #[doc(hidden)]
+pub mod seed;
+#[doc(hidden)]
 pub mod time;

@@ -158,8 +158,9 @@ fn is_guest_bridge(name: &str) -> bool {
         || ports.is_ok_and(|mut ports| !ports.any(leads_out))
 }
 
-/// The best of `candidates` that a wildcard among `bound` covers: private before public, on the default
-/// route's interface first, IPv4 before IPv6, the larger network first, then in the host's order.
+/// The best of `candidates` that a wildcard among `bound` covers: IPv4 before IPv6, because members may
+/// listen only on IPv4, private before public, on the default route's interface first, the larger network first, then
+/// in the host's order.
 /// Addresses that only guests of this host can reach come last.
 fn choose(candidates: &[Candidate], bound: &[SocketAddr]) -> Option<IpAddr> {
     candidates
@@ -167,7 +168,7 @@ fn choose(candidates: &[Candidate], bound: &[SocketAddr]) -> Option<IpAddr> {
         .filter(|candidate| is_covered(candidate.ip, bound) && is_reachable(candidate.ip))
         .min_by_key(|candidate| {
             let Candidate { ip, prefix_len, has_default_route, is_for_guests } = candidate;
-            (*is_for_guests, !is_private(*ip), !has_default_route, ip.is_ipv6(), *prefix_len)
+            (*is_for_guests, ip.is_ipv6(), !is_private(*ip), !has_default_route, *prefix_len)
         })
         .map(|candidate| candidate.ip)
 }
@@ -303,6 +304,12 @@ mod tests {
                 "192.168.0.1",
             ),
             ("v4 before v6", vec![("fd00::1/64", true), ("10.0.0.1/8", true)], &both, "10.0.0.1"),
+            (
+                "public v4 before private v6",
+                vec![("fd00::1/64", true), ("8.8.8.8/24", true)],
+                &both,
+                "8.8.8.8",
+            ),
             ("larger network", vec![("192.168.0.1/24", true), ("172.16.0.1/16", true)], &both, "172.16.0.1"),
             ("first of equals", vec![("10.0.0.1/8", true), ("10.0.0.2/8", true)], &both, "10.0.0.1"),
             ("only what is bound", vec![("10.0.0.1/8", true), ("fd00::1/64", false)], &[ANY_V6], "fd00::1"),

@@ -25,8 +25,24 @@ use super::error::timed_out;
 
 const PORT: u16 = 53;
 
-/// Empty if the name doesn't exist. The next server is asked when one hasn't responded within its share of `limit`.
+/// The addresses of `host`. Empty if the name doesn't exist.
 pub(super) async fn lookup(path: &str, host: &str, limit: Duration) -> io::Result<Vec<IpAddr>> {
+    let ask = |server, names: Arc<[String]>, limit| async move { ask_names(server, &names, limit).await };
+    ask_servers(path, host, limit, ask).await
+}
+
+/// Calls `ask` with a server of the file, the names for `host`, and the timeout of one query. The next server is asked
+/// when one has failed, or hasn't responded within its share of `limit`.
+pub(super) async fn ask_servers<T, F>(
+    path: &str,
+    host: &str,
+    limit: Duration,
+    mut ask: impl FnMut(SocketAddr, Arc<[String]>, Duration) -> F,
+) -> io::Result<T>
+where
+    T: Send + 'static,
+    F: Future<Output = io::Result<T>> + Send + 'static,
+{
     let in_file = |error: io::Error| io::Error::new(error.kind(), format!("{path}: {error}"));
     // Read directly: the file is small, and starting a thread could fail.
     let text = std::fs::read(path).map_err(in_file)?;
@@ -45,8 +61,8 @@ pub(super) async fn lookup(path: &str, host: &str, limit: Duration) -> io::Resul
         let is_last = next.is_none();
         match next {
             Some(Ok(server)) => {
-                let names = Arc::clone(&names);
-                asked.spawn(async move { (server, ask_names(server, &names, query_timeout).await) });
+                let answer = ask(server, Arc::clone(&names), query_timeout);
+                asked.spawn(async move { (server, answer.await) });
             }
             Some(Err(error)) => {
                 failure = in_file(error);
@@ -69,6 +85,11 @@ pub(super) async fn lookup(path: &str, host: &str, limit: Duration) -> io::Resul
             None => {}
         }
     }
+}
+
+/// RFC 6761, section 6.4: such names never exist, and no server should be asked for them.
+pub(super) fn is_invalid(host: &str) -> bool {
+    host.trim_end_matches('.').to_ascii_lowercase().ends_with(".invalid")
 }
 
 /// Parsed here because [`Config`] drops servers with a scope such as `%br-lan` or `%eth0.5`.
@@ -134,23 +155,30 @@ async fn ask(server: SocketAddr, name: &str, kind: TYPE) -> io::Result<Vec<IpAdd
     // Each query has its own connection, so the id doesn't matter.
     const ID: u16 = 1;
 
+    addresses(&ask_over_tcp(server, &query(ID, name, kind)?).await?, ID)
+}
+
+pub(super) fn query(id: u16, name: &str, kind: TYPE) -> io::Result<Vec<u8>> {
     let invalid =
         |error: simple_dns::SimpleDnsError| io::Error::new(io::ErrorKind::InvalidInput, error.to_string());
-    let mut query = Packet::new_query(ID);
+    let mut query = Packet::new_query(id);
     query.set_flags(PacketFlag::RECURSION_DESIRED);
     let name = Name::new(name).map_err(invalid)?;
     query.questions.push(Question::new(name, kind.into(), CLASS::IN.into(), false));
-    let query = query.build_bytes_vec().map_err(invalid)?;
-    let length = u16::try_from(query.len()).unwrap_or(u16::MAX);
-
-    let mut stream = connect(server).await?;
-    stream.write_all(&[&length.to_be_bytes()[..], &query].concat()).await?;
-    let mut answer = vec![0; usize::from(stream.read_u16().await?)];
-    stream.read_exact(&mut answer).await?;
-    addresses(&answer, ID)
+    query.build_bytes_vec().map_err(invalid)
 }
 
-fn addresses(answer: &[u8], id: u16) -> io::Result<Vec<IpAddr>> {
+pub(super) async fn ask_over_tcp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
+    let length = u16::try_from(query.len()).unwrap_or(u16::MAX);
+    let mut stream = connect(server).await?;
+    stream.write_all(&[&length.to_be_bytes()[..], query].concat()).await?;
+    let mut answer = vec![0; usize::from(stream.read_u16().await?)];
+    stream.read_exact(&mut answer).await?;
+    Ok(answer)
+}
+
+/// The response to the query `id`, unless it reports a failure. A name that doesn't exist is not a failure.
+pub(super) fn parse(answer: &[u8], id: u16) -> io::Result<Packet<'_>> {
     let bad = |what: String| io::Error::new(io::ErrorKind::InvalidData, what);
     let answer =
         Packet::parse(answer).map_err(|error| bad(format!("the response cannot be parsed: {error}")))?;
@@ -158,16 +186,21 @@ fn addresses(answer: &[u8], id: u16) -> io::Result<Vec<IpAddr>> {
         return Err(bad("the response does not match the query".to_owned()));
     }
     match answer.rcode() {
-        RCODE::NoError => {}
-        RCODE::NameError => return Ok(Vec::new()),
-        other => return Err(bad(format!("the response code is {other:?}"))),
+        RCODE::NoError | RCODE::NameError => Ok(answer),
+        other => Err(bad(format!("the response code is {other:?}"))),
     }
-    let address = |data: &RData<'_>| match data {
+}
+
+pub(super) fn address(data: &RData<'_>) -> Option<IpAddr> {
+    match data {
         RData::A(a) => Some(IpAddr::V4(Ipv4Addr::from_bits(a.address))),
         RData::AAAA(aaaa) => Some(IpAddr::V6(Ipv6Addr::from_bits(aaaa.address))),
         _ => None,
-    };
-    Ok(answer.answers.iter().filter_map(|record| address(&record.rdata)).collect())
+    }
+}
+
+fn addresses(answer: &[u8], id: u16) -> io::Result<Vec<IpAddr>> {
+    Ok(parse(answer, id)?.answers.iter().filter_map(|record| address(&record.rdata)).collect())
 }
 
 #[cfg(test)]

@@ -46,6 +46,7 @@ pub mod resolve;
 pub mod scope;
 mod sniff;
 pub mod source;
+mod srv;
 pub mod stats;
 mod successor;
 pub(crate) mod timer_fd;

@@ -1,6 +1,7 @@
 //! Resolves endpoints to addresses.
 
 use std::collections::BTreeSet;
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::Duration;
@@ -10,10 +11,12 @@ use gossip_fork::PerProcess;
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
 use tokio::time::timeout;
 
-use super::dns;
 use super::error::{NetError, timed_out};
+use super::{dns, srv};
 use crate::base::addr::Target;
 use crate::base::endpoint::Endpoint;
+use crate::base::rng::Rng;
+use crate::base::seed::Seed;
 
 /// Limits concurrent lookups in the process, because each one that hangs occupies a thread.
 static LOOKUPS: PerProcess<Semaphore> = PerProcess::new(|| Semaphore::new(64));
@@ -89,8 +92,7 @@ impl Endpoint {
         &self,
         then: impl FnOnce(io::Result<Vec<SocketAddr>>) + Send + 'static,
     ) -> io::Result<()> {
-        // RFC 6761, section 6.4: such names never exist, and no server should be asked for them.
-        if self.host.trim_end_matches('.').to_ascii_lowercase().ends_with(".invalid") {
+        if dns::is_invalid(&self.host) {
             then(Err(io::Error::new(io::ErrorKind::NotFound, "no such host")));
             return Ok(());
         }
@@ -128,15 +130,23 @@ fn wait_for_slot(slots: &Semaphore, mut left: Duration) -> Option<(SemaphorePerm
     }
 }
 
-/// Every target that `text` names, looked up as [`Endpoint::lookup`] says.
+/// Every target that the seed `text` names. Hosts are looked up as [`Endpoint::lookup`] says.
 pub async fn resolve(
     text: &str,
     default_port: u16,
     dns_config: Option<&str>,
     limit: Duration,
 ) -> Result<Vec<Target>, NetError> {
-    let endpoint = Endpoint::parse(text, default_port)?;
-    let addrs = endpoint.lookup(dns_config, limit).await?;
+    let Seed { endpoint, service } =
+        Seed::read(text, default_port).map_err(|flaw| NetError::Address { text: text.into(), flaw })?;
+    let addrs = match service {
+        None => endpoint.lookup(dns_config, limit).await?,
+        Some(query) => {
+            // The standard library seeds its hashers from the system, and never fails.
+            let rng = Rng::from_seed(RandomState::new().hash_one(text));
+            endpoint.found(Box::pin(srv::lookup(&endpoint, query, dns_config, limit, rng)).await)?
+        }
+    };
     Ok(addrs.into_iter().map(|addr| Target { name: endpoint.name.clone(), addr }).collect())
 }
 

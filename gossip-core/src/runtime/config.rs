@@ -1,6 +1,6 @@
 //! The configuration of a node: its name, its port, its limits.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
 use crate::base::config_error::{ConfigError, Problems};
@@ -12,7 +12,7 @@ pub struct Config {
     /// The node's name, which must be unique in each pool. Default: the host name.
     pub name: String,
     /// Addresses to listen on, all with the same port. `::` means all IPv6 interfaces only; add `0.0.0.0` for IPv4.
-    /// Default: all IPv4 interfaces.
+    /// Default: `0.0.0.0` and `::`. In this list, `::` is left out if it can't be bound, as on a host without IPv6.
     pub bind_addr: Vec<IpAddr>,
     /// The TCP and UDP port; 0 chooses a free one. Default: 7946.
     pub bind_port: u16,
@@ -44,7 +44,7 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             name: String::new(),
-            bind_addr: vec![Ipv4Addr::UNSPECIFIED.into()],
+            bind_addr: vec![Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()],
             bind_port: 7946,
             advertise_addr: None,
             advertise_port: 0,
@@ -95,7 +95,7 @@ pub const KEYS: &[Key<Config>] = &[
         kind: Kind::List,
         unit: "",
         range: Range::Words("IP addresses, separated by commas"),
-        about: "addresses to listen on, all with the same port",
+        about: "addresses to listen on, all with the same port. The default leaves out IPv6 if it is not available",
         get: |config| write_list(&config.bind_addr),
         set: |config, text| parse_list(text, parse_ip).map(|addrs| config.bind_addr = addrs),
         check: |config| match config.bind_addr.is_empty() {

@@ -79,6 +79,9 @@ class Unset(int):
     """A default value, as opposed to the same number set by the program."""
 
 
+_EVERY_INTERFACE = tuple(["0.0.0.0"])  # noqa: C409
+"""The default of `bind_addr`, which adds IPv6. It is known by its identity: a program's `0.0.0.0` means only IPv4."""
+
 CONFIG_KEYS = [Key(*row) for row in _core.config_keys()]
 POOL_KEYS = [Key(*row) for row in _core.pool_keys("lan")]
 
@@ -145,8 +148,11 @@ class Config:
 
     name: str = ""
     """The node's name, which must be unique in each pool. The default is the host name."""
-    bind_addr: str | Sequence[str] = ("0.0.0.0",)
-    """IP addresses to listen on, all with the same port."""
+    bind_addr: str | Sequence[str] = _EVERY_INTERFACE
+    """IP addresses to listen on, all with the same port.
+
+    If you don't set it, it is `("0.0.0.0", "::")`: every interface, with IPv6 if that is available.
+    """
     bind_port: int = 7946
     """The TCP and UDP port. 0 chooses one that is free for both."""
     advertise_addr: str = ""
@@ -174,6 +180,8 @@ class Config:
     """The time limit for leaving the pools at the end of a `with` block."""
 
     def __post_init__(self) -> None:
+        if self.bind_addr is _EVERY_INTERFACE:
+            object.__setattr__(self, "bind_addr", ("0.0.0.0", "::"))
         problems: list[Problem] = []
         values = _normalize(self, CONFIG_KEYS, problems)
         try:

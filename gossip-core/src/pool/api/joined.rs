@@ -72,6 +72,22 @@ impl Joined {
     }
 }
 
+/// What to check if a node at `own` can't connect to a seed of the other address family.
+pub(crate) fn family_hint(own: SocketAddr, seed: SocketAddr, error: &ExchangeError) -> Option<&'static str> {
+    let is_unconnected = matches!(error, ExchangeError::Connect(_) | ExchangeError::ConnectTimeout);
+    match (own.is_ipv4(), seed.is_ipv4()) {
+        (true, false) if is_unconnected => Some(
+            "the seed's address is IPv6, and this node uses IPv4; check that the seed is running, \
+             that both hosts have IPv6, and that bind_addr includes :: on both",
+        ),
+        (false, true) if is_unconnected => Some(
+            "the seed's address is IPv4, and this node uses IPv6; check that the seed is running, \
+             that both hosts have IPv4, and that bind_addr includes 0.0.0.0 on both",
+        ),
+        _ => None,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -44,8 +44,8 @@ impl Machine {
 
     /// The number of commands, exchanges and questions that have not ended.
     pub fn outstanding(&self) -> usize {
-        let Context { tasks, streams, questions, .. } = &*self.context;
-        tasks.open() + streams.len() + questions.len()
+        let Context { streams, questions, .. } = &*self.context;
+        self.open_commands() + streams.len() + questions.len()
     }
 
     /// Broadcasts of the application that wait to be sent; at most `broadcast_queue_depth`.

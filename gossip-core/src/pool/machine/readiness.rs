@@ -146,6 +146,12 @@ impl Machine {
         self.startup.join == Some(id)
     }
 
+    /// The number of commands whose end the host waits for.
+    pub(super) fn open_commands(&self) -> usize {
+        let tasks = &self.context.tasks;
+        tasks.open() - usize::from(self.startup.join.is_some_and(|id| tasks.kind(id).is_some()))
+    }
+
     pub(super) fn startup_join_ended(&mut self, outcome: Outcome) {
         self.startup.join = None;
         let is_loaded = self.map().ok().is_none_or(MapView::is_complete);

@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use crate::base::time::Time;
 use crate::pool::api::config::PoolConfig;
-use crate::pool::api::joined::Joined;
+use crate::pool::api::joined::{Joined, SeedError, family_hint};
 use crate::pool::exchange::ExchangeError;
 use crate::pool::hosted::{HostedPool, Task};
 use crate::runtime::call::Response;
@@ -159,6 +159,14 @@ impl AsyncPool {
         }
         self.note_lookups(seeds, lookups.resolved.failed.iter().map(|failed| failed.seed.clone()).collect())
             .await?;
+        if let Ok(own) = self.local_node().map(|member| member.addr()) {
+            for SeedError { seed, reason, exchange } in &mut report.failed {
+                let failure = seed.parse().ok().zip(exchange.as_ref());
+                if let Some(hint) = failure.and_then(|(seed, error)| family_hint(own, seed, error)) {
+                    *reason = format!("{reason}; {hint}");
+                }
+            }
+        }
         let is_name_in_use =
             report.failed.iter().any(|seed| matches!(seed.exchange, Some(ExchangeError::NameInUse(_))));
         if is_name_in_use && self.num_members() <= 1 {

@@ -52,12 +52,15 @@ impl Lookup {
         [text, text.trim()].iter().find_map(|name| self.members.find(name.as_bytes())).map(Target::from)
     }
 
-    /// Resolves `endpoint` to its first address for which this node has a socket. Dropping the future cancels that.
+    /// Resolves `endpoint` to an address for which this node has a socket, if possible of the family that it advertises.
+    /// Dropping the future cancels that.
     pub(crate) async fn find(&self, endpoint: Endpoint, timeout: Duration) -> Result<Target, Error> {
         let addrs = endpoint.lookup(self.dns_config.as_deref(), timeout).await?;
         let reachable = |addr: &&SocketAddr| self.bound.iter().any(|bound| bound.is_ipv4() == addr.is_ipv4());
+        let is_ipv4 = self.members.local().is_none_or(|local| local.addr().is_ipv4());
+        let best = addrs.iter().filter(reachable).min_by_key(|addr| addr.is_ipv4() != is_ipv4);
         // A successful lookup has at least one address.
-        let addr = addrs.iter().find(reachable).unwrap_or(&addrs[0]);
+        let addr = best.unwrap_or(&addrs[0]);
         Ok(Target { name: endpoint.name, addr: *addr })
     }
 
@@ -183,6 +186,8 @@ impl Resolved {
                         self.untried += targets.len() - ADDRS_PER_SEED;
                         targets.truncate(ADDRS_PER_SEED);
                     }
+                    // The route to the first address decides what this node advertises. Members may lack IPv6.
+                    targets.sort_by_key(|target| target.addr.is_ipv6());
                     targets.retain(|target| seen.insert((target.name.clone(), target.addr)));
                     self.targets.append(&mut targets);
                 }

@@ -4,6 +4,7 @@
 # pyright: reportIncompatibleMethodOverride=false
 
 import asyncio
+import re
 import socket
 from collections.abc import Callable, Iterable, Mapping
 from ipaddress import ip_address
@@ -34,6 +35,8 @@ __all__ = ["SimulatedPool"]
 T = TypeVar("T")
 
 Target: TypeAlias = "SimulatedPool | Member | Endpoint"
+
+_DNS_PREFIX = re.compile(r"(?<![^/\s])dns(srv(noa)?)?\+(?!.*/)", re.IGNORECASE)
 
 
 class UnresolvedError(JoinError, ValueError):
@@ -314,7 +317,8 @@ class SimulatedPool(aio.Pool):
         peers, unresolved = [], {}
         for seed in seeds:
             try:
-                name, address = self._resolve(seed)
+                # Each name of a simulation has one address, so the kind of query doesn't matter.
+                name, address = self._resolve(_DNS_PREFIX.sub("", seed))
             except ValueError as error:
                 unresolved[seed] = str(error)
             else:
