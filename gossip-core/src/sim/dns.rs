@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::base::addr::Target;
 use crate::base::endpoint::Endpoint;
+use crate::base::seed::Seed;
 use crate::pool::api::joined::SeedError;
 use crate::sim::fabric::Fabric;
 
@@ -17,7 +18,7 @@ pub(super) fn resolve(fabric: &Fabric, seeds: &[String], default_port: u16) -> (
     let mut unresolved = Vec::new();
     for seed in seeds {
         let known = targets.len();
-        if let Ok(Endpoint { name, host, port }) = Endpoint::read(seed, default_port) {
+        if let Ok(Seed { endpoint: Endpoint { name, host, port }, .. }) = Seed::read(seed, default_port) {
             if let Ok(ip) = host.parse() {
                 targets.push(Target { name, addr: SocketAddr::new(ip, port) });
             } else if let Some(addrs) = fabric.dns.get(&host) {

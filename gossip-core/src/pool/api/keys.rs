@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 
-use crate::base::endpoint::Endpoint;
 use crate::base::keys::{ConfigKey, Kind, Range, parse_list, row, write_list};
 use crate::base::networks::parse_cidrs;
+use crate::base::seed::Seed;
 use crate::mux::prefix::Framing;
 use crate::pool::api::config::{BroadcastMode, PoolConfig};
 use crate::pool::api::metric_label;
@@ -249,7 +249,7 @@ fn flaw(seed: &str) -> Option<&'static str> {
     if seed.contains(',') {
         return Some("has a comma");
     }
-    Endpoint::read(seed, 1).err()
+    Seed::read(seed, 1).err()
 }
 
 fn at_most(len: usize, max: usize) -> Result<(), String> {

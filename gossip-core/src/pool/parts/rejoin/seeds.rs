@@ -5,9 +5,11 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::base::addr::Target;
+use crate::base::endpoint::Endpoint;
 use crate::base::limit::warn_limited;
 use crate::base::time::Time;
 use crate::pool::api::action::{Action, JoinReport};
+use crate::pool::api::joined::family_hint;
 use crate::pool::context::Context;
 use crate::pool::exchange::ExchangeError;
 use crate::swim::node::State;
@@ -111,7 +113,7 @@ impl Seeds {
         self.targets.iter().filter(is_missing).cloned().collect()
     }
 
-    /// Whether a seed has no address yet, or is missing without having left.
+    /// Whether a seed has no address yet, or may be a running node that isn't a member.
     pub(super) fn has_unmet(&self, context: &Context) -> bool {
         let has_left = |seed: &Target| {
             let mut records = context.swim.roster().iter();
@@ -119,7 +121,22 @@ impl Seeds {
         };
         self.unresolved > 0
             || self.targets.is_empty() && !context.config.seeds.is_empty()
-            || !self.missing(context).iter().all(has_left)
+            || self
+                .missing(context)
+                .iter()
+                .any(|seed| !has_left(seed) && !self.is_second_address(context, seed.addr))
+    }
+
+    /// Whether `addr` is probably another address of a member: it comes from a name, no member uses its family, and the
+    /// seeds have led to a member in the other family.
+    fn is_second_address(&self, context: &Context, addr: SocketAddr) -> bool {
+        let is_literal = |seed: &String| {
+            Endpoint::read(seed, addr.port()).is_ok_and(|endpoint| endpoint.literal() == Some(addr))
+        };
+        let mut members = context.swim.roster().iter().filter(|record| record.state.is_live());
+        members.all(|record| record.node.addr.socket_addr().is_ipv4() != addr.is_ipv4())
+            && self.targets.iter().any(|seed| context.peer_at(seed.addr).is_some())
+            && !context.config.seeds.iter().any(is_literal)
     }
 
     /// Whether a seed that was added at run time is among the `missing` ones, or has no address yet.
@@ -151,8 +168,10 @@ impl Seeds {
         let now = context.now();
         let is_last_try = context.config.reconnect_interval.is_zero();
         for (addr, error) in report.failed.iter().filter(|(addr, _)| seeds.contains(addr)) {
-            if now.since(*self.failing.entry(*addr).or_insert(now)) >= SEED_GRACE || is_last_try {
-                let hint = seed_hint(error);
+            let is_due = now.since(*self.failing.entry(*addr).or_insert(now)) >= SEED_GRACE || is_last_try;
+            if is_due && !self.is_second_address(context, *addr) {
+                let own = context.swim.addr().socket_addr();
+                let hint = family_hint(own, *addr, error).unwrap_or_else(|| seed_hint(error));
                 warn_limited!(context.limiter, now, reason: hint, "cannot join a seed", hint: hint, %addr, %error);
             }
         }
