@@ -407,6 +407,8 @@ def test_the_demonstration_plays_to_its_end(tmp_path: Path) -> None:
     expected = [("join", "ben"), ("join", "cleo"), ("fail", "ben"), ("join", "ben"), ("leave", "ben")]
     remaining = iter(told)
     assert all(wanted in remaining for wanted in expected), told
+    # Only the end of a process is noticed without a suspicion.
+    assert ("suspect", "ben") not in told[: told.index(("fail", "ben"))], told
 
 
 def test_systemd_is_told(agent: StartAgent, tmp_path: Path) -> None:

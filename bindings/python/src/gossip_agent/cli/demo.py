@@ -1,4 +1,4 @@
-"""`gossip demo`: runs a cluster on loopback in one process."""
+"""`gossip demo`: runs a cluster on loopback with a process for each member."""
 
 import argparse
 import asyncio
@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 
-from gossip import Config, Gossip, GossipError, PoolConfig
+from gossip import Config, GossipError
 
 from ..config.settings import Settings
 from ..daemon.agent import Agent
@@ -16,12 +16,13 @@ from ..dashboard.view import Event, View, endpoint
 from ..output.lines import Lines
 from ..output.terminal import has_colour, paint
 from ..status import FAILED, USAGE, Failure
+from .demo_member import NAMES, ROLES, MemberProcess, pool_of
 
 __all__ = ["run"]
 
 PATIENCE = 20.0
-NAMES = ("ada", "ben", "cleo", "dora", "emil", "finn", "gwen", "hugo", "iris", "juri", "kaya", "lars")
-ROLES = ("web", "db", "cache", "queue")
+WATCHES = 4
+"""The number of members to which a node keeps a watch."""
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -38,7 +39,7 @@ async def _play(arguments: argparse.Namespace, lines: Lines) -> int:
         config = Config(name=NAMES[0], bind_addr="127.0.0.1", bind_port=arguments.port)
     except GossipError as error:
         raise Failure(str(error), USAGE) from None
-    settings = Settings(config, (_pool(0),), control="off", json=arguments.json)
+    settings = Settings(config, (pool_of(0),), control="off", json=arguments.json)
     agent = Agent(settings, lines, lambda: settings, bind_option="--port")
     running = asyncio.create_task(agent.run())
     started = asyncio.create_task(agent.started.wait())
@@ -71,7 +72,7 @@ class _Narrator:
 
 
 class Cluster:
-    """The other nodes, and what they do."""
+    """The other members, and what they do."""
 
     def __init__(self, view: View, size: int, say: Callable[[str], None], pause: float) -> None:
         self.ending = False
@@ -81,7 +82,7 @@ class Cluster:
         self._size = size
         self._say = say
         self._pause = pause
-        self._nodes: dict[int, Gossip] = {}
+        self._members: dict[int, MemberProcess] = {}
         self._ports: dict[int, int] = {}
 
     def play(self, once: bool) -> bool:
@@ -97,51 +98,58 @@ class Cluster:
     def _play(self, once: bool) -> bool:
         host, port = self._first.address
         self._say(f"dashboard: http://{host}:{port}/ (press Ctrl-C to stop)")
-        for number in range(1, self._size):
-            self._start(number)
-            if not self._seen(number, True):
-                return self.ending
+        if not all(self._start(number) for number in range(1, self._size)):
+            return self.ending
         for round in itertools.count():
-            number = 1 + round % (self._size - 1)
-            name = NAMES[number]
-            pool = self._nodes[number].pool(1)
-            self._rest(f"{name} sends a message to all members")
-            text = f"hello from {name}, round {round + 1}"
-            pool.broadcast(text.encode())
-            self._wait(partial(self._heard.__contains__, text), 2.0)
-            self._rest(f"{name} crashes, and the other members detect it")
-            self._nodes.pop(number).shutdown()
-            if not self._seen(number, False):
-                return self.ending
-            self._rest(f"{name} comes back")
-            self._start(number)
-            if not self._seen(number, True):
-                return self.ending
-            self._rest(f"{name} has new metadata")
-            self._nodes[number].pool(1).update_node(f"role={ROLES[round % 4]} round={round + 1}".encode())
-            self._rest(f"{name} leaves")
-            with self._nodes.pop(number):
-                pass
-            if not self._seen(number, False):
+            if not self._round(round):
                 return self.ending
             if once or self.ending:
-                return True
-            self._rest(f"{name} comes back")
-            self._start(number)
+                break
+            number = 1 + round % (self._size - 1)
+            self._rest(f"{NAMES[number]} comes back")
+            if not self._start(number):
+                return self.ending
         return True
 
-    def close(self) -> None:
-        """Shuts down all nodes except the first."""
-        for node in self._nodes.values():
-            node.shutdown()
+    def _round(self, round: int) -> bool:
+        """One member sends a message, crashes, returns, changes its metadata and leaves."""
+        number = 1 + round % (self._size - 1)
+        name, pool = NAMES[number], self._first.pool(1)
+        self._rest(f"{name} sends a message to all members")
+        text = f"hello from {name}, round {round + 1}"
+        self._members[number].tell("broadcast", text)
+        self._wait(partial(self._heard.__contains__, text), 2.0)
+        # A crash is noticed at once only through a watch, which opens a moment after the join.
+        self._wait(lambda: pool.stats().counters["watches"] >= min(self._size - 1, WATCHES), 5.0)
+        self._rest(f"{name} crashes: kill -9 {self._members[number].pid}")
+        killed = time.monotonic()
+        self._members.pop(number).kill()
+        if not self._seen(number, False):
+            return False
+        self._say(f"{NAMES[0]} has declared {name} dead after {(time.monotonic() - killed) * 1000:.0f} ms")
+        self._rest(f"{name} comes back")
+        if not self._start(number):
+            return False
+        self._rest(f"{name} has new metadata")
+        self._members[number].tell("meta", f"role={ROLES[round % 4]} round={round + 1}")
+        self._rest(f"{name} leaves")
+        self._members.pop(number).leave(PATIENCE)
+        return self._seen(number, False)
 
-    def _start(self, number: int) -> None:
-        # Reuse the port: a remembered name that returns at another address is a conflict.
-        node = Gossip(Config(name=NAMES[number], bind_addr="127.0.0.1", bind_port=self._ports.get(number, 0)))
-        self._ports[number] = node.address[1]
-        self._nodes[number] = node.start()
-        # A join would keep Ctrl-C waiting.
-        node.register_pool(_pool(number).replace(seeds=[endpoint(self._first.address)]))
+    def close(self) -> None:
+        """Ends all members except the first."""
+        for member in self._members.values():
+            member.kill()
+
+    def _start(self, number: int) -> bool:
+        """Starts a member, and waits until it has joined."""
+        if self.ending:
+            return False
+        # Reuse the port, because a name that returns at another address is checked first.
+        self._members[number] = MemberProcess(number, self._ports.get(number, 0), endpoint(self._first.address))
+        if has_joined := self._seen(number, True):
+            self._ports[number] = self._first.pool(1).member(NAMES[number]).port
+        return has_joined
 
     def _rest(self, next_text: str) -> None:
         deadline = time.monotonic() + self._pause
@@ -165,17 +173,5 @@ class Cluster:
         while not condition():
             if self.ending or time.monotonic() > deadline:
                 return False
-            time.sleep(0.02)
+            time.sleep(0.005)
         return True
-
-
-def _pool(number: int) -> PoolConfig:
-    """A pool that detects a dead member within two seconds."""
-    return PoolConfig.local(
-        1,
-        meta=f"role={ROLES[number % 4]} zone={'abc'[number % 3]}".encode(),
-        probe_interval=0.5,
-        probe_timeout=0.2,
-        suspicion_mult=2,
-        retransmit_mult=8,
-    )
