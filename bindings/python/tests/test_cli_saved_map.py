@@ -5,7 +5,7 @@ import json
 
 import pytest
 from gossip_agent.cli import saved_map
-from gossip_agent.cli.saved_map import SavedEntry, SavedMap, read_saved_map
+from gossip_agent.cli.saved_map import SavedEntry, SavedMap, numbered, read_saved_map
 from gossip_agent.status import Failure
 
 # Written by the first release with this format. Later ones must read it too.
@@ -78,3 +78,62 @@ def test_an_invalid_entry_is_refused_with_its_line(line: str, reason: str) -> No
 def test_an_endless_file_is_refused() -> None:
     with pytest.raises(Failure, match="line 1 .* not a JSON object"):
         read_saved_map(bytes, "/dev/zero", 1 << 20)
+
+
+def dump(prefix: str = "k", count: int = 5) -> list[str]:
+    return list(numbered({"key": f"{prefix}{number}", "text": "on"} for number in range(count)))
+
+
+def response(count: int = 5, complete: bool = True) -> list[str]:
+    head = {"pool": 1, "count": count, "total": count, "complete": complete, "values": True}
+    return [f"{json.dumps(line)}\n" for line in (head, *({"key": f"r{n}", "text": "on"} for n in range(count)))]
+
+
+def read_lines(lines: list[str]) -> SavedMap:
+    return read("".join(lines).encode())
+
+
+@pytest.mark.parametrize("lines", [dump(), response()])
+def test_a_file_is_refused_wherever_it_was_cut(lines: list[str]) -> None:
+    data = "".join(lines).encode()
+    for end in range(1, len(data) - 1):
+        with pytest.raises(Failure, match="was cut short|ends in the middle"):
+            read(data[:end])
+    assert len(read(data[:-1]).entries) == 5
+    cut = "".join(lines[:-2]).encode()
+    assert len(read_saved_map(io.BytesIO(cut).read, "map.json", 1 << 20, partial=True).entries) == 3
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        dump()[:3] + dump("l"),
+        dump("l", 2) + dump()[:3],
+        response()[:4] + dump(),
+        dump()[:3] + response(),
+        dump()[2::-1],
+    ],
+)
+def test_a_cut_is_noticed_in_joined_and_sorted_files(lines: list[str]) -> None:
+    with pytest.raises(Failure, match="only the first 3 of 5 saved entries; .*--partial; nothing was loaded"):
+        read_lines(lines)
+
+
+def test_a_dump_may_be_sorted_joined_extended_and_filtered() -> None:
+    copied = dump()[0].replace("k0", "copy")
+    for lines in (dump()[::-1], dump() + dump("l"), [*dump(), copied, '{"key":"new","text":""}']):
+        saved = read_lines(lines)
+        assert len(saved.entries) == len(lines) and not saved.warnings
+    assert read_lines(dump()[1:3]).warnings == ["map.json has only 2 of 5 saved entries"]
+    assert read_lines(response(0)) == SavedMap(pool=1)
+    assert "had not received the whole map" in read_lines(response(complete=False)).warnings[0]
+
+
+@pytest.mark.parametrize(
+    "line", ["a=b", "[1]", '{"key":"k","value":"v"}', '{"key":"k"}', '{"key":"k","text":1}', '{"key":{}', "{'key':1}"]
+)
+def test_an_error_shows_a_valid_line(line: str) -> None:
+    with pytest.raises(Failure, match="^line 1 of") as caught:
+        read_lines([line, "\n\n"])
+    example = str(caught.value).partition("a valid line is ")[2].partition(";")[0]
+    assert len(read_lines([example]).entries) == 1

@@ -5,6 +5,7 @@ import dataclasses
 import json
 import random
 import socket
+import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -435,9 +436,11 @@ def test_followers_are_bounded(served: Served) -> None:
         assert status(answer) == 503 and b"Retry-After" in answer
 
 
-def request(peer: str = "127.0.0.1", host: str = "127.0.0.1:7946", authorization: str = "") -> Request:
+def request(
+    peer: str = "127.0.0.1", host: str = "127.0.0.1:7946", authorization: str = "", local: str = "127.0.0.1"
+) -> Request:
     headers = {"host": host, **({"authorization": authorization} if authorization else {})}
-    return Request("GET", "/", headers, b"", peer)
+    return Request("GET", "/", headers, b"", peer, local=local)
 
 
 @pytest.mark.parametrize(
@@ -450,6 +453,13 @@ def request(peer: str = "127.0.0.1", host: str = "127.0.0.1:7946", authorization
         ("local", request("203.0.113.5"), 403),
         ("local", request("::ffff:203.0.113.5"), 403),
         ("local", request("203.0.113.5", authorization=f"Bearer {TOKEN}"), None),
+        ("local", request(host="0.0.0.0:7946"), None),
+        # Sidecar proxies forward to the pod's address, or to loopback.
+        ("local", request("127.0.0.6", "localhost", local="10.1.0.11"), 403),
+        ("local", request("::1", "[::1]", local="fd00::11"), 403),
+        ("local", request(host="10.1.0.11:7946"), 403),
+        ("local", request(host="[fd00::11]:7946"), 403),
+        ("local", request("127.0.0.6", "10.1.0.11", f"Bearer {READ_TOKEN}", local="10.1.0.11"), None),
         ("local", request(host="evil.example:7946"), 421),
         ("local", request(host="localhost.evil.example"), 421),
         ("local", request(host=""), 421),
@@ -480,6 +490,17 @@ def test_a_reader_with_a_wrong_token_is_told_so(read: str, peer: str, host: str)
         Access(read, TOKEN).check_read(request(peer, host, f"Bearer {TOKEN}x"))
     with pytest.raises(HttpError, match=r"^(?!.*wrong)"):
         Access(read, TOKEN).check_read(request(peer, host))
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs more loopback addresses")
+def test_the_server_tells_the_handler_which_address_the_client_used(served: Served) -> None:
+    seen: list[Request] = []
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Access, "check_read", lambda _, request_: seen.append(request_))
+        with socket.create_connection(served.address, DEADLINE, ("127.0.0.6", 0)) as sidecar:
+            sidecar.sendall(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            sidecar.recv(1)
+    assert (seen[0].peer, seen[0].local) == ("127.0.0.6", "127.0.0.1")
 
 
 def test_the_refusal_is_true_for_a_client_at_another_address_of_this_machine() -> None:

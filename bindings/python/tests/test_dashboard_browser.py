@@ -309,6 +309,13 @@ def test_an_isolated_node_says_so_above_everything_else(served: Served, watch: A
     banner.wait_for(state="hidden")
 
 
+def test_a_node_that_was_declared_dead_says_so(served: Served, watch: Any) -> None:
+    page = watch(served).page
+    served.call(lambda: served.view._declared_dead(1))
+    page.locator("#events", has_text="other members had declared this node dead").wait_for()
+    page.locator("#about", has_text="declared dead once").wait_for()
+
+
 def test_blocked_udp_replaces_the_round_trip(served: Served, watch: Any) -> None:
     page = watch(served)
     served.call(lambda: served.view.pool(1).udp_blocked.add("a"))

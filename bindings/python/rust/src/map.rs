@@ -64,6 +64,11 @@ impl MapView {
         page.map(|entry| row(py, entry, max_value)).collect()
     }
 
+    /// The rows of `entries`, one at a time.
+    fn cursor(&self, prefix: String, max_value: Option<usize>) -> MapCursor {
+        MapCursor { view: self.0.clone(), prefix, max_value, last: None }
+    }
+
     fn count(&self, prefix: &str) -> usize {
         if prefix.is_empty() { self.0.len() } else { self.0.entries(prefix).count() }
     }
@@ -80,6 +85,30 @@ impl MapView {
 
     fn of(&self, owner: Option<&[u8]>) -> Box<dyn Iterator<Item = &MapEntry> + '_> {
         if owner.is_none() { Box::new(self.0.shared_entries()) } else { Box::new(self.0.local_entries()) }
+    }
+}
+
+/// An iterator over the entries of a snapshot.
+#[pyclass(module = "gossip._core")]
+pub(crate) struct MapCursor {
+    view: CoreMapView,
+    prefix: String,
+    max_value: Option<usize>,
+    last: Option<MapEntry>,
+}
+
+#[pymethods]
+impl MapCursor {
+    fn __iter__(this: PyRef<'_, Self>) -> PyRef<'_, Self> {
+        this
+    }
+
+    fn __next__<'py>(&mut self, py: Python<'py>) -> Option<EntryRow<'py>> {
+        let next = match &self.last {
+            Some(last) => self.view.entries_after(&self.prefix, last).next().cloned(),
+            None => self.view.entries(&self.prefix).next().cloned(),
+        };
+        Some(row(py, self.last.insert(next?), self.max_value))
     }
 }
 

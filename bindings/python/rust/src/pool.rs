@@ -131,6 +131,11 @@ impl Pool {
         wait::detached(py, || pool.remove(key, own))
     }
 
+    fn recent_deletion_bytes(&self, py: Python<'_>, keys: Vec<String>) -> PyResult<usize> {
+        let pool = self.pool.get()?;
+        wait::detached(py, || pool.recent_deletion_bytes(keys))
+    }
+
     fn num_members(&self) -> PyResult<usize> {
         let pool = self.pool.get()?;
         wait::at_once(|| pool.num_members())

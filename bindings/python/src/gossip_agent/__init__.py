@@ -6,7 +6,7 @@ This package is a program, not a library: none of its Python names is public. Ea
     daemon      the running agent: signals, key files, systemd, the commands that it accepts
     dashboard   the state that the agent shows, its HTTP server and the web page
     config      settings, key and token files, the location of the control socket
-    output      lines and tables for terminals and logs
+    output      lines and tables for terminals and logs, and files
     binding     the few private names of `gossip` that the agent needs
     status      exit statuses
 """

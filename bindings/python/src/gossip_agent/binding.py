@@ -1,12 +1,21 @@
 """The private names of `gossip` that the agent needs. Both packages come in one wheel, so their versions match."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
 from gossip import MapEntry, Member, Pool
 from gossip._address import split
 from gossip._config import CONFIG_KEYS, POOL_KEYS, Key
 
-__all__ = ["CONFIG_KEYS", "POOL_KEYS", "Key", "map_preview", "members_by_name", "split"]
+__all__ = [
+    "CONFIG_KEYS",
+    "POOL_KEYS",
+    "Key",
+    "MapSnapshot",
+    "map_preview",
+    "members_by_name",
+    "recent_deletion_bytes",
+    "split",
+]
 
 
 def members_by_name(pool: Pool) -> Mapping[str, Member]:
@@ -17,3 +26,23 @@ def members_by_name(pool: Pool) -> Mapping[str, Member]:
 def map_preview(pool: Pool, prefix: str, start: int, limit: int, length: int) -> tuple[int, list[tuple[MapEntry, int]]]:
     """The number of matching entries, and some of them with their sizes. Copies only `length` bytes of each value."""
     return pool.map._preview(prefix, start, limit, length)
+
+
+def recent_deletion_bytes(pool: Pool, keys: list[str]) -> int:
+    """The room that recent deletions of these shared keys use. Writing the keys again frees it."""
+    return pool.map._pool.recent_deletion_bytes(keys)
+
+
+class MapSnapshot:
+    """The entries with a prefix at one moment. It shares them with the map, and copies one at a time."""
+
+    def __init__(self, pool: Pool, prefix: str) -> None:
+        self._map = pool.map
+        self._view = pool.map._pool.map()
+        self._prefix = prefix
+        self.is_complete = self._view.is_complete()
+        self.count = self._view.count(prefix)
+
+    def entries(self, length: int | None) -> Iterator[tuple[MapEntry, int]]:
+        """The entries with at most `length` bytes of each value, and the size of the whole value."""
+        return ((self._map._entry(row), row[-1]) for row in self._view.cursor(self._prefix, length))

@@ -3,18 +3,23 @@
 import argparse
 import base64
 import json
+import os
+import stat
 import sys
 from collections.abc import Iterable
 from contextlib import suppress
+from pathlib import Path
 from typing import Any
 
-from ..dashboard.entries import PAGE_MAX
+from ..dashboard.entries import INCOMPLETE, PAGE_MAX
+from ..output.files import replace_file
 from ..output.table import print_table
 from ..output.terminal import complain
 from ..status import DONE, FAILED, REFUSED, USAGE, Failure
 from . import map_changes
 from .client import Agent, Unsupported, find
 from .commands import lines_of
+from .saved_map import numbered
 
 __all__ = ["run"]
 
@@ -45,13 +50,15 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def _check_options(arguments: argparse.Namespace) -> None:
-    for option, needs in (("member", "get"), ("ttl", "set"), ("file", "set")):
+    for option, needs in (("member", "get"), ("ttl", "set"), ("partial", "load")):
         if getattr(arguments, option) is not None and getattr(arguments, needs) is None:
             raise Failure(f"--{option} requires --{needs}", USAGE)
+    if arguments.file is not None and arguments.set is None and not arguments.dump:
+        raise Failure("--file requires --set or --dump", USAGE)
     for option in ("get", "delete", "load"):
         if getattr(arguments, option) is not None and arguments.prefix:
             raise Failure(f"give either a prefix or --{option}", USAGE)
-    for option in ("set", "delete", "load"):
+    for option in ("set", "delete", "load", "file"):
         if getattr(arguments, option) == "":
             raise Failure(f"--{option} is blank; give it a value", USAGE)
     if arguments.limit is not None and arguments.limit < 1:
@@ -61,40 +68,55 @@ def _check_options(arguments: argparse.Namespace) -> None:
 
 
 def _dump(agent: Agent, arguments: argparse.Namespace) -> int:
-    """Prints the shared entries, or fails: a file that lacks some would be taken for a backup."""
+    """Saves the shared entries, or fails: a file that lacks some would be taken for a backup."""
     head, entries = agent.snapshot(pool=arguments.pool, prefix=arguments.prefix)
     if not head["values"]:
         raise Failure("reading values requires the control socket or the token", REFUSED)
     if not head["complete"]:
-        raise Failure("the agent has not received the whole map yet; try again, or use --json for what it has")
-    _print_lines(entry for entry in entries if not entry["own"])
+        raise Failure(f"{INCOMPLETE}; check its seeds and map_size and try again, or use --json for what it has")
+    lines = numbered(entry for entry in entries if not entry["own"])
+    if arguments.file in (None, "-"):
+        sys.stdout.writelines(lines)
+    else:
+        _save(arguments.file, (line.encode() for line in lines))
     return DONE
+
+
+def _save(path: str, lines: Iterable[bytes]) -> None:
+    try:
+        facts = os.stat(path) if os.path.exists(path) else None
+        if facts is None or stat.S_ISREG(facts.st_mode):
+            # Write through a symbolic link instead of replacing it.
+            replace_file(Path(os.path.realpath(path)), lines, facts)
+        else:
+            with open(path, "wb") as file:
+                file.writelines(lines)
+    except OSError as error:
+        raise Failure(f"{path} cannot be written: {(error.strerror or str(error)).lower()}") from None
 
 
 def _list_whole(agent: Agent, arguments: argparse.Namespace) -> int:
     limit = None if arguments.limit is None else min(arguments.limit, 1 << 31)
     head, entries = agent.snapshot(pool=arguments.pool, prefix=arguments.prefix, limit=limit)
-    _print_lines(entries)
+    map_changes.warn_if_incomplete(head)
+    sys.stdout.writelines(numbered(entries))
     return _conclude(head, head["count"])
-
-
-def _print_lines(entries: Iterable[dict[str, Any]]) -> None:
-    # The agent disconnects a client that stalls, as this one would while a pager waits for its user.
-    for line in [json.dumps(entry, separators=(",", ":")) for entry in entries]:
-        print(line)
 
 
 def _list_previews(agent: Agent, arguments: argparse.Namespace) -> int:
     entries: list[dict[str, Any]] = []
-    most = arguments.limit or LIMIT
+    most, is_complete = arguments.limit or LIMIT, True
     while True:
         limit = min(most - len(entries), PAGE_MAX)
         page = agent.entries(pool=arguments.pool, prefix=arguments.prefix, start=len(entries), limit=limit)
         entries += page["entries"]
+        is_complete &= page["complete"]
         if len(page["entries"]) < limit or len(entries) == most:
             break
+    # The warning comes first, because a reader such as `head` may end the command.
+    map_changes.warn_if_incomplete({"complete": is_complete})
     if arguments.json:
-        _print_lines({"pool": page["pool"], **entry} for entry in entries)
+        sys.stdout.writelines(numbered({"pool": page["pool"], **entry} for entry in entries))
     else:
         print_table(HEAD, [_cells(entry) for entry in entries], ["plain"] * len(entries))
     return _conclude(page, len(entries))
@@ -104,8 +126,6 @@ def _conclude(page: dict[str, Any], count: int) -> int:
     """Says what a listing lacks, and returns its exit status."""
     if page["total"] > count:
         complain(f"showing {count} of {page['total']} entries; give a prefix or a higher --limit")
-    if not page["complete"]:
-        complain("the agent has not received the whole map yet")
     if not page["values"]:
         complain("values are hidden: reading them requires the control socket or the token")
     return DONE if count else FAILED
@@ -120,6 +140,7 @@ def _cells(entry: dict[str, Any]) -> list[str]:
 def _get(agent: Agent, arguments: argparse.Namespace) -> int:
     pool = agent.entries(limit=0)["pool"] if arguments.pool is None else arguments.pool
     answer = agent.command("get", pool=pool, key=arguments.get, member=arguments.member)
+    map_changes.warn_if_incomplete(answer)
     value = base64.b64decode(answer["data"])
     if arguments.json:
         print(json.dumps(answer, separators=(",", ":")))

@@ -101,7 +101,7 @@ def _add_agent(commands: Any) -> None:
         _lazily("..daemon.agent"),
         "run a node",
         "Options override the environment, which overrides the configuration file.\n"
-        "On SIGTERM or SIGINT the agent leaves the cluster; a second signal stops it immediately.\n"
+        "On SIGTERM or SIGINT the agent leaves the cluster; a signal after `leaving` stops it immediately.\n"
         "On SIGHUP it reloads keys and metadata, and joins new seeds.",
         f"environment:\n{environment}\n{STATUSES}",
     )
@@ -149,6 +149,9 @@ def _add_agent(commands: Any) -> None:
     )
     shown.add_argument("--token-file", metavar="FILE", help="token that allows reading and commands over HTTP")
     shown.add_argument("--read-token-file", metavar="FILE", help="token that allows only reading over HTTP")
+    shown.add_argument(
+        "--ready-timeout", metavar="DURATION", help="how long /readyz waits for the join and the map (default: 30s)"
+    )
     shown.add_argument("--control", metavar="PATH", help="control socket, or off (default: in the runtime directory)")
     shown.add_argument("--json", action="store_true", help="print events as JSON, one per line")
     shown.add_argument(
@@ -182,7 +185,7 @@ def _add_map(commands: Any) -> None:
         "The pool must have the setting map_size. Reading values and changing entries require the\n"
         "control socket or the token.\n"
         "  gossip map --set flags/dark on --ttl 2h\n"
-        "  gossip map --dump > map.json; gossip map --load map.json"
+        "  gossip map --dump --file map.json; gossip map --load map.json"
     )
     shown = _command(commands, "map", _lazily(".entries"), "show, change, save or load the shared map", more)
     shown.add_argument(
@@ -201,7 +204,14 @@ def _add_map(commands: Any) -> None:
     action.add_argument("--dump", action="store_true", help="print all shared entries as JSON, or fail")
     action.add_argument("--load", metavar="FILE", help="write the entries of --dump or --json; - is standard input")
     shown.add_argument("--member", metavar="NAME", help="with --get: print this member's own entry")
-    shown.add_argument("--file", metavar="FILE", help="with --set: read the value from this file")
+    shown.add_argument(
+        "--file",
+        metavar="FILE",
+        help="with --set: read the value from it; with --dump: replace it if the dump succeeds",
+    )
+    shown.add_argument(
+        "--partial", action="store_true", default=None, help="with --load: accept a dump that lacks its last entries"
+    )
     shown.add_argument("--ttl", metavar="DURATION", help="with --set: the time to live, such as 90s, 5min or 2h")
     _add_target(shown)
     _add_json(shown, "print one JSON object per entry, with its whole value")

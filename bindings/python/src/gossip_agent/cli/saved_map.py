@@ -5,7 +5,8 @@ import binascii
 import codecs
 import json
 import re
-from collections.abc import Callable, Iterator
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
@@ -14,9 +15,14 @@ from ..config.files import encoding_of
 from ..dashboard.entries import FORMAT_VERSION, KEY_MAX, VALUE_MAX, preview, room_of
 from ..status import USAGE, Failure
 
-__all__ = ["SavedEntry", "SavedMap", "read_saved_map"]
+__all__ = ["SavedEntry", "SavedMap", "numbered", "read_saved_map"]
 
-FIELDS = ("version", "pool", "key", "writer", "own", "written", "expires", "size", "text", "shortened", "value_base64")
+FIELDS = (
+    "version", "pool", "key", "writer", "own", "written", "expires", "size", "text", "shortened", "value_base64", "number", "count",
+)  # fmt: skip
+HEAD_FIELDS = ("pool", "count", "total", "complete", "values")
+"""Those of the first line of `/map.jsonl`."""
+EXAMPLE = '{"key": "flags/dark", "text": "on"}'
 ENTRY_MAX = 8 << 20
 """Characters of one entry: the longest value as text, with every byte escaped, and the other fields."""
 CHUNK = 4 << 20
@@ -41,26 +47,49 @@ class SavedMap:
     entries: list[SavedEntry] = field(default_factory=list)
     own: int = 0
     """The number of own entries, which only their members can write."""
+    warnings: list[str] = field(default_factory=list)
 
 
 class _Invalid(Exception):
-    """The reason why an entry is refused."""
+    """The reason why a line is refused."""
 
 
-def read_saved_map(read: Callable[[int], bytes], name: str, room_max: int) -> SavedMap:
+class _Malformed(_Invalid):
+    """A reason that an example helps with."""
+
+    def __str__(self) -> str:
+        return f"{self.args[0]}; a valid line is {EXAMPLE}"
+
+
+def numbered(entries: Iterable[dict[str, Any]]) -> Iterator[str]:
+    """The lines of a saved map. Each has its `number` and the `count` of all, by which a load notices missing lines."""
+    # All entries are read first: the agent disconnects a client that stalls, as this one does while a pager waits.
+    lines = [json.dumps(entry, separators=(",", ":")) for entry in entries]
+    return (f'{line[:-1]},"number":{number},"count":{len(lines)}}}\n' for number, line in enumerate(lines, 1))
+
+
+def read_saved_map(read: Callable[[int], bytes], name: str, room_max: int, *, partial: bool = False) -> SavedMap:
     """Reads and checks a whole file. `read` returns fewer bytes than requested only at the end.
 
-    Raises a `Failure` that names the line and the reason, or says that the entries need more than `room_max` bytes.
+    Raises a `Failure` that names the line and the reason, or says that the entries need more than `room_max` bytes,
+    or, unless `partial`, that the file was cut short.
     """
     saved = SavedMap()
     first_lines: dict[str, int] = {}
     room = 0
-    text = _Text(read)
+    text, tally = _Text(read), _Tally()
     try:
         for fields in text.objects():
-            _check_format(fields)
+            is_head = "count" in fields and "key" not in fields and "number" not in fields
+            _check_format(fields, HEAD_FIELDS if is_head else FIELDS)
             saved.pool = _pool(fields, saved.pool)
+            if is_head:
+                tally.begin(_count(fields, "count", 0))
+                if not _flag(fields, "complete", True):
+                    saved.warnings.append(f"{name} was saved by an agent that had not received the whole map")
+                continue
             entry = SavedEntry(_key(fields), _value(fields), _expiry(fields))
+            tally.add(fields)
             if _flag(fields, "own"):
                 saved.own += 1
                 continue
@@ -73,7 +102,45 @@ def read_saved_map(read: Callable[[int], bytes], name: str, room_max: int) -> Sa
             saved.entries.append(entry)
     except _Invalid as error:
         raise Failure(f"line {text.line} of {name}: {error}; nothing was loaded", USAGE) from None
+    for found, count, is_cut in () if partial else tally.gaps():
+        if is_cut:
+            reason = f"{name} was cut short: it has only the first {found} of {count} saved entries"
+            raise Failure(f"{reason}; to load them anyway, add --partial; nothing was loaded", USAGE)
+        saved.warnings.append(f"{name} has only {found} of {count} saved entries")
     return saved
+
+
+class _Tally:
+    """Finds out which entries of its dumps a file lacks. Users also sort, filter, extend and join such files."""
+
+    def __init__(self) -> None:
+        self._numbers: defaultdict[int, Counter[int]] = defaultdict(Counter)
+        """For each `count`, how often each `number` occurs."""
+        self._heads: list[list[int]] = []
+        """For each first line of `/map.jsonl`, the entries that have followed it, and its `count`."""
+
+    def begin(self, count: int) -> None:
+        self._heads.append([0, count])
+
+    def add(self, fields: dict[str, Any]) -> None:
+        if "number" in fields or "count" in fields:
+            number, count = _count(fields, "number", 1), _count(fields, "count", 1)
+            if number > count:
+                raise _Invalid("number is higher than count; remove both from an entry that you have added")
+            self._numbers[count][number] += 1
+        elif self._heads:
+            self._heads[-1][0] += 1
+
+    def gaps(self) -> Iterator[tuple[int, int, bool]]:
+        """For each dump that lacks entries: how many it has, how many it had, and whether it lacks just its end."""
+        yield from ((found, count, True) for found, count in self._heads if found < count)
+        for count, numbers in self._numbers.items():
+            if len(numbers) < count:
+                yield len(numbers), count, max(numbers) == len(numbers)
+            # Numbers repeat in joined dumps of equal length, but also where a user has copied a line.
+            while numbers := numbers - Counter(numbers.keys()):
+                if 1 < len(numbers) == max(numbers) < count:
+                    yield len(numbers), count, True
 
 
 class _Text:
@@ -94,15 +161,15 @@ class _Text:
         parser = json.JSONDecoder(object_pairs_hook=_without_repeats)
         while self._find_next():
             if self._text[self._at] == "[":
-                raise _Invalid("this is a list; write one object per line, for example with: jq -c '.[]'")
+                raise _Malformed("this is a list; write one object per line, for example with: jq -c '.[]'")
             if self._text[self._at] != "{":
-                raise _Invalid("this is not a JSON object; save a map with: gossip map --dump")
+                raise _Malformed("this is not a JSON object")
             try:
                 fields, end = parser.raw_decode(self._text, self._at)
             except json.JSONDecodeError as error:
                 raise self._syntax_error(error) from None
             except (ValueError, RecursionError):
-                raise _Invalid("a number is too long, or the entry is nested too deeply") from None
+                raise _Malformed("a number is too long, or the entry is nested too deeply") from None
             yield fields
             self._move_to(end)
 
@@ -111,11 +178,11 @@ class _Text:
         if is_last and not self._has_ended:
             return _Invalid(f"the entry is longer than {ENTRY_MAX} characters")
         if is_last and not self._text.rstrip().endswith("}"):
-            return _Invalid("the file ends in the middle of an entry")
+            return _Malformed("the file ends in the middle of an entry")
         begin = self.line
-        self._move_to(error.pos)
+        self._move_to(min(error.pos, len(self._text.rstrip())))
         where = "" if self.line == begin else f", in the entry that begins in line {begin}"
-        return _Invalid(f"invalid JSON{where}: {error.msg[0].lower()}{error.msg[1:].removesuffix(' at')}")
+        return _Malformed(f"invalid JSON{where}: {error.msg[0].lower()}{error.msg[1:].removesuffix(' at')}")
 
     def _find_next(self) -> bool:
         """Moves to the next object, and reads far enough that it is complete. Returns false at the end."""
@@ -155,11 +222,11 @@ def _with_line_feeds(text: str) -> str:
 def _without_repeats(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     fields = dict(pairs)
     if len(fields) < len(pairs):
-        raise _Invalid("a field is repeated")
+        raise _Malformed("a field is repeated")
     return fields
 
 
-def _check_format(fields: dict[str, Any]) -> None:
+def _check_format(fields: dict[str, Any], known: tuple[str, ...]) -> None:
     # The output of the releases before the first version of the format has none.
     version = fields.get("version", FORMAT_VERSION)
     if type(version) is not int or version < 1:
@@ -167,8 +234,8 @@ def _check_format(fields: dict[str, Any]) -> None:
     if version > FORMAT_VERSION:
         raise _Invalid(f"the format has version {version}, and this command reads version {FORMAT_VERSION}; update it")
     for name in fields:
-        if name not in FIELDS:
-            raise _Invalid(f"the field {name[:40]!r} is unknown; the fields are {', '.join(FIELDS)}")
+        if name not in known:
+            raise _Malformed(f"the field {name[:40]!r} is unknown; the fields are {', '.join(known)}")
 
 
 def _pool(fields: dict[str, Any], earlier: int | None) -> int | None:
@@ -182,8 +249,15 @@ def _pool(fields: dict[str, Any], earlier: int | None) -> int | None:
     return pool
 
 
-def _flag(fields: dict[str, Any], name: str) -> bool:
-    flag = fields.get(name, False)
+def _count(fields: dict[str, Any], name: str, least: int) -> int:
+    number = fields.get(name)
+    if type(number) is not int or number < least:
+        raise _Malformed(f"{name} must be a number of at least {least}")
+    return number
+
+
+def _flag(fields: dict[str, Any], name: str, default: bool = False) -> bool:
+    flag = fields.get(name, default)
     if not isinstance(flag, bool):
         raise _Invalid(f"{name} must be true or false")
     return flag
@@ -191,7 +265,7 @@ def _flag(fields: dict[str, Any], name: str) -> bool:
 
 def _utf8(text: object, name: str) -> bytes:
     if not isinstance(text, str):
-        raise _Invalid(f"{name} must be text")
+        raise _Malformed(f"{name} must be text")
     try:
         return text.encode()
     except UnicodeEncodeError:
@@ -200,7 +274,7 @@ def _utf8(text: object, name: str) -> bytes:
 
 def _key(fields: dict[str, Any]) -> str:
     if "key" not in fields:
-        raise _Invalid("the field key is missing")
+        raise _Malformed("the field key is missing")
     key = _utf8(fields["key"], "key")
     if not 1 <= len(key) <= KEY_MAX or b"\0" in key:
         raise _Invalid(f"the key has {len(key)} bytes, must have 1 to {KEY_MAX} and no zero byte")
@@ -214,12 +288,12 @@ def _value(fields: dict[str, Any]) -> bytes:
         try:
             value = base64.b64decode(_utf8(encoded, "value_base64"), validate=True)
         except binascii.Error:
-            raise _Invalid("value_base64 is not base64") from None
+            raise _Malformed("value_base64 is not base64") from None
         # If a user has edited only one of the two fields, loading the other would silently drop the edit.
         if text is not None and text != preview(value):
             raise _Invalid("text and value_base64 differ; remove the field that you did not edit, and size")
     elif text is None:
-        raise _Invalid("the entry has no value; values are only saved with the control socket or the token")
+        raise _Malformed("the entry has no value; values are only saved with the control socket or the token")
     elif _flag(fields, "shortened"):
         raise _Invalid("the text is shortened, and value_base64 is missing")
     else:

@@ -39,13 +39,15 @@ ENVIRONMENT = {
     "GOSSIP_READ_TOKEN_FILE": "a file with this token",
     "GOSSIP_CONTROL": "the control socket",
     "GOSSIP_LOG_LEVEL": "the lowest log level to print",
+    "GOSSIP_READY_TIMEOUT": "how long /readyz waits for the join and the map",
 }
 
 PRESETS = {"lan": PoolConfig.lan, "wan": PoolConfig.wan, "local": PoolConfig.local}
 NODE_KEYS = {key.name: key for key in CONFIG_KEYS} | {"leave_timeout": Key("leave_timeout", "duration", "", "", "5000")}
 KEYS_OF_POOLS = {key.name: key for key in POOL_KEYS}
 MORE_OF_POOLS = ("id", "preset", "seeds", "key_file")
-AGENT_KEYS = ("http", "token_file", "read_token_file", "control", "json", "log_level")
+AGENT_KEYS = ("http", "token_file", "read_token_file", "control", "json", "log_level", "ready_timeout")
+READY_TIMEOUT = 30.0
 KEYS_IN = ("GOSSIP_KEY", "GOSSIP_KEY_FILE")
 UNITS = {"ms": 0.001, "s": 1.0, "min": 60.0, "h": 3600.0}
 SIZE = re.compile(r"([0-9]{1,12}) ?([KMG])iB", re.IGNORECASE | re.ASCII)
@@ -73,6 +75,7 @@ class Settings:
     binds_all: bool = False
     """No bind address was configured."""
     token_files: tuple[str, ...] = ()
+    ready_timeout: float = READY_TIMEOUT
 
     @property
     def warnings(self) -> list[str]:
@@ -130,7 +133,12 @@ def load(arguments: argparse.Namespace, environ: Mapping[str, str]) -> Settings:
     agent["json"] = arguments.json or agent.get("json", False)
     token, token_file = _token("token", agent, arguments, environ)
     reader, reader_file = _token("read_token", agent, arguments, environ)
-    settings = _checked(node, pools, agent, token, reader)
+    if text := given(arguments.ready_timeout, "GOSSIP_READY_TIMEOUT", environ):
+        agent["ready_timeout"] = duration(
+            text, "--ready-timeout" if arguments.ready_timeout else "GOSSIP_READY_TIMEOUT"
+        )
+    ready_timeout = agent.pop("ready_timeout", READY_TIMEOUT)
+    settings = replace(_checked(node, pools, agent, token, reader), ready_timeout=ready_timeout)
     return replace(settings, token_files=tuple(path for path in (token_file, reader_file) if path))
 
 
@@ -267,6 +275,9 @@ def _unknown_in_file(name: str, known: Iterable[str], where: str) -> Failure:
 def _agent(table: Any, path: str | None) -> dict[str, Any]:
     agent = _values(table, {}, AGENT_KEYS, f"[agent] of {path}")
     for name, value in agent.items():
+        if name == "ready_timeout":
+            agent[name] = duration(str(value), f"{name} in [agent] of {path}")
+            continue
         kind, wanted = (bool, "true or false, without quotes") if name == "json" else (str, "text in quotes")
         if not isinstance(value, kind):
             raise Failure(f"{name} in [agent] of {path} is {value!r}, must be {wanted}", USAGE)

@@ -26,6 +26,7 @@ from ..output.terminal import complain
 from ..status import DONE, FAILED, USAGE, Failure
 from .control import Commands
 from .key_files import KeyFiles
+from .readiness import wait_until_ready
 from .systemd import is_credential, notify, reloading, take_sockets, watchdog_period
 
 __all__ = ["run"]
@@ -34,6 +35,10 @@ FORCED = 128
 ENDING = (signal.SIGTERM, signal.SIGINT)
 # Minimum seconds from `leaving` to the exit: a supervisor that reads it may still send the second signal.
 MOMENT = 0.25
+# Seconds from SIGTERM to `leaving`. Launchers such as `uv run` and `timeout` repeat the signal within milliseconds.
+REPEATS = 0.5
+# Seconds that running commands get before the agent leaves.
+DRAIN = 3.0
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -92,7 +97,8 @@ class Agent:
         self._stop = asyncio.Event()
         self.started = asyncio.Event()
         self.view: View
-        self._is_ending = False
+        self._first_signal: int | None = None
+        self._is_leaving = False
         self._tasks: list[asyncio.Task[None]] = []
         self._servers: list[Server] = []
         self._control: Path | None = None
@@ -129,15 +135,21 @@ class Agent:
             self._begin(view.watch())
             for id in node.pools:
                 self._begin(view.review(id))
+            self._begin(self._become_ready(node))
             notify("READY=1")
             self._watchdog = asyncio.create_task(self._feed_watchdog())
             self.started.set()
             await self._stop.wait()
-            return await self._leave(node)
+            return await self._leave(node, app)
         except (GossipError, OSError) as error:
             raise Failure(str(error), FAILED) from None
         finally:
             await self._close(node, servers)
+
+    async def _become_ready(self, node: Gossip) -> None:
+        await wait_until_ready(self.view, node.pools.values(), self._settings.ready_timeout)
+        if not self._stop.is_set():
+            self.view.not_ready = None
 
     def stop(self) -> None:
         """Makes the agent leave its pools and exit."""
@@ -219,6 +231,11 @@ class Agent:
             f"# HELP gossip_agent_{name} {about}\n# TYPE gossip_agent_{name} {kind}\ngossip_agent_{name} {value}\n"
             for name, (kind, about, value) in own.items()
         ]
+        dead = "gossip_agent_declared_dead_total"
+        lines.append(f"# HELP {dead} Times that other members had declared this node dead.\n# TYPE {dead} counter\n")
+        lines += [
+            f'{dead}{{pool="{pool.id}"}} {self.view.pool(pool.id).declared_dead}\n' for pool in self._settings.pools
+        ]
         build = f'gossip_build_info{{version="{__version__}",python="{platform.python_version()}"}} 1\n'
         lines.append(f"# HELP gossip_build_info The version of the agent.\n# TYPE gossip_build_info gauge\n{build}")
         return self.view.node.metrics() + "".join(lines)
@@ -236,12 +253,18 @@ class Agent:
             control=str(self._control) if self._control else None,
         )
 
-    async def _leave(self, node: Gossip) -> int:
+    async def _leave(self, node: Gossip, app: App) -> int:
+        """Fails the readiness probe, finishes the running commands, and leaves."""
+        self.view.not_ready = "shutting down"
         notify("STOPPING=1")
+        if self._first_signal == signal.SIGTERM:
+            await asyncio.sleep(REPEATS)
+        self._is_leaving = True
         self.view.publish("leaving", name=node.node_name)
+        moment = asyncio.create_task(asyncio.sleep(MOMENT))
+        await app.drain(DRAIN)
         for task in self._tasks:
             task.cancel()
-        moment = asyncio.create_task(asyncio.sleep(MOMENT))
         try:
             await self._on_new_thread(node.leave)
         except (GossipError, TimeoutError) as error:
@@ -285,10 +308,11 @@ class Agent:
         loop.add_signal_handler(signal.SIGHUP, self._on_hangup)
 
         def on_end(number: int, _frame: object) -> None:
-            if self._is_ending:
+            if self._first_signal is None:
+                self._first_signal = number
+            elif self._is_leaving or number == signal.SIGINT:
                 # A second signal means: exit without waiting.
                 os._exit(FORCED + number)
-            self._is_ending = True
             # The loop has ended if `gossip leave` came first.
             with contextlib.suppress(RuntimeError):
                 loop.call_soon_threadsafe(self.stop)

@@ -10,7 +10,6 @@ from typing import Any
 from gossip import Diagnosis, Explanation, MigrationError, Pool, Step, Trouble
 
 from ..config.keys import ROTATION_LONGEST, ROTATION_TIMEOUT, fingerprint, shared_keys
-from ..dashboard.entries import lookup
 from ..dashboard.http import HttpError
 from ..dashboard.view import View, describe, endpoint
 from ..status import Failure
@@ -33,12 +32,6 @@ HINTS = {
 ROTATIONS = ("rotate", "rotate_held")
 """The second never sends the key. It is a separate command, because older agents would ignore a new field."""
 SHUT_OUT = "install the key on your own members (gossip keys install); use --shut-out to exclude the others"
-MAP_COMMANDS = {
-    "set": map_commands.set_entry,
-    "delete": map_commands.delete,
-    "load": map_commands.load,
-    "room": map_commands.room,
-}
 
 
 class Commands:
@@ -58,8 +51,6 @@ class Commands:
             "join": self._join,
             "meta": self._meta,
             "keys": self._keys,
-            "get": self._get,
-            **MAP_COMMANDS,
         }
 
     async def __call__(self, command: str, body: dict[str, Any]) -> Any:
@@ -69,11 +60,12 @@ class Commands:
             return {"leaving": True}
         if command == "forget":
             return await self._forget(self._pool(body), body)
+        if command in map_commands.COMMANDS:
+            return await asyncio.to_thread(map_commands.run, command, self._map_pool(body), body)
         if command not in self._known:
-            names = ", ".join([*self._known, "forget", "leave"])
+            names = ", ".join([*self._known, *map_commands.COMMANDS, "forget", "leave"])
             raise HttpError(404, f"there is no command {command!r}; the commands are: {names}")
-        pool = self._map_pool(body) if command in ("get", *MAP_COMMANDS) else self._pool(body)
-        return await asyncio.to_thread(self._known[command], pool, body)
+        return await asyncio.to_thread(self._known[command], self._pool(body), body)
 
     def _map_pool(self, body: dict[str, Any]) -> Pool:
         """`pool` may be left out if only one pool has a map, or to ask for the `largest` map."""
@@ -149,9 +141,6 @@ class Commands:
         data = data_field(body)
         pool.update_node(data, timeout=TIMEOUT)
         return {"pool": pool.id, "bytes": len(data)}
-
-    def _get(self, pool: Pool, body: dict[str, Any]) -> Any:
-        return lookup(pool, text_field(body, "key"), text_field(body, "member") if "member" in body else None)
 
     def _keys(self, pool: Pool, body: dict[str, Any]) -> Any:
         match action := body.get("action", "list"):

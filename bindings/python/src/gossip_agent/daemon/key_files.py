@@ -4,10 +4,8 @@ import base64
 import errno
 import os
 import stat
-import tempfile
 import threading
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from pathlib import Path
 
 from gossip import Pool
@@ -15,6 +13,7 @@ from gossip import Pool
 from ..config.files import read_secret
 from ..config.keys import fingerprint, key_of, keys_in, parse_keys, read_keys
 from ..config.settings import Settings
+from ..output.files import replace_file
 from ..status import Failure
 from .systemd import is_credential
 
@@ -171,7 +170,7 @@ def write_keys(path: str, keys: Sequence[bytes]) -> None:
         raise PermissionError(errno.EACCES, f"its mode is {stat.S_IMODE(facts.st_mode):04o}")
     data = _with_keys(text, keys).encode("utf-8", "surrogateescape")
     try:
-        _replace(target, data, facts)
+        replace_file(target, [data], facts)
     except OSError as error:
         if error.errno not in IN_PLACE:
             raise
@@ -194,27 +193,3 @@ def _with_keys(text: str, keys: Sequence[bytes]) -> str:
             (tail if present else head).append(line)
     lines = [*head, *(present.get(key) or base64.b64encode(key).decode() for key in keys), *tail]
     return "\n".join(lines) + "\n"
-
-
-def _replace(target: Path, data: bytes, facts: os.stat_result) -> None:
-    """Replaces a file atomically."""
-    descriptor, name = tempfile.mkstemp(prefix=f".{target.name}.", dir=target.parent)
-    try:
-        with os.fdopen(descriptor, "wb") as file:
-            os.fchmod(descriptor, stat.S_IMODE(facts.st_mode))
-            if (os.geteuid(), os.getegid()) != (facts.st_uid, facts.st_gid):
-                os.fchown(descriptor, facts.st_uid, facts.st_gid)
-            file.write(data)
-            file.flush()
-            os.fsync(descriptor)
-        os.replace(name, target)
-    except BaseException:
-        os.unlink(name)
-        raise
-    # Without this, a power failure can bring back the old file (fsync(2)). Not every file system supports it.
-    with suppress(OSError):
-        folder = os.open(target.parent, os.O_RDONLY)
-        try:
-            os.fsync(folder)
-        finally:
-            os.close(folder)

@@ -1,21 +1,42 @@
-"""The commands that change the shared map. They write only shared entries: own entries would end with the agent."""
+"""The commands of the shared map. They write only shared entries: own entries would end with the agent."""
 
 import math
 import time
+from collections.abc import Callable, Sequence
+from dataclasses import asdict
 from typing import Any
 
-from gossip import Pool
+from gossip import MapFullError, Pool
 
-from ..dashboard.entries import KEY_MAX, VALUE_MAX, require_map, room_of
+from ..dashboard.entries import INCOMPLETE, KEY_MAX, VALUE_MAX, lookup, require_map, room_of
 from ..dashboard.http import HttpError
 from .fields import data_field, text_field
+from .map_room import Need, Room
 
-__all__ = ["delete", "load", "room", "set_entry"]
+__all__ = ["COMMANDS", "run"]
 
 
-def set_entry(pool: Pool, body: dict[str, Any]) -> Any:
-    """Writes `data` under `key`, for `ttl` seconds if that is given."""
+def run(command: str, pool: Pool, body: dict[str, Any]) -> Any:
+    """Runs one of `COMMANDS`. Its result or its error says if the map isn't complete."""
     require_map(pool)
+    is_complete = pool.map.is_complete
+    more = "" if is_complete else f"; {INCOMPLETE}"
+    try:
+        result = COMMANDS[command](pool, body)
+    except HttpError as error:
+        raise HttpError(error.status, f"{error}{more}") from None
+    except MapFullError as error:
+        raise HttpError(409, f"{error}{more}") from None
+    # A node without seeds takes its map for complete from its first write on.
+    return {**result, "complete": pool.map.is_complete if command in ("set", "load") else is_complete}
+
+
+def _get(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
+    return lookup(pool, text_field(body, "key"), text_field(body, "member") if "member" in body else None)
+
+
+def _set(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
+    """Writes `data` under `key`, for `ttl` seconds if that is given."""
     key, value, ttl = _key(body), data_field(body), _number(body, "ttl")
     if ttl is not None and ttl <= 0:
         raise ValueError(f"ttl is {ttl:g}, must be more than 0 seconds")
@@ -23,46 +44,61 @@ def set_entry(pool: Pool, body: dict[str, Any]) -> Any:
     return {"pool": pool.id, "key": key, "bytes": len(value), "ttl": ttl}
 
 
-def delete(pool: Pool, body: dict[str, Any]) -> Any:
+def _delete(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
     """Deletes the shared entry `key`."""
-    require_map(pool)
     key = _key(body)
     if key not in pool.map:
         why = "; only their members can delete own entries" if pool.map.each(key) else ""
-        more = "" if pool.map.is_complete else "; the agent has not received the whole map yet"
-        raise HttpError(404, f"pool {pool.id} has no shared entry {key!r}{why}{more}")
+        raise HttpError(404, f"pool {pool.id} has no shared entry {key!r}{why}")
     pool.map.pop(key, None)
     return {"pool": pool.id, "key": key}
 
 
-def load(pool: Pool, body: dict[str, Any]) -> Any:
-    """Writes `entries`, except those whose Unix time `expires` has passed. It checks all of them first."""
-    require_map(pool)
+def _load(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
+    """Writes `entries`, except those whose Unix time `expires` has passed. It checks them and the room first."""
     entries = [(_key(entry), data_field(entry), _number(entry, "expires")) for entry in _entries(body)]
     for key, value, _ in entries:
         if len(value) > VALUE_MAX:
             raise ValueError(f"the value of {key!r} has {len(value)} bytes, must have at most {VALUE_MAX}")
+    room = Room.of(pool)
+    if sum(room_of(key, len(value)) for key, value, _ in entries) > room.free and (
+        lack := room.lack(_need(pool, [(key, len(value), expires) for key, value, expires in entries]))
+    ):
+        raise HttpError(409, lack)
     loaded = 0
     for key, value, expires in entries:
         ttl = None if expires is None else expires - time.time()
         if ttl is None or ttl > 0:
-            pool.map.put(key, value, ttl=ttl)
+            try:
+                pool.map.put(key, value, ttl=ttl)
+            except MapFullError:
+                raise HttpError(
+                    409, f"other writes have filled the map, so the entries from {key!r} on are missing"
+                ) from None
             loaded += 1
     return {"pool": pool.id, "loaded": loaded, "expired": len(entries) - loaded}
 
 
-def room(pool: Pool, body: dict[str, Any]) -> Any:
+def _room(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
     """The free bytes of the map, and how many of them the `entries` with `key`, `size` and `expires` would need."""
-    require_map(pool)
-    needed = 0
-    for entry in _entries(body) if "entries" in body else ():
-        key, size, expires = _key(entry), int(_number(entry, "size") or 0), _number(entry, "expires")
-        if expires is None or expires > time.time():
-            present = pool.map.get(key)
-            needed += room_of(key, size) if present is None else max(size - len(present), 0)
-    map_size = pool.config.map_size
-    free = max(map_size - int(pool.stats().counters["map_bytes"]), 0)
-    return {"pool": pool.id, "map_size": map_size, "free": free, "needed": needed}
+    given = _entries(body) if "entries" in body else ()
+    need = _need(pool, [(_key(each), int(_number(each, "size") or 0), _number(each, "expires")) for each in given])
+    room = Room.of(pool)
+    return {**asdict(room), **asdict(need), "free": max(room.free, 0)}
+
+
+COMMANDS: dict[str, Callable[[Pool, dict[str, Any]], dict[str, Any]]] = {
+    "get": _get,
+    "set": _set,
+    "delete": _delete,
+    "load": _load,
+    "room": _room,
+}
+
+
+def _need(pool: Pool, entries: Sequence[tuple[str, int, float | None]]) -> Need:
+    now = time.time()
+    return Need.of(pool, [(key, size) for key, size, expires in entries if expires is None or expires > now])
 
 
 def _entries(body: dict[str, Any]) -> list[dict[str, Any]]:

@@ -4,7 +4,8 @@
 `Server` implements HTTP for untrusted clients.
 """
 
-from .app import Access, App, Control
+from .access import Access
+from .app import App, Control
 from .http import Limits, Server
 from .view import View
 

@@ -1,24 +1,21 @@
-"""Routes and access control."""
+"""The routes."""
 
 import asyncio
-import base64
-import binascii
-import ipaddress
 import json
 from collections.abc import AsyncIterator, Callable, Iterator
-from dataclasses import dataclass
+from contextlib import contextmanager, suppress
 from importlib import resources
 from typing import Any, Protocol
 from weakref import WeakSet
 
 from gossip import GossipError, Pool, UnknownMemberError, UnknownPoolError
 
-from ..config.tokens import is_token
+from .access import READ, Access, refuse_other_sites
 from .entries import listing, snapshot
-from .http import CHUNK, HttpError, Request, Response
+from .http import HttpError, Request, Response
 from .view import Event, View, now
 
-__all__ = ["Access", "App", "Control"]
+__all__ = ["App", "Control"]
 
 JSON = "application/json"
 JSON_LINES = "application/jsonl"
@@ -31,9 +28,9 @@ TYPES = {
     "svg": "image/svg+xml",
 }
 """The content types of the static files, by extension."""
-READ = ("GET", "HEAD")
 LIVE = {
     "/healthz": READ,
+    "/readyz": READ,
     "/metrics": READ,
     "/members.json": READ,
     "/map.json": READ,
@@ -43,11 +40,8 @@ LIVE = {
     "/doctor": (*READ, "POST"),
 }
 """The dynamic routes and their methods."""
-MAP_BODY = 2 << 20
-"""Bytes of a request that changes the map: the longest value in base64, and its key."""
-LONG_COMMANDS = ("/control/set", "/control/load", "/control/room")
 SNAPSHOTS = 4
-"""The limit of concurrent readers of `/map.jsonl` with the token, and of others. Each holds a copy of the entries."""
+"""The limit of concurrent readers of `/map.jsonl` with the token, and of others. Each keeps replaced entries alive."""
 
 
 class Control(Protocol):
@@ -55,71 +49,6 @@ class Control(Protocol):
 
     async def __call__(self, command: str, body: dict[str, Any]) -> Any:
         """Returns the result, or raises `HttpError`, `GossipError`, `OSError` or `ValueError`."""
-
-
-@dataclass(frozen=True)
-class Access:
-    """Access rules.
-
-    `read` is `local` (loopback), `token`, `open` or `off`. Commands need the token,
-    and there are none without one. The `read_token` allows only reading. A `trusted`
-    client may do both: it could open the control socket.
-    """
-
-    read: str = "local"
-    token: str | None = None
-    trusted: bool = False
-    read_token: str | None = None
-
-    def check_read(self, request: Request) -> None:
-        """Raises unless the request may read."""
-        if self.trusted or self.read == "open" or _carries(request, self.token, self.read_token, basic=True):
-            return
-        wrong = "the token is wrong; " if "authorization" in request.headers else ""
-        if self.read == "local":
-            # The machine's other addresses don't count: a container's port forwarder may connect from them.
-            if not _is_loopback(request.peer):
-                raise HttpError(
-                    403, f"{wrong}reading without a token is allowed only through loopback; see gossip agent --http"
-                )
-            # Prevents DNS rebinding.
-            if not _is_own_name(request.headers.get("host", "")):
-                raise HttpError(421, f"{wrong}use an IP address or localhost in the URL")
-            return
-        text = "the token is wrong" if wrong else "a token is needed"
-        raise HttpError(401, text, {"WWW-Authenticate": 'Basic realm="gossip", charset="UTF-8"'})
-
-    def check_command(self, request: Request) -> None:
-        """Raises unless the request may run commands."""
-        if self.trusted:
-            return
-        if self.token is None:
-            raise HttpError(
-                403,
-                "this agent has no token and accepts commands only on its control socket; run the command as its user or as root",
-            )
-        if _carries(request, self.read_token, basic=False):
-            raise HttpError(403, "this token allows only reading")
-        # Basic is not accepted: browsers send it automatically, even for requests from other sites.
-        if not _carries(request, self.token, basic=False):
-            raise HttpError(401, "the token is missing or wrong", {"WWW-Authenticate": 'Bearer realm="gossip"'})
-
-    def body_limit(self, request: Request) -> int:
-        """The longest body of a request whose head has arrived, or 0 for the usual limit."""
-        is_allowed = self.trusted or _carries(request, self.token, basic=False)
-        return MAP_BODY if is_allowed and request.path in LONG_COMMANDS else 0
-
-    def check_doctor(self, request: Request) -> None:
-        """Raises unless the request may run the doctor.
-
-        The doctor is a command, but the dashboard may authenticate with Basic: other sites cannot forge its origin.
-        """
-        if not (_carries(request, self.token, basic=True) and _is_own_page(request)):
-            self.check_command(request)
-
-    def is_operator(self, request: Request) -> bool:
-        """Whether the client has the control socket or the token: it may run the doctor and read the map's values."""
-        return self.trusted or _carries(request, self.token, basic=True)
 
 
 class App:
@@ -131,6 +60,10 @@ class App:
         self._metrics = metrics
         self._followers = 0
         self._listing = asyncio.Lock()
+        self._is_draining = False
+        self._running = 0
+        self._idle = asyncio.Event()
+        self._idle.set()
         self._snapshots = {True: WeakSet[Iterator[bytes]](), False: WeakSet[Iterator[bytes]]()}
         folder = resources.files("gossip_agent.dashboard") / "static"
         files = ((file, TYPES.get(file.name.rpartition(".")[2])) for file in folder.iterdir())
@@ -149,12 +82,29 @@ class App:
 
         return handle
 
+    async def drain(self, timeout: float) -> None:
+        """Refuses further commands, and waits for those that run and for the readers of the whole map."""
+        self._is_draining = True
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._idle.wait(), timeout)
+
+    @contextmanager
+    def _delaying_drain(self) -> Iterator[None]:
+        self._running += 1
+        self._idle.clear()
+        try:
+            yield
+        finally:
+            self._running -= 1
+            if not self._running:
+                self._idle.set()
+
     async def _answer(self, request: Request, access: Access) -> Response:
         path = request.path
         if request.method == "OPTIONS":
             return Response(headers={"Allow": ", ".join((*self._methods(path), "OPTIONS"))})
         _allow(request, *self._methods(path))
-        _refuse_other_sites(request)
+        refuse_other_sites(request)
         if path.startswith("/control/"):
             command = path.removeprefix("/control/")
             if command == "explain":
@@ -165,6 +115,8 @@ class App:
             return await self._command(command, _object(request))
         if path == "/healthz":
             return self._health()
+        if path == "/readyz":
+            return self._readiness()
         if path == "/doctor" and request.method == "POST":
             access.check_doctor(request)
             return await self._examine(_object(request))
@@ -203,6 +155,11 @@ class App:
         if not self._view.is_running:
             raise HttpError(503, "closed")
         return Response(b"ok\n")
+
+    def _readiness(self) -> Response:
+        if self._view.not_ready:
+            raise HttpError(503, self._view.not_ready)
+        return self._health()
 
     def _events(self, request: Request) -> Response:
         if self._followers >= SUBSCRIBERS:
@@ -254,15 +211,11 @@ class App:
 
         async def pieces() -> AsyncIterator[bytes]:
             try:
-                piece = bytearray()
-                for line in lines:
-                    piece += line
-                    if len(piece) >= CHUNK:
-                        yield bytes(piece)
-                        piece.clear()
+                with self._delaying_drain():
+                    for piece in lines:
+                        yield piece
                         # A fast reader never makes the writer wait, and other requests need their turn.
                         await asyncio.sleep(0)
-                yield bytes(piece)
             finally:
                 held.discard(lines)
 
@@ -291,8 +244,11 @@ class App:
         return await self._command("doctor", {"pool": id, "to": target})
 
     async def _command(self, command: str, body: dict[str, Any]) -> Response:
+        if self._is_draining and command != "leave":
+            raise HttpError(503, "it is shutting down")
         try:
-            answer = await self._control(command, body)
+            with self._delaying_drain():
+                answer = await self._control(command, body)
         except (GossipError, OSError, ValueError, TypeError) as error:
             raise HttpError(409, str(error) or type(error).__name__) from None
         return _json(answer)
@@ -326,60 +282,3 @@ def _dump(value: Any) -> bytes:
 
 def _message(kind: str, event: Event) -> bytes:
     return b"event: " + kind.encode() + b"\ndata: " + _dump(event) + b"\n\n"
-
-
-def _carries(request: Request, *tokens: str | None, basic: bool) -> bool:
-    """Whether a request has one of the tokens, as Bearer or, with `basic`, as the password of Basic."""
-    scheme, _, credentials = request.headers.get("authorization", "").partition(" ")
-    given = credentials.strip().encode("latin-1")
-    if basic and scheme.lower() == "basic":
-        try:
-            given = base64.b64decode(given, validate=True).partition(b":")[2]
-        except binascii.Error:
-            return False
-    elif scheme.lower() != "bearer":
-        return False
-    return any(token is not None and is_token(given, token) for token in tokens)
-
-
-def _is_loopback(peer: str) -> bool:
-    try:
-        address = ipaddress.ip_address(peer)
-    except ValueError:
-        return False
-    mapped = getattr(address, "ipv4_mapped", None)
-    return (mapped or address).is_loopback
-
-
-def _refuse_other_sites(request: Request) -> None:
-    """Raises if a browser sends the request for a page of another site, unless a user follows a link.
-
-    Such a page cannot read the answer, but it could use up the connections. Browsers send `Sec-Fetch-Site` to loopback
-    and over TLS only (https://www.w3.org/TR/fetch-metadata/). Elsewhere, `Origin` identifies requests from scripts.
-    """
-    site = request.headers.get("sec-fetch-site")
-    if site is None:
-        is_foreign = request.method in READ and "origin" in request.headers and not _is_own_page(request)
-    else:
-        is_foreign = site not in ("same-origin", "none")
-    is_link = request.headers.get("sec-fetch-dest") == "document" and request.path != "/events"
-    if is_foreign and not is_link:
-        raise HttpError(403, "requests from pages of other sites are not allowed")
-
-
-def _is_own_page(request: Request) -> bool:
-    """Whether the request's `Origin` is this server."""
-    _, colon, origin = request.headers.get("origin", "").partition("://")
-    return bool(colon) and origin.lower() == request.headers.get("host", "").lower()
-
-
-def _is_own_name(host: str) -> bool:
-    """Whether a Host field has an IP address, or a name that is always this machine's."""
-    name = host[1 : host.find("]")] if host.startswith("[") else host.partition(":")[0]
-    if name.lower().rstrip(".") == "localhost":
-        return True
-    try:
-        ipaddress.ip_address(name)
-    except ValueError:
-        return False
-    return True

@@ -5,19 +5,21 @@ import codecs
 import json
 from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
+from itertools import islice
 from typing import Any
 
 from gossip import MapEntry, Pool
 
-from ..binding import map_preview
-from .http import HttpError
+from ..binding import MapSnapshot, map_preview
+from .http import CHUNK, HttpError
 
 __all__ = [
-    "FORMAT_VERSION", "KEY_MAX", "PAGE_MAX", "VALUE_MAX", "listing", "lookup", "preview", "require_map", "room_of", "snapshot",
+    "FORMAT_VERSION", "INCOMPLETE", "KEY_MAX", "PAGE_MAX", "VALUE_MAX", "listing", "lookup", "preview", "require_map", "room_of", "snapshot",
 ]  # fmt: skip
 
 FORMAT_VERSION = 1
 """The version of the JSON in which entries are saved. It rises when older commands would misread a file."""
+INCOMPLETE = "the agent has not received the whole map yet"
 KEY_MAX = 255
 VALUE_MAX = 1 << 20
 ENTRY_COST = 200
@@ -56,24 +58,25 @@ def listing(pool: Pool, query: Mapping[str, str], with_values: bool) -> dict[str
 
 
 def snapshot(pool: Pool, query: Mapping[str, str], with_values: bool) -> Iterator[bytes]:
-    """The entries that `prefix` and `limit` select, as they are now: a line that counts them, and a line for each."""
+    """The entries that `prefix` and `limit` select, as they are now: a line that counts them, and a line for each.
+
+    The lines are made as they are read, and come in pieces of about `CHUNK` bytes.
+    """
     require_map(pool)
-    prefix, limit = query.get("prefix", ""), _number(query, "limit", 1 << 31, 1 << 31)
-    is_complete = pool.map.is_complete
+    limit = _number(query, "limit", 1 << 31, 1 << 31)
     try:
-        if with_values:
-            found = [(entry, len(entry.value)) for entry in pool.map.entries(prefix, limit)]
-        else:
-            found = map_preview(pool, prefix, 0, limit, 0)[1]
-        total = len(found) if len(found) < limit else map_preview(pool, prefix, 0, 0, 0)[0]
+        found = MapSnapshot(pool, query.get("prefix", ""))
     except ValueError as error:
         raise HttpError(400, f"the prefix is invalid: {error}") from None
-    head = {"pool": pool.id, "count": len(found), "total": total, "complete": is_complete, "values": with_values}
+    if _flag(query, "complete") and not found.is_complete:
+        raise HttpError(503, INCOMPLETE, {"Retry-After": "5"})
+    count = min(found.count, limit)
+    head = {"pool": pool.id, "count": count, "total": found.count, "complete": found.is_complete, "values": with_values}
 
-    def lines() -> Iterator[bytes]:
-        yield _line(head)
-        for entry, size in found:
-            yield _line(
+    def pieces() -> Iterator[bytes]:
+        piece = bytearray(_line(head))
+        for entry, size in islice(found.entries(None if with_values else 0), count):
+            piece += _line(
                 {
                     "version": FORMAT_VERSION,
                     "pool": head["pool"],
@@ -83,8 +86,12 @@ def snapshot(pool: Pool, query: Mapping[str, str], with_values: bool) -> Iterato
                     "value_base64": base64.b64encode(entry.value).decode() if with_values else None,
                 }
             )
+            if len(piece) >= CHUNK:
+                yield bytes(piece)
+                piece.clear()
+        yield bytes(piece)
 
-    return lines()
+    return pieces()
 
 
 def _line(fields: Mapping[str, Any]) -> bytes:
@@ -107,8 +114,7 @@ def lookup(pool: Pool, key: str, member: str | None) -> dict[str, Any]:
     value = pool.map.get(key) if member is None else pool.map.each(key).get(member)
     if value is None:
         what = f"own entry {key!r} of {member}" if member else f"shared entry {key!r}; for an own entry, add --member"
-        more = "" if pool.map.is_complete else "; the agent has not received the whole map yet"
-        raise HttpError(404, f"pool {pool.id} has no {what}{more}")
+        raise HttpError(404, f"pool {pool.id} has no {what}")
     return {"pool": pool.id, "key": key, "data": base64.b64encode(value).decode()}
 
 
@@ -123,6 +129,12 @@ def _number(query: Mapping[str, str], name: str, default: int, most: int) -> int
     if not (text.isascii() and text.isdigit() and len(text) <= 10 and int(text) <= most):
         raise HttpError(400, f"{name} must be a number from 0 to {most}")
     return int(text)
+
+
+def _flag(query: Mapping[str, str], name: str) -> bool:
+    if (text := query.get(name, "false")) not in ("true", "false"):
+        raise HttpError(400, f"{name} must be true or false")
+    return text == "true"
 
 
 def _text(start: bytes, size: int) -> str:

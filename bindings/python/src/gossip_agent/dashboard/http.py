@@ -88,6 +88,8 @@ class Request:
     """The client's IP address; empty on a UNIX socket."""
     query: Mapping[str, str] = field(default_factory=dict)
     """The query parameters. If a name is repeated, the last value is used."""
+    local: str = ""
+    """The IP address of this machine to which the client has connected; empty on a UNIX socket."""
 
 
 @dataclass
@@ -143,8 +145,7 @@ class Server:
             # Too many even for error responses.
             self.refused += 1
             return writer.transport.abort()
-        name = writer.get_extra_info("peername")
-        peer = str(name[0]) if isinstance(name, tuple) else ""
+        peer = _ip_address(writer, "peername")
         self._tasks.add(task)
         self._sources[peer] += 1
         try:
@@ -199,7 +200,7 @@ class Server:
             fields = dict(parse_qsl(query, keep_blank_values=True, errors="surrogateescape"))
         except ValueError:
             raise HttpError(400, "the query has too many fields") from None
-        request = Request(method, unquote(path), headers, b"", peer, fields)
+        request = Request(method, unquote(path), headers, b"", peer, fields, _ip_address(writer, "sockname"))
         limit = max(self._limits.body, self._body_limit(request))
         return replace(request, body=await self._body(reader, writer, headers, limit))
 
@@ -294,6 +295,11 @@ class Server:
         writer.close()
         async with asyncio.timeout(self._limits.write_timeout):
             await writer.wait_closed()
+
+
+def _ip_address(writer: asyncio.StreamWriter, end: str) -> str:
+    name = writer.get_extra_info(end)
+    return str(name[0]) if isinstance(name, tuple) else ""
 
 
 def _parse(head: bytes) -> tuple[str, str, dict[str, str]]:

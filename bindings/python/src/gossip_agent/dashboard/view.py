@@ -128,6 +128,7 @@ class PoolView:
         self.probes_fail = False
         self.verifies_outgoing = pool.config.gossip_verify_outgoing
         self.udp_blocked: set[str] = set()
+        self.declared_dead = 0
 
     def came(self, member: Member) -> None:
         self.gone.pop(member.name, None)
@@ -234,6 +235,7 @@ class PoolView:
             "health_score": stats.health_score,
             "isolated": bool(stats.counters["isolated"]) or self.probes_fail or self._suspects_everyone(),
             "udp_blocked": sorted(self.udp_blocked),
+            "declared_dead": self.declared_dead,
             "stats": {
                 **stats.counters,
                 "refused": sum(stats.refused.values()),
@@ -272,6 +274,8 @@ class View:
         self.lost_subscribers = 0
         self.dropped = 0
         self._has_ended_pool = False
+        self.not_ready: str | None = "joining"
+        """Why the agent isn't ready, or `None` while it is."""
 
     def register_pool(self, config: PoolConfig) -> Pool:
         """Adds a pool to the node, and shows it."""
@@ -460,6 +464,10 @@ class View:
             self._pools[id].verifies_outgoing = True
         self.publish("migrated", id, kind=kind.value, step=step.value, by=by)
 
+    def _declared_dead(self, id: int) -> None:
+        self._pools[id].declared_dead += 1
+        self.publish("declared_dead", id)
+
     def _answered(self, id: int, member: Member, rtt: float) -> None:
         smooth = self._pools[id].answered(member.name, rtt)
         self.publish("ping", id, name=member.name, rtt_ms=round(rtt * 1000, 3), smooth_ms=round(smooth * 1000, 3))
@@ -496,6 +504,9 @@ class _Hooks(Delegate):
 
     def notify_isolated(self) -> None:
         self._view._hand_over(lambda: self._view.publish("isolated", self._id))
+
+    def notify_declared_dead(self) -> None:
+        self._view._hand_over(self._view._declared_dead, self._id)
 
     def notify_healed(self, returned: int, missing: int) -> None:
         self._view._hand_over(lambda: self._view.publish("healed", self._id, returned=returned, missing=missing))

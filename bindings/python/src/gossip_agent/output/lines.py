@@ -25,6 +25,7 @@ SIGNS = {
     "restart": ("~", "warn"),
     "conflict": ("!", "bad"),
     "isolated": ("!", "bad"),
+    "declared_dead": ("x", "bad"),
     "healed": ("*", "good"),
     "migrated": ("~", "news"),
     "message": (">", "news"),
@@ -56,6 +57,8 @@ def _facts(event: dict[str, Any]) -> str:
             return f"{event['name']} at {event['endpoint']} is also claimed by {event['other']}, which was refused"
         case "isolated":
             return "no other member is reachable; retrying; see: gossip doctor ADDRESS"
+        case "declared_dead":
+            return "other members had declared this node dead; check whether it was paused or cut off"
         case "healed":
             return f"members back: {event['returned']}, still missing: {event['missing']}"
         case "migrated":

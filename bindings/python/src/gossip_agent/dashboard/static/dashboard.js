@@ -89,7 +89,7 @@ function takeNumbers(event) {
   for (const [id, news] of Object.entries(event.pools)) {
     const shown = state.pools.get(Number(id));
     if (!shown) continue;
-    Object.assign(shown, { stats: news.stats, health_score: news.health_score, isolated: news.isolated, encrypted: news.encrypted });
+    Object.assign(shown, { stats: news.stats, health_score: news.health_score, isolated: news.isolated, encrypted: news.encrypted, declared_dead: news.declared_dead });
     // The curves start from this when the user switches to the pool.
     shown.history = [...shown.history.slice(1 - SECONDS), [event.time, news.stats.packets_received, news.stats.packets_sent]];
     const blocked = new Set(news.udp_blocked);
@@ -140,6 +140,7 @@ function draw() {
   const about = [`at ${state.node.addresses.join(", ")}`];
   if (!state.node.addresses.includes(state.node.advertise)) about.push(`advertised as ${state.node.advertise}`);
   about.push(shown.encrypted ? "encrypted" : "not encrypted", `up ${span(now() - Date.parse(state.started))}`);
+  if (shown.declared_dead) about.push(`declared dead ${shown.declared_dead === 1 ? "once" : `${shown.declared_dead} times`}`);
   say($("about"), about.join(" · "));
   const all = [...shown.members.values(), ...shown.gone.values()];
   const words = $("filter").value;

@@ -14,12 +14,12 @@ export const KINDS = {
   join: ["joined", "good"], refuted: ["refuted", "good"], leave: ["left", "calm"], fail: ["dead", "bad"],
   suspect: ["suspect", "warn"], update: ["updated", "news"], restart: ["restarted", "warn"], conflict: ["conflict", "bad"],
   isolated: ["isolated", "bad"], healed: ["healed", "good"], migrated: ["migrated", "news"], message: ["message", "news"],
-  log: ["log", "calm"], ready: ["ready", "good"],
+  declared_dead: ["was dead", "bad"], log: ["log", "calm"], ready: ["ready", "good"],
   leaving: ["leaving", "warn"], reloaded: ["reloaded", "news"],
 };
 const most = (kind) => (kind === "join" ? KEPT_JOINS : KEPT);
 const RUNS = ["join", "refuted", "leave", "fail", "suspect", "restart"];
-const TROUBLE = ["fail", "suspect", "refuted", "restart", "conflict", "isolated", "healed"];
+const TROUBLE = ["fail", "suspect", "refuted", "restart", "conflict", "isolated", "healed", "declared_dead"];
 const GROUPS = {
   "": ["all", () => true],
   "no-messages": ["all except messages", (kind) => kind !== "message"],
@@ -142,6 +142,7 @@ function said(event) {
     case "message": return [bold(event.text + (event.size > 256 ? "…" : "")), " from ", foreign(event.sender ?? event.source)];
     case "conflict": return [who(), ` is also claimed by ${visible(event.other)}, which was refused`];
     case "isolated": return ["no other member is reachable"];
+    case "declared_dead": return ["other members had declared this node dead"];
     case "healed": return [`members back: ${event.returned}, still missing: ${event.missing}`];
     case "migrated": return [`${event.kind}: ${event.step}, requested by ${visible(event.by)}`];
     case "log": return [visible(event.text)];

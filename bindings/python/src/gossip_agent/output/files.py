@@ -1,0 +1,35 @@
+"""Writes a file so that it has either its old or its whole new content."""
+
+import os
+import stat
+import tempfile
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+
+__all__ = ["replace_file"]
+
+
+def replace_file(target: Path, pieces: Iterable[bytes], facts: os.stat_result | None) -> None:
+    """Replaces a file atomically, with the mode and owner of `facts`. Without them, only this user can read it."""
+    descriptor, name = tempfile.mkstemp(prefix=f".{target.name[:50]}.", dir=target.parent)
+    try:
+        with os.fdopen(descriptor, "wb") as file:
+            if facts is not None:
+                os.fchmod(descriptor, stat.S_IMODE(facts.st_mode))
+                if (os.geteuid(), os.getegid()) != (facts.st_uid, facts.st_gid):
+                    os.fchown(descriptor, facts.st_uid, facts.st_gid)
+            file.writelines(pieces)
+            file.flush()
+            os.fsync(descriptor)
+        os.replace(name, target)
+    except BaseException:
+        os.unlink(name)
+        raise
+    # Without this, a power failure can bring back the old file (fsync(2)). Not every file system supports it.
+    with suppress(OSError):
+        folder = os.open(target.parent, os.O_RDONLY)
+        try:
+            os.fsync(folder)
+        finally:
+            os.close(folder)
