@@ -13,10 +13,11 @@ sys.path.insert(0, str(Path(__file__).parent))
 
 import gossip
 from cli import agent
+from leaks import frozen_heap, no_leaks
 from loops import run, silent
 from support import DEADLINE, config, eventually, pool_config
 
-__all__ = ["agent", "run", "silent"]
+__all__ = ["agent", "frozen_heap", "no_leaks", "run", "silent"]
 
 MakeNode = Callable[..., gossip.Gossip]
 

@@ -39,6 +39,15 @@ async def until(condition: Callable[[], object]) -> None:
             await asyncio.sleep(0.01)
 
 
+async def connections_closed() -> None:
+    """Waits until asyncio's own loop has no open connection. Its servers end without closing them.
+
+    A client that has closed is noticed only some turns later, and a loop that ends before then leaks the transport.
+    """
+    transports = asyncio.get_running_loop()._transports  # type: ignore[attr-defined]
+    await until(lambda: all(each.get_extra_info("socket").fileno() < 0 for each in transports.values()))
+
+
 async def cancelled(awaitable: Coroutine[Any, Any, Any], when: Callable[[], object] = lambda: True) -> None:
     """Begins something, and cancels it once it is under way."""
     task = asyncio.create_task(awaitable)

@@ -12,6 +12,7 @@ from typing import Any
 import gossip
 import pytest
 from gossip.contrib.relay import Relay
+from loops import connections_closed
 from support import DEADLINE, need
 from test_servers import certificate, in_loop
 
@@ -66,6 +67,7 @@ def grpclib_server(listener: gossip.Listener, context: ssl.SSLContext | None) ->
         await ending.wait()
         server.close()
         await server.wait_closed()
+        await connections_closed()
 
     with in_loop(main):
         yield

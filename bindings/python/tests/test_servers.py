@@ -20,6 +20,7 @@ import gossip
 import pytest
 from conftest import MakeNode
 from gossip import aio
+from loops import connections_closed
 from support import DEADLINE, need
 
 BODY = b"hello over gossip"
@@ -149,6 +150,7 @@ def asyncio_server(listener: gossip.Listener, tls: ssl.SSLContext | None = None)
     async def main(ending: asyncio.Event) -> None:
         async with await asyncio.start_server(stream, sock=listener, ssl=tls):
             await ending.wait()
+            await connections_closed()
 
     with in_loop(main):
         yield
@@ -225,6 +227,7 @@ def aiohttp_server(listener: gossip.Listener, tls: ssl.SSLContext | None = None)
         await web.SockSite(runner, listener, ssl_context=tls).start()
         await ending.wait()
         await runner.cleanup()
+        await connections_closed()
 
     with in_loop(main):
         yield
@@ -237,6 +240,7 @@ def hypercorn_server(listener: gossip.Listener) -> Iterator[None]:
 
     async def main(ending: asyncio.Event) -> None:
         await serve(asgi, hypercorn.Config(listener, errorlog=None), shutdown_trigger=ending.wait)
+        await connections_closed()
 
     with in_loop(main):
         yield

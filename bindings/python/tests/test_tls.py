@@ -16,6 +16,7 @@ import pytest
 import test_servers
 from gossip import aio
 from gossip.contrib.relay import Relay
+from loops import connections_closed
 from support import DEADLINE, need
 from test_lifecycle import ENVIRONMENT
 from test_servers import BODY, asgi, certificate, get, in_loop, stream, wsgi
@@ -58,7 +59,12 @@ def hypercorn(listener: gossip.Listener, certificate: Path) -> Serving:
     from gossip.contrib.hypercorn import Config
 
     config = Config(listener, certfile=str(certificate), keyfile=str(certificate), errorlog=None)
-    return in_loop(lambda ending: serve(asgi, config, shutdown_trigger=ending.wait))
+
+    async def main(ending: asyncio.Event) -> None:
+        await serve(asgi, config, shutdown_trigger=ending.wait)
+        await connections_closed()
+
+    return in_loop(main)
 
 
 def aiohttp(listener: gossip.Listener, certificate: Path) -> Serving:

@@ -12,6 +12,7 @@ import warnings
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
+from multiprocessing import resource_sharer
 from pathlib import Path
 from typing import Any
 
@@ -85,7 +86,9 @@ def test_workers_serve_with_coroutines(node: gossip.Gossip, work: Callable[[goss
         assert [process.exitcode for process in processes] == [0, 0]
 
 
-def test_a_shared_listener_is_a_socket_like_others(node: gossip.Gossip) -> None:
+def test_a_shared_listener_is_a_socket_like_others(node: gossip.Gossip, request: pytest.FixtureRequest) -> None:
+    # To send a socket, multiprocessing starts a server.
+    request.addfinalizer(resource_sharer.stop)
     with node.listen(0x0101) as listener, listener.share() as shared:
         shared.settimeout(0.01)
         with pytest.raises(TimeoutError):
