@@ -31,7 +31,7 @@ fi
 if has gofmt && has go; then
     wrong=$(git ls-files '*.go' | xargs gofmt -l)
     [ -z "$wrong" ] || { echo "gofmt would change: $wrong" >&2; failed=1; }
-    export GOWORK=off GOFLAGS=-mod=readonly CGO_ENABLED=0
+    export GOWORK=off GOFLAGS="${GOFLAGS:-} -mod=readonly" CGO_ENABLED=0
     # The program that calls the library is vetted where that is built: by tests/ffi/ffi.py.
     for folder in $(git ls-files '*.go' | grep -v '^tests/ffi/' | xargs grep -l '^package main' | xargs dirname | sort -u); do
         # With our packages that the program uses.

@@ -41,7 +41,8 @@ LONG = {
     "runtime": 70,
     "loops": 20,
     "panics": 20,
-    "sim": 60,
+    "sim": 300,
+    "promises": 150,
 }
 
 # The programs that run a second time with the code for macOS (`gossip_fork::use_linux`), and their filters.
@@ -97,11 +98,16 @@ def quick_jobs(programs: Sequence[Program]) -> Iterator[Job]:
         yield replace(job, environment={**job.environment, "GOSSIP_SIM_SEEDS_AT_MOST": "1"})
 
 
+def build_rust() -> list[Program]:
+    """Builds the library, all programs and all tests."""
+    return cargo("build", *WORKSPACE, "--lib", "--bins", "--tests")
+
+
 def build() -> list[Program]:
-    """Builds the library, all programs and all tests, while the tools of the Python tests are installed."""
+    """Builds those and the Python module, while the tools of the Python tests are installed."""
     tools = threading.Thread(target=subprocess.run, args=(["sh", "tests/python.sh", "tools"],))
     tools.start()
-    programs = cargo("build", *WORKSPACE, "--lib", "--bins", "--tests")
+    programs = build_rust()
     subprocess.run(
         [PYTHON, "bindings/python/dev_build.py", "--quiet", "--locked"], stdout=subprocess.DEVNULL, check=True
     )

@@ -10,6 +10,8 @@ target=$(cd "${CARGO_TARGET_DIR:-target}" && pwd)
 venv=$target/venv
 tools=$PWD/tests/python-tools.txt
 newest=3.15
+# The tests start Python hundreds of times. Without bytecode, each start would compile its modules again.
+unset PYTHONDONTWRITEBYTECODE
 
 skip() {
     echo "SKIPPED: $1" >&2
@@ -94,9 +96,18 @@ package)
         # Always in the same folder, so that cargo knows what it has built; unoptimised: what is tested is the package.
         rm -rf "$dist/source" && mkdir "$dist/source"
         tar -xzf "$dist"/*.tar.gz -C "$dist/source" --strip-components=1
-        CARGO_TARGET_DIR=$target "$dist/venv/bin/pip" install --quiet --config-settings=build-args="--profile=dev \
-            --config=profile.dev.package.gossip-core.opt-level=0 --config=profile.dev.package.gossip-python.opt-level=0" \
-            "$dist/source[cli]"
+        # maturin's settings make cargo build pyo3 again. In the shared folder, the next test would then have to build pyo3
+        # and the module once more. So this build has its own folder, which begins with a copy of the dependencies.
+        if [ ! -d "$dist/target" ]; then
+            mkdir -p "$dist/target/debug/deps"
+            cp -Rp "$target/debug/.fingerprint" "$target/debug/build" "$dist/target/debug" 2>/dev/null || true
+            cp -p "$target"/debug/deps/lib*-* "$dist/target/debug/deps" 2>/dev/null || true
+        fi
+        flags=--profile=dev
+        for crate in gossip-core gossip-python; do
+            flags="$flags --config=profile.dev.package.$crate.opt-level=0 --config=profile.dev.package.$crate.debug=0"
+        done
+        CARGO_TARGET_DIR=$dist/target "$dist/venv/bin/pip" install --quiet --config-settings=build-args="$flags" "$dist/source[cli]"
         "$dist/venv/bin/python" -W error bindings/python/tests/installed.py
     else
         skip "maturin can't be downloaded; the package is not built as pip does"

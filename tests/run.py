@@ -19,7 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from parts import PARTS, ROOT, TARGET, Job, build, build_quick, jobs, quick_jobs
+from parts import PARTS, ROOT, TARGET, Job, build, build_quick, build_rust, jobs, quick_jobs
 
 # What the runners of each language say at their end.
 PASSED = re.compile(
@@ -104,6 +104,7 @@ def main() -> int:
     )
     parser.add_argument("--jobs", type=int, default=2 * (os.cpu_count() or 1), help="programs at a time")
     parser.add_argument("--times", action="store_true", help="tell the time of each program at the end")
+    parser.add_argument("--build-only", action="store_true", help="build the Rust programs, but run no test")
     parser.add_argument(
         "--quick", action="store_true", help="the linters, and the tests without network and other languages"
     )
@@ -112,6 +113,9 @@ def main() -> int:
         parser.error(f"no part {', '.join(sorted(wrong))}; there are {', '.join(PARTS)}")
     (TARGET / "tests").mkdir(parents=True, exist_ok=True)
 
+    if options.build_only:
+        build_rust()
+        return 0
     begun = time.monotonic()
     found = quick_jobs(build_quick()) if options.quick else jobs(build())
     wanted = [job for job in found if not options.parts or job.part in options.parts]
@@ -134,8 +138,8 @@ def main() -> int:
 
 
 def tell_times(results: Iterable[Result]) -> None:
-    """One line a program, the longest first."""
-    for result in sorted(results, key=lambda result: -result.seconds):
+    """One line a program, first those that use the most processor time."""
+    for result in sorted(results, key=lambda result: -result.processor):
         times = f"{result.seconds:6.1f} s, {result.processor:6.1f} s of processor time"
         print(f"{times}  {result.job.part}-{result.job.name}")
 
