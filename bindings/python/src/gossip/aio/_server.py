@@ -29,6 +29,9 @@ BYTES_ACKED = slice(120, 128)
 LINGER = 5.0
 """Seconds that the end of a server's block waits for handlers, and for clients that read nothing."""
 
+ABORTING = 5.0
+"""The most seconds that it then waits for the aborted connections to close. They need a few turns of the loop."""
+
 POLL = 0.01
 """Seconds between checks for open connections. A transport reports its end only to its protocol."""
 
@@ -134,11 +137,19 @@ class Server:
             while not await self.drain(LINGER) and (progress := self._progress()) != before:
                 before = progress
         finally:
-            self._has_aborted = True
-            for transport in self._all_transports():
-                _abort(transport)
+            self._abort_clients()
             self._cancel_handlers()
         await self.wait_closed()
+        await self.drain(ABORTING)
+
+    def _abort_clients(self) -> None:
+        self._has_aborted = True
+        # A TLS transport of asyncio ignores `abort` if it was closed twice, as by the server and then by its handler.
+        for connection in self._sockets if self._ssl else ():
+            with suppress(OSError):
+                connection.shutdown(socket.SHUT_RDWR)
+        for transport in self._all_transports():
+            _abort(transport)
 
     def _cancel_handlers(self) -> None:
         for task in self._tasks:
