@@ -4,9 +4,10 @@
 //     ./sharded_cache bob 127.0.0.1:PORT        further copies, also of examples/python/sharded_cache.py
 //     printf 'SET colour blue\nGET colour\n' | nc -N 127.0.0.1 PORT
 //
-// Any copy forwards a request to the key's owner, or to the next one if that fails. The response
-// starts with the name of the copy that served it. While members disagree about an owner, a client
-// may miss a value, or get an older one until that expires.
+// Any copy forwards a request to the key's owner. The response starts with the name of the copy that
+// served it. Only the owner stores a value: while it doesn't respond, GET misses, and SET fails and
+// may or may not have taken effect. During a network partition each side has its own owners, so a
+// client may get an older value until that expires.
 #include <gossip/gossip.hpp>
 
 #include <algorithm>
@@ -97,10 +98,29 @@ std::string take_word(std::string_view &text)
     return word;
 }
 
+// The result is valid for as long as `members`.
+std::optional<gossip::member> owner_of(const std::string &key, const gossip::members &members)
+{
+    std::vector<gossip::member> candidates;
+    for (const gossip::member member : members) {
+        if (member.meta().text() == role)
+            candidates.push_back(member);
+    }
+    const std::vector<gossip::member> first = gossip::owners(key, candidates, 1);
+    return first.empty() ? std::nullopt : std::optional(first[0]);
+}
+
 // The values of this copy.
 class shard {
 public:
-    explicit shard(std::string name) : name_(std::move(name)) {}
+    shard(std::string name, const gossip::pool &pool) : name_(std::move(name)), pool_(pool) {}
+
+    bool owns(const std::string &key) const
+    {
+        const gossip::members members = pool_.members();
+        const std::optional<gossip::member> owner = owner_of(key, members);
+        return owner && owner->name() == name_;
+    }
 
     std::string respond(std::string_view request)
     {
@@ -109,6 +129,9 @@ public:
         const std::string key = take_word(request);
         const std::lock_guard<std::mutex> lock(mutex_);
         if (command == "SET" && spaces >= 2) {
+            // The owner would never learn of this value, and would go on serving its own.
+            if (!owns(key))
+                return name_ + " ERROR the owner is unavailable";
             if (values_.size() == most_values && values_.count(key) == 0)
                 values_.erase(values_.begin());
             values_[key] = {std::string(request), steady::now() + ttl};
@@ -116,7 +139,7 @@ public:
         }
         if (command == "GET" && spaces == 1) {
             const auto found = values_.find(key);
-            if (found == values_.end() || found->second.expiry <= steady::now())
+            if (found == values_.end() || found->second.expiry <= steady::now() || !owns(key))
                 return name_ + " MISS";
             return name_ + " VALUE " + found->second.value;
         }
@@ -137,6 +160,7 @@ private:
     };
 
     const std::string name_;
+    const gossip::pool &pool_;
     std::mutex mutex_;
     std::map<std::string, entry> values_;
 };
@@ -152,10 +176,8 @@ public:
         take_word(words);
         const std::string key = take_word(words);
         const gossip::members members = pool_.members();
-        for (const gossip::member &owner : gossip::owners(key, candidates(members), 3)) {
-            if (owner.name() == name_)
-                break;
-            if (std::optional<std::string> response = forward(owner, request))
+        if (const std::optional<gossip::member> owner = owner_of(key, members); owner && owner->name() != name_) {
+            if (std::optional<std::string> response = forward(*owner, request))
                 return *response;
         }
         return shard_.respond(request);
@@ -172,7 +194,7 @@ public:
         case gossip::event_type::join:
         case gossip::event_type::update:
             forget(event.member());
-            drop_foreign_values();
+            shard_.keep_if([this](const std::string &key) { return shard_.owns(key); });
             break;
         case gossip::event_type::leave:
         case gossip::event_type::restart:
@@ -188,16 +210,6 @@ private:
         std::vector<lines> idle;
         steady::time_point skipped_until;
     };
-
-    static std::vector<gossip::member> candidates(const gossip::members &members)
-    {
-        std::vector<gossip::member> found;
-        for (const gossip::member member : members) {
-            if (member.meta().text() == role)
-                found.push_back(member);
-        }
-        return found;
-    }
 
     static std::optional<lines> connect(const gossip::member &owner)
     {
@@ -244,16 +256,6 @@ private:
     {
         const std::lock_guard<std::mutex> lock(mutex_);
         peers_.erase(std::string(member.name()));
-    }
-
-    void drop_foreign_values()
-    {
-        const gossip::members members = pool_.members();
-        const std::vector<gossip::member> all = candidates(members);
-        shard_.keep_if([&](const std::string &key) {
-            const std::vector<gossip::member> first = gossip::owners(key, all, 1);
-            return !first.empty() && first[0].name() == name_;
-        });
     }
 
     const std::string name_;
@@ -339,7 +341,7 @@ void run(const std::string &name, const std::vector<std::string> &seeds)
     const gossip::queue events(10000, 64 << 20);
     const gossip::node node(gossip::config().set("name", name).set("bind_addr", "127.0.0.1").set("bind_port", 0));
     const gossip::pool pool = node.register_pool(gossip::pool_config(1).set_queue(events));
-    shard own(name);
+    shard own(name, pool);
     router routes(name, pool, own);
     server copies(node.listen(forwarded), [&](std::string_view request) { return own.respond(request); });
     server clients(node.listen_tcp(), [&](std::string_view request) { return routes.respond(request); });

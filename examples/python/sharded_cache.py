@@ -4,9 +4,9 @@
     sharded_cache.py bob 127.0.0.1:PORT        further copies, also of examples/cpp/sharded_cache.cpp
     printf 'SET colour blue\\nGET colour\\n' | nc -N 127.0.0.1 PORT
 
-Any copy forwards a request to the key's owner, or to the next one if that fails. The response starts with the name of
-the copy that served it. While members disagree about an owner, a client may miss a value, or get an older one until
-that expires.
+Any copy forwards a request to the key's owner. The response starts with the name of the copy that served it. Only the
+owner stores a value: while it doesn't respond, GET misses, and SET fails and may or may not have taken effect. During a
+network partition each side has its own owners, so a client may get an older value until that expires.
 """
 
 import asyncio
@@ -44,12 +44,25 @@ Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 class Shard:
     """The values of this copy."""
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, pool: aio.Pool) -> None:
         self.name = name.encode()
+        self.pool = pool
         self.values: dict[bytes, tuple[bytes, float]] = {}
+
+    def owner(self, key: bytes) -> gossip.Member | None:
+        candidates = [member for member in self.pool if member.meta == ROLE]
+        return next(iter(gossip.owners(key, candidates, 1)), None)
+
+    def owns(self, key: bytes) -> bool:
+        return (owner := self.owner(key)) is not None and owner.name.encode() == self.name
 
     async def respond(self, request: bytes) -> bytes:
         match request.split(b" ", 2):
+            case [b"SET", key, _] if not self.owns(key):
+                # The owner would never learn of this value, and would go on serving its own.
+                return self.name + b" ERROR the owner is unavailable"
+            case [b"GET", key] if not self.owns(key):
+                return self.name + b" MISS"
             case [b"SET", key, value]:
                 self.values.pop(key, None)
                 if len(self.values) == MOST_VALUES:
@@ -72,16 +85,10 @@ class Router:
         self.idle: defaultdict[str, list[Connection]] = defaultdict(list)
         self.skipped_until: dict[str, float] = {}
 
-    def candidates(self) -> list[gossip.Member]:
-        return [member for member in self.pool if member.meta == ROLE]
-
     async def respond(self, request: bytes) -> bytes:
         key = request.partition(b" ")[2].partition(b" ")[0]
-        for owner in gossip.owners(key, self.candidates(), 3):
-            if owner.name == self.node.node_name:
-                break
-            if monotonic() < self.skipped_until.get(owner.name, 0.0):
-                continue
+        owner = self.shard.owner(key)
+        if owner and owner.name != self.node.node_name and monotonic() >= self.skipped_until.get(owner.name, 0.0):
             try:
                 async with asyncio.timeout(TIMEOUT):
                     return await self.forward(owner, request)
@@ -125,9 +132,8 @@ class Router:
                     self.forget(member.name)
 
     def drop_foreign_values(self) -> None:
-        candidates = self.candidates()
         for key in list(self.shard.values):
-            if [owner.name for owner in gossip.owners(key, candidates, 1)] != [self.node.node_name]:
+            if not self.shard.owns(key):
                 del self.shard.values[key]
 
 
@@ -150,7 +156,7 @@ async def main(name: str, *seeds: str) -> None:
 
     async with aio.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)) as node:
         pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds))
-        shard = Shard(name)
+        shard = Shard(name, pool)
         router = Router(node, pool, shard)
         following = asyncio.create_task(router.follow())
         async with (

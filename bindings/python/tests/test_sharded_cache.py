@@ -32,6 +32,8 @@ INTERVAL = 0.02
 SLOW = 0.1
 """Seconds after which a request counts as slow. That is reported, but not asserted."""
 
+REFUSED = "ERROR the owner is unavailable"
+
 
 @pytest.fixture
 def programs(tmp_path: Path) -> dict[str, list[str]]:
@@ -128,12 +130,19 @@ class Cluster:
             request, right = (
                 (f"GET {key}", ["MISS", f"VALUE of {key}"]) if number % 2 else (f"SET {key} of {key}", ["OK"])
             )
-            counts, begun = self.counts[self.step], time.monotonic()
+            step, begun = self.step, time.monotonic()
+            counts = self.counts[step]
             try:
                 response = client.ask(request)
             except OSError as error:
                 response = repr(error)
             server, _, result = response.partition(" ")
+            # Only the owner stores a value, so writes fail while it is missing or changes.
+            is_refused = (
+                request.startswith("SET") and result == REFUSED and not {step, self.step} <= {"steady", "agent"}
+            )
+            right += [REFUSED] * is_refused
+            counts.update(refused=is_refused)
             has_failed = result not in right or not server.startswith(("python-", "cpp-"))
             counts.update(requests=1, failed=has_failed, slow=time.monotonic() - begun > SLOW, misses=result == "MISS")
             if has_failed:
@@ -163,7 +172,22 @@ def freeze_and_thaw(cluster: Cluster, names: list[str], witness: gossip.Pool) ->
     cluster.settle()
 
 
-def test_no_request_fails_while_copies_come_and_go(
+def pause(cluster: Cluster, owner: str, client: Client) -> None:
+    """The owner isn't declared dead, so it keeps its values. No other copy may accept a newer one meanwhile."""
+    cluster.step = "paused"
+    key, process = cluster.key_of(owner, "paused"), cluster.copies[owner].process
+    eventually(lambda: client.ask(f"SET {key} first") == f"{owner} OK")
+    process.send_signal(signal.SIGSTOP)
+    try:
+        os.waitpid(process.pid, os.WUNTRACED)
+        responses = [client.ask(request) for request in (f"SET {key} second", f"SET {key} third", f"GET {key}")]
+    finally:
+        process.send_signal(signal.SIGCONT)
+    assert [response.partition(" ")[2] for response in responses] == [REFUSED, REFUSED, "MISS"]
+    cluster.settle()
+
+
+def test_no_read_fails_while_copies_come_and_go(
     programs: dict[str, list[str]], node: gossip.Gossip, agent: StartAgent
 ) -> None:
     with ExitStack() as stack:
@@ -172,6 +196,8 @@ def test_no_request_fails_while_copies_come_and_go(
         witness = node.register_pool(gossip.PoolConfig.lan(1, seeds=[seed]))
         with cluster.load():
             cluster.settle()
+            pause(cluster, "cpp-0", cluster.clients[0])
+            pause(cluster, "python-0", cluster.clients[1])
 
             cluster.step = "added"
             for name in ("python-1", "cpp-1", "python-2", "cpp-2"):
@@ -202,5 +228,7 @@ def test_no_request_fails_while_copies_come_and_go(
                 cluster.settle()
 
     for step, counts in cluster.counts.items():
-        print(f"{step:8}", *(f"{counts[what]:4} {what}" for what in ("requests", "failed", "slow", "misses")))
+        print(
+            f"{step:8}", *(f"{counts[what]:4} {what}" for what in ("requests", "failed", "refused", "slow", "misses"))
+        )
     assert cluster.failures == []
