@@ -69,7 +69,7 @@ class Limiter:
 
 async def main(name: str, *seeds: str) -> None:
     async with aio.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)) as node:
-        pool, listener = node.register_pool(CONFIG), node.listen_tcp()
+        pool, listener = node.register_pool(CONFIG.replace(seeds=seeds)), node.listen_tcp()
         limiter = Limiter(pool)
 
         async def hello(request: Request) -> PlainTextResponse:
@@ -77,8 +77,7 @@ async def main(name: str, *seeds: str) -> None:
             status = 200 if limiter.allow(client) else 429
             return PlainTextResponse(f"{limiter.count(client)} of {LIMIT} requests\n", status)
 
-        if seeds:
-            await pool.join(seeds, timeout=30)
+        await pool.wait_ready(30)
         print("http://{}:{}".format(*node.address), flush=True)
         publishing = asyncio.create_task(limiter.publish())
         try:

@@ -71,11 +71,10 @@ def application(cache: gossip.SharedMap, database: str) -> FastAPI:
 
 async def main(database: str, name: str, *seeds: str) -> None:
     async with aio.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)) as node:
-        pool = node.register_pool(gossip.PoolConfig.lan(1, map_size=64 << 20))
+        pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds, map_size=64 << 20))
         # Before the join, so that early requests are queued.
         listener = node.listen_tcp()
-        if seeds:
-            await pool.join(seeds, timeout=30)  # returns with the whole cache
+        await pool.wait_ready(30)  # with the whole cache, unless no other copy responds
         print("http://{}:{}".format(*node.address), flush=True)
         await uvicorn.serve(application(pool.map, database), listener, log_level="warning")
 

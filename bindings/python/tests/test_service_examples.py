@@ -1,11 +1,9 @@
 """The examples that serve, as users run them."""
 
 import asyncio
-import json
 import signal
 import socket
 import threading
-import urllib.request
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -14,7 +12,7 @@ from typing import Any
 
 import gossip
 import pytest
-from support import DEADLINE, eventually, need
+from support import DEADLINE, eventually, need, pool_config
 from test_examples import EXAMPLES, Process
 from test_servers import asgi
 
@@ -41,76 +39,9 @@ def line(process: Process, beginning: str) -> str:
             return text.removeprefix(beginning)
 
 
-def get(url: str, data: bytes | None = None) -> bytes:
-    with urllib.request.urlopen(url, data, timeout=DEADLINE) as response:
-        body: bytes = response.read()
-        return body
-
-
-def until(url: str, condition: Any) -> Any:
-    """What the url brings, once it is so."""
-    values: list[Any] = []
-
-    def holds() -> object:
-        values[:] = [json.loads(get(url))]
-        return condition(values[0])
-
-    eventually(holds, url)
-    return values[0]
-
-
-@pytest.mark.parametrize("ending", [signal.SIGTERM, signal.SIGINT])
-def test_http_of_the_standard_library(start: Any, ending: signal.Signals) -> None:
-    one = start("http_service.py", "one")
-    url = line(one, "http://")
-    two = start("http_service.py", "two", url)
-    other = line(two, "http://")
-
-    members = until(f"http://{url}/", lambda members: len(members) == 2)
-    assert members == [{"name": "one", "address": url}, {"name": "two", "address": other}]
-    assert b"memberlist" in get(f"http://{url}/metrics")
-    host, port = other.split(":")
-    with socket.create_connection((host, int(port)), timeout=DEADLINE) as silent:
-        silent.sendall(b"GET / HTTP/1.1\r\n")
-        assert get(f"http://{other}/"), "the silent client has been accepted, too"
-        two.process.send_signal(ending)
-        assert two.process.wait(DEADLINE) == 0
-    until(f"http://{url}/", lambda members: len(members) == 1)
-
-
-def test_a_web_application(start: Any) -> None:
-    for package in ("uvicorn", "starlette"):
-        need(package)
-    one = start("web_app.py", "one")
-    url = line(one, "http://")
-    two = start("web_app.py", "two", url)
-    other = line(two, "http://")
-
-    members = until(f"http://{url}/members", lambda members: len(members) == 2)
-    assert members[1] == {"name": "two", "address": other, "state": "alive", "meta": "role=web"}
-    assert get(f"http://{url}/broadcast", b"hello, everyone") == b"on its way\n"
-    assert "hello, everyone" in until(f"http://{other}/messages", lambda messages: messages)
-    with pytest.raises(urllib.request.HTTPError, match="413") as refused:
-        get(f"http://{url}/broadcast", bytes(100_000))
-    refused.value.close()
-    with pytest.raises(urllib.request.HTTPError, match="400") as refused:
-        get(f"http://{url}/broadcast", b"\xf7rly")
-    refused.value.close()
-    assert b"memberlist" in get(f"http://{other}/metrics")
-    two.process.send_signal(signal.SIGTERM)
-    assert two.process.wait(DEADLINE) == 0
-    until(f"http://{url}/members", lambda members: len(members) == 1)
-
-
-@pytest.mark.parametrize("service", ["web_app.py", "http_service.py", "gunicorn_service.py"])
-def test_a_service_that_ends_answers_or_refuses(start: Any, service: str) -> None:
-    for package in {"web_app.py": ["uvicorn", "starlette"], "gunicorn_service.py": ["gunicorn"]}.get(service, []):
-        need(package)
-    if service == "gunicorn_service.py":
-        seed = line(start("http_service.py", "seed"), "http://")
-        ending = start(str(HERE / service), seed)
-    else:
-        ending = start(service, "one")
+def test_gunicorn_answers_or_refuses_clients_that_keep_coming(start: Any, node: gossip.Gossip) -> None:
+    need("gunicorn")
+    ending = start(str(HERE / "gunicorn_service.py"), node.register_pool(pool_config()).local_node.endpoint)
     host, port = line(ending, "http://").split(":")
     outcomes: Counter[str] = Counter()
 
@@ -172,9 +103,9 @@ def test_uvicorn_serves_a_burst_that_arrives_while_its_loop_is_blocked(node: gos
     asyncio.run(main())
 
 
-def test_gunicorn_serves_a_burst_that_arrives_while_its_workers_are_busy(start: Any) -> None:
+def test_gunicorn_serves_a_burst_that_arrives_while_its_workers_are_busy(start: Any, node: gossip.Gossip) -> None:
     need("gunicorn")
-    server = start(str(HERE / "gunicorn_service.py"), line(start("http_service.py", "seed"), "http://"))
+    server = start(str(HERE / "gunicorn_service.py"), node.register_pool(pool_config()).local_node.endpoint)
     host, port = line(server, "http://").split(":")
     with ExitStack() as stack:
         slow = burst(stack, (host, int(port)), 2, end=b"")

@@ -62,7 +62,7 @@ class BaseNode:
         return self._core.udp_recv_buffer()
 
     def stop_accepting(self) -> None:
-        """Stops accepting TCP connections, also those of other members. To stop serving only clients, close the listener.
+        """Stops accepting TCP connections, also those of other members. To stop only clients, close the listener.
 
         Listeners still return the connections that have arrived, and then behave like closed sockets. A silent client
         delays that by up to `Config.sniff_timeout`. UDP continues until you close the node. If another process holds

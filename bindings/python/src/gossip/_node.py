@@ -281,7 +281,7 @@ class Gossip(BaseNode, EventSource):
         self.leave(timeout)
 
     def _yield_sockets(self) -> None:
-        """On inherited sockets, lets new connections wait for the next process. Other ports stay open for the members."""
+        """On inherited sockets, lets new connections wait for the next process. Other ports stay open for members."""
         if self._is_inherited:
             with suppress(GossipError):
                 self.stop_accepting()

@@ -182,8 +182,8 @@ def run(app: Callable[..., Any], listener: Listener, **options: Any) -> None:
     `options` are gunicorn's settings, such as `workers=4`, or `certfile` and `keyfile` for TLS. `bind` and `reuse_port`
     have no effect. Raises `ValueError` for worker classes other than `sync` and `gthread`. Call it in the main thread.
 
-    After SIGTERM it goes on until its clients have gone, at most for `graceful_timeout`, while the node stays a reachable
-    member. Like gunicorn, it ends with `SystemExit`, also in each worker.
+    After SIGTERM it goes on until its clients have gone, at most for `graceful_timeout`, while the node stays a
+    reachable member. Like gunicorn, it ends with `SystemExit`, also in each worker.
     """
     check_plain(listener, "certfile and keyfile")
     application = _Application(app, options)

@@ -177,7 +177,7 @@ def _last(send: Any) -> Any:
 async def serve(
     app: Any, listener: AnyListener, *, shutdown_trigger: Callable[[], Awaitable[object]] | None = None, **options: Any
 ) -> None:
-    """Serves an ASGI application until it is told to stop, the task is cancelled, or the listener or its node is closed.
+    """Serves an ASGI application until it is stopped or cancelled, or the listener or its node is closed.
 
     `app` and `options` are passed to `uvicorn.Config`; options for addresses, sockets, workers and reloading have no
     effect. At the end it closes the listener, finishes the running requests within `timeout_graceful_shutdown`, and

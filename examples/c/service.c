@@ -1,0 +1,413 @@
+/*
+ * A complete service for production, whose copies share settings in the map.
+ *
+ *     gossip keys generate > key
+ *     KEY_FILE=key NODE_NAME=ada NODE_ADDR=127.0.0.1 NODE_PORT=7001 ./service
+ *     KEY_FILE=key NODE_NAME=bob NODE_ADDR=127.0.0.1 NODE_PORT=7002 SEEDS=127.0.0.1:7001 ./service
+ *     curl -X PUT -d on 127.0.0.1:7001/entries/dark-mode
+ *     curl 127.0.0.1:7002/entries/dark-mode
+ *
+ * examples/service.yaml runs it in Kubernetes, and explains the variables. examples/python/service.py
+ * is the same service in Python. The few lines of HTTP stand for your own server, and have no
+ * access control.
+ */
+#define _POSIX_C_SOURCE 200809L
+
+#include <gossip/gossip.h>
+
+#include <ctype.h>
+#include <errno.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#define LETTERS_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
+
+enum {
+    WORKERS = 32,
+    REQUEST_TIMEOUT_MS = 10000, /* for a whole request, so it also limits the stop */
+    LEAVE_TIMEOUT_MS = 5000
+};
+
+static gossip_t *node;
+static gossip_pool_t *pool;
+static gossip_listener_t *listener;
+
+/* What the probes report. None of it depends on other members, so a network partition takes no copy down. */
+enum { STARTED = 1, STOPPING = 2, ENDED = 4 };
+static int health;
+static pthread_mutex_t health_lock = PTHREAD_MUTEX_INITIALIZER;
+
+/* Adds flags, and returns all of them. */
+static int health_with(int flags)
+{
+    pthread_mutex_lock(&health_lock);
+    flags = health |= flags;
+    pthread_mutex_unlock(&health_lock);
+    return flags;
+}
+
+/* HTTP, with one request for each connection. */
+
+typedef struct {
+    int fd;
+    long long deadline_ms;
+    char head[8192];
+    size_t received; /* the bytes in `head`, which may include the start of the body */
+    const char *body;
+} request_t;
+
+static long long now_ms(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * 1000LL + now.tv_nsec / 1000000;
+}
+
+/* Receives (POLLIN) or sends (POLLOUT) some bytes. Returns 0 if the client is gone or too slow. */
+static size_t transfer(const request_t *request, short direction, char *data, size_t len)
+{
+    struct pollfd wait = {request->fd, direction, 0};
+    long long left;
+
+    while ((left = request->deadline_ms - now_ms()) > 0) {
+        ssize_t done = direction == POLLIN ? recv(wait.fd, data, len, 0) : send(wait.fd, data, len, MSG_NOSIGNAL);
+        if (done >= 0 || (errno != EAGAIN && errno != EINTR))
+            return done > 0 ? (size_t)done : 0;
+        poll(&wait, 1, (int)left);
+    }
+    return 0;
+}
+
+static int transfer_all(const request_t *request, short direction, char *data, size_t len)
+{
+    size_t done;
+
+    for (; len > 0; data += done, len -= done)
+        if ((done = transfer(request, direction, data, len)) == 0)
+            return 0;
+    return 1;
+}
+
+static void respond(const request_t *request, int status, const char *type, char *body, size_t len)
+{
+    char head[256];
+    int size = sprintf(head, "HTTP/1.1 %d \r\nConnection: close\r\n", status);
+
+    if (type != NULL)
+        size += sprintf(head + size, "Content-Type: %s\r\n", type);
+    if (status != 204)
+        size += sprintf(head + size, "Content-Length: %zu\r\n", len);
+    size += sprintf(head + size, "\r\n");
+    if (transfer_all(request, POLLOUT, head, (size_t)size))
+        transfer_all(request, POLLOUT, body, len);
+}
+
+/* The value of Content-Length, or -1. */
+static long content_length(const request_t *request)
+{
+    for (const char *line = request->head; (line = strstr(line, "\r\n")) + 4 != request->body; line += 2)
+        if (strncasecmp(line, "\r\nContent-Length:", 17) == 0)
+            return strtol(line + 17, NULL, 10);
+    return -1;
+}
+
+/* The routes. */
+
+/* Returns the HTTP status. */
+static int put_entry(const request_t *request, const char *key)
+{
+    const long len = content_length(request);
+    size_t early = request->received - (size_t)(request->body - request->head);
+    char *value;
+    int status = 400;
+
+    if (len < 0 || len > GOSSIP_MAP_VALUE_MAX)
+        return len < 0 ? 411 : 413;
+    if ((value = malloc((size_t)len + 1)) == NULL)
+        return 500;
+    early = early < (size_t)len ? early : (size_t)len;
+    memcpy(value, request->body, early);
+    if (transfer_all(request, POLLIN, value + early, (size_t)len - early)) {
+        gossip_status_t put = gossip_pool_put(pool, key, value, (size_t)len, GOSSIP_PUT_SHARED, 0, NULL);
+        status = put == GOSSIP_OK ? 204 : put == GOSSIP_ERR_MAP_FULL ? 507 : 500;
+    }
+    free(value);
+    return status;
+}
+
+/* Responds with the value of an entry, or without a key with the metrics. */
+static void get(const request_t *request, const char *key)
+{
+    char *body = NULL, *larger;
+    size_t len = 0, cap;
+    gossip_status_t status = GOSSIP_ERR_BUFFER_TOO_SMALL;
+
+    /* The size may change between two calls, so allocate a little more. */
+    while (status == GOSSIP_ERR_BUFFER_TOO_SMALL && (larger = realloc(body, cap = len + 1024)) != NULL) {
+        body = larger;
+        status = key != NULL ? gossip_pool_get(pool, key, body, cap, &len, NULL)
+                             : gossip_metrics_text(node, body, cap, &len);
+    }
+    if (status == GOSSIP_OK)
+        respond(request, 200, key != NULL ? NULL : "text/plain; version=0.0.4; charset=utf-8", body, len);
+    else
+        respond(request, status == GOSSIP_ERR_NOT_FOUND ? 404 : 500, NULL, NULL, 0);
+    free(body);
+}
+
+static int is_key(const char *text)
+{
+    const size_t len = strlen(text);
+
+    return len > 0 && len <= GOSSIP_MAP_KEY_MAX && strspn(text, LETTERS_AND_DIGITS "._/-") == len;
+}
+
+static void serve(int fd)
+{
+    request_t request = {.fd = fd, .deadline_ms = now_ms() + REQUEST_TIMEOUT_MS};
+    char method[8] = "", path[512] = "";
+    const char *key = path + strlen("/entries/");
+    int status = 0, flags, is_entry;
+
+    while ((request.body = strstr(request.head, "\r\n\r\n")) == NULL) {
+        size_t room = sizeof request.head - 1 - request.received;
+        size_t more = transfer(&request, POLLIN, request.head + request.received, room);
+        if (more == 0)
+            return;
+        request.received += more;
+    }
+    request.body += 4;
+    sscanf(request.head, "%7s %511[^ ?]", method, path);
+    is_entry = strncmp(path, "/entries/", strlen("/entries/")) == 0 && is_key(key);
+    flags = health_with(0);
+
+    if (is_entry && !(flags & STARTED))
+        status = 503;
+    else if (is_entry && strcmp(method, "PUT") == 0)
+        status = put_entry(&request, key);
+    else if (strcmp(method, "GET") != 0)
+        status = 405;
+    else if (is_entry || strcmp(path, "/metrics") == 0)
+        get(&request, is_entry ? key : NULL);
+    else if (strcmp(path, "/readyz") == 0)
+        status = flags == STARTED ? 200 : 503;
+    else if (strcmp(path, "/healthz") == 0)
+        status = flags & ENDED ? 503 : 200;
+    else
+        status = 404;
+    if (status != 0)
+        respond(&request, status, NULL, NULL, 0);
+}
+
+/* Serves until the listener is closed. */
+static void *work(void *unused)
+{
+    gossip_fd_t fd;
+
+    while (gossip_listener_accept(listener, -1, GOSSIP_FD_NONBLOCK, &fd, NULL) == GOSSIP_OK) {
+        serve(fd);
+        close(fd);
+    }
+    return unused;
+}
+
+/* The configuration. */
+
+static void refuse(const char *what, const char *why)
+{
+    fprintf(stderr, "%s: %s\n", what, why);
+    exit(2);
+}
+
+#define TRY(call) \
+    do \
+        if ((call) != GOSSIP_OK) \
+            refuse("cannot start", gossip_error_message(err)); \
+    while (0)
+
+static char *trimmed(char *text)
+{
+    size_t len = strlen(text);
+
+    while (len > 0 && isspace((unsigned char)text[len - 1]))
+        text[--len] = '\0';
+    return text + strspn(text, " \t");
+}
+
+/* A variable of the environment, or NULL if it is empty. The next call overwrites the text. */
+static const char *setting(const char *name)
+{
+    static char *copy;
+    const char *text = getenv(name);
+
+    free(copy);
+    copy = text != NULL ? strdup(text) : NULL;
+    return copy != NULL && *(text = trimmed(copy)) != '\0' ? text : NULL;
+}
+
+static int seconds(const char *name, int otherwise)
+{
+    const char *text = setting(name);
+
+    if (text != NULL && (strlen(text) > 6 || text[strspn(text, "0123456789")] != '\0'))
+        refuse(name, "must be a whole number of seconds");
+    return text != NULL ? atoi(text) : otherwise;
+}
+
+/* Decodes base64. Returns the length, or 0 for anything else. */
+static size_t decode(const char *text, unsigned char key[GOSSIP_KEY_MAX])
+{
+    static const char digits[] = LETTERS_AND_DIGITS "+/";
+    const size_t count = strspn(text, digits);
+    size_t len = 0;
+    unsigned bits = 0;
+
+    if (count * 6 / 8 > GOSSIP_KEY_MAX || text[count + strspn(text + count, "=")] != '\0')
+        return 0;
+    for (size_t i = 0; i < count; i++) {
+        bits = bits << 6 | (unsigned)(strchr(digits, text[i]) - digits);
+        if (i % 4 != 0)
+            key[len++] = (unsigned char)(bits >> (6 - i % 4 * 2));
+    }
+    return len;
+}
+
+/* One key in base64 on each line; `#` begins a comment. The first key encrypts, and all decrypt. */
+static void read_keys(gossip_pool_config_t *config, const char *path)
+{
+    static const char advice[] = "must be UTF-8 with a key in base64 on each line; run: gossip keys generate";
+    FILE *file = fopen(path, "r");
+    char *line = NULL, *text;
+    size_t cap = 0, count = 0;
+    unsigned char key[GOSSIP_KEY_MAX];
+
+    if (file == NULL)
+        refuse(path, strerror(errno));
+    while (getline(&line, &cap, file) >= 0) {
+        line[strcspn(line, "#")] = '\0';
+        text = trimmed(strncmp(line, "\xEF\xBB\xBF", 3) == 0 ? line + 3 : line);
+        if (*text == '\0')
+            continue;
+        if (gossip_pool_config_add_key(config, key, decode(text, key), NULL) != GOSSIP_OK)
+            refuse(path, advice);
+        count++;
+    }
+    /* Without a key, the pool would accept anybody. */
+    if (count == 0)
+        refuse(path, advice);
+    free(line);
+    fclose(file);
+}
+
+/* The life of the node. */
+
+static void pool_has_ended(void *unused)
+{
+    (void)unused;
+    health_with(ENDED);
+}
+
+static void open_node(void)
+{
+    static const char *const variables[][2] = {
+        {"NODE_NAME", "name"}, {"NODE_ADDR", "bind_addr"}, {"NODE_PORT", "bind_port"}};
+    const gossip_delegate_t delegate = {.struct_size = sizeof delegate, .notify_shutdown = pool_has_ended};
+    gossip_error_t *err = NULL;
+    gossip_config_t *config;
+    gossip_pool_config_t *lan;
+    gossip_addr_t addr;
+    char name[256], address[GOSSIP_ADDR_TEXT_SIZE];
+    const char *text;
+
+    if (setting("KEY_FILE") == NULL)
+        refuse("usage", "set KEY_FILE, and if needed NODE_NAME, NODE_ADDR, NODE_PORT and SEEDS");
+    TRY(gossip_config_new(&config));
+    for (size_t i = 0; i < sizeof variables / sizeof *variables; i++)
+        if ((text = setting(variables[i][0])) != NULL)
+            TRY(gossip_config_set(config, variables[i][1], text, &err));
+    TRY(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &lan, &err));
+    TRY(gossip_pool_config_set(lan, "map_size", "67108864", &err));
+    if ((text = setting("SEEDS")) != NULL)
+        TRY(gossip_pool_config_set(lan, "seeds", text, &err));
+    read_keys(lan, setting("KEY_FILE"));
+
+    TRY(gossip_new(config, &node, &err));
+    TRY(gossip_register_pool(node, lan, &delegate, &pool, &err));
+    TRY(gossip_listen_tcp(node, &listener, &err));
+    TRY(gossip_start(node, &err));
+    gossip_pool_config_free(lan);
+    gossip_config_free(config);
+
+    TRY(gossip_node_name(node, name, sizeof name, NULL));
+    TRY(gossip_local_addr(node, &addr));
+    TRY(gossip_addr_format(&addr, address, sizeof address, NULL));
+    fprintf(stderr, "%s listens on %s\n", name, address);
+}
+
+static void *start(void *timeout_ms)
+{
+    int32_t readiness;
+
+    /* It fails only if the service stops meanwhile. */
+    if (gossip_pool_wait_ready(pool, *(int32_t *)timeout_ms, &readiness, NULL) != GOSSIP_OK)
+        return NULL;
+    if (readiness != GOSSIP_READINESS_JOINED && setting("SEEDS") != NULL)
+        fprintf(stderr, "serving without the whole map (%s); check SEEDS, unless this is the first copy\n",
+                readiness == GOSSIP_READINESS_ALONE ? "alone" : "incomplete");
+    health_with(STARTED);
+    return NULL;
+}
+
+int main(void)
+{
+    int32_t ready_timeout_ms = seconds("READY_TIMEOUT", 30) * 1000;
+    const int stop_delay = seconds("STOP_DELAY", 5);
+    pthread_t starter, workers[WORKERS];
+    gossip_error_t *err = NULL;
+    sigset_t signals;
+    int number, status = 0;
+
+    /* All threads inherit this mask. So only `sigwait` receives the signals, and a repeated one changes nothing. */
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGTERM);
+    sigaddset(&signals, SIGINT);
+    pthread_sigmask(SIG_BLOCK, &signals, NULL);
+
+    open_node();
+    number = pthread_create(&starter, NULL, start, &ready_timeout_ms);
+    for (int i = 0; i < WORKERS && number == 0; i++)
+        number = pthread_create(&workers[i], NULL, work, NULL);
+    if (number != 0)
+        refuse("cannot start a thread", strerror(number));
+    sigwait(&signals, &number);
+
+    /* Step 1: the readiness probe fails, and the load balancers get time to notice. */
+    if (health_with(STOPPING) & STARTED)
+        sleep((unsigned)stop_delay);
+    /* Step 2: the running requests end while the node is still a member. */
+    gossip_listener_close(listener);
+    for (int i = 0; i < WORKERS; i++)
+        pthread_join(workers[i], NULL);
+    /* Step 3: the node hands over the map, and notifies the members. */
+    if (gossip_leave(node, LEAVE_TIMEOUT_MS, &err) != GOSSIP_OK) {
+        fprintf(stderr, "the last writes may be lost: %s\n", gossip_error_message(err));
+        gossip_error_free(err);
+        status = 1;
+    }
+    /* Step 4: the port closes. */
+    gossip_shutdown(node, -1, NULL);
+    pthread_join(starter, NULL);
+    gossip_listener_free(listener);
+    gossip_pool_free(pool);
+    gossip_free(node);
+    return status;
+}
