@@ -21,7 +21,7 @@ use gossip_core::{Asks, AsyncGossip, AsyncListener, AsyncPool, Config, Event, Ev
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use tokio::net::TcpStream;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::oneshot;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -54,10 +54,10 @@ pub(crate) async fn serve(
     more_routes: Router,
     stopped: oneshot::Receiver<()>,
 ) -> Result<(), Box<dyn Error>> {
-    let (events, drained) = (Events::new(1024), Arc::new(Notify::new()));
+    let events = Events::new(1024);
     let config = PoolConfig { seeds, ..PoolConfig::lan(1) };
     let pool = node.register_pool(config, Some(events.delegate(0, Asks::default())))?;
-    let port = GossipPort { listener: node.listen_tcp()?, drained: Arc::clone(&drained) };
+    let port = GossipPort { listener: node.listen_tcp()? };
     node.start()?;
     tokio::spawn(print_events(events));
 
@@ -68,12 +68,13 @@ pub(crate) async fn serve(
         .route("/metrics", get(metrics))
         .with_state(node.clone())
         .merge(more_routes);
-    let server = axum::serve(port, app).with_graceful_shutdown(async move { drained.notified().await });
+    let (close, closed) = oneshot::channel();
+    let server = axum::serve(port, app).with_graceful_shutdown(async { closed.await.unwrap_or(()) });
     let server = tokio::spawn(server.into_future());
 
-    // Stop accepting, finish the accepted requests, leave, and shut down.
+    // Close the listener, finish the running requests, leave, and shut down.
     let _ = stopped.await;
-    node.stop_accepting()?;
+    let _ = close.send(());
     if tokio::time::timeout(TIMEOUT, server).await.is_err() {
         eprintln!("some requests did not finish in time");
     }
@@ -115,7 +116,6 @@ async fn print_events(events: Arc<Events>) {
 /// Gives axum the connections that aren't gossip.
 struct GossipPort {
     listener: AsyncListener,
-    drained: Arc<Notify>,
 }
 
 impl axum::serve::Listener for GossipPort {
@@ -126,9 +126,7 @@ impl axum::serve::Listener for GossipPort {
         if let Ok(connection) = self.listener.accept().await {
             return connection;
         }
-        // The listener is closed and empty. A graceful shutdown closes connections that axum hasn't read yet.
-        tokio::time::sleep(Duration::from_millis(100)).await;
-        self.drained.notify_one();
+        // The node has been shut down.
         std::future::pending().await
     }
 
