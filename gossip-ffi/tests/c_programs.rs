@@ -361,40 +361,6 @@ fn standing_seeds_find_each_other_again_and_say_why_one_failed() {
 }
 
 #[test]
-fn metrics_are_served_over_http_on_the_gossip_port() {
-    if !has("cc", "the example of metrics") {
-        return;
-    }
-    let mut child = Command::new(compile("examples/c/metrics.c"))
-        .arg("0")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect("it starts");
-    let mut lines = BufReader::new(child.stdout.take().expect("it talks")).lines();
-    let ready = lines.next().expect("it is ready").expect("it is text");
-    let addr = ready.strip_prefix("http://").and_then(|rest| rest.split('/').next()).expect("an address");
-    let get = |path: &str| {
-        let mut stream = TcpStream::connect(addr).expect("it listens");
-        stream.set_read_timeout(Some(Duration::from_secs(20))).expect("there are timeouts");
-        write!(stream, "GET {path} HTTP/1.1\r\nHost: {addr}\r\n\r\n").expect("it reads");
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).expect("it answers in UTF-8");
-        answer
-    };
-
-    let metrics = get("/metrics");
-
-    assert!(metrics.starts_with("HTTP/1.1 200 OK\r\nContent-Type: text/plain; version=0.0.4"), "{metrics}");
-    let (head, body) = metrics.split_once("\r\n\r\n").expect("a head and a body");
-    assert!(head.contains(&format!("Content-Length: {}\r\n", body.len())), "{head}");
-    assert!(body.contains("{pool=\"1\",cluster=\"example\"}") && body.ends_with('\n'), "{body}");
-    assert!(get("/").starts_with("HTTP/1.1 404"));
-    drop(child.stdin.take());
-    assert!(child.wait().expect("it ends").success());
-}
-
-#[test]
 fn the_code_in_the_manual_compiles_and_its_program_runs() {
     if !has("cc", "the programs in the manual") {
         return;

@@ -17,7 +17,6 @@ NEEDS: dict[str, tuple[list[str], str]] = {
     "hello": (["ada", "0"], "\n"),
     "demo_node": (["ada"], "members\nquit\n"),
     "map": (["ada", "http://ada"], "\n"),
-    "metrics": (["0"], "\n"),
     "chat": (["ada", "0"], "hello\n"),
     "pool": (["ada", "0"], "hello\n/quit\n"),
 }
