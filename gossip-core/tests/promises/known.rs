@@ -84,6 +84,17 @@ pub const KNOWN_FAILURES: &[KnownFailure] = &[
         },
     },
     KnownFailure {
+        cause: "writes and their repairs go to members that have failed together, until those are declared dead",
+        scenario: scenarios::most_members_fail_just_before_a_write,
+        promises: &[Promise::WritesSpread],
+        explains: |run, concerned| {
+            let writer = &run.processes[concerned[1]];
+            let since = run.now() - run.limits.detection(20);
+            let failed = writer.met.iter().filter(|&&member| run.processes[member].has_failed_since(since));
+            writer.met.len() > 8 && failed.count() > run.staying().len()
+        },
+    },
+    KnownFailure {
         // A node can't tell the later write from an old one that the expired entry had replaced.
         cause: "the tombstone of an expired entry from a fast clock removes a later write",
         scenario: scenarios::an_expired_entry_from_a_fast_clock_meets_a_later_write,

@@ -33,6 +33,11 @@ const SCENARIOS: &[(&str, Scenario)] = scenarios![
     a_restarted_node_is_cut_off_in_one_direction,
     nodes_join_while_their_seed_suspects_its_only_member,
     a_node_returns_after_a_member_has_moved,
+    a_node_leaves_and_returns_often,
+    a_suspended_member_is_the_last_one,
+    a_node_is_suspended_while_it_joins,
+    a_lone_survivor_of_two_mass_failures,
+    most_members_fail_just_before_a_write,
     udp_is_blocked_during_broadcasts,
     a_sender_is_killed_during_a_long_partition,
     a_member_is_suspended_without_broadcasts,
@@ -44,10 +49,15 @@ const SCENARIOS: &[(&str, Scenario)] = scenarios![
 
 #[test]
 fn scenarios_keep_the_promises() {
+    let mut failures = String::new();
     for &(name, scenario) in SCENARIOS {
         let summary = play(name, scenario);
-        assert_eq!(summary.failed_by(None), 0, "{name}: {}", summary.unknown_failures());
+        if summary.failed_by(None) > 0 {
+            failures += &format!("\n{name}: {}", summary.unknown_failures());
+        }
     }
+
+    assert!(failures.is_empty(), "{failures}");
 }
 
 #[test]
@@ -159,6 +169,58 @@ fn a_node_returns_after_a_member_has_moved(run: &mut Run) {
     restart(run, mover, Ending::Kill, millis(100), true);
     run.pass(secs(5));
     run.rejoin(away);
+}
+
+fn a_node_leaves_and_returns_often(run: &mut Run) {
+    let mix = Mix { joining: Joining::Call, seed_list: SeedList::Addresses(1), ..Mix::plain() };
+    let [.., node] = settle::<9>(run, mix);
+    for _ in 0..20 {
+        run.leave(node, |_| {});
+        run.pass(millis(300));
+        run.rejoin(node);
+        run.pass(millis(300));
+    }
+}
+
+fn a_suspended_member_is_the_last_one(run: &mut Run) {
+    let [failed, survivor, sleeper] = settle(run, Mix::plain());
+    run.pause(sleeper, secs(40));
+    run.stop(failed, Ending::Silence);
+    run.pass(secs(4));
+    let name = run.processes[failed].name.clone();
+    run.world.command(run.processes[survivor].host, |machine, now| machine.forget(now, &name)).unwrap();
+}
+
+pub fn a_node_is_suspended_while_it_joins(run: &mut Run) {
+    let [seed, _] = settle(run, Mix { far_hosts: 1.0, ..Mix::plain() });
+    let joiner = start_another(run);
+    while !run.processes[seed].lists(&run.processes[joiner]) {
+        run.pass(millis(1));
+    }
+    run.pause(joiner, secs(40));
+}
+
+fn a_lone_survivor_of_two_mass_failures(run: &mut Run) {
+    let [_, one, other, rest @ ..] = settle::<24>(run, Mix::plain());
+    for pid in rest {
+        run.stop(pid, Ending::Silence);
+    }
+    let delay = run.rng.up_to(secs(11));
+    run.pass(delay);
+    for pid in [one, other] {
+        run.stop(pid, Ending::Crash);
+    }
+}
+
+pub fn most_members_fail_just_before_a_write(run: &mut Run) {
+    let [writer, _, rest @ ..] = settle::<24>(run, with_map());
+    for pid in rest {
+        run.stop(pid, Ending::Silence);
+    }
+    for _ in 0..4 {
+        map::write(run, writer, "flag".to_owned(), Some(Put::default()));
+        run.pass(secs(2));
+    }
 }
 
 pub fn udp_is_blocked_during_broadcasts(run: &mut Run) {

@@ -139,7 +139,8 @@ fn check_duration(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
     let may_be_loading = |seed: &Pid| loading::was_loading(run, *seed, join.begun);
     // joining.md: "eight at a time"
     let silent = join.addresses.len() - reached_seeds.len();
-    if join.seeds.iter().any(may_be_loading)
+    let mut seeds = join.addresses.iter().filter_map(|&addr| run.running_at(addr));
+    if seeds.any(|seed| seed != join.joiner && may_be_loading(&seed))
         || silent > 8
         || loading::has_lost_source(run, join.joiner, &join.seeds, join.begun)
     {
@@ -196,7 +197,11 @@ fn expect_mutual_listing(run: &mut Run, join: &Join) {
         };
         let is_second_move =
             run.predecessor(joiner).is_some_and(|old| has_moved_since(run, old, begun - check - secs(5)));
-        if join.checkers.contains(&member) || is_second_move {
+        // A node that returns may have the member at a former address too.
+        let other = &run.processes[member];
+        let has_to_check =
+            run.processes[joiner].last_addresses.get(&other.host).is_some_and(|&addr| addr != other.addr);
+        if join.checkers.contains(&member) || is_second_move || has_to_check {
             promise = Promise::MoveIsNoticed;
             limit += check;
             // joining.md: "second move"
