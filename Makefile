@@ -22,7 +22,7 @@ TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 
 .PHONY: demo readme library install check test test-core test-rust test-c test-install test-ffi test-python test-interop \
         test-demo test-bench test-hosts test-platforms test-extra
-.PHONY: wheel dist test-dist version former seeds promises soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
+.PHONY: wheel dist test-dist version former seeds promises planted soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
 .PHONY: header abi lifeguard crowd capacity licences docs lint clean
 
 demo: $(OUT)/demo_node
@@ -132,9 +132,19 @@ former: built
 	sh tests/abi/former.sh $(RELEASE)
 	sh tests/interop/former/run.sh $(RELEASE)
 
-# The manual's promises in simulated deployments: make promises SEEDS=10000
+# The manual's promises in simulated deployments. A rate counts only on fresh seeds: make promises SEEDS=10000 FIRST=random
+ifeq ($(FIRST),random)
+override FIRST := $(strip $(shell od -An -N4 -tu4 /dev/urandom))
+endif
 promises:
-	GOSSIP_SIM_FIRST=$(FIRST) GOSSIP_SIM_SEEDS=$(SEEDS) $(CARGO) test --release --locked -p gossip-core --test promises -- --nocapture
+	$(CARGO) test --release --locked -p gossip-core --test promises --no-run
+	GOSSIP_SIM_FIRST=$(FIRST) GOSSIP_SIM_SEEDS=$(SEEDS) $(CARGO) test --quiet --release --locked -p gossip-core --test promises \
+		deployments -- --nocapture > $(BUILD)/promises.txt 2>&1; status=$$?; \
+		cat $(BUILD)/promises.txt; grep -E '^seeds |seeds failed' $(BUILD)/promises.txt; exit $$status
+
+# Plants one bug at a time in a copy of the sources, and expects the campaign to fail. Some of them: make planted BUG=map
+planted:
+	CARGO=$(CARGO) $(PYTHON) gossip-core/tests/promises/planted/run.py $(if $(PUBLISH),--publish) $(BUG)
 
 # The promises, and then all faults at once: make seeds SEEDS=20000 FIRST=5000. Every scenario: make seeds SCENARIO=
 SEEDS    ?= 200
@@ -166,7 +176,7 @@ RELAY_LOSS ?= 0,0.05,0.2
 relay-table:
 	CARGO=$(CARGO) $(PYTHON) bench/relay.py $(RELAY_NODES) $(RELAY_LOSS)
 
-# Compares the library with others, in about 15 minutes, and writes bench/results.md, docs/performance.md and the README's table.
+# Compares the library with others, in about 25 minutes, and writes bench/results.md, docs/performance.md and the README's table.
 # One case only prints, unless it is to replace its published figures: make bench CASE=codec ROUNDS=9 PUBLISH=1
 MODE = $(if $(SHORT),--short) $(if $(PUBLISH),--publish)
 bench:
@@ -182,7 +192,7 @@ bench-pages:
 	PYTHONPATH=bench $(PYTHON) -m faults --pages
 
 # Real processes on hosts that lose packets, stand still or end, beside Go's memberlist: as root, about 6 minutes. It writes the
-# table in docs/performance.md. One row: make faults FAULT=cut-35 PUBLISH=1
+# table in bench/faults.md. One row: make faults FAULT=cut-35 PUBLISH=1
 faults:
 	CARGO=$(CARGO) PYTHONPATH=bench $(PYTHON) -m faults $(MODE) $(FAULT)
 
