@@ -5,11 +5,15 @@ use tracing::debug;
 use crate::base::ids::TaskId;
 use crate::base::time::Time;
 use crate::swim::alive::alive_of;
+use crate::swim::effect::Body;
 use crate::swim::node::Node;
 use crate::swim::pings::PingFor;
 use crate::swim::swim::Swim;
 use crate::wire::encode::encode_alive;
 use crate::wire::message::{Alive, blob_bytes};
+
+/// The members to which a node announces its return. In a larger pool, gossip is repeated often enough.
+const GREETED_MAX: usize = 128;
 
 impl Swim {
     pub(crate) fn has_left(&self) -> bool {
@@ -23,6 +27,7 @@ impl Swim {
     /// Announces this node with a new incarnation: at the start, with new metadata, or after a leave.
     /// `waiter` finishes when the announcement has been sent often enough.
     pub fn announce(&mut self, now: Time, meta: Option<&[u8]>, waiter: Option<TaskId>) {
+        let is_return = self.has_announced_leave();
         self.own.has_left = false;
         self.own.unaware.clear();
         self.own.is_leave_known = false;
@@ -38,6 +43,12 @@ impl Swim {
             addr,
             waiter,
         );
+        // A new node pings every member. One that returns knows them already, and gossip alone can skip a member.
+        if is_return {
+            for member in self.pick(GREETED_MAX, |record| record.state.is_live()) {
+                self.post_to(&member, Body::Alive);
+            }
+        }
     }
 
     /// Handles an alive message about this node, and refutes it if it is wrong.

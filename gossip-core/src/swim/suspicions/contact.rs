@@ -227,20 +227,22 @@ impl Swim {
         let others =
             self.roster.iter().filter(|record| record.state.is_live() && record.node.name != self.name);
         let others: Vec<_> = others.map(|record| record.node.name.clone()).collect();
+        // As in a pool of two, the silence of a single member is no sign that this node is cut off.
+        let death = if others.len() > 1 { Death::Isolation } else { Death::Silence };
         for name in &others {
-            self.declare_dead(now, name);
+            self.declare_dead(now, name, death);
         }
     }
 
     /// Declares a member dead without gossiping it, because other members may still reach it.
-    fn declare_dead(&mut self, now: Time, name: &NodeName) {
+    fn declare_dead(&mut self, now: Time, name: &NodeName, death: Death) {
         self.drop_suspicion(name.as_bytes());
         let own = self.name.clone();
         let Some(record) = self.roster.get_mut(name.as_bytes()) else { return };
         record.state = State::Dead;
         record.since = now;
         record.case_mut().buried_by = Some(own);
-        record.case_mut().death = Death::Isolation;
+        record.case_mut().death = death;
         self.suspicions.contact.silent.insert(name.clone());
         self.counters.deaths += 1;
         self.version += 1;

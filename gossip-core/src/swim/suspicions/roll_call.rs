@@ -162,6 +162,13 @@ impl Swim {
         let mut turns: Vec<_> =
             called.iter().map(|(name, called)| (called.escalated, name.clone())).collect();
         turns.sort();
+        // A round counts only if some host responds, and those that refuse connections may be the only ones.
+        if let Some(place) =
+            turns.iter().position(|(_, name)| called.get(name).is_some_and(|it| it.is_refused))
+        {
+            let refusing = turns.remove(place);
+            turns.insert(0, refusing);
+        }
         for (_, name) in turns.iter().take(ESCALATED_MAX) {
             self.escalate(now, name, deadline);
         }
