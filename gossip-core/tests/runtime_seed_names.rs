@@ -205,6 +205,22 @@ fn a_default_node_uses_ipv6_only_if_its_seeds_have_no_ipv4() {
 }
 
 #[test]
+fn a_node_that_is_joined_first_still_chooses_its_address_by_its_seeds() {
+    if !is_inside() {
+        return;
+    }
+    let config = PoolConfig { reconnect_interval: Duration::ZERO, ..seeded("v6.test:7002") };
+    let (_node, pool, _) = start(None, 7001, config);
+    eventually("the first lookup has failed", || pool.stats().unwrap().machine.seeds_unresolved > 0);
+    serve_names("127.0.0.53", "host-record=v6.test,fd00::5");
+    let (_joiner, joiner, _) = start(None, 7002, quick(1));
+
+    joiner.join(&["v6.test:7001"], PATIENCE).unwrap();
+
+    assert_eq!(pool.local_node().unwrap().addr(), "[fd00::5]:7001".parse().unwrap());
+}
+
+#[test]
 fn only_a_seed_without_a_usable_address_causes_a_warning() {
     if !is_inside() {
         return;

@@ -36,6 +36,9 @@ const SOURCE_INTERVAL: Duration = Duration::from_secs(60);
 /// How many members' routes are checked to choose a new address.
 const PEERS: usize = 64;
 
+/// The longest time for which the first connection of another node waits for the lookup of the seeds.
+const SEEDS_WAIT: Duration = Duration::from_secs(1);
+
 /// Whether the library chooses the address: none is configured, and the port is bound to a wildcard.
 pub(crate) fn is_chosen(config: &Config, bound: &[SocketAddr]) -> bool {
     config.advertise_addr.is_none() && bound.first().is_some_and(|addr| addr.ip().is_unspecified())
@@ -91,6 +94,16 @@ impl LatestCheck {
     }
 }
 
+/// Whether the seeds may still change a chosen address. That ends with the first member.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum AddressChoice {
+    /// No seed has had an address yet.
+    Open,
+    /// A node has connected, and waits until this time for one more lookup.
+    Awaited(Time),
+    Made,
+}
+
 /// The address of a pool.
 #[derive(Debug)]
 pub(crate) struct OwnAddress {
@@ -98,6 +111,7 @@ pub(crate) struct OwnAddress {
     advertised: NodeAddr,
     bound: Vec<SocketAddr>,
     is_chosen: bool,
+    choice: AddressChoice,
     /// The address was chosen because there was no better one. Members may be unable to reach it.
     is_provisional: bool,
     /// Whether the host had the address at the last check; `None` if it never had it, as behind NAT.
@@ -125,6 +139,7 @@ impl OwnAddress {
             advertised,
             bound: bound.to_vec(),
             is_chosen,
+            choice: if is_chosen { AddressChoice::Open } else { AddressChoice::Made },
             is_provisional: is_chosen && (ip.is_loopback() || is_for_guests(ip)),
             is_here: (is_chosen || is_here(ip)).then_some(true),
             is_loss_logged: false,
@@ -153,12 +168,30 @@ impl OwnAddress {
         machine: &mut Machine,
         seeds: impl Iterator<Item = SocketAddr> + Clone,
     ) {
+        if self.choice != AddressChoice::Open || seeds.clone().next().is_some() {
+            self.choice = AddressChoice::Made;
+        }
         if self.is_chosen
             && !self.others(machine).any(|member| member.state.is_live())
             && let Some(ip) = addr_for_seeds(seeds, &self.bound, Some(self.advertised.ip.ip()))
             && self.change(now, machine, ip)
         {
             self.is_provisional = false;
+        }
+    }
+
+    /// Another node has connected, and will learn this node's address. Returns the state before this call: if it is
+    /// `Open`, the caller resolves the seeds. The connection waits unless it is `Made`.
+    pub(crate) fn on_connection(&mut self, now: Time, machine: &Machine) -> AddressChoice {
+        match self.choice {
+            AddressChoice::Open if !machine.config().seeds.is_empty() => {
+                mem::replace(&mut self.choice, AddressChoice::Awaited(now + SEEDS_WAIT))
+            }
+            AddressChoice::Awaited(until) if now < until => self.choice,
+            _ => {
+                self.choice = AddressChoice::Made;
+                self.choice
+            }
         }
     }
 
@@ -244,7 +277,8 @@ impl OwnAddress {
         }
         info!(target: LOG, %addr, %was, "advertised address changed");
         warn_about(addr, machine.config(), &self.bound);
-        *self = Self::new(now, addr, self.is_chosen, &self.bound, Arc::clone(&self.latest));
+        let changed = Self::new(now, addr, self.is_chosen, &self.bound, Arc::clone(&self.latest));
+        *self = Self { choice: self.choice, ..changed };
         true
     }
 }
