@@ -9,6 +9,7 @@ use crate::net::inbound::InboundStream;
 use crate::pool::exchange::Exchange;
 use crate::runtime::driver::input::Input;
 use crate::runtime::driver::{Driver, nonces};
+use crate::runtime::node::address::AddressChoice;
 
 /// At the limit, a new connection waits this long before the pool closes another one.
 const CROWDED_FOR: Duration = Duration::from_secs(1);
@@ -35,6 +36,14 @@ impl Driver {
     /// its large stack frame off the path of datagrams.
     #[inline(never)]
     pub(super) fn serve(&mut self, now: Time, inbound: InboundStream) {
+        let choice = self.address.on_connection(now, &self.hosted.machine);
+        if choice == AddressChoice::Open {
+            self.look_up_seeds();
+        }
+        if choice != AddressChoice::Made {
+            self.held = Some(inbound);
+            return;
+        }
         if self.streams.has_room() || self.streams.unread() + self.control.len() <= BEHIND {
             self.behind = None;
         } else if now.since(*self.behind.get_or_insert(now)) < BEHIND_FOR {
