@@ -44,10 +44,10 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "mapread": (map_read, 15),
     "mapjoin": (map_join, 70),
     "dial": (dial, 2),
-    "accept": (accept, 25),
-    "datagrams": (datagrams, 30),
+    "accept": (accept, 40),
+    "datagrams": (datagrams, 50),
     "flood": (flood, 27),
-    "codec": (codec, 12),
+    "codec": (codec, 20),
     "python": (python, 55),
     # Last, because it leaves thousands of sockets in TIME_WAIT.
     "messages": (messages, 30),

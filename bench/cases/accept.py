@@ -8,7 +8,7 @@ from harness.case import Options
 from harness.peers import CMUX, SEED
 from harness.programs import Missing
 from harness.runs import SERVER, Command, Figures, Samples, Server, note, serving
-from harness.tables import SAMPLES, Table, ratio
+from harness.tables import HEADLINE_SAMPLES, Table, ratio
 from harness.units import cost, duration
 
 from .servers import HELLO, MUXED, TOKIO, bare, connections, go, port, tokio
@@ -29,7 +29,7 @@ def accept(table: Table, options: Options) -> None:
         EPOLL: lambda: bare("tcp"),
     }
     samples = Samples()
-    for number in range(options.rounds(SAMPLES)):
+    for number in range(options.rounds(HEADLINE_SAMPLES)):
         with ExitStack() as servers:
             asked: dict[str, tuple[Server, str]] = {}
             for name, command in commands.items():

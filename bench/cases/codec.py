@@ -4,7 +4,7 @@ from harness.case import Options
 from harness.peers import GO
 from harness.programs import Broken, Peer, ours
 from harness.runs import Command, Figures, interleaved, lines
-from harness.tables import SAMPLES, Table, ratio
+from harness.tables import HEADLINE_SAMPLES, Table, ratio
 from harness.units import rate
 
 FIGURES = {
@@ -31,7 +31,8 @@ def codec(table: Table, options: Options) -> None:
         return {str(line["figure"]): 1e9 / line["ns"] for line in told}
 
     samples = interleaved(
-        {"ours": lambda: rates([ours(), "codec"]), GO: lambda: rates([peer.path(), "codec"])}, options.rounds(SAMPLES)
+        {"ours": lambda: rates([ours(), "codec"]), GO: lambda: rates([peer.path(), "codec"])},
+        options.rounds(HEADLINE_SAMPLES),
     )
     for figure, goal in FIGURES.items():
         if len(sizes.get(figure, set())) > 1:

@@ -12,7 +12,7 @@ from harness.case import Options
 from harness.peers import SEED
 from harness.programs import c
 from harness.runs import LOAD, SERVER, Command, Figures, interleaved, lines, serving
-from harness.tables import SAMPLES, Table, ratio, value
+from harness.tables import HEADLINE_SAMPLES, Table, ratio, value
 from harness.units import cost, duration
 
 from .servers import HELLO, TOKIO, bare, datagrams_of, go, port, tokio
@@ -27,7 +27,7 @@ PING = b"\xfe\x01\x00\x81\xa5SeqNo\x01"
 
 def datagrams(table: Table, options: Options) -> None:
     """datagrams delivered to the program, sender and receiver on one CPU each"""
-    seconds, rounds = options.of(0.3, 0.2), options.rounds(SAMPLES)
+    seconds, rounds = options.of(0.3, 0.2), options.rounds(HEADLINE_SAMPLES)
     servers: dict[str, Callable[[], Command]] = {
         "ours": port,
         BARE: partial(bare, "udp"),

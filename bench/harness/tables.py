@@ -16,7 +16,7 @@ SAME, TOO_FEW = "the same", "too few samples"
 SAMPLES, HEADLINE_SAMPLES = 3, 5
 # The samples of one run share its conditions, so they can agree more closely than two runs do.
 RESOLUTION = 1.05
-# The factor between two medians up to which overlapping samples are called the same.
+# Up to this factor between two medians, overlapping samples are called the same, and a difference needs five samples.
 CLOSE = 1.5
 
 
@@ -97,7 +97,8 @@ class Row:
         """The difference in words, as far as this number of samples on each side shows it."""
         if not self.ours or not self.theirs or self.is_late(self.ours) or self.is_late(self.theirs):
             return ""
-        if min(len(self.ours), len(self.theirs)) < samples:
+        taken = min(len(self.ours), len(self.theirs))
+        if taken < samples:
             return TOO_FEW
         ours, theirs = median(self.ours), median(self.theirs)
         low, high = sorted((ours, theirs))
@@ -106,6 +107,8 @@ class Row:
         if min(self.ours) <= max(self.theirs) and min(self.theirs) <= max(self.ours):
             # "The same" would hide what may be a large loss.
             return SAME if high <= low * CLOSE else "the samples overlap"
+        if taken < HEADLINE_SAMPLES and high <= low * CLOSE:
+            return TOO_FEW
         return self.unit.compare(ours / theirs) if low > 0 else ""
 
     def verdict(self) -> str:
