@@ -58,6 +58,10 @@ def test_a_dump_replaces_its_file_and_keeps_the_mode(agent: StartAgent, tmp_path
     assert "cannot be written: no such file" in a.tell("map", "--dump", "--file", str(tmp_path / "no/map")).stderr
 
 
+def test_the_first_write_of_an_agent_without_seeds_gets_no_warning(agent: StartAgent) -> None:
+    assert keeper(agent).tell("map", "--set", "k", "v").stderr == ""
+
+
 def test_every_command_says_that_the_map_is_incomplete(agent: StartAgent, tmp_path: Path) -> None:
     (backup := tmp_path / "map.json").write_text(lines("k", 1))
     with socket.socket() as down:
@@ -134,7 +138,7 @@ def test_a_dump_is_a_snapshot(agent: StartAgent) -> None:
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
-@pytest.mark.parametrize(("count", "size"), [(40_000, 2), (300, 100_000)])
+@pytest.mark.parametrize(("count", "size"), [(30_000, 2), (16, 1 << 20)])
 def test_a_dump_needs_little_memory(agent: StartAgent, count: int, size: int) -> None:
     a = keeper(agent, "64MiB")
     a.tell("map", "--load", "-", input=lines("k", count, "v" * size))

@@ -108,7 +108,7 @@ def _add_agent(commands: Any) -> None:
     node = agent.add_argument_group("the node")
     node.add_argument("--config", metavar="FILE", help="configuration file (TOML); see examples/agent.toml")
     node.add_argument("--name", metavar="NAME", help="node name, unique in each pool (default: the host name)")
-    node.add_argument("--bind", metavar="ADDR:PORT", help="address for TCP and UDP (default: all IPv4 addresses, 7946)")
+    node.add_argument("--bind", metavar="ADDR:PORT", help="address for TCP and UDP (default: all addresses, 7946)")
     node.add_argument(
         "--advertise", metavar="ADDR:PORT", help="address at which other members reach this node, behind NAT"
     )

@@ -72,8 +72,6 @@ class Settings:
     key_files: Mapping[int, str] = field(default_factory=dict)
     """The key file of each pool that has one."""
     read_token: str | None = None
-    binds_all: bool = False
-    """No bind address was configured."""
     token_files: tuple[str, ...] = ()
     ready_timeout: float = READY_TIMEOUT
 
@@ -468,7 +466,6 @@ def _checked(
         level,
         files,
         read_token,
-        "bind_addr" not in node,
     )
 
 

@@ -3,7 +3,6 @@
 import argparse
 import asyncio
 import contextlib
-import ipaddress
 import logging
 import os
 import platform
@@ -14,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from gossip import Config, ConfigError, Endpoint, Gossip, GossipError, Pool, PoolConfig, __version__
+from gossip import Endpoint, Gossip, GossipError, Pool, PoolConfig, __version__
 
 from ..config.control_socket import NoControlSocket, control_paths, open_first
 from ..config.files import PIPES
@@ -162,7 +161,7 @@ class Agent:
         except GossipError as error:
             raise Failure(str(error), USAGE) from None
         try:
-            return Gossip(config, sockets=passed) if passed else self._open(config)
+            return Gossip(config, sockets=passed) if passed else Gossip(config)
         except OSError as error:
             if passed:
                 raise Failure(f"cannot use the sockets from systemd: {error}", FAILED) from None
@@ -172,24 +171,6 @@ class Agent:
             raise Failure(text, FAILED) from None
         except GossipError as error:
             raise Failure(str(error), FAILED) from None
-
-    def _open(self, config: Config) -> Gossip:
-        """Binds all IPv4 addresses, and also all IPv6 addresses if the host has no IPv4 address to advertise."""
-        both = config.replace(bind_addr=["0.0.0.0", "::"])
-        if not self._settings.binds_all or config.advertise_addr:
-            return Gossip(config)
-        try:
-            node = Gossip(config)
-        except ConfigError:
-            return Gossip(both)
-        if not ipaddress.ip_address(node.advertise_address[0]).is_loopback:
-            return node
-        node.shutdown()
-        try:
-            return Gossip(both)
-        except (GossipError, OSError):
-            # This system has no IPv6.
-            return Gossip(config)
 
     async def _serve(self, node: Gossip, app: App) -> list[Server]:
         servers = []

@@ -15,6 +15,9 @@ from .map_room import Need, Room
 
 __all__ = ["COMMANDS", "run"]
 
+FIRST_WRITE = 0.25
+"""Seconds that a first write waits for the map to become complete."""
+
 
 def run(command: str, pool: Pool, body: dict[str, Any]) -> Any:
     """Runs one of `COMMANDS`. Its result or its error says if the map isn't complete."""
@@ -27,8 +30,17 @@ def run(command: str, pool: Pool, body: dict[str, Any]) -> Any:
         raise HttpError(error.status, f"{error}{more}") from None
     except MapFullError as error:
         raise HttpError(409, f"{error}{more}") from None
-    # A node without seeds takes its map for complete from its first write on.
-    return {**result, "complete": pool.map.is_complete if command in ("set", "load") else is_complete}
+    if not is_complete and command in ("set", "load") and not pool.config.seeds:
+        is_complete = _becomes_complete(pool)
+    return {**result, "complete": is_complete}
+
+
+def _becomes_complete(pool: Pool) -> bool:
+    """The map of a node without seeds is complete a moment after its first write, and no event says so."""
+    deadline = time.monotonic() + FIRST_WRITE
+    while not pool.map.is_complete and time.monotonic() < deadline:
+        time.sleep(0.005)
+    return pool.map.is_complete
 
 
 def _get(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:

@@ -28,6 +28,8 @@ PAGE = 100
 PAGE_MAX = 1000
 PREVIEW = 256
 """Bytes of each value in a listing."""
+BASE64_PART = 48 << 10
+"""Bytes of a value that are encoded at once. A multiple of three needs no padding."""
 LATEST = 253402300799
 """The last second of the year 9999, where `datetime` ends. A writer's clock can say anything."""
 
@@ -73,29 +75,36 @@ def snapshot(pool: Pool, query: Mapping[str, str], with_values: bool) -> Iterato
     count = min(found.count, limit)
     head = {"pool": pool.id, "count": count, "total": found.count, "complete": found.is_complete, "values": with_values}
 
-    def pieces() -> Iterator[bytes]:
-        piece = bytearray(_line(head))
+    def parts() -> Iterator[bytes]:
+        yield _json(head) + b"\n"
         for entry, size in islice(found.entries(None if with_values else 0), count):
-            piece += _line(
-                {
-                    "version": FORMAT_VERSION,
-                    "pool": head["pool"],
-                    **_describe(entry, size),
-                    "text": preview(entry.value) if with_values else None,
-                    "shortened": with_values and size > PREVIEW,
-                    "value_base64": base64.b64encode(entry.value).decode() if with_values else None,
-                }
-            )
-            if len(piece) >= CHUNK:
-                yield bytes(piece)
-                piece.clear()
-        yield bytes(piece)
+            fields = {
+                "version": FORMAT_VERSION,
+                "pool": head["pool"],
+                **_describe(entry, size),
+                "text": preview(entry.value) if with_values else None,
+                "shortened": with_values and size > PREVIEW,
+            }
+            yield _json(fields)[:-1] + (b',"value_base64":"' if with_values else b',"value_base64":null')
+            for start in range(0, len(entry.value), BASE64_PART):
+                yield base64.b64encode(entry.value[start : start + BASE64_PART])
+            yield b'"}\n' if with_values else b"}\n"
 
-    return pieces()
+    return _in_pieces(parts())
 
 
-def _line(fields: Mapping[str, Any]) -> bytes:
-    return json.dumps(fields, separators=(",", ":")).encode() + b"\n"
+def _in_pieces(parts: Iterator[bytes]) -> Iterator[bytes]:
+    piece = bytearray()
+    for part in parts:
+        piece += part
+        if len(piece) >= CHUNK:
+            yield bytes(piece)
+            piece.clear()
+    yield bytes(piece)
+
+
+def _json(fields: Mapping[str, Any]) -> bytes:
+    return json.dumps(fields, separators=(",", ":")).encode()
 
 
 def preview(value: bytes) -> str:
