@@ -35,8 +35,8 @@ def no_leaks(request: pytest.FixtureRequest, frozen_heap: None) -> Iterator[None
         return found
 
     yield
-    # A failed test didn't reach its clean-up, and its traceback keeps its variables.
-    has_failed = request.session.testsfailed > failures
+    # A failed or interrupted test didn't reach its clean-up, and its traceback keeps its variables.
+    has_failed = request.session.testsfailed > failures or request.session.exitstatus == pytest.ExitCode.INTERRUPTED
     if left() and not has_failed:
         wait_until(lambda: not left(), SETTLE)
     leaked = sockets_and_threads() - before
