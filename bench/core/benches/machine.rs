@@ -114,7 +114,7 @@ fn rounds(criterion: &mut Criterion) {
             });
             assert!(opened.is_ok() && to.is_some());
             let mut ack =
-                encoded(&Message::Ack(Ack { seq: seq.unwrap_or_default(), payload: None, start: 0 }));
+                encoded(&Message::Ack(Ack { seq: seq.unwrap_or_default(), payload: None, start: 0, sum: 0 }));
             probing.hear(&mut ack, 1);
         });
     });

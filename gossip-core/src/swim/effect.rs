@@ -113,11 +113,6 @@ pub enum Effect {
     GoodbyeHeard,
     /// Members answer again after none did.
     ContactBack,
-    /// A suspect has refuted, or was declared dead.
-    SuspicionEnded {
-        lasted: Duration,
-        is_refuted: bool,
-    },
     /// The broadcast of this command was sent often enough.
     Finished(TaskId),
     /// The result of an application's ping; `None` without an answer in time.

@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 
 use crate::base::time::Time;
-use crate::swim::effect::Effect;
 use crate::swim::explanation::{Acked, Explanation, PathState, Refutations};
 use crate::swim::node::State;
 use crate::swim::swim::Swim;
@@ -25,8 +24,6 @@ impl Swim {
     pub(super) fn refuted_by(&mut self, now: Time, name: &[u8]) {
         if let Some(record) = self.roster.get_mut(name) {
             record.case_mut().count_refutation(now);
-            let lasted = now.since(record.case_mut().suspected);
-            self.effects.push_back(Effect::SuspicionEnded { lasted, is_refuted: true });
         }
     }
 

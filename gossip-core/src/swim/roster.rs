@@ -58,6 +58,11 @@ impl Record {
         self.relay & feature::RELAY != 0
     }
 
+    /// Whether it is known to take part in comparisons of broadcasts.
+    pub fn compares_broadcasts(&self) -> bool {
+        self.relay & feature::ROWS != 0
+    }
+
     /// Whether it is known to take part in the shared map.
     pub fn has_map(&self) -> bool {
         self.relay & feature::MAP != 0

@@ -181,7 +181,7 @@ impl Replay {
                 Effect::Conflict { existing, other } => json!({
                     "event": "conflict", "existing": facts(&existing.node), "other": facts(&other),
                 }),
-                Effect::Suspected(_) | Effect::SuspicionEnded { .. } => continue,
+                Effect::Suspected(_) => continue,
                 other => panic!("unexpected {other:?}"),
             });
         }

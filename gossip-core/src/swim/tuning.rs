@@ -56,8 +56,8 @@ impl Tuning {
     pub(super) fn features(&self) -> u8 {
         match (self.relay, self.map) {
             (false, _) => 0,
-            (true, false) => feature::RELAY,
-            (true, true) => feature::RELAY | feature::MAP,
+            (true, false) => feature::RELAY | feature::ROWS,
+            (true, true) => feature::RELAY | feature::ROWS | feature::MAP,
         }
     }
 }

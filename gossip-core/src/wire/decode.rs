@@ -148,7 +148,7 @@ records! {
         b"SourcePort": source.port = unsigned,
         b"SourceNode": source.node = text,
     }
-    decode_ack -> Ack<'a> { b"SeqNo": seq = unsigned, b"Payload": payload = blob, ; b"Start": start = unsigned, }
+    decode_ack -> Ack<'a> { b"SeqNo": seq = unsigned, b"Payload": payload = blob, ; b"Start": start = unsigned, b"Sum": sum = unsigned, }
     decode_envelope -> Compressed<'a> { b"Algo": algo = unsigned, b"Buf": buf = blob, }
     decode_nack -> Nack { b"SeqNo": seq = unsigned, }
     decode_error_reply -> ErrorReply<'a> { b"Error": text = text, }
@@ -189,6 +189,6 @@ records! {
     }
     decode_user_header -> UserHeader<'a> {
         b"UserMsgLen": len = int,
-        ; b"Ack": ack = text, b"Map": map = int, b"Step": step = text, b"To": to = text,
+        ; b"Ack": ack = text, b"Map": map = int, b"Rows": rows = int, b"Step": step = text, b"To": to = text,
     }
 }

@@ -49,10 +49,11 @@ pub fn encode_indirect_ping(ping: &IndirectPing<'_>, out: &mut Vec<u8>) {
 
 pub fn encode_ack(ack: &Ack<'_>, out: &mut Vec<u8>) {
     out.push(MessageType::Ack as u8);
-    Writer::record(out, 2 + u8::from(ack.start != 0))
+    Writer::record(out, 2 + u8::from(ack.start != 0) + u8::from(ack.sum != 0))
         .blob("Payload", &ack.payload)
         .unsigned("SeqNo", ack.seq)
-        .start(ack.start);
+        .start(ack.start)
+        .only_if(ack.sum != 0, |record| record.long("Sum", ack.sum));
 }
 
 pub fn encode_nack(nack: &Nack, out: &mut Vec<u8>) {
@@ -137,15 +138,14 @@ pub fn encode_node_record(node: &NodeRecord<'_>, out: &mut Vec<u8>) {
 pub fn encode_user_header(header: &UserHeader<'_>, out: &mut Vec<u8>) {
     let asks = !header.ack.is_empty();
     let is_step = !header.step.is_empty();
-    Writer::record(
-        out,
-        1 + u8::from(asks) + u8::from(is_step) + u8::from(header.map > 0) + u8::from(!header.to.is_empty()),
-    )
-    .only_if(asks, |record| record.text("Ack", &header.ack))
-    .only_if(header.map > 0, |record| record.int("Map", header.map))
-    .only_if(is_step, |record| record.text("Step", &header.step))
-    .only_if(!header.to.is_empty(), |record| record.text("To", &header.to))
-    .int("UserMsgLen", header.len);
+    let optional = [asks, header.map > 0, header.rows > 0, is_step, !header.to.is_empty()];
+    Writer::record(out, 1 + optional.map(u8::from).iter().sum::<u8>())
+        .only_if(asks, |record| record.text("Ack", &header.ack))
+        .only_if(header.map > 0, |record| record.int("Map", header.map))
+        .only_if(header.rows > 0, |record| record.int("Rows", header.rows))
+        .only_if(is_step, |record| record.text("Step", &header.step))
+        .only_if(!header.to.is_empty(), |record| record.text("To", &header.to))
+        .int("UserMsgLen", header.len);
 }
 
 /// Which fields are written, address, name and port: Go leaves out empty ones.

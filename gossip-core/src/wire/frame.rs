@@ -99,6 +99,13 @@ pub fn encode_map(message: &[u8], ticket: &Ticket) -> Vec<u8> {
     user_message(&UserHeader { ack, map, ..UserHeader::default() }, message)
 }
 
+/// The request of a comparison of broadcasts, without layers.
+pub fn encode_rows(message: &[u8], ticket: &Ticket) -> Vec<u8> {
+    let ack = ticket.encode().into();
+    let rows = message.len() as i64;
+    user_message(&UserHeader { ack, rows, ..UserHeader::default() }, message)
+}
+
 fn user_message(header: &UserHeader<'_>, payload: &[u8]) -> Vec<u8> {
     // With its final capacity: growing would leave copies of a step's key in memory.
     let mut out =

@@ -69,6 +69,9 @@ pub const STREAM_RECORD_MAX: usize = 65_536;
 /// Longest message of the shared map on a stream, and longest ack of one. Not in Go.
 pub const MAP_MESSAGE_MAX: usize = 5 << 20;
 
+/// Longest request or response of a comparison of broadcasts. Not in Go.
+pub const ROWS_MESSAGE_MAX: usize = 8 << 20;
+
 /// Nested compounds and compressed messages in a datagram. Go has no limit; its sender nests two.
 pub const NESTING_MAX: usize = 4;
 

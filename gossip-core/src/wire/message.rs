@@ -111,6 +111,8 @@ pub struct Ack<'a> {
     pub payload: Blob<'a>,
     /// The start number of a sender that doesn't know the node that pinged it; otherwise 0, and left out.
     pub start: u64,
+    /// The checksum of the sender's table of broadcasts; left out if 0.
+    pub sum: u64,
 }
 
 /// The target of an indirect ping did not answer.
@@ -140,6 +142,8 @@ pub mod feature {
     pub const RELAY: u8 = 1;
     /// The node takes part in the shared map.
     pub const MAP: u8 = 2;
+    /// The node takes part in comparisons of broadcasts.
+    pub const ROWS: u8 = 4;
 }
 
 /// The address, metadata and versions of a node.
@@ -221,6 +225,8 @@ pub struct UserHeader<'a> {
     pub step: Text<'a>,
     /// Bytes of a message of the shared map that follows, or left out. memberlist ignores it.
     pub map: i64,
+    /// The same for the request of a comparison of broadcasts.
+    pub rows: i64,
     /// The [`Addressee`] of the ticket, or left out. memberlist and older releases ignore it.
     pub to: Text<'a>,
     /// Bytes of the payload.

@@ -72,6 +72,7 @@ pub mod onion;
 pub mod packet;
 #[doc(hidden)]
 pub mod push_pull;
+pub(crate) mod rows;
 #[doc(hidden)]
 pub mod seal;
 #[doc(hidden)]

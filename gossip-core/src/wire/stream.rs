@@ -16,8 +16,8 @@ use super::error::Refused;
 use super::frame::{ENCRYPT, UNIT_HEAD_LEN, unit_aad};
 use super::label::{self, Under};
 use super::limits::{
-    DECOMPRESSED_MAX, MAP_MESSAGE_MAX, STREAM_COMPRESSED_MAX, STREAM_RECORD_MAX, STREAM_UNIT_MAX,
-    USER_MESSAGE_MAX,
+    DECOMPRESSED_MAX, MAP_MESSAGE_MAX, ROWS_MESSAGE_MAX, STREAM_COMPRESSED_MAX, STREAM_RECORD_MAX,
+    STREAM_UNIT_MAX, USER_MESSAGE_MAX,
 };
 use super::message::{Addressee, MessageType, Ticket, UserHeader, blob_bytes};
 use super::msgpack::scan::Scan;
@@ -28,7 +28,7 @@ use super::step::StepRequest;
 use super::watch::WatchRequest;
 use crate::base::name::NodeName;
 
-pub use super::frame::{encode_map, encode_step, encode_user, frame, frame_pieces};
+pub use super::frame::{encode_map, encode_rows, encode_step, encode_user, frame, frame_pieces};
 
 #[derive(Debug, Clone)]
 pub enum Frame {
@@ -45,6 +45,8 @@ pub enum Frame {
     User { payload: Bytes, ticket: Option<Ticket> },
     /// A message of the shared map. The response is the payload of the ack.
     Map { message: Bytes, ticket: Ticket },
+    /// The request of a comparison of broadcasts. The response is the payload of the ack.
+    Rows { message: Bytes, ticket: Ticket },
     /// A request to take a step of a migration.
     Step { request: StepRequest, ticket: Ticket },
     /// The same for a step that this version does not know. An empty ack says so.
@@ -59,9 +61,11 @@ impl Frame {
             Self::Ping { .. } | Self::Watch { .. } => MessageType::Ping,
             Self::Ack { .. } => MessageType::Ack,
             Self::PushPull(_) => MessageType::PushPull,
-            Self::User { .. } | Self::Map { .. } | Self::Step { .. } | Self::UnknownStep { .. } => {
-                MessageType::User
-            }
+            Self::User { .. }
+            | Self::Map { .. }
+            | Self::Rows { .. }
+            | Self::Step { .. }
+            | Self::UnknownStep { .. } => MessageType::User,
             Self::Error(_) => MessageType::Err,
         }
     }
@@ -112,11 +116,19 @@ enum FrameStage {
     UserPayload {
         place: Range<usize>,
         ticket: Option<Ticket>,
-        is_map: bool,
+        kind: PayloadKind,
     },
     State(StateReader),
     /// The message is complete, or refused.
     Over,
+}
+
+/// What follows the header of a user message.
+#[derive(Debug, Clone, Copy)]
+enum PayloadKind {
+    User,
+    Map,
+    Rows,
 }
 
 enum ReadStep {
@@ -223,6 +235,11 @@ impl FrameReader {
         self.record_max = MAP_MESSAGE_MAX;
     }
 
+    /// The same for the response of a comparison of broadcasts.
+    pub fn expect_rows(&mut self) {
+        self.record_max = ROWS_MESSAGE_MAX;
+    }
+
     /// The layers of this stream, with the label that the peer chose.
     pub fn wire(&self) -> &Wire {
         &self.wire
@@ -273,8 +290,8 @@ impl FrameReader {
             FrameStage::Type => self.message_type(),
             FrameStage::Record(kind, scan) => self.record(*kind, scan),
             FrameStage::UserHeader(scan) => self.user_header(scan),
-            FrameStage::UserPayload { place, ticket, is_map } => {
-                Ok(self.user_payload(place.clone(), ticket, *is_map))
+            FrameStage::UserPayload { place, ticket, kind } => {
+                Ok(self.user_payload(place.clone(), ticket, *kind))
             }
             FrameStage::State(state) => self.state(state),
             FrameStage::Over => Ok(None),
@@ -392,7 +409,7 @@ impl FrameReader {
 
     fn user_header(&self, scan: &mut Scan) -> Result<Option<ReadStep>, Refused> {
         let Some(record) = scan.advance(&self.bytes, STREAM_RECORD_MAX)? else { return Ok(None) };
-        let UserHeader { ack, step, map, to, len } = decode_user_header(record)?;
+        let UserHeader { ack, step, map, rows, to, len } = decode_user_header(record)?;
         let ticket =
             Ticket::decode(&ack).map(|ticket| Ticket { to: Addressee::decode(&to).map(Box::new), ..ticket });
         if len == 0 && !step.is_empty() {
@@ -401,27 +418,31 @@ impl FrameReader {
                 (_, ticket) => Frame::UnknownStep { ticket },
             })));
         }
-        let is_map = len == 0 && map != 0 && ticket.is_some();
-        let (len, max) = if is_map { (map, MAP_MESSAGE_MAX) } else { (len, USER_MESSAGE_MAX) };
+        let (kind, len, max) = match (len, &ticket) {
+            (0, Some(_)) if map != 0 => (PayloadKind::Map, map, MAP_MESSAGE_MAX),
+            (0, Some(_)) if rows != 0 => (PayloadKind::Rows, rows, ROWS_MESSAGE_MAX),
+            _ => (PayloadKind::User, len, USER_MESSAGE_MAX),
+        };
         let len = checked(len, max).ok_or(Refused::UserMessageLen(len))?;
         let place = scan.end()..scan.end() + len;
-        Ok(Some(ReadStep::Next(FrameStage::UserPayload { place, ticket, is_map })))
+        Ok(Some(ReadStep::Next(FrameStage::UserPayload { place, ticket, kind })))
     }
 
     fn user_payload(
         &mut self,
         place: Range<usize>,
         ticket: &mut Option<Ticket>,
-        is_map: bool,
+        kind: PayloadKind,
     ) -> Option<ReadStep> {
         if self.bytes.len() < place.end {
             return None;
         }
         let payload = Bytes::from(std::mem::take(&mut self.bytes)).slice(place);
         self.share.cover(0);
-        Some(ReadStep::Found(match ticket.take() {
-            Some(ticket) if is_map => Frame::Map { message: payload, ticket },
-            ticket => Frame::User { payload, ticket },
+        Some(ReadStep::Found(match (kind, ticket.take()) {
+            (PayloadKind::Map, Some(ticket)) => Frame::Map { message: payload, ticket },
+            (PayloadKind::Rows, Some(ticket)) => Frame::Rows { message: payload, ticket },
+            (_, ticket) => Frame::User { payload, ticket },
         }))
     }
 

@@ -249,7 +249,7 @@ fn a_ping_for_another_is_not_reported_to_an_address_that_only_the_request_names(
     lone.hear_from(addr(9), &Message::IndirectPing(request));
     let relayed = lone.sent();
     let (seq, _) = relayed[0].pings[0];
-    lone.hear_from(addr(2), &Message::Ack(Ack { seq, payload: None, start: 0 }));
+    lone.hear_from(addr(2), &Message::Ack(Ack { seq, payload: None, start: 0, sum: 0 }));
 
     let [answer] = &lone.sent()[..] else { panic!("one answer") };
     assert_eq!((relayed[0].to, answer.to, &answer.acks[..]), (addr(2), addr(9), &[5][..]));
@@ -297,7 +297,7 @@ fn answers_without_a_question_are_counted_and_change_nothing() {
     let ping = lone.until(|sent| !sent.pings.is_empty());
     let (seq, _) = ping[0].pings[0];
 
-    lone.hear_from(addr(9), &Message::Ack(Ack { seq: seq.wrapping_add(1), payload: None, start: 0 }));
+    lone.hear_from(addr(9), &Message::Ack(Ack { seq: seq.wrapping_add(1), payload: None, start: 0, sum: 0 }));
     lone.hear_from(addr(9), &Message::Nack(Nack { seq: seq.wrapping_sub(1) }));
     assert_eq!(lone.machine.stats().swim.acks_unmatched, 2);
 
@@ -315,7 +315,7 @@ fn numbers_of_pings_are_not_to_be_guessed() {
         let (seq, name) = &ping[0].pings[0];
         seqs.push(*seq);
         let number: usize = name[1..].parse().unwrap();
-        lone.hear_from(addr(number), &Message::Ack(Ack { seq: *seq, payload: None, start: 0 }));
+        lone.hear_from(addr(number), &Message::Ack(Ack { seq: *seq, payload: None, start: 0, sum: 0 }));
     }
 
     let close = seqs.windows(2).filter(|pair| pair[0].abs_diff(pair[1]) < 1000).count();
@@ -369,7 +369,7 @@ fn every_tick_probes_a_member_while_there_is_one() {
         let (seq, name) = &ping[0].pings[0];
         assert_eq!(name, "n1");
         assert_eq!(lone.now.since(start).as_secs_f64().ceil() as u64, tick, "a tick was wasted");
-        lone.hear_from(addr(1), &Message::Ack(Ack { seq: *seq, payload: None, start: 0 }));
+        lone.hear_from(addr(1), &Message::Ack(Ack { seq: *seq, payload: None, start: 0, sum: 0 }));
     }
 }
 
@@ -443,7 +443,7 @@ fn an_ended_command_and_a_refuted_suspicion_leave_no_timer() {
     let seq = lone.sent()[0].pings[0].0;
     lone.hear_from(
         addr(1),
-        &Message::Ack(Ack { seq, payload: Some(Bytes::new().to_vec().into()), start: 0 }),
+        &Message::Ack(Ack { seq, payload: Some(Bytes::new().to_vec().into()), start: 0, sum: 0 }),
     );
     let done = std::iter::from_fn(|| lone.machine.poll_action());
     let mut done = done.filter(|action| matches!(action, Action::Done { id, .. } if *id == ping));

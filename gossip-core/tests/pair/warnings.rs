@@ -70,7 +70,7 @@ fn answer_pings(machine: &mut Machine, now: Time) {
         bytes.clear();
     }
     for seq in pings {
-        hear(machine, now, &Message::Ack(Ack { seq, payload: None, start: 0 }));
+        hear(machine, now, &Message::Ack(Ack { seq, payload: None, start: 0, sum: 0 }));
     }
 }
 

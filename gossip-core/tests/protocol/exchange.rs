@@ -444,6 +444,7 @@ fn told(news: ExchangeNews) -> String {
         ExchangeNews::StepAsked { .. } => "step asked".into(),
         ExchangeNews::StepAnswered(_) => "step answered".into(),
         ExchangeNews::MapAsked(_) | ExchangeNews::MapAnswered(_) => "map".into(),
+        ExchangeNews::RowsAsked(_) | ExchangeNews::RowsAnswered { .. } => "rows".into(),
         ExchangeNews::WatchAsked(_) | ExchangeNews::WatchAnswered(_) | ExchangeNews::HungUp => "watch".into(),
         ExchangeNews::Acked => "acked".into(),
         ExchangeNews::Finished => "finished".into(),

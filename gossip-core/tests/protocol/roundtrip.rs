@@ -201,10 +201,11 @@ fn record_message() -> impl Strategy<Value = Message<'static>> {
                 Message::IndirectPing(IndirectPing { seq, target, port, node, nack, source })
             }
         ),
-        (any::<u32>(), blob(), start()).prop_map(|(seq, payload, start)| Message::Ack(Ack {
+        (any::<u32>(), blob(), start(), start()).prop_map(|(seq, payload, start, sum)| Message::Ack(Ack {
             seq,
             payload,
-            start
+            start,
+            sum
         })),
         any::<u32>().prop_map(|seq| Message::Nack(Nack { seq })),
         (any::<u32>(), text(), text()).prop_map(|(incarnation, node, from)| Message::Suspect(Suspect {

@@ -92,9 +92,12 @@ pub struct Stats {
     pub relay_received: u64,
     /// Received copies that were duplicates.
     pub relay_duplicates: u64,
-    /// Relayed broadcasts that arrived only on request, or by push/pull.
+    /// Relayed broadcasts that arrived only on request, or over TCP.
     pub relay_repaired: u64,
-    /// Relayed broadcasts not delivered, because a newer one of their name and origin was here.
+    /// Comparisons of broadcasts over TCP that this node has begun.
+    pub relay_comparisons: u64,
+    /// Relayed broadcasts not delivered, because a newer one of their name and origin was here, or because the member
+    /// table lists another process of their origin.
     pub relay_superseded: u64,
     /// Copies dropped because too many were queued, too many nodes broadcast, or they were for an earlier
     /// process. Recent ones are repaired later.
@@ -250,7 +253,7 @@ impl Stats {
             merges_refused merges_abandoned asks_expired replies_late verdicts_overflowed
             crash_checks crashes crash_checks_overflowed watches watches_overflowed
             broadcasts_unheard rejoins rejoins_failed members_returned lost_overflowed members_lost seeds_unresolved
-            isolated relay_sent relay_received relay_duplicates relay_repaired relay_superseded
+            isolated relay_sent relay_received relay_duplicates relay_repaired relay_comparisons relay_superseded
             relay_dropped relay_lost relay_invalid overflows broadcasts_queued broadcasts_user asks_open verdicts_waiting
             map_writes map_merged map_deferred map_dropped map_invalid map_comparisons map_entries map_bytes
             map_recent_deletion_bytes map_old_deletion_bytes map_departed_bytes map_forgotten

@@ -41,8 +41,13 @@ impl Context {
                     self.effects.push_back(Effect::Restarted(member.clone()));
                     Notice::Restarted(member)
                 }
-                Effect::Suspected(_) if !self.reports_details => continue,
-                Effect::Suspected(member) => Notice::Suspected(member),
+                Effect::Suspected(member) => {
+                    self.effects.push_back(Effect::Suspected(member.clone()));
+                    if !self.reports_details {
+                        continue;
+                    }
+                    Notice::Suspected(member)
+                }
                 Effect::DeclaredDead => Notice::DeclaredDead,
                 Effect::Conflict { existing, other } => {
                     self.warn_of_conflict(&existing, &other);

@@ -104,6 +104,8 @@ pub(crate) enum Purpose {
     Idle,
     Step,
     Map,
+    /// A comparison of broadcasts.
+    Rows,
 }
 
 impl Purpose {

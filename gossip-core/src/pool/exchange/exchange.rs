@@ -104,7 +104,9 @@ impl Exchange {
         match &self.stage {
             ExchangeStage::Connecting(Opening::PushPull { state, .. }) => state.weight(),
             ExchangeStage::Connecting(
-                Opening::User { payload, .. } | Opening::Map { message: payload, .. },
+                Opening::User { payload, .. }
+                | Opening::Map { message: payload, .. }
+                | Opening::Rows { message: payload, .. },
             ) => payload.len(),
             _ => 0,
         }
@@ -139,6 +141,11 @@ impl Exchange {
                 Expected::Ack { seq: ticket.seq(), of: AckFor::Message }
             }
             Opening::Map { message, ticket } => self.put_map(true, &message, &ticket),
+            Opening::Rows { message, ticket } => {
+                self.reader.expect_rows();
+                self.put(true, &stream::encode_rows(&message, &ticket));
+                Expected::Ack { seq: ticket.seq(), of: AckFor::Rows }
+            }
             Opening::Step { request, ticket } => {
                 self.put(true, &stream::encode_step(&request, &ticket));
                 Expected::Ack { seq: ticket.seq(), of: AckFor::Step }
@@ -182,7 +189,7 @@ impl Exchange {
         self.acknowledge(now, why.as_deref(), rests);
     }
 
-    /// Responds to a migration step, which ends the exchange, to a map message or to a request for a watch. For a
+    /// Responds to a migration step or a comparison, which ends the exchange, to a map message or to a request for a watch. For a
     /// push/pull, `answer` is the reason why it is refused.
     pub fn handle_reply(&mut self, now: Time, answer: &[u8]) {
         if let ExchangeStage::WatchOffered { seq } = self.stage {
@@ -249,7 +256,11 @@ impl Exchange {
                 self.news.push_back(ExchangeNews::NextBegun);
             }
         } else if self.is_map
-            || matches!(self.stage, ExchangeStage::Reading | ExchangeStage::Awaiting(Expected::State))
+            || matches!(
+                self.stage,
+                ExchangeStage::Reading
+                    | ExchangeStage::Awaiting(Expected::State | Expected::Ack { of: AckFor::Rows, .. })
+            )
         {
             self.prolong(now, self.reader.size() as u64);
         }
@@ -313,7 +324,11 @@ impl Exchange {
     /// read a large state.
     pub fn handle_partly_written(&mut self, now: Time, left: usize) {
         if self.is_map
-            || matches!(self.stage, ExchangeStage::Asking(Expected::State) | ExchangeStage::Ending(_))
+            || matches!(
+                self.stage,
+                ExchangeStage::Asking(Expected::State | Expected::Ack { of: AckFor::Rows, .. })
+                    | ExchangeStage::Ending(_)
+            )
         {
             self.prolong(now, self.traffic.sent.saturating_sub(left as u64));
         }
@@ -338,7 +353,7 @@ impl Exchange {
                 self.stage = ExchangeStage::Reading;
             }
             &mut ExchangeStage::Asking(expected) => {
-                if let Expected::State = expected {
+                if let Expected::State | Expected::Ack { of: AckFor::Rows, .. } = expected {
                     self.deadline = now + self.timeout;
                     self.message_due = now + self.timeout;
                 }
@@ -509,6 +524,11 @@ impl Exchange {
                 self.stage = ExchangeStage::AwaitingVerdict { seq: ticket.seq() };
                 self.news.push_back(ExchangeNews::MapAsked(message));
             }
+            Frame::Rows { message, ticket } => {
+                self.deadline = now + self.timeout;
+                self.stage = ExchangeStage::AwaitingVerdict { seq: ticket.seq() };
+                self.news.push_back(ExchangeNews::RowsAsked(message));
+            }
             Frame::Step { request, ticket } => {
                 self.deadline = now + VERDICT_WAIT_MAX;
                 self.stage = ExchangeStage::AwaitingVerdict { seq: ticket.seq() };
@@ -553,6 +573,9 @@ impl Exchange {
             AckFor::Watch => ExchangeNews::WatchAnswered(WatchResponse::decode(&payload)),
             AckFor::Step => ExchangeNews::StepAnswered(payload),
             AckFor::Map => ExchangeNews::MapAnswered(payload),
+            AckFor::Rows => {
+                ExchangeNews::RowsAnswered { response: payload, encrypted: self.reader.is_encrypted() }
+            }
             AckFor::Message => ExchangeNews::Verdict(Refusal::decode(&payload).map_or(Ok(()), Err)),
         };
         let begins_watch = matches!(news, ExchangeNews::WatchAnswered(WatchResponse::Accepted));
@@ -639,6 +662,6 @@ fn encode_ping(seq: u32, node: &NodeName) -> Vec<u8> {
 
 fn encode_ack(seq: u32, payload: Option<&[u8]>) -> Vec<u8> {
     let mut plain = Vec::new();
-    encode(&Message::Ack(Ack { seq, payload: payload.map(Into::into), start: 0 }), &mut plain);
+    encode(&Message::Ack(Ack { seq, payload: payload.map(Into::into), start: 0, sum: 0 }), &mut plain);
     plain
 }

@@ -24,6 +24,8 @@ pub enum Opening {
     Step { request: StepRequest, ticket: Ticket },
     /// A message of the shared map. Later messages on this connection belong to the map too.
     Map { message: Bytes, ticket: Ticket },
+    /// The request of a comparison of broadcasts.
+    Rows { message: Bytes, ticket: Ticket },
     /// A TCP ping that asks the peer to keep the connection as a watch.
     Watch { seq: u32, node: NodeName, request: WatchRequest },
 }
@@ -76,6 +78,11 @@ pub enum ExchangeNews {
     MapAsked(Bytes),
     /// The response to a message of the shared map. The connection is idle, and may be used again.
     MapAnswered(Bytes),
+    /// The request of a comparison of broadcasts. The exchange waits for
+    /// [`Exchange::handle_reply`](super::Exchange::handle_reply).
+    RowsAsked(Bytes),
+    /// The response to such a request. The exchange ends next.
+    RowsAnswered { response: Bytes, encrypted: bool },
     /// The connection for a TCP ping is established.
     Connected,
     /// Whether the peer's application accepted the message. The connection is idle, and may be used again.

@@ -47,6 +47,7 @@ pub(super) enum AckFor {
     Message,
     Step,
     Map,
+    Rows,
     Watch,
 }
 

@@ -67,7 +67,14 @@ impl Machine {
             ExchangeNews::MapAnswered(response) => {
                 self.with_map(|map, context| map.on_response(context, id, &response))
             }
+            ExchangeNews::RowsAsked(request) => self.broadcast.on_rows_request(context, id, request),
+            ExchangeNews::RowsAnswered { response, encrypted } => {
+                self.broadcast.on_rows_response(context, id, response, encrypted);
+            }
             ExchangeNews::Acked => {
+                if let Some(&Stream { purpose: Purpose::TcpPing, peer, .. }) = context.streams.get(&id) {
+                    self.broadcast.on_tcp_ack(context, peer);
+                }
                 self.tcp_pings.on_ack(context, id);
                 self.with_map(|map, context| map.on_tcp_ack(context, id));
             }
@@ -302,7 +309,7 @@ impl Machine {
                     self.advance_migration();
                 }
             }
-            Purpose::Inbound | Purpose::InboundPushPull => {}
+            Purpose::Inbound | Purpose::InboundPushPull | Purpose::Rows => {}
         }
     }
 

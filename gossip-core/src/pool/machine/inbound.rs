@@ -86,7 +86,10 @@ impl Machine {
             Message::Ack(ack) if self.crashes.as_mut().is_some_and(|crashes| crashes.on_ack(ack.seq)) => {}
             Message::Ack(ack) if self.doctor.on_ack(context, received, ack.seq) => {}
             Message::Nack(nack) if self.doctor.on_nack(context, nack.seq) => {}
-            Message::Ack(ack) => context.swim.hear_ack(now, received, from, &ack),
+            Message::Ack(ack) => {
+                context.swim.hear_ack(now, received, from, &ack);
+                self.broadcast.on_ack(context, from, ack.sum);
+            }
             Message::Nack(nack) => context.swim.hear_nack(now, from, nack),
             Message::Suspect(_) | Message::Alive(_) | Message::Dead(_) | Message::Crashed(..)
                 if self.doctor.ignores(now, from) => {}

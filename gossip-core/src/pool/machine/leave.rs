@@ -71,9 +71,14 @@ impl Machine {
         if !is_delivered || self.leaves.deadlines.is_empty() {
             return;
         }
+        if self.broadcast.is_handing_over(&self.context) {
+            return;
+        }
         if self.context.swim.is_goodbye_heard() || !self.context.swim.has_peers() {
+            // A node that has left doesn't reconnect, so waiting wouldn't help.
+            let has_failed = self.broadcast.is_unwitnessed(&self.context);
             for id in std::mem::take(&mut self.leaves.deadlines).into_keys() {
-                self.context.finish(id, Outcome::Left);
+                self.context.finish(id, if has_failed { Outcome::TimedOut } else { Outcome::Left });
             }
         }
     }
@@ -103,9 +108,10 @@ impl Machine {
             return self.context.timers.set(deadline, Timer::TaskEnd(id));
         }
         let is_gossiped = self.context.tasks.kind(id) == Some(TaskKind::Leave { gossiped: true });
-        let is_delivered = self.has_delivered();
+        let is_unwitnessed = self.broadcast.is_unwitnessed(&self.context);
+        let is_delivered = self.has_delivered() && !is_unwitnessed;
         if !is_delivered {
-            let broadcasts = self.broadcast.is_delivering(&self.context);
+            let broadcasts = self.broadcast.is_delivering(&self.context) || is_unwitnessed;
             let map = self.is_handing_over();
             info!(broadcasts, map, "the leave has timed out before members confirmed this node's data");
         }

@@ -38,7 +38,7 @@ use crate::pool::parts::push_pull::PushPull;
 use crate::pool::parts::rejoin::Rejoin;
 use crate::pool::parts::tcp_ping::TcpPings;
 use crate::swim::effect::Effect;
-use crate::swim::node::{Node, State};
+use crate::swim::node::Node;
 use crate::wire::nonce::Nonces;
 use crate::wire::packet::Scratch;
 
@@ -47,17 +47,14 @@ pub(crate) mod relay_limits {
     #[cfg(feature = "net")]
     pub(crate) use crate::pool::parts::broadcast::envelope::{Envelope, TEXT_MAX};
     #[cfg(feature = "sim")]
-    pub(crate) use crate::pool::parts::broadcast::missing_messages::MISSING_MAX;
-    #[cfg(feature = "sim")]
     pub(crate) use crate::pool::parts::broadcast::origins_max;
+    #[cfg(feature = "sim")]
+    pub(crate) use crate::pool::parts::broadcast::progress::MISSING_MAX;
     #[cfg(any(feature = "net", feature = "sim"))]
     pub(crate) use crate::pool::parts::broadcast::{
         message_store::BYTES_MAX as STORE_MAX, outbox::BYTES_MAX as OUTBOX_MAX,
     };
 }
-
-/// After this long without any input, the process may have been suspended.
-const LONG_PAUSE: Duration = Duration::from_secs(60);
 
 /// This many pools of a node probe at the same moment, so that the node and its peers wake once for all of them. Their
 /// pings and acks fit into Linux's default receive buffer, which holds about 270 small datagrams.
@@ -275,28 +272,28 @@ impl Machine {
         }
         match effect {
             Effect::Joined(member) => {
-                let lost_since = self.rejoin.lost_since(context, &member);
                 self.rejoin.on_member(context, &member);
-                self.broadcast.on_member(context, lost_since);
+                self.broadcast.on_member(context, &member, false);
                 self.doctor.on_member(&member);
                 self.wake_startup();
             }
             Effect::Left(member) => {
                 self.sending.close_idle(context, Some(member.addr()));
                 self.rejoin.on_gone(context, &member);
+                self.broadcast.on_absent(context, &member);
                 if !context.swim.has_peers() {
                     let has_lost_members = !self.rejoin.lost_names().is_empty();
-                    self.broadcast.on_isolated(context, member.state == State::Dead, has_lost_members);
+                    self.broadcast.on_isolated(context, has_lost_members);
                     self.end_announcements();
                 }
             }
-            Effect::Restarted(member) => self.sending.close_idle(context, Some(member.addr())),
+            Effect::Restarted(member) => {
+                self.sending.close_idle(context, Some(member.addr()));
+                self.broadcast.on_member(context, &member, true);
+            }
+            Effect::Suspected(member) => self.broadcast.on_absent(context, &member),
             // Only the application is concerned.
-            Effect::Updated(_)
-            | Effect::Suspected(_)
-            | Effect::DeclaredDead
-            | Effect::Conflict { .. }
-            | Effect::Pinged { .. } => {}
+            Effect::Updated(_) | Effect::DeclaredDead | Effect::Conflict { .. } | Effect::Pinged { .. } => {}
             Effect::HearAgain(alive) => self.admission.on_alive(context, *alive),
             Effect::Found(node) => {
                 let targets = self.rejoin.on_found(context, &node);
@@ -306,9 +303,6 @@ impl Machine {
             Effect::PushPull(node) => self.push_pull_with(&node),
             Effect::GoodbyeHeard => self.end_leaves(),
             Effect::ContactBack => self.rejoin.on_contact(context),
-            Effect::SuspicionEnded { lasted, is_refuted } => {
-                self.broadcast.on_suspicion_end(context, lasted, is_refuted)
-            }
             Effect::Finished(task) => self.announcement_finished(task),
             Effect::PingDone { task, rtt } => {
                 self.broadcast.on_ping_end(context, task, rtt.is_some());
@@ -337,9 +331,6 @@ impl Machine {
         let before = self.context.now();
         let now = self.context.advance(now);
         self.context.swim.begin_input(now, now.since(before));
-        if now.since(before) > LONG_PAUSE {
-            self.broadcast.on_pause(&mut self.context, now.since(before));
-        }
         if self.sample_due <= now {
             self.sample_queue(now);
         }

@@ -127,7 +127,8 @@ impl Machine {
                     say(left());
                 }
                 let payload = if let Body::Ack { payload, .. } = body { payload.as_deref() } else { None };
-                say(Message::Ack(Ack { seq: *seq, payload: payload.map(Into::into), start: *start }));
+                let sum = self.broadcast.checksum();
+                say(Message::Ack(Ack { seq: *seq, payload: payload.map(Into::into), start: *start, sum }));
             }
             Body::Nack { seq } => say(Message::Nack(Nack { seq: *seq })),
             Body::Check { seq, node, full } => {

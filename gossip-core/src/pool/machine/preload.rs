@@ -19,6 +19,7 @@ impl Machine {
     /// Adds members without gossiping about them. If `notifies`, the application is notified.
     pub(crate) fn preload_members(&mut self, now: Time, others: &[Known], notifies: bool) {
         self.with_map(|map, _| map.skip_loading());
+        self.broadcast.skip_joining();
         let swim = &mut self.context.swim;
         let mut records = Vec::new();
         let mut names = Vec::new();

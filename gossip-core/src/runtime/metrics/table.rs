@@ -67,6 +67,7 @@ const POOL: &[Metric] = &[
         sent: machine.relay_sent, received: machine.relay_received, duplicate: machine.relay_duplicates,
         repaired: machine.relay_repaired,
     }, "Copies of relayed broadcasts."),
+    metric!(pool Counter gossip_pool_relay_comparisons_total machine.relay_comparisons, "Comparisons of broadcasts over TCP that this node has begun."),
     metric!(pool Gauge gossip_pool_relay_deaf_members machine.relay_deaf, "Live members not known to support relayed broadcasts. In the mode auto, broadcasts are relayed while this is 0."),
     metric!(pool Gauge gossip_pool_map_entries machine.map_entries, "Entries of the shared map."),
     metric!(pool Gauge gossip_pool_map_bytes machine.map_bytes, "Bytes of the live entries, which count towards `map_size`."),

@@ -166,15 +166,10 @@ impl Swim {
         let from = self.roster.name(&dead.from);
         let Some(record) = self.roster.get_mut(&dead.node) else { return };
         record.incarnation = dead.incarnation;
-        let was_suspect = record.state == State::Suspect;
         record.state = if dead.node == dead.from { State::Left } else { State::Dead };
         if record.state == State::Dead {
             record.case_mut().buried_by = Some(from);
             record.case_mut().death = Death::Silence;
-            if was_suspect {
-                let lasted = now.since(record.case_mut().suspected);
-                self.effects.push_back(Effect::SuspicionEnded { lasted, is_refuted: false });
-            }
         }
         record.since = now;
         self.tell(Effect::Left, &dead.node);

@@ -75,7 +75,7 @@ impl Seen {
             Message::User(payload) => self.users.push(hex_text(payload)),
             Message::Ping(ping) if ping.node.is_empty() || *ping.node == *b"node-a" => {
                 let mut reply = Vec::new();
-                encode(&Message::Ack(Ack { seq: ping.seq, payload: None, start: 0 }), &mut reply);
+                encode(&Message::Ack(Ack { seq: ping.seq, payload: None, start: 0, sum: 0 }), &mut reply);
                 self.replies.push(to_hex(&reply));
             }
             _ => {}
@@ -145,6 +145,8 @@ impl Run {
             | ExchangeNews::StepAnswered(_)
             | ExchangeNews::MapAsked(_)
             | ExchangeNews::MapAnswered(_)
+            | ExchangeNews::RowsAsked(_)
+            | ExchangeNews::RowsAnswered { .. }
             | ExchangeNews::WatchAsked(_)
             | ExchangeNews::WatchAnswered(_)
             | ExchangeNews::HungUp => {}

@@ -29,9 +29,10 @@ pub(crate) fn encoded(kind: &str, fields: &Value) -> Vec<u8> {
     match kind {
         "ping" => encode(&Message::Ping(f.ping()), &mut out),
         "indirectPing" => encode(&Message::IndirectPing(f.indirect_ping()), &mut out),
-        "ack" => {
-            encode(&Message::Ack(Ack { seq: f.u32("SeqNo"), payload: f.blob("Payload"), start: 0 }), &mut out)
-        }
+        "ack" => encode(
+            &Message::Ack(Ack { seq: f.u32("SeqNo"), payload: f.blob("Payload"), start: 0, sum: 0 }),
+            &mut out,
+        ),
         "nack" => encode(&Message::Nack(Nack { seq: f.u32("SeqNo") }), &mut out),
         "suspect" => encode(&Message::Suspect(f.suspect()), &mut out),
         "alive" => encode(&Message::Alive(f.alive()), &mut out),

@@ -178,7 +178,8 @@ impl Host {
                     Opening::Ping { seq, .. } | Opening::Watch { seq, .. } => Some((id, *seq)),
                     Opening::User { ticket, .. }
                     | Opening::Step { ticket, .. }
-                    | Opening::Map { ticket, .. } => Some((id, ticket.seq())),
+                    | Opening::Map { ticket, .. }
+                    | Opening::Rows { ticket, .. } => Some((id, ticket.seq())),
                 });
                 self.talks.insert(id, Exchange::outbound(now, wire, nonces, opening, deadline, timeout));
                 // At one of the addresses nothing listens, and another one is silent.

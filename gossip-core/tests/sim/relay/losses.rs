@@ -28,44 +28,22 @@ fn lost_broadcasts_are_reported_after_a_long_pause() {
 }
 
 #[test]
-fn lost_broadcasts_are_reported_after_a_long_isolation() {
-    for_each_seed(2, |world| {
-        let nodes = pool(world, 4, 0.0, &PoolConfig::lan(1));
-        let guard = world.isolate(nodes[3]);
-        world.run_for(150 * SECOND);
-        drop(guard);
-        world.run_until(2 * MINUTE, |world| world.agreed());
-        world.run_for(2 * MINUTE);
-
-        let told: Vec<_> = nodes.iter().map(|&node| world.app(node).broadcasts_lost.len()).collect();
-        assert_eq!(told, [0, 0, 0, 1]);
-
-        world.broadcast(nodes[0], b"much later").unwrap();
-        world.run_for(5 * SECOND);
-        assert_eq!(world.app(nodes[3]).broadcasts_lost.len(), 1, "nothing more was lost");
-    });
-}
-
-#[test]
 fn lost_broadcasts_of_an_isolated_sender_are_reported_after_an_earlier_report_too() {
     for_each_seed(2, |world| {
         let nodes = pool(world, 3, 0.0, &PoolConfig::lan(1));
         let (sender, receiver) = (nodes[0], nodes[2]);
         world.broadcast(sender, b"first").unwrap();
         world.run_for(SECOND);
-        for (cut_off, message) in [(receiver, None), (sender, Some(b"lost"))] {
+        for (reports, cut_off) in [(1, receiver), (2, sender)] {
             let guard = world.isolate(cut_off);
-            message.into_iter().for_each(|message| world.broadcast(sender, message).unwrap());
+            world.broadcast(sender, b"lost").unwrap();
             world.run_for(90 * SECOND);
             drop(guard);
-            world.run_until(2 * MINUTE, |world| world.agreed());
+
+            world.run_until(MINUTE, |world| world.app(receiver).broadcasts_lost.len() == reports);
+            world.run_until_agreed();
         }
-        let earlier = world.app(receiver).broadcasts_lost.len();
-
-        world.broadcast(sender, b"next").unwrap();
-
-        world.run_until(2 * MINUTE, |world| world.app(receiver).broadcasts_lost.len() > earlier);
-        assert!(earlier > 0 && !world.app(receiver).got(b"lost"));
+        assert!(!world.app(receiver).got(b"lost"));
     });
 }
 
@@ -79,6 +57,7 @@ fn lost_broadcasts_are_reported_although_members_were_declared_dead_late() {
         drop(guard);
 
         world.run_until(2 * MINUTE, |world| world.agreed());
+        world.run_for(15 * SECOND);
 
         assert!(!world.app(nodes[3]).got(b"lost"));
         assert_eq!(world.app(nodes[3]).broadcasts_lost.len(), 1);
@@ -146,9 +125,9 @@ fn a_loss_soon_after_a_repair_is_reported_although_no_broadcast_follows() {
 
 /// The broadcasts of `during` reach no member, and no node stores them any more when `node` is back.
 fn broadcast_in_vain(world: &mut World, node: HostId, during: impl FnOnce(&mut World)) {
-    let lost = world.rule(move |packet: &Packet<'_>| match packet.carrier {
-        Carrier::Datagram if packet.from == node && packet.bytes.len() > 1000 => Verdict::Drop,
-        _ => Verdict::Pass,
+    let lost = world.rule(move |packet: &Packet<'_>| {
+        let is_lost = packet.carrier == Carrier::Stream || packet.bytes.len() > 1000;
+        if packet.from == node && is_lost { Verdict::Drop } else { Verdict::Pass }
     });
     during(world);
     world.run_for(70 * SECOND);

@@ -3,14 +3,16 @@
 //! That none comes twice is checked in every scenario (`sim::checks`), and so is that what is
 //! remembered stays bounded. The campaign is `relay_table.rs`.
 
+mod comparisons;
 mod losses;
 mod newcomers;
 
 use std::time::Duration;
 
+use gossip_core::pool::action::Outcome;
 use gossip_core::pool::config::{BroadcastMode, PoolConfig};
 use gossip_core::pool::stats::Stats;
-use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
+use gossip_core::sim::fabric::{Carrier, Packet, RuleGuard, Verdict};
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::{Latency, Quality};
 use gossip_core::sim::seed::for_each_seed;

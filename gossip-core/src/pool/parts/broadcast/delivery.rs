@@ -5,6 +5,7 @@
 //! they acknowledge several pings in a row and request nothing. A member that stays silent is left to the others, as
 //! soon as any member has the last message.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,13 +13,11 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::Broadcast;
-use super::catalogue::Catalogue;
 use super::envelope::{DigestEntry, Envelope, Id};
-use super::gaps::room_for_entries;
 use super::message_store::within;
 use super::outbox::RelayPacket;
-use super::receiving::{ENTRIES_MAX, SECTION_PART};
-use super::unconfirmed::{Addressed, FinalDelivery};
+use super::progress::{Addressed, FinalDelivery};
+use super::receiving::{ENTRIES_MAX, SECTION_PART, room_for_entries};
 use crate::base::ids::TaskId;
 use crate::pool::context::Context;
 use crate::swim::node::Node;
@@ -49,6 +48,7 @@ impl Broadcast {
         let silent_max = u32::try_from(rounds).unwrap_or(u32::MAX).clamp(SILENT_ROUNDS[0], SILENT_ROUNDS[1]);
         self.delivery = Some(Box::new(FinalDelivery { silent_max, ..FinalDelivery::default() }));
         self.advance_delivery(context);
+        self.advance_hand_over(context);
         self.schedule(context);
     }
 
@@ -80,6 +80,9 @@ impl Broadcast {
             } else if self.store.last_of(self.instance).is_some() && now < arrived {
                 delivery.due = arrived;
             } else {
+                if !delivery.has_begun {
+                    self.begin_hand_over(context);
+                }
                 self.run_round(context, &mut delivery);
                 delivery.due = now + self.patience();
             }
@@ -144,7 +147,7 @@ impl Broadcast {
     /// Lists the first messages that `member` has not confirmed, as many as fit a datagram.
     fn ask_for_receipt(&mut self, context: &mut Context, member: &mut Addressed) {
         let mut fits = within(room_for_entries(context, RECEIPT_ENTRIES));
-        let unconfirmed = self.store.entries_after(self.own_id(member.confirmed));
+        let unconfirmed = DigestEntry::listing(self.store.ids_after(self.own_id(member.confirmed)));
         let mut entries: Vec<_> =
             unconfirmed.take(ENTRIES_MAX - RECEIPT_ENTRIES).take_while(|entry| fits(entry.len())).collect();
         member.listed = entries.last().and_then(|entry| entry.ids().last()).map_or(0, |id| id.sequence);
@@ -159,13 +162,9 @@ impl Broadcast {
         if context.swim.has_announced_leave() {
             return;
         }
-        let mut lacking = Catalogue::default();
-        for id in entries.iter().flat_map(|entry| self.seen.unseen(entry)) {
-            lacking.insert(id);
-        }
-        let mut receipt = vec![DigestEntry::member_for(context.now().since(self.member_since))];
-        receipt.push(DigestEntry::before(last));
-        receipt.extend(lacking.entries());
+        let lacking = entries.iter().flat_map(DigestEntry::ids).filter(|id| self.table.lacks(*id));
+        let mut receipt = vec![self.membership(context), DigestEntry::before(last)];
+        receipt.extend(DigestEntry::listing(lacking));
         // An entry that isn't aligned as this library aligns them may have become two.
         let mut fits = within(room_for_entries(context, 0));
         if receipt.iter().all(|entry| fits(entry.len())) {
@@ -204,19 +203,15 @@ impl Broadcast {
     pub(super) fn on_listed(&mut self, context: &mut Context, from: SocketAddr, entries: &[DigestEntry]) {
         let instance = self.instance;
         let own = || entries.iter().filter(|entry| entry.instance == instance);
-        if self.held_up_to < self.sequence {
-            let highest = own().filter_map(|entry| entry.ids().last()).map(|id| id.sequence).max();
-            self.held_up_to = self.held_up_to.max(highest.unwrap_or(0).min(self.sequence));
+        if own().any(|entry| entry.ids().last() == Some(self.own_id(self.sequence))) {
+            (self.held_up_to, self.witness) = (self.sequence, Some((from, self.sequence)));
         }
         let Some(member) = self.delivery.as_ref().and_then(|delivery| delivery.asked.get(&from)) else {
             return;
         };
-        let mut stored = Catalogue::default();
-        for id in own().flat_map(DigestEntry::ids) {
-            stored.insert(id);
-        }
+        let stored: BTreeSet<_> = own().flat_map(DigestEntry::ids).collect();
         let unconfirmed = self.store.ids_after(self.own_id(member.confirmed));
-        if let Some(last) = unconfirmed.take_while(|id| stored.contains(*id)).last() {
+        if let Some(last) = unconfirmed.take_while(|id| stored.contains(id)).last() {
             self.confirm(context, from, last.sequence);
         }
     }
@@ -261,7 +256,7 @@ impl Broadcast {
             if self.store.last_of(self.instance).is_some_and(|last| sequence < last) {
                 self.ask_for_receipt(context, member);
             } else {
-                self.held_up_to = self.sequence;
+                (self.held_up_to, self.witness) = (self.sequence, Some((addr, self.sequence)));
                 delivery.asked.remove(&addr);
                 self.ask_more(context, &mut delivery);
             }

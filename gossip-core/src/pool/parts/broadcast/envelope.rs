@@ -1,23 +1,6 @@
 //! Relayed messages, digests and requests as bytes: user messages that begin with [`MARK`].
 //!
-//! ```text
-//! mark 4   kind 1
-//!          1 message  range from 4 · to 4   instance 8   sequence 8   length 1 · origin   length 1 · name   payload
-//!          2 digest   any number of: instance 8   first sequence 8   length 1 · bitmap
-//!          3 request  the same
-//!          4 message  start of the receiver 4, then as 1
-//!          5 receipt  as 2
-//!          6 reasons  as 2
-//! ```
-//!
-//! Numbers are big-endian. Bit 0 of a bitmap's first byte stands for the first sequence number.
-//!
-//! An entry without bits lists no message. With instance 0, in a request, its first sequence number is the time in
-//! microseconds for which the sender has been a member; the response omits earlier messages. With another instance, in
-//! the response, the first sequence number is the first that the receiver may have. With instance 0, in the response,
-//! it is the age of the youngest omitted message: a receiver that has been a member for longer asks again.
-//!
-//! Older releases don't know kinds 5 and 6. They are only sent in response to an entry that they skip: [`DigestEntry::asking`].
+//! `gossip-core/WIRE.md` has the format, and the meanings of entries without bits.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -40,7 +23,8 @@ pub(crate) const MESSAGE_HEAD: usize = MARK.len() + 1 + RANGE_LEN;
 pub(crate) const ENTRY_OVERHEAD: usize = 8 + 8 + 1;
 
 /// Longest bitmap: 256 sequence numbers.
-pub(crate) const BITMAP_MAX: usize = 32;
+const BITMAP_MAX: usize = 32;
+const BLOCK: u64 = 8 * BITMAP_MAX as u64;
 
 /// Longest origin and longest name, in bytes.
 pub(crate) const TEXT_MAX: usize = 255;
@@ -172,10 +156,41 @@ pub(crate) struct DigestEntry {
 }
 
 impl DigestEntry {
+    /// The entries for these messages, which ascend or descend. Each covers a part of one aligned block of numbers.
+    pub(crate) fn listing(ids: impl Iterator<Item = Id>) -> impl Iterator<Item = Self> {
+        let mut ids = ids.peekable();
+        std::iter::from_fn(move || {
+            let Id { instance, sequence } = *ids.peek()?;
+            let mut bits = [0_u8; BITMAP_MAX];
+            while let Some(id) =
+                ids.next_if(|id| id.instance == instance && id.sequence / BLOCK == sequence / BLOCK)
+            {
+                *bits.get_mut((id.sequence % BLOCK / 8) as usize)? |= 1 << (id.sequence % 8);
+            }
+            let skipped = bits.iter().position(|byte| *byte != 0)?;
+            let bitmap = bits.get(skipped..=bits.iter().rposition(|byte| *byte != 0)?)?.to_vec();
+            Some(Self { instance, first: sequence / BLOCK * BLOCK + 8 * skipped as u64, bitmap })
+        })
+    }
+
     /// Says how long the sender has been a member.
     pub(crate) fn member_for(age: Duration) -> Self {
         let micros = u64::try_from(age.as_micros()).unwrap_or(u64::MAX);
         Self { instance: 0, first: micros, bitmap: vec![0] }
+    }
+
+    /// Has the checksum of the sender's table. In a push/pull it follows the entry of [`member_for`](Self::member_for).
+    pub(crate) fn summing(checksum: u64) -> Self {
+        Self { instance: 0, first: checksum, bitmap: vec![0] }
+    }
+
+    /// The checksum of the sender's table; 0 if it has none.
+    pub(crate) fn checksum(entries: &[Self]) -> u64 {
+        entries
+            .iter()
+            .filter(|entry| entry.instance == 0 && entry.is_empty())
+            .nth(1)
+            .map_or(0, |entry| entry.first)
     }
 
     /// Says that the messages of a push/pull are for the process with this start number.
@@ -343,6 +358,9 @@ mod tests {
         assert_eq!(out, b"\xf7rly\x02\x01\x02\x03\x04\x05\x06\x07\x08\0\0\0\0\0\0\0\x09\x02\x03\x02");
         let Some(Envelope::Digest(entries)) = Envelope::decode(&out) else { panic!("no digest") };
         assert_eq!(entries.iter().flat_map(DigestEntry::ids).collect::<Vec<_>>(), ids);
+        let ids = [1, 255, 256, u64::MAX].map(|sequence| Id { sequence, ..ID });
+        let entries: Vec<_> = DigestEntry::listing(ids.into_iter()).collect();
+        assert!(entries.len() == 3 && entries.iter().flat_map(DigestEntry::ids).eq(ids));
     }
 
     #[test]

@@ -3,15 +3,15 @@
 //! A message replaces its origin's older one of the same name. Digests in gossip list new messages a few times; digests
 //! in pings list all messages in turn.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
 use std::time::Duration;
 
 use bytes::Bytes;
 
 use crate::base::time::Time;
-use crate::pool::parts::broadcast::catalogue::{BlockId, Catalogue};
 use crate::pool::parts::broadcast::envelope::{DigestEntry, Id};
+use crate::wire::rows::Numbers;
 
 /// Bytes that are stored, with `MESSAGE_COST` for each message.
 pub(crate) const BYTES_MAX: usize = 4 << 20;
@@ -25,114 +25,80 @@ pub(crate) const MESSAGES_MAX: usize = BYTES_MAX / MESSAGE_COST;
 /// Replaced messages that may stay in the order of arrival, however few messages there are.
 const REPLACED_MAX: usize = 64;
 
-/// Blocks of replaced messages that are remembered. Each covers up to 256 messages, in less than 100 bytes.
-const REPLACED_BLOCKS_MAX: usize = 4096;
-
 /// The most entries for one instance in a gossip digest. Each covers up to 256 messages.
 const NEWS_MAX: usize = 4;
 
 #[derive(Debug, Default)]
 pub(crate) struct MessageStore {
     messages: BTreeMap<Id, StoredMessage>,
-    catalogue: Catalogue,
     /// By arrival. Replaced messages stay in it: no more than there are messages, plus [`REPLACED_MAX`].
     order: VecDeque<(Time, Id)>,
     /// The latest message of each [topic](super::envelope::RelayedBody::topic).
     topics: BTreeMap<Bytes, Id>,
-    /// Messages that newer ones have replaced, and their blocks, the oldest first.
-    replaced: Catalogue,
-    replaced_blocks: VecDeque<BlockId>,
     /// How many more gossip digests list each instance.
     news: BTreeMap<u64, u32>,
     bytes: usize,
-    /// The next digest of all messages begins after this block.
-    listed: BlockId,
+    /// The next digest of all messages begins after this message.
+    listed: Id,
     /// The next gossip digest begins after this instance.
     listed_instance: u64,
 }
 
 #[derive(Debug)]
-struct StoredMessage {
-    body: Bytes,
-    came: Time,
-    topic: Bytes,
-    was_listed: bool,
-    is_forwarded: bool,
-}
-
-#[derive(Debug)]
-pub(crate) struct NewMessage {
-    pub(crate) id: Id,
+pub(crate) struct StoredMessage {
     pub(crate) body: Bytes,
+    /// The earliest time at which it is known to have existed.
+    pub(crate) existed: Time,
     /// Empty for a message without a name.
     pub(crate) topic: Bytes,
-    /// The member table lists the process that sent it. Only needed for a named message.
-    pub(crate) is_listed: bool,
-}
-
-/// The stored message of a topic.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct LatestOfTopic {
-    pub(crate) id: Id,
-    pub(crate) came: Time,
-    pub(crate) was_listed: bool,
+    pub(crate) is_forwarded: bool,
 }
 
 impl MessageStore {
     /// Stores a new message, to be listed in `listings` gossip digests. It replaces the stored one of its topic. Returns
     /// false if that is a later one of the same instance.
-    pub(crate) fn insert(&mut self, now: Time, message: NewMessage, listings: u32) -> bool {
-        let NewMessage { id, body, topic, is_listed } = message;
+    pub(crate) fn insert(&mut self, now: Time, id: Id, message: StoredMessage, listings: u32) -> bool {
+        let topic = &message.topic;
         if !topic.is_empty() {
-            if let Some(&stored) = self.topics.get(&topic) {
+            if let Some(&stored) = self.topics.get(topic) {
                 if stored.instance == id.instance && stored.sequence > id.sequence {
-                    self.note_replaced(id);
                     return false;
                 }
                 self.remove(stored);
-                self.note_replaced(stored);
             }
             self.topics.insert(topic.clone(), id);
         }
-        self.bytes += body.len() + MESSAGE_COST;
-        let stored = StoredMessage { body, came: now, topic, was_listed: is_listed, is_forwarded: false };
-        self.messages.insert(id, stored);
-        self.catalogue.insert(id);
+        self.bytes += message.body.len() + MESSAGE_COST;
+        self.messages.insert(id, message);
         self.order.push_back((now, id));
         self.news.insert(id.instance, listings);
-        while self.bytes > BYTES_MAX && self.drop_oldest() {}
         if self.order.len() > 2 * self.messages.len() + REPLACED_MAX {
             self.order.retain(|(_, id)| self.messages.contains_key(id));
         }
         true
     }
 
-    pub(crate) fn latest(&self, topic: &[u8]) -> Option<LatestOfTopic> {
-        let id = *self.topics.get(topic)?;
-        let message = self.messages.get(&id)?;
-        Some(LatestOfTopic { id, came: message.came, was_listed: message.was_listed })
-    }
-
-    /// Remembers that a newer message has replaced `id`, for members that miss it.
-    fn note_replaced(&mut self, id: Id) {
-        self.replaced_blocks.extend(self.replaced.new_block(id));
-        self.replaced.insert(id);
-        if self.replaced_blocks.len() > REPLACED_BLOCKS_MAX
-            && let Some(oldest) = self.replaced_blocks.pop_front()
-        {
-            self.replaced.remove_block(oldest);
+    /// Removes the oldest message if it came more than `age` ago, or if the store is over its limit. Returns it, and
+    /// when it was known to exist.
+    pub(crate) fn pop_oldest(&mut self, now: Time, age: Duration) -> Option<(Id, Time)> {
+        loop {
+            let (_, id) =
+                self.order.pop_front_if(|(came, _)| self.bytes > BYTES_MAX || now.since(*came) > age)?;
+            if let Some(existed) = self.remove(id) {
+                return Some((id, existed));
+            }
         }
     }
 
-    pub(crate) fn is_replaced(&self, id: Id) -> bool {
-        self.replaced.contains(id)
+    /// The stored messages among these numbers, ascending, and when each was known to exist.
+    pub(crate) fn range(&self, instance: u64, numbers: &Numbers) -> impl Iterator<Item = (Id, &Bytes, Time)> {
+        let ids = Id { instance, sequence: *numbers.start() }..=Id { instance, sequence: *numbers.end() };
+        self.messages.range(ids).map(|(id, message)| (*id, &message.body, message.existed))
     }
 
-    /// Drops messages that came more than `age` ago.
-    pub(crate) fn expire(&mut self, now: Time, age: Duration) {
-        while self.order.front().is_some_and(|(came, _)| now.since(*came) > age) {
-            self.drop_oldest();
-        }
+    /// The instance of each message, the latest first.
+    pub(crate) fn latest_senders(&self) -> impl Iterator<Item = u64> {
+        self.order.iter().rev().map(|(_, id)| id.instance)
     }
 
     pub(crate) fn body(&self, id: Id) -> Option<&Bytes> {
@@ -145,22 +111,17 @@ impl MessageStore {
         self.messages.range((Bound::Excluded(last), Bound::Included(end))).map(|(id, _)| *id)
     }
 
-    /// The same as entries of a digest. The first one may also list earlier messages.
-    pub(crate) fn entries_after(&self, last: Id) -> impl Iterator<Item = DigestEntry> {
-        self.ids_after(last).next().into_iter().flat_map(|first| self.catalogue.entries_from(first))
-    }
-
     /// The highest stored sequence number of an instance.
     pub(crate) fn last_of(&self, instance: u64) -> Option<u64> {
         self.ids_after(Id { instance, sequence: 0 }).next_back().map(|id| id.sequence)
     }
 
-    /// How long ago a message came.
+    /// How long ago a message was known to exist.
     pub(crate) fn age(&self, now: Time, id: Id) -> Option<Duration> {
-        self.messages.get(&id).map(|message| now.since(message.came))
+        self.messages.get(&id).map(|message| now.since(message.existed))
     }
 
-    /// The latest of these messages that came more than `age` ago, by instance. `ids` ascend.
+    /// The latest of these messages that existed more than `age` ago, by instance.
     pub(crate) fn before(
         &self,
         now: Time,
@@ -168,7 +129,12 @@ impl MessageStore {
         ids: impl Iterator<Item = Id>,
     ) -> BTreeMap<u64, u64> {
         let is_before = |id: &Id| self.age(now, *id).is_some_and(|own| own > age);
-        ids.filter(is_before).map(|id| (id.instance, id.sequence)).collect()
+        let mut latest = BTreeMap::new();
+        for id in ids.filter(is_before) {
+            let last = latest.entry(id.instance).or_insert(id.sequence);
+            *last = id.sequence.max(*last);
+        }
+        latest
     }
 
     /// Marks a message as forwarded. False if it was before, or is not here.
@@ -184,7 +150,8 @@ impl MessageStore {
         let later = self.news.range((Bound::Excluded(self.listed_instance), Bound::Unbounded));
         for (&instance, _) in later.chain(self.news.range(..=self.listed_instance)) {
             let before = entries.len();
-            let latest = self.catalogue.latest_of(instance).take(NEWS_MAX);
+            let latest =
+                DigestEntry::listing(self.ids_after(Id { instance, sequence: 0 }).rev()).take(NEWS_MAX);
             entries.extend(latest.take_while(|entry| fits(entry.len())));
             if entries.len() == before {
                 break;
@@ -211,15 +178,20 @@ impl MessageStore {
     /// Entries of all messages, at most `room` bytes. The next call continues where this one ended.
     pub(crate) fn list_all(&mut self, room: usize) -> Vec<DigestEntry> {
         let mut fits = within(room);
-        let blocks = self.catalogue.after(self.listed).take_while(|(_, entry)| fits(entry.len()));
-        blocks.inspect(|(block, _)| self.listed = *block).map(|(_, entry)| entry).collect()
+        let later = self.messages.range((Bound::Excluded(self.listed), Bound::Unbounded));
+        let ids = later.chain(self.messages.range(..=self.listed)).map(|(id, _)| *id);
+        let entries: Vec<_> = DigestEntry::listing(ids).take_while(|entry| fits(entry.len())).collect();
+        self.listed = entries.last().and_then(|entry| entry.ids().last()).unwrap_or_default();
+        entries
     }
 
-    /// Bodies that came since `since` and for which `lacks` holds, at most `room` bytes, newest first.
-    pub(crate) fn bodies(&self, room: usize, since: Time, lacks: impl Fn(Id) -> bool) -> Vec<Bytes> {
+    /// Bodies that came since `since` and that `listed` lacks, at most `room` bytes, newest first.
+    pub(crate) fn bodies(&self, room: usize, since: Time, listed: &[DigestEntry]) -> Vec<Bytes> {
+        let listed: BTreeSet<_> =
+            listed.iter().flat_map(DigestEntry::ids).filter(|id| self.body(*id).is_some()).collect();
         let mut fits = within(room);
         let recent = self.order.iter().rev().take_while(|(came, _)| *came >= since);
-        let bodies = recent.filter_map(|(_, id)| self.body(*id).filter(|_| lacks(*id)));
+        let bodies = recent.filter_map(|(_, id)| self.body(*id).filter(|_| !listed.contains(id)));
         bodies.take_while(|body| fits(body.len() + 4)).cloned().collect()
     }
 
@@ -232,22 +204,16 @@ impl MessageStore {
         self.bytes
     }
 
-    fn drop_oldest(&mut self) -> bool {
-        let Some((_, id)) = self.order.pop_front() else { return false };
-        self.remove(id);
-        true
-    }
-
-    fn remove(&mut self, id: Id) {
-        let Some(message) = self.messages.remove(&id) else { return };
-        self.catalogue.remove(id);
+    fn remove(&mut self, id: Id) -> Option<Time> {
+        let message = self.messages.remove(&id)?;
         self.bytes = self.bytes.saturating_sub(message.body.len() + MESSAGE_COST);
         if self.topics.get(&message.topic) == Some(&id) {
             self.topics.remove(&message.topic);
         }
-        if !self.catalogue.knows(id.instance) {
+        if self.last_of(id.instance).is_none() {
             self.news.remove(&id.instance);
         }
+        Some(message.existed)
     }
 }
 
@@ -267,8 +233,13 @@ mod tests {
     fn insert(store: &mut MessageStore, id: Id, name: &str, len: usize) -> bool {
         // Each instance stands for a member of its own.
         let topic = if name.is_empty() { String::new() } else { format!("{} {name}", id.instance) };
-        let message = NewMessage { id, body: vec![0; len].into(), topic: topic.into(), is_listed: true };
-        store.insert(Time::ZERO, message, 2)
+        let (body, topic) = (vec![0; len].into(), topic.into());
+        store.insert(
+            Time::ZERO,
+            id,
+            StoredMessage { body, existed: Time::ZERO, topic, is_forwarded: false },
+            2,
+        )
     }
 
     fn ids(entries: &[DigestEntry]) -> Vec<Id> {
@@ -288,7 +259,6 @@ mod tests {
         let all = ids(&store.list_all(1000));
         assert_eq!(all, [id(1, 3), id(1, 4), id(2, 1)]);
         assert_eq!(store.bytes(), 3 * (10 + MESSAGE_COST));
-        assert_eq!([1, 2, 3].map(|sequence| store.is_replaced(id(1, sequence))), [true, true, false]);
     }
 
     #[test]
@@ -299,9 +269,10 @@ mod tests {
             insert(&mut store, id(1, sequence), "", size);
         }
 
+        while store.pop_oldest(Time::ZERO, Duration::from_secs(60)).is_some() {}
         assert!(store.bytes() <= BYTES_MAX && store.len() == 3, "{} bytes", store.bytes());
         assert!(store.body(id(1, 10)).is_some() && store.body(id(1, 7)).is_none());
-        store.expire(Time::ZERO + Duration::from_secs(61), Duration::from_secs(60));
+        while store.pop_oldest(Time::ZERO + Duration::from_secs(61), Duration::from_secs(60)).is_some() {}
         assert_eq!((store.len(), store.bytes(), store.order.len(), store.news.len()), (0, 0, 0, 0));
     }
 
@@ -352,7 +323,7 @@ mod tests {
     #[test]
     fn all_messages_are_listed_in_turn_while_new_ones_come() {
         let mut store = MessageStore::default();
-        let mut listed = std::collections::BTreeSet::new();
+        let mut listed = BTreeSet::new();
         (1..=100 * 256).for_each(|sequence| _ = insert(&mut store, id(1, sequence), "", 10));
 
         for round in 1..=20 {

@@ -6,32 +6,36 @@
 //! origin cuts the whole circle at a random place, so that all members forward equally much.
 //!
 //! Lost datagrams are repaired. Members store messages for a while ([`message_store`]) and list them in digests, which
-//! travel with gossip, pings and push/pulls. A member requests the messages that it lacks ([`missing_messages`]). It
-//! remembers which it has seen ([`seen_messages`]), and delivers none twice. A node that leaves first completes the
-//! [`delivery`] of its own messages.
+//! travel with gossip, pings and push/pulls. A member requests the messages that it lacks ([`requests`]). Its
+//! [`table`] says which numbers it has had, so it delivers none twice. A [`comparison`] of two tables over TCP repairs
+//! what datagrams can't, and shows what is lost. A node that leaves first completes the [`delivery`] of its own
+//! messages and the [`hand_over`] of its table.
 //!
 //! [`envelope`] has the bytes, which `gossip-core/WIRE.md` describes.
 
-mod catalogue;
+mod absences;
+mod comparison;
 mod delivery;
 pub(crate) mod envelope;
-mod gap_records;
-mod gaps;
+mod hand_over;
 pub(crate) mod message_store;
-pub(crate) mod missing_messages;
 pub(crate) mod outbox;
 mod pending;
+pub(crate) mod progress;
+mod reasons;
 mod receiving;
-mod restarts;
-mod seen_messages;
-mod unconfirmed;
+mod repair;
+mod requests;
+mod table;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
 use tracing::{debug, info};
 
+use crate::base::ids::ExchangeId;
 use crate::base::limit::warn_limited;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
@@ -46,24 +50,15 @@ use crate::swim::scale::push_pull_period;
 use crate::wire::limits::{COMPOUND_OVERHEAD, COMPOUND_PART_OVERHEAD};
 use crate::wire::message::MessageType;
 use envelope::{Envelope, Id, MESSAGE_OVERHEAD, RelayedBody, TEXT_MAX};
-use gap_records::{OpenGaps, SendingHistory};
-use message_store::{MessageStore, NewMessage};
-use missing_messages::MissingMessages;
+use message_store::{MessageStore, StoredMessage};
 use outbox::{Outbox, RelayPacket};
 use pending::{Pending, PendingBroadcast};
-use seen_messages::SeenMessages;
-use unconfirmed::FinalDelivery;
+use progress::{Absences, FinalDelivery, MISSING_MAX, Repair, TableHandOver, Wanted};
+use table::SenderTable;
 
 /// Messages are stored for two periods of push/pull, within these limits.
 const STORED_LEAST: Duration = Duration::from_secs(60);
 const STORED_MOST: Duration = Duration::from_secs(600);
-
-/// A node that is cut off declares the other members dead after this many probe intervals (`LOST_AFTER` in
-/// `swim/suspicions/contact.rs`).
-const PROBES_UNTIL_DEAD: u32 = 30;
-
-/// A node that is cut off suspects its first members within this many probe intervals.
-const PROBES_UNTIL_SUSPECT: u32 = 6;
 
 /// The shortest time between two `BroadcastsLost` events.
 const LOST_PAUSE: Duration = Duration::from_secs(5);
@@ -71,11 +66,15 @@ const LOST_PAUSE: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub(crate) struct Broadcast {
     plain: BroadcastQueue,
-    seen: SeenMessages,
+    table: SenderTable,
     store: MessageStore,
-    missing: MissingMessages,
-    gaps: OpenGaps,
-    history: SendingHistory,
+    /// By instance, and the time before which none of them is due.
+    wanted: BTreeMap<u64, Wanted>,
+    requests_due: Option<Time>,
+    repair: Repair,
+    absences: Absences,
+    /// The comparisons that this node serves, and the lengths of their responses.
+    served: Vec<(ExchangeId, usize)>,
     outbox: Outbox,
     /// The member that last requested messages, and when.
     asked: Option<(SocketAddr, Time)>,
@@ -88,8 +87,6 @@ pub(crate) struct Broadcast {
     is_newcomer: bool,
     /// When this node became a member. It gets no earlier messages.
     member_since: Time,
-    /// Since when all other members are listed as dead, or one was suspected for long: perhaps this node is cut off.
-    isolated_since: Option<Time>,
     /// When the last other member went, some had not left but fallen silent. They may return.
     expects_members: bool,
     /// Messages were lost, and the earliest time for the next event about that.
@@ -101,8 +98,11 @@ pub(crate) struct Broadcast {
     last_sent: Time,
     /// The highest sequence number of this node that another member is known to have.
     held_up_to: u64,
+    /// The member that last showed that it knows this node's latest sequence number, and that number.
+    witness: Option<(SocketAddr, u64)>,
     /// Set while this node has left.
     delivery: Option<Box<FinalDelivery>>,
+    hand_over: Option<TableHandOver>,
 }
 
 impl Broadcast {
@@ -112,11 +112,13 @@ impl Broadcast {
         let instance = rng.child_seed();
         Self {
             plain: BroadcastQueue::default(),
-            seen: SeenMessages::new(origins_max(config)),
+            table: SenderTable::new(origins_max(config)),
             store: MessageStore::default(),
-            missing: MissingMessages::default(),
-            gaps: OpenGaps::default(),
-            history: SendingHistory::default(),
+            wanted: BTreeMap::new(),
+            requests_due: None,
+            repair: Repair::default(),
+            absences: Absences::default(),
+            served: Vec::new(),
             outbox: Outbox::default(),
             asked: None,
             pace: Pace::new(config, now),
@@ -125,7 +127,6 @@ impl Broadcast {
             relayed: None,
             is_newcomer: true,
             member_since: now,
-            isolated_since: None,
             expects_members: false,
             has_lost: false,
             next_lost_report: now,
@@ -133,12 +134,19 @@ impl Broadcast {
             sequence: 0,
             last_sent: now,
             held_up_to: 0,
+            witness: None,
             delivery: None,
+            hand_over: None,
         }
     }
 
     pub(crate) fn instance(&self) -> u64 {
         self.instance
+    }
+
+    /// The checksum of the table, for acks.
+    pub(crate) fn checksum(&self) -> u64 {
+        self.table.checksum()
     }
 
     /// Whether a round of gossip has anything to send.
@@ -159,8 +167,10 @@ impl Broadcast {
         stats.relay_kept = self.store.len() as u64;
         stats.relay_kept_bytes = self.store.bytes() as u64;
         stats.relay_outbox_bytes = self.outbox.bytes() as u64;
-        stats.relay_wanted = self.missing.len() as u64;
-        stats.relay_origins = self.seen.len() as u64;
+        let wanted =
+            self.wanted.iter().flat_map(|(instance, it)| self.table.missing(*instance, it.first, it.last));
+        stats.relay_wanted = wanted.take(MISSING_MAX).count() as u64;
+        stats.relay_origins = (self.table.len() as u64).saturating_sub((self.sequence > 0).into());
     }
 
     /// This node joins another, or is joined. A node that was a member before stays one: it was only cut off.
@@ -170,72 +180,43 @@ impl Broadcast {
         }
     }
 
+    /// The simulator has made this node a member without a join.
+    #[cfg(feature = "sim")]
+    pub(crate) fn skip_joining(&mut self) {
+        self.is_newcomer = false;
+    }
+
     /// This node has left, and joins again as a newcomer.
     pub(crate) fn on_rejoin(&mut self, now: Time) {
         self.is_newcomer = true;
         self.member_since = now;
-        self.isolated_since = None;
+        self.absences = Absences::default();
+        self.repair = Repair::default();
         self.expects_members = false;
         self.delivery = None;
-        self.seen.forget_gaps(Time::FAR);
-    }
-
-    /// This node had no input for so long. Probes leave no long gaps, so the process was suspended.
-    pub(crate) fn on_pause(&mut self, context: &mut Context, pause: Duration) {
-        let interval = context.config.probe_interval;
-        if !interval.is_zero() && pause > interval * 2 && context.swim.has_peers() {
-            self.miss(context, pause);
-        }
+        self.hand_over = None;
+        self.table.skip_gaps(now);
     }
 
     /// The last other member is gone.
-    pub(crate) fn on_isolated(&mut self, context: &Context, has_died: bool, has_lost_members: bool) {
-        self.isolated_since = has_died.then_some(context.now());
+    pub(crate) fn on_isolated(&mut self, context: &Context, has_lost_members: bool) {
         // A pool that doesn't reconnect keeps no list of lost members.
         self.expects_members =
             has_lost_members || context.swim.roster().iter().any(|record| record.state == State::Dead);
     }
 
-    /// A member has joined. If it was lost, it may have broadcast on the other side of a network partition.
-    pub(crate) fn on_member(&mut self, context: &mut Context, lost_since: Option<Time>) {
-        if let Some(since) = self.isolated_since.take().into_iter().chain(lost_since).min() {
-            // Members are listed as dead only some time after they fell silent.
-            let delay = (context.config.probe_interval * PROBES_UNTIL_DEAD).max(STORED_LEAST / 2);
-            self.miss(context, context.now().since(since) + delay);
-        }
-    }
-
-    /// A suspicion that lasts long lacks confirmations, so this node may be cut off. With slow probes, such a network
-    /// partition can outlast the stored messages before several members are declared dead.
-    pub(crate) fn on_suspicion_end(&mut self, context: &mut Context, lasted: Duration, is_refuted: bool) {
-        let now = context.now();
-        let delay = context.config.probe_interval * PROBES_UNTIL_SUSPECT;
-        let silence = (lasted + delay.min(STORED_LEAST / 2)).min(now.since(self.member_since));
-        if context.swim.has_left() || silence <= stored_for(context) {
-            return;
-        }
-        if is_refuted {
-            self.miss(context, silence);
-        } else {
-            self.isolated_since.get_or_insert(now - lasted);
-        }
-    }
-
-    /// This node has received nothing for so long. It may have missed messages that others no longer store.
-    fn miss(&mut self, context: &mut Context, silence: Duration) {
-        if silence > stored_for(context) {
-            // A gap that shows later may have messages that were both sent and dropped after this report.
-            self.seen.forget_gaps(context.now() + stored_for(context));
-            // Members return one by one, and the report for the first covers the same silence.
-            if context.now() >= self.next_lost_report {
-                self.lose(context);
-            }
+    /// Closes the gaps up to a number that existed `age` ago, if that was before the join. This applies only for one
+    /// storage time: the clock of a suspended host may stop, and then later numbers look older than the join too.
+    fn skip_if_before_join(&mut self, context: &Context, last: Id, age: Duration) {
+        let membership = context.now().since(self.member_since);
+        if age >= membership && membership <= stored_for(context) && last.instance != self.instance {
+            self.table.skip_up_to(last, context.now() - age);
         }
     }
 
     /// Notifies the application that messages are lost, now or after a pause.
     fn lose(&mut self, context: &mut Context) {
-        self.has_lost = context.config.broadcast_mode != BroadcastMode::Plain;
+        self.has_lost = takes_part(context) && !context.swim.has_announced_leave();
         self.report_lost(context);
     }
 
@@ -290,13 +271,10 @@ impl Broadcast {
     /// Requests missing messages, and begins pending ones.
     pub(crate) fn tick(&mut self, context: &mut Context) {
         self.begin_pending(context);
-        let mut asked = Vec::new();
-        for (to, ids) in self.missing.take_due(context.now(), self.patience()) {
-            self.request(context, to, &ids);
-            asked.push(to);
-        }
-        self.ask_about_gaps(context, asked);
+        let asked = self.request_wanted(context);
+        self.advance_repair(context, &asked);
         self.advance_delivery(context);
+        self.advance_hand_over(context);
         self.schedule(context);
     }
 
@@ -309,8 +287,9 @@ impl Broadcast {
     fn schedule(&self, context: &mut Context) {
         let pending = (!self.pending.is_empty()).then(|| self.pace.next());
         let round = self.delivery.as_ref().and_then(|delivery| delivery.next_round());
+        let hand_over = self.hand_over.as_ref().map(|hand_over| hand_over.due);
         if let Some(due) =
-            [pending, round, self.missing.first_due(), self.gaps.first_due].into_iter().flatten().min()
+            [pending, round, hand_over, self.requests_due, self.repair.due].into_iter().flatten().min()
             && context.timers.get(Timer::Relay).is_none_or(|set| set > due)
         {
             context.timers.set(due, Timer::Relay);
@@ -373,37 +352,49 @@ impl Broadcast {
         self.sequence += 1;
         self.last_sent = context.now();
         let id = Id { instance: self.instance, sequence: self.sequence };
-        self.history.note(context.now(), self.sequence);
+        self.table.insert_own(context.now(), id);
         let fields = RelayedBody { id, origin: context.swim.name().as_bytes(), name, payload };
         let body = fields.encode();
-        let message =
-            NewMessage { id, body: body.clone(), topic: body.slice(fields.topic()), is_listed: true };
-        self.store(context, message);
-        self.store.mark_forwarded(id);
+        let (topic, existed) = (body.slice(fields.topic()), context.now());
+        self.store(context, id, StoredMessage { body: body.clone(), existed, topic, is_forwarded: true });
         let shares = context.peers.relaying().share_all(&mut self.rng);
         self.forward(context, shares, &body);
     }
 
     /// Keeps a message for members that miss it; false if a newer one of its name is here.
-    fn store(&mut self, context: &mut Context, message: NewMessage) -> bool {
+    fn store(&mut self, context: &mut Context, id: Id, message: StoredMessage) -> bool {
         self.expire(context);
-        self.store.insert(context.now(), message, context.swim.transmissions())
+        let is_latest = self.store.insert(context.now(), id, message, context.swim.transmissions());
+        self.drop_messages(context);
+        self.note_news(context);
+        is_latest
     }
 
-    /// Drops old messages. A message that is still missing when other members have dropped it too is lost.
+    /// Drops the messages that are too old or too many, and gives up the gaps below them.
+    fn drop_messages(&mut self, context: &Context) {
+        while let Some((id, existed)) = self.store.pop_oldest(context.now(), stored_for(context)) {
+            self.table.drop_up_to(id, existed);
+        }
+    }
+
+    /// Drops old messages and rows, and reports losses.
     fn expire(&mut self, context: &mut Context) {
-        let age = stored_for(context);
-        self.store.expire(context.now(), age);
-        let lost = self.seen.take_lost(context.now(), age);
-        self.count_lost(context, lost);
+        self.drop_messages(context);
+        if self.table.is_sweep_due(context.now()) {
+            self.sweep(context);
+        }
+        let lost = self.table.take_lost(context.now(), stored_for(context));
+        if lost > 0 && !context.swim.has_announced_leave() {
+            context.stats.relay_lost = context.stats.relay_lost.saturating_add(lost);
+            self.lose(context);
+        }
         self.report_lost(context);
     }
 
-    fn count_lost(&mut self, context: &mut Context, lost: u64) {
-        if lost > 0 {
-            context.stats.relay_lost += lost;
-            self.lose(context);
-        }
+    fn sweep(&mut self, context: &Context) {
+        let live = context.swim.roster().iter().filter(|record| record.state.is_live());
+        let starts: BTreeSet<_> = live.map(|record| record.last_start()).collect();
+        self.table.sweep(context.now(), |instance| starts.contains(&start_of(instance)));
     }
 
     fn forward(&mut self, context: &mut Context, shares: Vec<Share>, body: &Bytes) {
@@ -454,6 +445,16 @@ fn message_for(context: &Context, to: &Node, range: HashRange, body: Bytes) -> R
     RelayPacket::Message(start.filter(|start| *start != 0).map(|start| start as u32), range, body)
 }
 
+/// Whether this node receives and compares relayed broadcasts.
+fn takes_part(context: &Context) -> bool {
+    context.config.broadcast_mode != BroadcastMode::Plain
+}
+
+/// The start number of the process that has this instance, as in `Context::new`.
+fn start_of(instance: u64) -> u64 {
+    (instance >> 32).max(1)
+}
+
 /// How long members store a message.
 fn stored_for(context: &Context) -> Duration {
     let period = push_pull_period(context.config.push_pull_interval, context.swim.roster().len());
@@ -475,7 +476,8 @@ pub(crate) fn check_mark(context: &Context, message: &[u8]) -> Result<(), Comman
     if is_reserved { Err(CommandError::ReservedMark) } else { Ok(()) }
 }
 
-/// How many origins are remembered: one for each member, and some that restart often.
+/// How many origins are remembered: one for each member, and some that restart often. All their rows must
+/// fit into one comparison.
 pub(crate) fn origins_max(config: &PoolConfig) -> usize {
-    config.max_members.max(4096)
+    config.max_members.clamp(4096, 65_536)
 }

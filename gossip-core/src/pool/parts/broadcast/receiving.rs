@@ -1,20 +1,17 @@
 //! Received relayed messages: delivery, forwarding, digests, and the requests that repair losses.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
 use tracing::debug;
 
-use super::catalogue::Catalogue;
 use super::envelope::{DigestEntry, ENTRY_OVERHEAD, Envelope, Id, MARK, RelayedBody, Section};
-use super::message_store::{NewMessage, within};
-use super::missing_messages::MISSING_MAX;
+use super::message_store::{StoredMessage, within};
 use super::outbox::RelayPacket;
-use super::restarts::{Precedence, is_listed};
-use super::seen_messages::Sighting;
-use super::{Broadcast, message_for};
+use super::progress::MISSING_MAX;
+use super::table::Sighting;
+use super::{Broadcast, message_for, start_of};
 use crate::base::addr::Target;
 use crate::base::time::Time;
 use crate::pool::api::action::{Origin, UserMessage};
@@ -32,21 +29,19 @@ pub(super) const ENTRIES_MAX: usize = 128;
 /// Bytes of messages that answer one request.
 const ANSWER_MAX: usize = 32 << 10;
 
-/// An origin is remembered for at least this time after its last message. Longer than messages are stored, so
-/// that no member sends a message that is no longer known as seen.
-const MEMORY: Duration = Duration::from_secs(1200);
-
 /// Most bytes of a digest in a push/pull, and of the messages that go with it.
 pub(super) const SECTION_PART: usize = 24 << 10;
 
 /// How a message arrived.
 #[derive(Debug, Clone, Copy)]
-struct Transport {
-    from: SocketAddr,
-    at: Time,
-    /// If it arrived in a push/pull: whether that was encrypted. For datagrams the machine fills this in.
-    in_state: Option<bool>,
-    range: HashRange,
+pub(super) struct Transport {
+    pub(super) from: SocketAddr,
+    pub(super) at: Time,
+    /// The earliest time at which it is known to have existed.
+    pub(super) existed: Time,
+    /// If it arrived over TCP: whether it was encrypted. For datagrams the machine fills this in.
+    pub(super) in_stream: Option<bool>,
+    pub(super) range: HashRange,
 }
 
 impl Broadcast {
@@ -80,7 +75,8 @@ impl Broadcast {
                 context.stats.relay_dropped += 1
             }
             Some(Envelope::Message(_, range, body)) => {
-                return self.on_relayed(context, Transport { from, at, in_state: None, range }, body);
+                let transport = Transport { from, at, existed: at, in_stream: None, range };
+                return self.on_relayed(context, transport, body);
             }
             Some(Envelope::Digest(entries)) if DigestEntry::asked(&entries).is_some() => {
                 self.send_receipt(context, from, entries.get(..ENTRIES_MAX).unwrap_or(&entries));
@@ -95,7 +91,7 @@ impl Broadcast {
                 self.on_request(context, from, entries.get(..ENTRIES_MAX).unwrap_or(&entries));
             }
             Some(Envelope::GapReasons(entries)) if is_known => {
-                self.on_gap_reasons(context, entries.get(..ENTRIES_MAX).unwrap_or(&entries));
+                self.on_gap_reasons(entries.get(..ENTRIES_MAX).unwrap_or(&entries));
             }
             // From non-members, these are ignored.
             Some(Envelope::Digest(_) | Envelope::Request(_) | Envelope::GapReasons(_)) => {}
@@ -104,7 +100,7 @@ impl Broadcast {
         None
     }
 
-    fn on_relayed(
+    pub(super) fn on_relayed(
         &mut self,
         context: &mut Context,
         transport: Transport,
@@ -117,40 +113,49 @@ impl Broadcast {
         context.stats.relay_received += 1;
         let id = body.id;
         let now = context.now();
-        let is_named = !body.name.is_empty();
-        let precedence = match is_named && !self.seen.contains(id) {
-            true => self.precedence(context, &body, bytes.get(body.topic()).unwrap_or_default()),
-            false => Precedence::Later,
-        };
-        if precedence == Precedence::Unknown {
+        if !body.name.is_empty() && self.table.lacks(id) && !is_listed(context, body.origin, id.instance) {
+            // Either the message is old, or the member has restarted unnoticed. Its gap stays open.
+            context.swim.check_reported_start(body.origin, start_of(id.instance));
             context.stats.relay_superseded += 1;
-            self.missing.remove(id);
+            self.wanted.remove(&id.instance);
+            if id.instance != self.instance {
+                self.table.raise(now, id, None);
+                self.note_gaps(context, transport.from);
+            }
             return None;
         }
         let sighting = match id.instance == self.instance {
             true => Sighting::Repeated,
-            false => self.seen.insert(now, MEMORY, id, is_named),
+            false => self.table.insert(now, id),
         };
         match sighting {
-            Sighting::New { lost } => self.count_lost(context, lost),
+            Sighting::New => {}
             Sighting::Repeated => {
                 context.stats.relay_duplicates += 1;
                 // It may have arrived as a repair, in which case the members in the range still need it.
                 self.forward_once(context, transport.range, id, body.origin);
                 return None;
             }
-            Sighting::TooManyOrigins => {
+            Sighting::TableFull => {
                 context.stats.relay_dropped += 1;
+                self.lose(context);
                 return None;
             }
         }
-        let was_asked_for = self.missing.remove(id);
-        context.stats.relay_repaired += u64::from(was_asked_for || transport.in_state.is_some());
+        let was_asked_for = self.wanted_for(id).is_some_and(|wanted| {
+            wanted.tries = 0;
+            wanted.was_requested
+        });
+        context.stats.relay_repaired += u64::from(was_asked_for || transport.in_stream.is_some());
         let kept = Bytes::copy_from_slice(bytes);
-        self.note_gaps(context, id.instance, body.origin);
-        let is_listed = is_named && is_listed(context, body.origin, id.instance);
-        let message = NewMessage { id, body: kept.clone(), topic: kept.slice(body.topic()), is_listed };
-        if precedence == Precedence::Earlier || !self.store(context, message) {
+        let (topic, existed) = (kept.slice(body.topic()), transport.existed);
+        let is_latest = self.store(
+            context,
+            id,
+            StoredMessage { body: kept.clone(), existed, topic, is_forwarded: false },
+        );
+        self.note_gaps(context, transport.from);
+        if !is_latest {
             context.stats.relay_superseded += 1;
             return None;
         }
@@ -167,7 +172,7 @@ impl Broadcast {
             from: transport.from,
             sender: context.peer_at(transport.from).map(|(node, _)| node.name.clone()),
             reliable: false,
-            encrypted: transport.in_state.unwrap_or_default(),
+            encrypted: transport.in_stream.unwrap_or_default(),
             at: transport.at,
             origin: Some(origin),
         })
@@ -191,36 +196,18 @@ impl Broadcast {
             return;
         }
         let now = context.now();
-        if now.since(self.member_since) <= MEMORY {
-            // A member that reads a request late takes the join for later than it was. Then this node asks again.
-            let is_right =
-                DigestEntry::membership(entries).is_none_or(|age| age >= now.since(self.member_since));
-            for last in entries.iter().filter_map(DigestEntry::last_before) {
-                if is_right {
-                    self.seen.insert_up_to(now, MEMORY, last);
-                }
-                self.missing.remove_up_to(last);
-            }
+        // A member that reads a request late takes the join for later than it was. Then this node asks again.
+        let age = DigestEntry::membership(entries).unwrap_or_else(|| now.since(self.member_since));
+        for last in entries.iter().filter_map(DigestEntry::last_before) {
+            self.skip_if_before_join(context, last, age);
         }
-        // Most messages still arrive by themselves within this time.
-        let due = now + self.pace.period() / 4;
-        let of_others = entries.iter().filter(|entry| entry.instance != self.instance);
-        for id in of_others.flat_map(|entry| self.seen.unseen(entry)).take(MISSING_MAX) {
-            self.missing.add(id, from, due);
-        }
-        self.schedule(context);
-    }
-
-    /// Counts the messages of unknown origins as seen: they were sent before this node joined.
-    fn skip_unknown_origins(&mut self, now: Time, entries: &[DigestEntry]) {
-        let mut latest = BTreeMap::new();
-        for Id { instance, sequence } in entries.iter().filter_map(|entry| entry.ids().last()) {
-            let last = latest.entry(instance).or_insert(sequence);
-            *last = sequence.max(*last);
-        }
-        for (instance, sequence) in latest {
-            if !self.seen.knows(instance) {
-                self.seen.insert_up_to(now, MEMORY, Id { instance, sequence });
+        let own = self.instance;
+        for entry in entries.iter().filter(|entry| entry.instance != own) {
+            let Some(last) = entry.ids().last() else { continue };
+            self.table.raise(now, last, None);
+            if let Some(first) = entry.ids().find(|id| self.table.lacks(*id)) {
+                self.want(context, from, first, last.sequence);
+                self.note_gaps(context, from);
             }
         }
     }
@@ -231,8 +218,8 @@ impl Broadcast {
         if std::mem::replace(&mut self.asked, asked) == asked {
             return on_invalid(context, from);
         }
-        if let Some(delivery) = &mut self.delivery {
-            delivery.on_request(from);
+        if let Some(member) = self.delivery.as_mut().and_then(|delivery| delivery.asked.get_mut(&from)) {
+            (member.silent_rounds, member.quiet_acks) = (0, 0);
         }
         self.answer(context, from, entries);
         if let Some(instance) = DigestEntry::asked(entries) {
@@ -275,16 +262,6 @@ impl Broadcast {
         first
     }
 
-    /// Requests messages from the member at `to`, as many as a datagram takes.
-    pub(super) fn request(&mut self, context: &mut Context, to: SocketAddr, ids: &Catalogue) {
-        let Some((node, _)) = context.peer_at(to) else { return };
-        let crc = node.understands(5);
-        let mut fits = within(context.message_limit().saturating_sub(MARK.len() + 1));
-        let entries = self.membership(context.now()).into_iter().chain(ids.entries());
-        let entries = entries.take(ENTRIES_MAX).take_while(|entry| fits(entry.len())).collect();
-        self.push(context, to, crc, RelayPacket::of(&Envelope::Request(entries)));
-    }
-
     /// Adds a digest to a datagram for `to`, using at most a quarter of it. Gossip lists new messages; pings list all
     /// messages in turn.
     pub(crate) fn add_digest(
@@ -305,6 +282,7 @@ impl Broadcast {
         }
         // Even if no member understands digests: otherwise a message that is never listed would stay new for ever.
         self.expire(context);
+        self.find_returns(context);
         if self.store.len() == 0 || !context.peer_at(to).is_some_and(|(_, understands)| understands) {
             return;
         }
@@ -361,24 +339,20 @@ impl Broadcast {
         // An isolated node sends no pings, so it may still store messages that were replaced long ago.
         self.expire(context);
         let mut entries = self.store.list_all(SECTION_PART);
-        entries.extend(self.membership(context.now()));
+        entries.push(self.membership(context));
+        entries.extend(Some(self.table.checksum()).filter(|sum| *sum != 0).map(DigestEntry::summing));
         let bodies = remote.map_or_else(Vec::new, |remote| {
-            let mut have = Catalogue::default();
-            remote.iter().flat_map(DigestEntry::ids).for_each(|id| have.insert(id));
             let since = DigestEntry::membership(remote).map_or(Time::ZERO, |age| context.now() - age);
-            self.store.bodies(SECTION_PART, since, |id| !have.contains(id))
+            self.store.bodies(SECTION_PART, since, remote)
         });
         Section { name: context.swim.name().clone(), entries, bodies }
     }
 
-    /// The entry that says how long this node has been a member, while others may still store earlier messages.
-    fn membership(&self, now: Time) -> Option<DigestEntry> {
-        let age = now.since(self.member_since);
-        (age <= MEMORY).then(|| DigestEntry::member_for(age))
+    pub(super) fn membership(&self, context: &Context) -> DigestEntry {
+        DigestEntry::member_for(context.now().since(self.member_since))
     }
 
-    /// Reads the relay part of a push/pull, after its members are merged. A newcomer skips the listed messages, because
-    /// they were sent before it joined. Returns the messages for the application.
+    /// Reads the relay part of a push/pull, after its members are merged. Returns the messages for the application.
     pub(crate) fn on_section(
         &mut self,
         context: &mut Context,
@@ -390,7 +364,7 @@ impl Broadcast {
             return Vec::new();
         }
         let relay = &state.relay;
-        let is_newcomer = std::mem::take(&mut self.is_newcomer) && joined;
+        self.is_newcomer = false;
         if context.config.broadcast_mode == BroadcastMode::Plain || relay.is_empty() {
             return Vec::new();
         }
@@ -401,8 +375,9 @@ impl Broadcast {
         let Some(record) = context.swim.roster().get(section.name.as_bytes()) else { return Vec::new() };
         let from = record.node.addr.socket_addr();
         let at = context.now();
-        if is_newcomer {
-            self.skip_unknown_origins(at, &section.entries);
+        let has_same_rows = DigestEntry::checksum(&section.entries) == self.table.checksum();
+        if !has_same_rows && (joined || at.since(self.table.changed()) >= self.pace.period()) {
+            self.compare_all(context, from);
         }
         let names_receiver = state.sender().is_some_and(|peer| peer.start != 0);
         if names_receiver && !section.entries.contains(&DigestEntry::addressed_to(context.swim.start())) {
@@ -411,7 +386,8 @@ impl Broadcast {
         if !section.bodies.is_empty() {
             context.peers.refresh(context.now(), &context.swim);
         }
-        let transport = Transport { from, at, in_state: Some(relay.is_encrypted), range: HashRange::NONE };
+        let transport =
+            Transport { from, at, existed: at, in_stream: Some(relay.is_encrypted), range: HashRange::NONE };
         let bodies = section.bodies.iter();
         let messages = bodies.filter_map(|body| self.on_relayed(context, transport, body)).collect();
         self.on_digest(context, from, &section.entries);
@@ -420,7 +396,18 @@ impl Broadcast {
     }
 }
 
-fn on_invalid(context: &mut Context, from: SocketAddr) {
+/// Whether `instance` is the process that the member table last listed as `origin`, or the table can't tell.
+fn is_listed(context: &Context, origin: &[u8], instance: u64) -> bool {
+    let start = context.swim.roster().last_known(origin).map_or(0, Record::last_start);
+    start == 0 || start == start_of(instance)
+}
+
+/// Bytes of a datagram that are left for entries, after `others` that have no bits.
+pub(super) fn room_for_entries(context: &Context, others: usize) -> usize {
+    context.message_limit().saturating_sub(MARK.len() + 1 + others * (ENTRY_OVERHEAD + 1))
+}
+
+pub(super) fn on_invalid(context: &mut Context, from: SocketAddr) {
     context.stats.relay_invalid += 1;
     debug!(%from, "invalid relayed broadcast");
 }

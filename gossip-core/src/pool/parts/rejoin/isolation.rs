@@ -30,11 +30,6 @@ impl Isolation {
         self.is_isolated
     }
 
-    /// Whether lost members have returned that have not been reported yet.
-    pub(super) fn has_returns(&self) -> bool {
-        self.returned > 0
-    }
-
     pub(super) fn on_seeds_tried(&mut self) {
         self.has_begun = true;
     }

@@ -30,7 +30,6 @@ pub(super) struct LostMembers {
 struct Lost {
     node: Arc<Node>,
     incarnation: u32,
-    start: u64,
     at: Time,
 }
 
@@ -49,13 +48,6 @@ impl LostMembers {
 
     pub(super) fn names(&self) -> BTreeSet<NodeName> {
         self.lost.keys().cloned().collect()
-    }
-
-    /// When the member was lost, if it is still the same process.
-    pub(super) fn since(&self, context: &Context, member: &Member) -> Option<Time> {
-        let lost = self.lost.get(member.name())?;
-        let start = context.swim.start_of(member.name().as_bytes());
-        (start != 0 && lost.start == start).then_some(lost.at)
     }
 
     /// The node that is lost, or listed as dead, at this address.
@@ -94,12 +86,8 @@ impl LostMembers {
             return false;
         }
         context.stats.lost_overflowed += u64::from(make_room(&mut self.lost, LOST_MAX, |lost| lost.at));
-        let lost = Lost {
-            node: Arc::clone(&member.node),
-            incarnation: member.incarnation,
-            start: context.swim.start_of(name.as_bytes()),
-            at: context.now(),
-        };
+        let lost =
+            Lost { node: Arc::clone(&member.node), incarnation: member.incarnation, at: context.now() };
         self.lost.insert(name.clone(), lost);
         if !context.config.reconnect_interval.is_zero() {
             return true;

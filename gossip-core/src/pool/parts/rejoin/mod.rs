@@ -30,7 +30,6 @@ use tracing::debug;
 use crate::base::addr::Target;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
-use crate::base::time::Time;
 use crate::pool::api::action::JoinReport;
 use crate::pool::api::stats::Stats;
 use crate::pool::context::{Context, Timer, target};
@@ -263,12 +262,6 @@ impl Rejoin {
             context.timers.add(at, Timer::RejoinAgain);
         }
         self.consider_isolation(context);
-    }
-
-    /// When a member that is back was declared dead, if it was on the other side of a network partition: it is still
-    /// the same process, and it doesn't return alone.
-    pub(crate) fn lost_since(&self, context: &Context, member: &Member) -> Option<Time> {
-        if self.isolation.has_returns() { self.lost.since(context, member) } else { None }
     }
 
     pub(crate) fn on_member(&mut self, context: &mut Context, member: &Member) {

@@ -1,0 +1,72 @@
+//! Explains gaps by datagram, for members that don't take part in comparisons.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use super::absences::only_relays;
+use super::envelope::{DigestEntry, Envelope, Id};
+use super::message_store::within;
+use super::outbox::RelayPacket;
+use super::progress::MISSING_MAX;
+use super::receiving::{ENTRIES_MAX, room_for_entries};
+use super::{Broadcast, start_of};
+use crate::pool::context::Context;
+
+impl Broadcast {
+    /// Asks such members about the gaps in their own rows. A member reads one request in a datagram, so those in
+    /// `asked` have to wait.
+    pub(super) fn ask_origins(&mut self, context: &mut Context, asked: &[SocketAddr]) {
+        let instances: BTreeMap<_, _> =
+            self.table.gaps().map(|(instance, _)| (start_of(instance), instance)).collect();
+        let members =
+            context.swim.roster().iter().filter(|record| record.state.is_live() && only_relays(record));
+        let origins = members
+            .filter_map(|record| Some((record.node.addr.socket_addr(), *instances.get(&record.start)?)));
+        for (to, instance) in origins.filter(|(to, _)| !asked.contains(to)).collect::<Vec<_>>() {
+            let ids: Vec<_> = self.table.missing(instance, 1, u64::MAX).take(MISSING_MAX).collect();
+            self.request(context, to, ids.into_iter(), Some(instance));
+        }
+    }
+
+    pub(super) fn on_gap_reasons(&mut self, entries: &[DigestEntry]) {
+        for entry in entries.iter().filter(|entry| entry.instance != self.instance) {
+            if let Some(last) = entry.last_before() {
+                self.table.skip_up_to(last, self.member_since);
+            }
+            for id in entry.ids() {
+                self.table.close(id.instance, id.sequence, id.sequence);
+            }
+        }
+    }
+
+    /// Responds to a request that asks about the gaps of `instance`.
+    pub(super) fn explain_gaps(
+        &mut self,
+        context: &mut Context,
+        to: SocketAddr,
+        instance: u64,
+        request: &[DigestEntry],
+    ) {
+        let (now, mut entries) = (context.now(), Vec::new());
+        let own = self.table.row(instance).filter(|_| instance == self.instance);
+        if let Some((row, age)) = own.zip(DigestEntry::membership(request)) {
+            let stored = self.store.before(now, age, self.store.ids_after(Id { instance, sequence: 0 }));
+            // If the last dropped message followed the join, the member has to report at least that one.
+            let dropped = row.dropped.saturating_sub(u64::from(now.since(row.dropped_existed) <= age));
+            entries.push(DigestEntry::before(Id {
+                instance,
+                sequence: stored.get(&instance).map_or(dropped, |last| dropped.max(*last)),
+            }));
+        }
+        let requested = request.iter().flat_map(DigestEntry::ids).take(MISSING_MAX);
+        let replaced =
+            requested.filter(|id| !self.replaced(id.instance, &(id.sequence..=id.sequence)).is_empty());
+        let mut fits = within(room_for_entries(context, 1));
+        entries.extend(
+            DigestEntry::listing(replaced).take(ENTRIES_MAX - 1).take_while(|entry| fits(entry.len())),
+        );
+        if !entries.is_empty() {
+            self.push(context, to, true, RelayPacket::of(&Envelope::GapReasons(entries)));
+        }
+    }
+}

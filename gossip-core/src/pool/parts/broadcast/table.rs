@@ -1,0 +1,334 @@
+//! A row for each process that has broadcast: how far its sequence numbers go, and which of them this node lacks.
+//!
+//! Rows outlive messages, so a node knows what it has missed however long it was away. A number that is neither in a
+//! gap nor above the highest has been dealt with, and its message is never delivered again.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::envelope::Id;
+use super::message_store::MESSAGES_MAX;
+use crate::base::time::Time;
+use crate::wire::rows::Numbers;
+
+/// A row expires this long after its process was last a live member, or was last heard of.
+const REMEMBERED: Duration = Duration::from_secs(24 * 3600);
+
+/// A row that expires within this time is neither summed nor sent, so that members don't hand it back and forth.
+const LAST_HOUR: Duration = Duration::from_secs(3600);
+
+/// How often the rows of live members are renewed. Members disagree by this much about the end of a row.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(300);
+
+/// A full table keeps rows that were renewed within this time, because members may still store their messages.
+const IN_USE: Duration = Duration::from_secs(1200);
+
+/// Beyond this many gaps in all rows, the lowest gap counts as lost.
+const GAPS_MAX: usize = 1 << 16;
+
+#[derive(Debug, Default)]
+pub(super) struct SenderTable {
+    rows: BTreeMap<u64, SenderRow>,
+    rows_max: usize,
+    /// The last number of each gap, and when the gap was found, by its first number.
+    gaps: BTreeMap<Id, (u64, Time)>,
+    /// No gap was found earlier.
+    oldest_gap: Time,
+    checksum: u64,
+    /// When a highest number last rose.
+    changed: Time,
+    next_sweep: Time,
+    /// An unknown row that expires by this time may have been here, and is ignored.
+    evicted_until: Time,
+    /// No row can be evicted earlier.
+    full_until: Time,
+    lost: u64,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct SenderRow {
+    pub(super) highest: u64,
+    /// The highest number that expired, overflowed, was lost or preceded the join. There is no gap below it.
+    pub(super) dropped: u64,
+    /// That number is known to have existed at this time.
+    pub(super) dropped_existed: Time,
+    pub(super) expires: Time,
+    is_shared: bool,
+}
+
+impl SenderRow {
+    fn summand(&self, instance: u64) -> u64 {
+        if self.is_shared { instance.wrapping_mul(self.highest) } else { 0 }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Sighting {
+    New,
+    Repeated,
+    TableFull,
+}
+
+impl SenderTable {
+    pub(super) fn new(rows_max: usize) -> Self {
+        Self { rows_max, ..Self::default() }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.rows.len()
+    }
+
+    /// 0 if there is no row to compare.
+    pub(super) fn checksum(&self) -> u64 {
+        self.checksum
+    }
+
+    pub(super) fn changed(&self) -> Time {
+        self.changed
+    }
+
+    pub(super) fn row(&self, instance: u64) -> Option<&SenderRow> {
+        self.rows.get(&instance)
+    }
+
+    /// The instances of the rows that members compare.
+    pub(super) fn shared(&self) -> impl Iterator<Item = u64> {
+        self.rows.iter().filter(|(_, row)| row.is_shared).map(|(instance, _)| *instance)
+    }
+
+    /// Notes a message that has arrived.
+    pub(super) fn insert(&mut self, now: Time, id: Id) -> Sighting {
+        let Some(before) = self.set_highest(now, id, now + REMEMBERED) else { return Sighting::TableFull };
+        if id.sequence > before {
+            self.open_gap(now, id.instance, before + 1, id.sequence - 1);
+            // This node was following the sender, and has fallen further behind than any member can store.
+            let was_following = self.row(id.instance).is_some_and(|row| row.dropped < before);
+            if was_following && id.sequence - before > MESSAGES_MAX as u64 {
+                self.drop_up_to(Id { sequence: id.sequence - MESSAGES_MAX as u64, ..id }, now);
+            }
+        } else if self.close(id.instance, id.sequence, id.sequence) == 0 {
+            return Sighting::Repeated;
+        }
+        Sighting::New
+    }
+
+    /// Notes a message of this node, whose row always has room.
+    pub(super) fn insert_own(&mut self, now: Time, id: Id) {
+        self.rows.entry(id.instance).or_default();
+        self.set_highest(now, id, now + REMEMBERED);
+    }
+
+    /// Notes that a number exists. Its row lasts at least for the time `remaining`, if a member has named one.
+    pub(super) fn raise(&mut self, now: Time, id: Id, remaining: Option<Duration>) {
+        let expires = now + remaining.unwrap_or(REMEMBERED).min(REMEMBERED);
+        if let Some(before) = self.set_highest(now, id, expires).filter(|before| *before < id.sequence) {
+            self.open_gap(now, id.instance, before + 1, id.sequence);
+        }
+    }
+
+    /// Returns the former highest number, or `None` if there is no room for the row.
+    fn set_highest(&mut self, now: Time, id: Id, expires: Time) -> Option<u64> {
+        if !self.rows.contains_key(&id.instance) && !self.make_room(now, expires) {
+            return None;
+        }
+        let row = self.rows.entry(id.instance).or_default();
+        let before = *row;
+        row.highest = row.highest.max(id.sequence);
+        row.expires = row.expires.max(expires);
+        row.is_shared = row.expires > now + LAST_HOUR;
+        let others = self.checksum.wrapping_sub(before.summand(id.instance));
+        self.checksum = others.wrapping_add(row.summand(id.instance));
+        if row.highest > before.highest {
+            self.changed = now;
+        }
+        Some(before.highest)
+    }
+
+    /// A full table evicts a sixteenth of its rows, those that expire first.
+    fn make_room(&mut self, now: Time, expires: Time) -> bool {
+        if self.rows.len() >= self.rows_max && now >= self.full_until {
+            let mut ends: Vec<_> = self.rows.values().map(|row| row.expires).collect();
+            let (_, last, _) = ends.select_nth_unstable(self.rows.len() / 16);
+            let last = (*last).min(now + REMEMBERED - IN_USE);
+            self.retain(|_, row| row.expires > last);
+            self.evicted_until = last + 2 * SWEEP_INTERVAL;
+            self.full_until = now + Duration::from_secs(1);
+        }
+        self.rows.len() < self.rows_max && expires > self.evicted_until
+    }
+
+    /// Renews the rows of live processes, and removes those that have expired.
+    pub(super) fn sweep(&mut self, now: Time, is_live: impl Fn(u64) -> bool) {
+        self.next_sweep = now + SWEEP_INTERVAL;
+        self.retain(|instance, row| {
+            if is_live(instance) {
+                row.expires = now + REMEMBERED;
+            }
+            row.is_shared = row.expires > now + LAST_HOUR;
+            row.expires > now
+        });
+    }
+
+    pub(super) fn is_sweep_due(&self, now: Time) -> bool {
+        now >= self.next_sweep && !self.rows.is_empty()
+    }
+
+    fn retain(&mut self, mut keep: impl FnMut(u64, &mut SenderRow) -> bool) {
+        self.rows.retain(|instance, row| keep(*instance, row));
+        self.gaps.retain(|first, _| self.rows.contains_key(&first.instance));
+        let summands = self.rows.iter().map(|(instance, row)| row.summand(*instance));
+        self.checksum = summands.fold(0, u64::wrapping_add);
+    }
+
+    fn open_gap(&mut self, now: Time, instance: u64, first: u64, last: u64) {
+        if first <= last {
+            self.gaps.insert(Id { instance, sequence: first }, (last, now));
+        }
+    }
+
+    /// Whether a message would be new.
+    pub(super) fn lacks(&self, id: Id) -> bool {
+        self.row(id.instance).is_none_or(|row| id.sequence > row.highest)
+            || self.gaps_within(id.instance, id.sequence, id.sequence).next().is_some()
+    }
+
+    /// The gaps of a row that overlap these numbers, the highest first.
+    pub(super) fn gaps_within(&self, instance: u64, first: u64, last: u64) -> impl Iterator<Item = Numbers> {
+        let below = self.gaps.range(Id { instance, sequence: 0 }..=Id { instance, sequence: last }).rev();
+        below.map(|(start, (end, _))| start.sequence..=*end).take_while(move |gap| *gap.end() >= first)
+    }
+
+    /// The missing messages among these numbers, the highest first.
+    pub(super) fn missing(&self, instance: u64, first: u64, last: u64) -> impl Iterator<Item = Id> {
+        let gaps = self.gaps_within(instance, first, last);
+        let numbers = gaps.flat_map(move |gap| (first.max(*gap.start())..=last.min(*gap.end())).rev());
+        numbers.map(move |sequence| Id { instance, sequence })
+    }
+
+    /// The instance of each gap, and when the gap was found.
+    pub(super) fn gaps(&self) -> impl Iterator<Item = (u64, Time)> {
+        self.gaps.iter().map(|(first, (_, found))| (first.instance, *found))
+    }
+
+    /// Removes these numbers from the gaps. Returns how many were in one.
+    pub(super) fn close(&mut self, instance: u64, first: u64, last: u64) -> u64 {
+        let id = |sequence| Id { instance, sequence };
+        let mut closed = 0;
+        loop {
+            let Some(gap) = self.gaps_within(instance, first, last).next() else { return closed };
+            let Some((end, found)) = self.gaps.remove(&id(*gap.start())) else { return closed };
+            closed += end.min(last) - first.max(*gap.start()) + 1;
+            if *gap.start() < first {
+                self.gaps.insert(id(*gap.start()), (first - 1, found));
+            }
+            if end > last {
+                self.gaps.insert(id(last + 1), (end, found));
+            }
+        }
+    }
+
+    /// Gives up `last`, which `existed` at that time, and all lower numbers. Returns how many of them were missing.
+    pub(super) fn skip_up_to(&mut self, last: Id, existed: Time) -> u64 {
+        let row = self.rows.get_mut(&last.instance);
+        let Some(row) = row.filter(|row| row.dropped < last.sequence) else { return 0 };
+        row.dropped = last.sequence.min(row.highest);
+        row.dropped_existed = existed;
+        self.close(last.instance, 1, last.sequence)
+    }
+
+    /// The same, and counts the missing ones as lost.
+    pub(super) fn drop_up_to(&mut self, last: Id, existed: Time) {
+        let lost = self.skip_up_to(last, existed);
+        self.lost = self.lost.saturating_add(lost);
+    }
+
+    /// Gives up all gaps without counting them.
+    pub(super) fn skip_gaps(&mut self, now: Time) {
+        while let Some((first, (last, _))) = self.gaps.pop_last() {
+            self.skip_up_to(Id { sequence: last, ..first }, now);
+        }
+    }
+
+    /// Gives up the gaps that have been open for longer than `storage_time`. Returns how many messages were lost since
+    /// the last call.
+    pub(super) fn take_lost(&mut self, now: Time, storage_time: Duration) -> u64 {
+        if now.since(self.oldest_gap) > storage_time || self.gaps.len() > GAPS_MAX {
+            let surplus = self.gaps.len().saturating_sub(GAPS_MAX);
+            let is_over = |place: usize, found: Time| place < surplus || now.since(found) > storage_time;
+            let gaps = self.gaps.iter().enumerate().filter(|(place, (_, gap))| is_over(*place, gap.1));
+            let gaps: Vec<_> =
+                gaps.map(|(_, (first, gap))| (Id { sequence: gap.0, ..*first }, gap.1)).collect();
+            for (last, found) in gaps {
+                self.drop_up_to(last, found);
+            }
+            self.oldest_gap = self.gaps().map(|(_, found)| found).min().unwrap_or(now);
+        }
+        std::mem::take(&mut self.lost)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::base::rng::Rng;
+
+    const MINUTE: Duration = Duration::from_secs(60);
+
+    fn at(seconds: u64) -> Time {
+        Time::ZERO + Duration::from_secs(seconds)
+    }
+
+    fn id(instance: u64, sequence: u64) -> Id {
+        Id { instance, sequence }
+    }
+
+    #[test]
+    fn each_number_is_new_once_in_any_order() {
+        let mut rng = Rng::from_seed(1);
+        let mut table = SenderTable::new(10);
+        let mut seen = BTreeSet::new();
+        for _ in 0..5000 {
+            let low = 1 + rng.below(500) as u64;
+            let id = if rng.chance(0.5) { id(1, low) } else { id(2, u64::MAX - low % 300) };
+
+            assert_eq!(table.lacks(id), !seen.contains(&id));
+            assert_eq!(table.insert(at(0), id) == Sighting::New, seen.insert(id));
+        }
+        assert_eq!(table.checksum(), 500 - 2);
+    }
+
+    #[test]
+    fn each_gap_is_lost_once_after_its_own_storage_time() {
+        let mut table = SenderTable::new(10);
+        for (second, sequence) in [(0, 1), (0, 3), (0, 2), (1, 5), (30, 8)] {
+            table.insert(at(second), id(7, sequence));
+        }
+
+        assert_eq!([61, 62, 90, 91, 200].map(|second| table.take_lost(at(second), MINUTE)), [0, 1, 0, 2, 0]);
+        assert_eq!(table.insert(at(200), id(7, 4)), Sighting::Repeated);
+    }
+
+    #[test]
+    fn a_new_sender_every_second_for_two_days_fits_the_table() {
+        let mut table = SenderTable::new(4096);
+        for second in 1..2 * 24 * 3600 {
+            assert_eq!(table.insert(at(second), id(second, 1)), Sighting::New);
+            assert!(table.len() <= 4096);
+        }
+
+        table.raise(at(2 * 24 * 3600), id(1, 1), Some(REMEMBERED / 2));
+
+        assert!(table.row(1).is_none(), "a member can't bring back an evicted row");
+    }
+
+    #[test]
+    fn a_full_table_keeps_rows_whose_messages_may_be_stored() {
+        let mut table = SenderTable::new(1);
+        table.insert(at(0), id(1, 1));
+
+        assert_eq!(table.insert(at(600), id(2, 1)), Sighting::TableFull);
+        assert_eq!(table.insert(at(1201), id(2, 1)), Sighting::New);
+    }
+}
