@@ -305,3 +305,20 @@ fn a_new_sender_every_second_keeps_traffic_and_rows_bounded() {
         assert!(!has_event(world, node) && world.app(node).messages.len() as u64 == seconds);
     }
 }
+
+#[test]
+fn a_member_that_has_missed_more_than_is_stored_gets_the_latest_messages_and_the_event() {
+    for_each_seed(1, |world| {
+        let nodes = pool(world, 2, 0.0, &PoolConfig { broadcast_queue_depth: 10_000, ..PoolConfig::lan(1) });
+        let message = |number: u32| [&number.to_be_bytes()[..], &[0; 1296]].concat();
+        let guard = world.isolate(nodes[1]);
+        (0..5000).for_each(|number| world.broadcast(nodes[0], &message(number)).unwrap());
+        world.run_for(25 * SECOND);
+
+        drop(guard);
+        world.run_for(90 * SECOND);
+
+        let received = world.app(nodes[1]).messages.iter().filter(|it| it.bytes >= message(2200)).count();
+        assert!(received == 2800 && has_event(world, nodes[1]), "{received} of the latest 2800");
+    });
+}

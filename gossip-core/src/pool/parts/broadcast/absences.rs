@@ -41,28 +41,25 @@ impl Broadcast {
         if member.name() == context.swim.name() {
             return;
         }
-        // If an unknown member ends the isolation, it may have taken the place of an absent one.
-        let is_replacement = self.on_contact(context) && !self.absences.members.is_empty() || has_restarted;
+        self.on_contact(context);
         let replaced =
-            is_replacement.then_some(Absence { since: context.now(), start: 0, has_crashed: false });
+            has_restarted.then_some(Absence { since: context.now(), start: 0, has_crashed: false });
         if let Some(absence) = self.absences.members.remove(member.name()).or(replaced) {
             self.on_return(context, member.name(), absence);
         }
     }
 
-    /// Notes a sign of another member. Returns whether there was none for longer than the storage time.
-    pub(super) fn on_contact(&mut self, context: &mut Context) -> bool {
+    /// Notes a sign of another member. This node was isolated if there was none for longer than the storage time.
+    pub(super) fn on_contact(&mut self, context: &mut Context) {
         let (now, storage_time) = (context.now(), stored_for(context));
         let silence = self.absences.contact.replace(now).map_or(Duration::ZERO, |last| now.since(last));
         let interval = context.config.probe_interval;
-        let was_isolated = silence > storage_time.max(interval * 2) && !interval.is_zero();
-        if was_isolated {
+        if silence > storage_time.max(interval * 2) && !interval.is_zero() {
             self.absences.unsure_until = Some(now + storage_time / 4);
             if context.swim.roster().iter().any(|record| record.state.is_live() && only_relays(record)) {
                 self.lose(context);
             }
         }
-        was_isolated
     }
 
     /// Finds the members that have refuted their suspicion.

@@ -82,8 +82,12 @@ impl MessageStore {
     /// when it was known to exist.
     pub(crate) fn pop_oldest(&mut self, now: Time, age: Duration) -> Option<(Id, Time)> {
         loop {
-            let (_, id) =
-                self.order.pop_front_if(|(came, _)| self.bytes > BYTES_MAX || now.since(*came) > age)?;
+            let &(_, oldest) =
+                self.order.front().filter(|(came, _)| self.bytes > BYTES_MAX || now.since(*came) > age)?;
+            // Repairs arrive after later messages of their sender, but are older. So the lowest number makes room.
+            let lowest = self.ids_after(Id { sequence: 0, ..oldest }).next();
+            let id = lowest.filter(|id| self.bytes > BYTES_MAX && *id < oldest).unwrap_or(oldest);
+            self.order.pop_front_if(|_| id == oldest);
             if let Some(existed) = self.remove(id) {
                 return Some((id, existed));
             }
