@@ -21,6 +21,7 @@
 //! - A member that only others report as dead is pinged first (`reports`).
 //! - A node that only others report is pinged before it becomes a member (`newcomers`).
 //! - A name may move to another address once the known one does not answer (`takeover`, `inquiry`).
+//! - A node ignores updates that are meant for the former owner of its address (`receivers`).
 //! - A member that restarts before it is missed is reported (`restart`).
 //! - The evidence about each member is stored ([`evidence`]) and explained ([`explanation`]).
 //!
@@ -64,6 +65,7 @@ mod pings;
 #[cfg(feature = "sim")]
 mod preload;
 mod probes;
+mod receivers;
 mod restart;
 #[doc(hidden)]
 pub mod roster;

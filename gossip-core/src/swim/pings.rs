@@ -155,7 +155,7 @@ pub(super) enum About {
     /// Others report the node. The number is its place in the order of reports.
     Newcomer(Box<Alive<'static>>, u64),
     /// The node that claimed the name has left meanwhile, with this incarnation.
-    Withdrawn(u32),
+    Withdrawn(Box<Alive<'static>>, u32),
     Lost,
 }
 

@@ -141,9 +141,14 @@ impl Roster {
 
     /// The live member at an address.
     pub(crate) fn live_at(&self, addr: SocketAddr) -> Option<&Record> {
+        self.last_at(addr).filter(|record| record.state.is_live())
+    }
+
+    /// The node that answered at an address last, even if it is dead.
+    pub(crate) fn last_at(&self, addr: SocketAddr) -> Option<&Record> {
         let position =
             self.addrs.find(hash(self.salt, addr), |&other| addr_at(&self.list, other) == Some(addr))?;
-        self.list.get(*position as usize).filter(|record| record.state.is_live())
+        self.list.get(*position as usize)
     }
 
     /// Replaces the data of a known node, which has answered at the address in `node`.

@@ -41,7 +41,7 @@ const PACKETS_KEPT: usize = 32;
 #[derive(Debug)]
 pub(super) enum SwimTimer {
     ProbeTick,
-    AnswerEnds(NodeName),
+    AnswerEnds(NodeName, SocketAddr),
     SuspicionEnd(NodeName),
     RollCallLate,
     RollCallEnd,
@@ -155,7 +155,7 @@ impl Swim {
                     self.timers.set(next, SwimTimer::ProbeTick);
                     self.probe_tick(now);
                 }
-                SwimTimer::AnswerEnds(name) => self.answer_ends(&name),
+                SwimTimer::AnswerEnds(name, addr) => self.answer_ends((name, addr)),
                 SwimTimer::SuspicionEnd(name) => self.suspicion_due(now, &name),
                 SwimTimer::PushPullTick => {
                     let period = push_pull_period(self.tuning.push_pull_interval, self.roster.len());

@@ -95,6 +95,16 @@ pub fn encode_dead(dead: &Dead<'_>, out: &mut Vec<u8>) {
         .text("Node", &dead.node);
 }
 
+/// Names the node for which the rest of a datagram is meant. It is a `dead` message without an incarnation, which
+/// memberlist and older releases ignore.
+pub fn encode_receiver(node: &[u8], out: &mut Vec<u8>) {
+    out.push(MessageType::Dead as u8);
+    Writer::record(out, 1).text("Node", node);
+}
+
+/// The most bytes that [`encode_receiver`] writes, apart from the name.
+pub const RECEIVER_OVERHEAD: usize = 10;
+
 pub fn encode_crashed(dead: &Dead<'_>, start: u64, out: &mut Vec<u8>) {
     out.push(MessageType::Dead as u8);
     Writer::record(out, 4)

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use gossip_core::pool::action::Outcome;
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::pool::machine::Received;
 use gossip_core::sim::app::News;
@@ -12,7 +13,7 @@ use gossip_core::sim::world::World;
 use gossip_core::swim::node::State;
 use gossip_core::wire::encode::encode_crashed;
 use gossip_core::wire::message::Dead;
-use gossip_core::{Death, Key, Keyring};
+use gossip_core::{CheckKind, CheckResult, Death, Diagnosis, Finding, Key, Keyring};
 
 use crate::cluster;
 
@@ -335,5 +336,91 @@ fn thousands_know_within_a_quarter_of_a_second() {
         let took = world.run_until(Duration::from_millis(240), |world| world.all_see(nodes[1], State::Dead));
 
         println!("{count} members knew of a crash within {took:?}");
+    });
+}
+
+/// The socket's holder accepts connections and reads nothing, like a successor that is paused before its first step.
+#[test]
+fn a_socket_that_another_process_holds_does_not_hide_a_crash() {
+    for_each_seed(20, |world| {
+        let nodes = settled(world, 8, &PoolConfig::lan(1));
+
+        world.kill(nodes[0]);
+        world.restart(nodes[0]);
+        world.pause(nodes[0]);
+
+        world.run_for(Duration::from_millis(490));
+        assert!(nodes[1..].iter().all(|&node| world.state(node, nodes[0]).is_some_and(State::is_live)));
+        world.run_until(Duration::from_millis(600), |world| world.all_see(nodes[0], State::Dead));
+        assert!(nodes[1..].iter().any(|&node| death(world, node, nodes[0]) == Some(Death::Crash)));
+    });
+}
+
+#[test]
+fn a_successor_that_responds_in_time_on_a_held_socket_is_only_restarted() {
+    for_each_seed(20, |world| {
+        let nodes = settled(world, 4, &PoolConfig::lan(1));
+
+        world.kill(nodes[0]);
+        world.restart(nodes[0]);
+        world.pause(nodes[0]);
+        world.run_for(Duration::from_millis(450));
+        world.resume(nodes[0]);
+        world.join(nodes[0], nodes[1]);
+        world.run_for(8 * SECOND);
+
+        for &node in &nodes[1..] {
+            assert_eq!(world.app(node).news_of(&world.name(nodes[0])), [News::Joined]);
+        }
+    });
+}
+
+fn diagnose(world: &mut World, doctor: HostId, patient: HostId) -> Diagnosis {
+    let target = world.target(patient);
+    let task = world.task(doctor, |machine, now| machine.doctor(now, target, 10 * SECOND));
+    world.run_until(11 * SECOND, |world| world.outcome(doctor, task).is_some());
+    let Some(Outcome::Examined(diagnosis)) = world.outcome(doctor, task) else { panic!("no diagnosis") };
+    (**diagnosis).clone()
+}
+
+#[test]
+fn the_doctor_reports_a_node_without_watches_until_it_has_one() {
+    for_each_seed(5, |world| {
+        let mut nodes = world.spawn(1, &PoolConfig::lan(1));
+        nodes.extend(world.spawn(2, &PoolConfig { crash_detection: false, ..PoolConfig::lan(1) }));
+        world.join_all(&nodes);
+        world.run_for(2 * SECOND);
+
+        let diagnosis = diagnose(world, nodes[0], nodes[1]);
+        assert_eq!(diagnosis.findings, [Finding::NoWatch]);
+        assert!(diagnosis.check(CheckKind::Watch).unwrap().detail.contains("crash_detection"));
+        assert!(diagnose(world, nodes[1], nodes[0]).is_healthy(), "it wants no watch");
+
+        let newcomer = world.spawn(1, &PoolConfig::lan(1))[0];
+        world.join(newcomer, nodes[0]);
+        world.run_for(2 * SECOND);
+        let diagnosis = diagnose(world, nodes[0], nodes[1]);
+        assert!(diagnosis.is_healthy() && diagnosis.check(CheckKind::Watch).is_none(), "{diagnosis}");
+    });
+}
+
+#[test]
+fn failing_watches_are_a_fault_only_if_the_member_responds_otherwise() {
+    for_each_seed(5, |world| {
+        let config = PoolConfig { suspicion_mult: 30, ..PoolConfig::lan(1) };
+        let nodes = settled(world, 2, &config);
+        let result =
+            |world: &mut World| diagnose(world, nodes[0], nodes[1]).check(CheckKind::Watch).unwrap().result;
+
+        world.crash(nodes[1]);
+        world.run_for(10 * SECOND);
+        assert_eq!(result(world), CheckResult::Unknown);
+
+        world.restart(nodes[1]);
+        let names = [world.name(nodes[0])].into();
+        world.command(nodes[1], |machine, _| machine.disable_tcp_pings_for(names));
+        world.join(nodes[1], nodes[0]);
+        world.run_for(20 * SECOND);
+        assert_eq!(result(world), CheckResult::Failed);
     });
 }

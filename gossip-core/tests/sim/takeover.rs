@@ -386,3 +386,60 @@ fn a_claim_from_an_address_that_does_not_respond_is_no_conflict() {
         assert_eq!(world.machine(nodes[0]).stats().swim.conflicts, 0);
     });
 }
+
+#[test]
+fn the_last_of_several_quick_moves_is_followed_within_five_seconds() {
+    for_each_seed(60, |world| {
+        let nodes = cluster(world, 9, &PoolConfig::lan(1));
+        world.run_for(5 * SECOND);
+        let moved = nodes[5];
+        let end = [World::kill, World::crash][world.rng().below(2)];
+
+        for _ in 0..2 + world.rng().below(3) {
+            let lifetime = world.rng().up_to(3 * SECOND);
+            world.run_for(lifetime);
+            end(world, moved);
+            world.restart_elsewhere(moved);
+            world.join(moved, nodes[0]);
+        }
+
+        world.run_until(5 * SECOND, |world| all_follow(world, &nodes, moved));
+        world.run_for(20 * SECOND);
+        assert!(all_follow(world, &nodes, moved));
+        assert_eq!(conflicts(world, &nodes, moved), 0);
+    });
+}
+
+#[test]
+fn claims_beyond_those_that_are_checked_at_a_time_wait_for_their_turn() {
+    for_each_seed(1, |world| {
+        let config = PoolConfig { push_pull_interval: Duration::ZERO, gossip_nodes: 0, ..PoolConfig::lan(1) };
+        let nodes = world.spawn_crowd(81, &config);
+        world.acquaint(&nodes);
+        let (seed, moved) = (nodes[0], &nodes[1..]);
+
+        for &node in moved {
+            world.restart_elsewhere(node);
+        }
+        for &node in moved {
+            let addr = world.addr(node);
+            let IpAddr::V4(ip) = addr.ip() else { unreachable!() };
+            let name = world.name(node);
+            let alive = Alive {
+                incarnation: 1,
+                node: name.as_bytes().into(),
+                addr: Some(ip.octets().to_vec().into()),
+                port: addr.port(),
+                versions: Some([1, 5, 2, 0, 0, 0].as_slice().into()),
+                ..Alive::default()
+            };
+            let mut bytes = Vec::new();
+            encode_alive(&alive, &mut bytes);
+            world.command(seed, |machine, now| {
+                machine.handle_packet(now, Received { from: addr, at: now, bytes: &mut bytes })
+            });
+        }
+
+        world.run_until(5 * SECOND, |world| moved.iter().all(|&node| all_follow(world, &[seed], node)));
+    });
+}

@@ -159,6 +159,13 @@ impl Gossip {
         wait::closing(py, move || node.leave(limit))
     }
 
+    /// Makes the `shutdown` that follows count as a crash.
+    fn mark_abandoned(&self) {
+        if let Ok(node) = self.node.get() {
+            node.mark_abandoned();
+        }
+    }
+
     fn shutdown(&self, py: Python<'_>, timeout: Option<f64>) -> PyResult<()> {
         let node = self.node.get()?.clone();
         let limit = convert::limit(timeout);

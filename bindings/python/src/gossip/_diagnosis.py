@@ -159,6 +159,8 @@ class CheckKind(StrEnum):
     """The protocol versions are compatible."""
     LISTED = "listed"
     """The peer lists this node as a member."""
+    WATCH = "watch"
+    """Why this node has no watch. The check is left out if it has one."""
 
 
 class CheckResult(StrEnum):
@@ -245,6 +247,8 @@ class Finding(StrEnum):
     """The peer responds, but doesn't list this node as a member."""
     ADDRESS_LOST = "address_lost"
     """This host no longer has its advertised address."""
+    NO_WATCH = "no_watch"
+    """This node has no watch, so only probes find crashes."""
 
     @property
     def meaning(self) -> str:

@@ -94,6 +94,8 @@ named! {
         Version = 9 => "version",
         /// Whether the peer's state has this node as a member.
         Listed = 10 => "listed",
+        /// Why this node has no watch. The check is left out if it has one.
+        Watch = 11 => "watch",
     }
 }
 
@@ -170,6 +172,9 @@ findings! {
     23 AddressLost "address_lost"
         "this host no longer has its advertised address: restore it, or set \
          advertise_addr to one that the host has and restart"
+    24 NoWatch "no_watch"
+        "this node has no watch, so crashes are found only by probes, after seconds: look for a proxy or a NAT on the \
+         gossip port, or turn crash_detection off"
 }
 
 impl fmt::Display for Diagnosis {

@@ -2,7 +2,8 @@
 //!
 //! - The host passes the source port to [`Exchange::set_source_port`], and calls [`Exchange::allow_watch`] for the
 //!   connections that it accepts.
-//! - It resets a connection that [`is_watch`] whenever it closes it. Only the end of the process may send a FIN.
+//! - It resets a connection that [`is_watch`] whenever it closes it. Only the end of the process may send a FIN,
+//!   or that of a node that the program has dropped without a shutdown.
 //! - It keeps one [`WatchTable`] for all pools of the node, calls [`Machine::serve_crashes`] when the machine
 //!   [has work](Machine::has_crash_work), and passes on the table's signals.
 //!

@@ -27,8 +27,16 @@ impl Machine {
         let wire = self.context.layers.own().clone();
         let before = self.context.waiting();
         let mut scratch = self.scratch.take().unwrap_or_default();
+        let mut is_for_this_node = true;
         let opened = packet::open(&wire, &mut scratch, bytes, &mut |message| match message {
-            Ok(message) => self.on_message(now, at, from, message),
+            Ok(_) if !is_for_this_node => {}
+            Ok(message) => match self.context.swim.check_receiver(&message) {
+                Some(is_own) => is_for_this_node = is_own,
+                None => {
+                    is_for_this_node = !self.context.swim.is_misdirected(&message);
+                    self.on_message(now, at, from, message);
+                }
+            },
             Err(why) => self.refuse(now, from, why),
         });
         // Only now is it known whether the datagram's user messages were encrypted.

@@ -3,13 +3,14 @@
 
 use std::net::SocketAddr;
 
+use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::Packer;
 use crate::pool::machine::Machine;
 use crate::swim::alive::announcement;
 use crate::swim::broadcast::Room;
 use crate::swim::effect::{Body, OutgoingPacket};
-use crate::wire::encode::{encode, encode_alive, encode_ping};
+use crate::wire::encode::{RECEIVER_OVERHEAD, encode, encode_alive, encode_ping, encode_receiver};
 use crate::wire::limits::{COMPOUND_OVERHEAD, COMPOUND_PART_OVERHEAD, COMPOUND_PARTS_SAFE};
 use crate::wire::message::{Ack, Dead, IndirectPing, Message, Nack, Ping, Suspect};
 use crate::wire::packet;
@@ -38,7 +39,7 @@ impl Machine {
                 {
                     map.add_total(&self.context, packer, node);
                 }
-                let has_added_plain = self.add_broadcasts(packer, matches!(body, Body::Gossip));
+                let has_added_plain = self.add_broadcasts(packer, to, &body);
                 let replaces_gossip = matches!(body, Body::Ping { .. }) && !self.context.config.gossips();
                 if replaces_gossip && !has_added_plain && self.broadcast.has_plain() {
                     // The longest broadcasts fit only in a datagram of their own.
@@ -187,7 +188,7 @@ impl Machine {
     ///
     /// If there is gossip, the application's broadcasts travel only with it: each round goes to different members,
     /// whereas acks would go to the same one again. Returns whether any of them were added.
-    fn add_broadcasts(&mut self, packer: &mut Packer, by_gossip: bool) -> bool {
+    fn add_broadcasts(&mut self, packer: &mut Packer, to: SocketAddr, body: &Body) -> bool {
         if self.context.swim.queued() == 0 && !self.broadcast.has_plain() {
             return false;
         }
@@ -205,10 +206,11 @@ impl Machine {
         for user in [user_first, !user_first] {
             let before = packer.parts();
             let used = if !user {
-                self.context.swim.take_broadcasts(room, |message| {
-                    packer.add(|out| out.extend_from_slice(message));
-                })
-            } else if by_gossip || !self.context.config.gossips() {
+                let receiver = self.context.swim.receiver_to_name(to, body);
+                self.add_updates(packer, room, receiver)
+            } else if (matches!(body, Body::Gossip) || !self.context.config.gossips())
+                && self.context.peer_at(to).is_some()
+            {
                 self.broadcast.take_plain(&self.context, room, packer)
             } else {
                 0
@@ -218,5 +220,26 @@ impl Machine {
             has_added_plain |= user && used > 0;
         }
         has_added_plain
+    }
+
+    /// Adds the membership updates that fit `room`, behind the name of their `receiver`. Returns the bytes used.
+    fn add_updates(&mut self, packer: &mut Packer, room: Room, mut receiver: Option<NodeName>) -> usize {
+        let swim = &mut self.context.swim;
+        if let Some(name) = &receiver {
+            let named = room.overhead + RECEIVER_OVERHEAD + name.as_bytes().len();
+            let rest =
+                Room { limit: room.limit.saturating_sub(named), parts: room.parts.saturating_sub(1), ..room };
+            let used = swim.take_broadcasts(rest, |message| {
+                if let Some(name) = receiver.take() {
+                    packer.add(|out| encode_receiver(name.as_bytes(), out));
+                }
+                packer.add(|out| out.extend_from_slice(message));
+            });
+            // The longest updates fit only in a datagram of their own.
+            if packer.parts() > 0 {
+                return if used > 0 { named + used } else { 0 };
+            }
+        }
+        swim.take_broadcasts(room, |message| packer.add(|out| out.extend_from_slice(message)))
     }
 }

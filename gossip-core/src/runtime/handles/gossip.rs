@@ -34,7 +34,7 @@ use crate::runtime::threads::interrupt::{block_briefly, block_on};
 /// Pools, listeners and the packet receiver may outlive the node; they then report that it is closed.
 ///
 /// For a graceful shutdown, call [`leave`](Self::leave) and [`shutdown`](Self::shutdown). Dropping the last clone shuts
-/// down without leaving, so the other members declare the node dead. The [crate's page](crate) has an example.
+/// down without leaving, and the other members take that for a crash. The [crate's page](crate) has an example.
 #[derive(Clone)]
 pub struct Gossip(Arc<NodeOwner>);
 
@@ -230,6 +230,12 @@ impl Gossip {
     /// left out; [`Pool::metrics`] still has their last values.
     pub fn metrics(&self) -> String {
         block_briefly(self.to_async().metrics())
+    }
+
+    /// For bindings: the program has let go of the node, so the `shutdown` that follows counts as a drop.
+    #[doc(hidden)]
+    pub fn mark_abandoned(&self) {
+        self.node().mark_abandoned();
     }
 
     fn of(node: Arc<SharedNode>) -> Self {

@@ -18,7 +18,7 @@ pub(crate) mod watches;
 
 use std::mem;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
@@ -293,6 +293,7 @@ impl SharedNode {
             workers: Arc::clone(&self.workers),
             heavy: Arc::clone(&self.heavy),
             watches: Arc::clone(&self.watches),
+            is_abandoned: AtomicBool::new(false),
         };
         (site, control)
     }
@@ -353,12 +354,23 @@ impl SharedNode {
         if self.finish(deadline) { Ok(()) } else { Err(Error::Timeout(timeout)) }
     }
 
+    /// Makes the shutdown that follows look like the end of the process: a program that fails drops its node on the way
+    /// out. It has no effect once a shutdown has begun.
+    pub(crate) fn mark_abandoned(&self) {
+        if lock(&self.state).phase == Phase::Running {
+            for pool in self.all_pools() {
+                pool.site.is_abandoned.store(true, Relaxed);
+            }
+        }
+    }
+
     /// Shuts down after the last handle was dropped. It waits briefly if that is safe; a new thread does the rest.
     pub(crate) fn abandon(self: &Arc<Self>) {
         let phase = lock(&self.state).phase;
         if phase == Phase::Running {
             self.log.scope.enter(|| info!("last handle dropped, the node shuts down without leaving"));
         }
+        self.mark_abandoned();
         self.stop();
         match phase {
             Phase::Stopped => {}

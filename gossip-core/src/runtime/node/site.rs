@@ -1,6 +1,7 @@
 //! The resources that all tasks and callbacks of a pool use.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use tokio::sync::Semaphore;
 use tokio::sync::mpsc::UnboundedSender;
@@ -45,6 +46,8 @@ pub(crate) struct Site {
     /// Limits the long steps of TCP exchanges, for all pools of the node together.
     pub(crate) heavy: Arc<Semaphore>,
     pub(crate) watches: Arc<NodeWatches>,
+    /// The program has dropped the node while this pool was running. The other members take that for a crash.
+    pub(crate) is_abandoned: AtomicBool,
 }
 
 impl Site {

@@ -1,6 +1,7 @@
 //! Names that several addresses claim, and where names were before they moved.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::base::addr::NodeAddr;
@@ -15,9 +16,19 @@ pub(super) const OLD_NEWS_FOR: Duration = Duration::from_secs(600);
 /// Former addresses remembered.
 const VACATED_MAX: usize = 1024;
 
+/// The claims that are checked at a time, or were answered lately: of all names, and of one. Invented claims cause no
+/// more pings than these.
+const CONTESTED_MAX: usize = 64;
+const CONTESTED_OF_NAME_MAX: usize = 8;
+
+/// A name, and the address that claims it.
+pub(in crate::swim) type Claimant = (NodeName, SocketAddr);
+
 #[derive(Debug, Default)]
 pub(super) struct Claims {
-    pub(super) contested: BTreeMap<NodeName, Contest>,
+    pub(super) contested: BTreeMap<Claimant, Contest>,
+    /// For each known name, the latest claim for which there was no room.
+    pub(super) waiting: BTreeMap<NodeName, Box<Alive<'static>>>,
     vacated: BTreeMap<NodeName, Vacated>,
 }
 
@@ -25,7 +36,7 @@ pub(super) struct Claims {
 pub(super) enum Contest {
     /// The inquiry of this number runs.
     Asked(u32),
-    /// The known address answered lately. The latest claim since then waits.
+    /// The known address answered lately. The claimant's latest message since then waits.
     Answered(Option<Box<Alive<'static>>>),
 }
 
@@ -37,6 +48,21 @@ struct Vacated {
 }
 
 impl Claims {
+    pub(super) fn has_room(&self, name: &NodeName) -> bool {
+        let of_name = || self.contested.keys().filter(|(other, _)| other == name).count();
+        self.contested.len() < CONTESTED_MAX && of_name() < CONTESTED_OF_NAME_MAX
+    }
+
+    /// Ends a contest, and returns the waiting claims whose turn it is.
+    pub(super) fn end(&mut self, claimant: &Claimant) -> Vec<Box<Alive<'static>>> {
+        self.contested.remove(claimant);
+        // A claim may need no check any more. After the last contest, nothing would release those behind it.
+        let room = if self.contested.is_empty() { usize::MAX } else { CONTESTED_MAX - self.contested.len() };
+        let next: Vec<_> =
+            self.waiting.keys().filter(|name| self.has_room(name)).take(room).cloned().collect();
+        next.iter().filter_map(|name| self.waiting.remove(name)).collect()
+    }
+
     /// Whether `name` left `addr` at most `ago` before.
     pub(super) fn is_vacated(&self, now: Time, name: &[u8], addr: NodeAddr, ago: Duration) -> bool {
         let vacated = self.vacated.get(name);

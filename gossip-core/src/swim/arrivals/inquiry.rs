@@ -25,9 +25,13 @@ pub(super) const NEWCOMER_PINGS: u32 = 3;
 const CLAIM_PINGS: u32 = 4;
 
 impl Swim {
-    /// Pings the address of a lost member. `Effect::Found` follows if it answers.
-    pub fn look_for(&mut self, now: Time, node: Arc<Node>) {
-        self.inquire(now, node, About::Lost);
+    /// Pings the address of a lost member. `Effect::Found` follows if it answers. Unless the attempt `is_thorough`, it
+    /// ends after the first ping.
+    pub fn look_for(&mut self, now: Time, node: Arc<Node>, is_thorough: bool) {
+        let seq = self.inquire(now, node, About::Lost);
+        if !is_thorough && let Some(inquiry) = self.pings.inquiry(seq) {
+            inquiry.pings = LOST_PINGS;
+        }
     }
 
     /// Checks whether `node` is at its address. Returns the number of the inquiry.
@@ -59,8 +63,8 @@ impl Swim {
                 self.claim_unopposed(now, inquiry.node, claim);
             }
             About::Rival(_) => {}
-            About::Move(from, _) => self.claim_outdated(&from.name),
-            About::Withdrawn(_) => self.claimant_left(now, &inquiry.node),
+            About::Move(_, claim) => self.claim_outdated(&claim),
+            About::Withdrawn(claim, _) => self.claimant_left(now, &inquiry.node, &claim),
         }
     }
 
@@ -110,7 +114,7 @@ impl Swim {
             About::Claim(claim) => self.claim_refuted(now, claim),
             About::Rival(claim) => self.rival_answered(now, from, &claim),
             About::Move(from, claim) => self.has_moved(now, &from, claim),
-            About::Withdrawn(_) => _ = self.arrivals.claims.contested.remove(&inquiry.node.name),
+            About::Withdrawn(claim, _) => self.end_contest(&claim),
             About::Lost => self.effects.push_back(Effect::Found(inquiry.node)),
         }
     }

@@ -6,6 +6,9 @@
 //! the name, it reports a conflict. If only the new one does, the node has moved, and the claim is accepted with any
 //! incarnation, because a new process begins with 1. Otherwise the claim may be outdated, and nothing changes.
 //!
+//! Each address that claims a name has a check of its own, so a process that has already ended doesn't delay its
+//! successor.
+//!
 //! Each node checks for itself, so that it need not trust others. If a node's own name is announced at another
 //! address, it pings that address too. If it was the node's former address, the node raises its incarnation above the
 //! announced one, so that messages about its former process do not affect it.
@@ -19,16 +22,13 @@ use tracing::{debug, info};
 use crate::base::addr::NodeAddr;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::swim::arrivals::claims::{Contest, OLD_NEWS_FOR};
+use crate::swim::arrivals::claims::{Claimant, Contest, OLD_NEWS_FOR};
 use crate::swim::effect::Effect;
 use crate::swim::node::{Node, State, Versions};
 use crate::swim::pings::{About, Inquiry};
 use crate::swim::roster::Record;
 use crate::swim::swim::{Swim, SwimTimer};
 use crate::wire::message::{Alive, Dead};
-
-/// Names that are checked in each [`ANSWER_HOLDS`]: invented claims cause no more pings than that.
-const CONTESTED_MAX: usize = 64;
 
 /// How long an answer is valid. After that, the latest claim is checked again.
 const ANSWER_HOLDS: Duration = Duration::from_secs(5);
@@ -73,7 +73,8 @@ impl Swim {
         let Some(record) = self.roster.get(&alive.node) else { return };
         let known = Arc::clone(&record.node);
         let name = known.name.clone();
-        match self.arrivals.claims.contested.get_mut(&name) {
+        let Some(claimant) = self.claimant(alive) else { return };
+        match self.arrivals.claims.contested.get_mut(&claimant) {
             Some(Contest::Asked(seq)) => {
                 let seq = *seq;
                 return self.claim_again(seq, alive);
@@ -84,8 +85,9 @@ impl Swim {
             }
             None => {}
         }
-        if self.arrivals.claims.contested.len() >= CONTESTED_MAX {
-            self.counters.inquiries_refused += 1;
+        if !self.arrivals.claims.has_room(&name) {
+            let replaced = self.arrivals.claims.waiting.insert(name, Box::new(alive.clone().into_owned()));
+            self.counters.inquiries_refused += u64::from(replaced.is_some());
             return;
         }
         // If the name is this node's own, only the other address has to be pinged.
@@ -93,13 +95,27 @@ impl Swim {
         let Some(asked) = asked else { return };
         debug!(%name, addr = %asked.addr, "name announced from another address; pinging the known one");
         let seq = self.inquire(now, asked, About::Claim(Box::new(alive.clone().into_owned())));
-        self.arrivals.claims.contested.insert(name, Contest::Asked(seq));
+        self.arrivals.claims.contested.insert(claimant, Contest::Asked(seq));
+    }
+
+    fn claimant(&self, claim: &Alive<'_>) -> Option<Claimant> {
+        Some((self.roster.name(&claim.node), self.addr_of(claim)?))
+    }
+
+    pub(super) fn end_contest(&mut self, claim: &Alive<'_>) {
+        if let Some(claimant) = self.claimant(claim) {
+            self.end_contest_of(&claimant);
+        }
+    }
+
+    fn end_contest_of(&mut self, claimant: &Claimant) {
+        self.effects.extend(self.arrivals.claims.end(claimant).into_iter().map(Effect::HearAgain));
     }
 
     /// The claim that inquiry `seq` is about was repeated, perhaps with a higher incarnation.
     fn claim_again(&mut self, seq: u32, alive: &Alive<'_>) {
         if let Some(inquiry) = self.pings.inquiry(seq)
-            && matches!(inquiry.about, About::Withdrawn(left) if left < alive.incarnation)
+            && matches!(inquiry.about, About::Withdrawn(_, left) if left < alive.incarnation)
         {
             // The node has joined again.
             inquiry.about = About::Claim(Box::new(alive.clone().into_owned()));
@@ -107,7 +123,6 @@ impl Swim {
         }
         if let Some(Inquiry { about: About::Claim(claim) | About::Move(_, claim), .. }) =
             self.pings.inquiry(seq)
-            && (claim.addr.as_deref(), claim.port) == (alive.addr.as_deref(), alive.port)
             && claim.incarnation < alive.incarnation
         {
             **claim = alive.clone().into_owned();
@@ -129,7 +144,7 @@ impl Swim {
         let is_gone =
             |name: &NodeName| self.roster.get(name.as_bytes()).is_some_and(|it| !it.state.is_live());
         let mut contested = self.arrivals.claims.contested.iter();
-        contested.any(|(name, contest)| matches!(contest, Contest::Asked(_)) && is_gone(name))
+        contested.any(|((name, _), contest)| matches!(contest, Contest::Asked(_)) && is_gone(name))
     }
 
     /// The address in an alive message.
@@ -139,15 +154,15 @@ impl Swim {
 
     /// The known address answers to the name, so it keeps the name. The claim may be about a process that has ended.
     pub(crate) fn claim_refuted(&mut self, now: Time, claim: Box<Alive<'static>>) {
-        let name = self.roster.name(&claim.node);
-        self.timers.set(now + ANSWER_HOLDS, SwimTimer::AnswerEnds(name.clone()));
+        let Some((name, addr)) = self.claimant(&claim) else { return };
+        self.timers.set(now + ANSWER_HOLDS, SwimTimer::AnswerEnds(name.clone(), addr));
         // For this node's own name, it is the other address that has answered.
         if name == self.name || !self.tuning.guards.doubt {
             self.conflict(now, &claim);
         } else if let Some(rival) = self.described(&claim) {
             self.inquire(now, Arc::new(rival), About::Rival(claim));
         }
-        self.arrivals.claims.contested.insert(name, Contest::Answered(None));
+        self.arrivals.claims.contested.insert((name, addr), Contest::Answered(None));
     }
 
     /// Both addresses answer to the name. If the response is `from` the known one, they lead to the same node.
@@ -166,29 +181,45 @@ impl Swim {
         if *leave.node == *self.name.as_bytes() {
             return;
         }
-        let seq = match self.arrivals.claims.contested.get_mut(&*leave.node) {
-            Some(Contest::Answered(claim)) => {
-                claim.take_if(|claim| is_over(claim));
-                return;
+        let claims = &mut self.arrivals.claims;
+        if claims.waiting.get(&*leave.node).is_some_and(|claim| is_over(claim)) {
+            claims.waiting.remove(&*leave.node);
+        }
+        let mut running = Vec::new();
+        for (_, contest) in
+            claims.contested.iter_mut().filter(|((name, _), _)| *name.as_bytes() == *leave.node)
+        {
+            match contest {
+                Contest::Answered(claim) => _ = claim.take_if(|claim| is_over(claim)),
+                Contest::Asked(seq) => running.push(*seq),
             }
-            Some(Contest::Asked(seq)) => *seq,
-            None => return,
-        };
-        let Some(inquiry) = self.pings.inquiry(seq) else { return };
-        match &inquiry.about {
-            About::Claim(claim) if is_over(claim) => inquiry.about = About::Withdrawn(leave.incarnation),
-            About::Move(known, claim) if is_over(claim) => {
-                let known = Arc::clone(known);
-                self.pings.remove_inquiry(seq);
-                self.claimant_left(now, &known);
+        }
+        // Gossip repeats the message, and a later process has the same incarnation.
+        let is_repeated = running.iter().any(|&seq| {
+            matches!(self.pings.inquiry(seq), Some(Inquiry { about: About::Withdrawn(_, left), .. }) if *left >= leave.incarnation)
+        });
+        if is_repeated {
+            return;
+        }
+        for seq in running {
+            let Some(inquiry) = self.pings.inquiry(seq) else { continue };
+            match &mut inquiry.about {
+                About::Claim(claim) if is_over(claim) => {
+                    inquiry.about = About::Withdrawn(std::mem::take(claim), leave.incarnation);
+                }
+                About::Move(known, claim) if is_over(claim) => {
+                    let (known, claim) = (Arc::clone(known), std::mem::take(claim));
+                    self.pings.remove_inquiry(seq);
+                    self.claimant_left(now, &known, &claim);
+                }
+                _ => {}
             }
-            _ => {}
         }
     }
 
     /// A node has left from a new address, and its `known` address is silent. It may have joined again since.
-    pub(super) fn claimant_left(&mut self, now: Time, known: &Node) {
-        self.arrivals.claims.contested.remove(&known.name);
+    pub(super) fn claimant_left(&mut self, now: Time, known: &Node, claim: &Alive<'_>) {
+        self.end_contest(claim);
         let name = known.name.as_bytes();
         let record = self.roster.get(name).filter(|record| record.node.addr == known.addr);
         if let Some(incarnation) = record.map(|record| record.incarnation) {
@@ -196,16 +227,18 @@ impl Swim {
         }
     }
 
-    pub(crate) fn answer_ends(&mut self, name: &NodeName) {
-        if let Some(Contest::Answered(Some(claim))) = self.arrivals.claims.contested.remove(name) {
+    pub(in crate::swim) fn answer_ends(&mut self, claimant: Claimant) {
+        let contest = self.arrivals.claims.contested.remove(&claimant);
+        self.end_contest_of(&claimant);
+        if let Some(Contest::Answered(Some(claim))) = contest {
             self.effects.push_back(Effect::HearAgain(claim));
         }
     }
 
     /// The known address, that of `asked`, does not answer to the name.
     pub(crate) fn claim_unopposed(&mut self, now: Time, asked: Arc<Node>, claim: Box<Alive<'static>>) {
-        self.arrivals.claims.contested.remove(&asked.name);
         if asked.name == self.name {
+            self.end_contest(&claim);
             // It was the address of a former process of this node.
             if claim.incarnation >= self.incarnation() && !self.has_announced_leave() {
                 debug!(addr = %asked.addr, "other members list this node at its former address");
@@ -214,28 +247,30 @@ impl Swim {
             return;
         }
         let Some(claimant) = self.described(&claim).map(Arc::new) else { return };
-        let name = asked.name.clone();
+        let key = (asked.name.clone(), claimant.addr.socket_addr());
         let seq = self.inquire(now, claimant, About::Move(asked, claim));
-        self.arrivals.claims.contested.insert(name, Contest::Asked(seq));
+        self.arrivals.claims.contested.insert(key, Contest::Asked(seq));
     }
 
     /// The address that claims the name answers to it, and that of `from` does not.
     pub(crate) fn has_moved(&mut self, now: Time, from: &Node, claim: Box<Alive<'static>>) {
-        self.arrivals.claims.contested.remove(&from.name);
+        self.end_contest(&claim);
         let is_there = |record: &Record| record.node.addr == from.addr;
         if self.roster.get(from.name.as_bytes()).is_some_and(is_there) {
             self.arrivals.claims.vacate(now, from.name.clone(), from.addr);
             if let Some(addr) = self.addr_of(&claim) {
                 self.note_answer(now, addr, Some(from.name.clone()));
             }
-            self.effects.push_back(Effect::HearAgain(claim));
         }
+        // If another claimant has taken the name meanwhile, that one is checked next.
+        self.effects.push_back(Effect::HearAgain(claim));
     }
 
     /// Neither address answers to the name.
-    pub(crate) fn claim_outdated(&mut self, name: &NodeName) {
+    pub(crate) fn claim_outdated(&mut self, claim: &Alive<'_>) {
+        let name = String::from_utf8_lossy(&claim.node);
         debug!(%name, "neither the known nor the new address of a member responds; keeping the known address");
-        self.arrivals.claims.contested.remove(name);
+        self.end_contest(claim);
     }
 
     /// The name of `alive` moves: the application is notified that the member at the old address is gone.

@@ -19,6 +19,8 @@ pub(super) struct AcceptedWatches {
     /// Requests without a response yet, and the peers of their connections.
     requests: BTreeMap<ExchangeId, (WatchRequest, SocketAddr)>,
     open: BTreeMap<ExchangeId, WatchRequest>,
+    /// The latest request came from another port than it was sent from.
+    is_proxied: bool,
 }
 
 impl AcceptedWatches {
@@ -28,6 +30,10 @@ impl AcceptedWatches {
 
     pub(super) fn count(&self) -> usize {
         self.open.len()
+    }
+
+    pub(super) fn is_proxied(&self) -> bool {
+        self.is_proxied
     }
 
     pub(super) fn on_request(&mut self, context: &mut Context, id: ExchangeId, request: WatchRequest) {
@@ -49,7 +55,8 @@ impl AcceptedWatches {
         self.close_if(context, |context, request| !is_welcome(context, request));
         table.set_accepted(watcher, self.open.len());
         while let Some((id, (request, peer))) = self.requests.pop_first() {
-            let response = if request.port != peer.port() {
+            self.is_proxied = request.port != peer.port();
+            let response = if self.is_proxied {
                 debug!(member = %request.from, %peer, "no watch, because a proxy or a NAT changes the source port");
                 WatchResponse::Declined
             } else if !is_welcome(context, &request) {

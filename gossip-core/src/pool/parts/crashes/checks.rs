@@ -4,9 +4,8 @@
 //! | --- | --- |
 //! | any ack | alive, or restarted |
 //! | refused, and no ack within a fiftieth of `probe_timeout` | dead |
-//! | no connection and no ack for `probe_timeout` | dead: its network namespace has ended with it |
 //! | accepted, then reset | try again: the kernel is still closing its sockets |
-//! | accepted, but silent for `probe_timeout` | none: another process, such as systemd, holds the sockets |
+//! | no ack for `probe_timeout` | dead: its address has vanished with it, or another process holds its sockets |
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -175,7 +174,9 @@ impl CrashChecks {
             ExchangeNews::Failed(ExchangeError::Connect(broken)) if broken.is_refusal() => {
                 CrashStep::Gone(now + context.config.probe_timeout / GRACE_DIVISOR)
             }
-            ExchangeNews::Failed(ExchangeError::ConnectTimeout) => CrashStep::Gone(now),
+            ExchangeNews::Failed(ExchangeError::ConnectTimeout | ExchangeError::Timeout) => {
+                CrashStep::Gone(now)
+            }
             ExchangeNews::Failed(ExchangeError::Connect(broken)) if broken.is_unreachable() => {
                 CrashStep::Gone(check.ends.max(now))
             }
@@ -184,6 +185,7 @@ impl CrashChecks {
                 check.retry *= 2;
                 CrashStep::Retry(now + wait)
             }
+            ExchangeNews::Failed(error) if error.is_hangup() => CrashStep::Gone(check.ends.max(now)),
             _ => CrashStep::Over,
         };
     }

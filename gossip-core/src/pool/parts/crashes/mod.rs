@@ -4,7 +4,7 @@
 //! for healthy members too, but not a FIN. So:
 //!
 //! 1. Each member keeps an idle connection, a *watch*, to two others ([`opened`]), and accepts those of others
-//!    ([`accepted`]). A node that closes a watch on purpose always resets it.
+//!    ([`accepted`]). A node that closes a watch on purpose resets it. One that is dropped while it runs sends a FIN.
 //! 2. A node that sees a FIN is a *witness*. It pings the member over UDP and TCP ([`checks`]).
 //! 3. If the process is gone, the witness sends a report to every member ([`reports`]). Each of them runs the same
 //!    check before it declares the member dead.
@@ -14,6 +14,7 @@
 mod accepted;
 mod checks;
 mod ended;
+mod lack;
 mod opened;
 mod process;
 mod reports;
@@ -25,6 +26,7 @@ use std::net::SocketAddr;
 use crate::base::ids::{AskId, ExchangeId};
 use crate::base::time::Time;
 use crate::pool::api::action::{Action, Outcome};
+use crate::pool::api::diagnosis::Check;
 use crate::pool::api::stats::Stats;
 use crate::pool::context::{Context, Timer};
 use crate::pool::exchange::ExchangeNews;
@@ -34,6 +36,7 @@ use crate::wire::watch::WatchRequest;
 use accepted::AcceptedWatches;
 use checks::{CrashChecks, Lead};
 use ended::EndedProcesses;
+use lack::{LackCause, WatchLack};
 use opened::OpenedWatches;
 use process::Process;
 use reports::CrashReports;
@@ -51,6 +54,7 @@ pub(crate) struct Crashes {
     checks: CrashChecks,
     ended: EndedProcesses,
     reports: CrashReports,
+    lack: WatchLack,
     /// FINs that the other pools of the node don't know of yet.
     hangups: Vec<SocketAddr>,
     /// The results of joins that wait for a watch, and until when.
@@ -70,6 +74,7 @@ impl Crashes {
             checks: CrashChecks::default(),
             ended: EndedProcesses::default(),
             reports: CrashReports::default(),
+            lack: WatchLack::default(),
             hangups: Vec::new(),
             joins: VecDeque::new(),
             has_work: true,
@@ -101,14 +106,28 @@ impl Crashes {
         self.reports.send(context);
         self.accepted.update(context, table, self.watcher);
         self.opened.update(context, table, self.watcher);
+        let cause = self.cause_of_lack(table);
+        self.lack.update(context, table, cause);
         self.version = context.swim.version();
 
         let join = self.joins.iter().map(|(latest, _)| *latest).find(|latest| *latest > context.now());
-        let dues = [self.checks.due(), self.reports.due(), self.opened.due(context), join];
+        let dues = [self.checks.due(), self.reports.due(), self.opened.due(context), self.lack.due(), join];
         match dues.into_iter().flatten().min() {
             Some(due) => context.timers.set(due, Timer::Crashes),
             None => context.timers.cancel(Timer::Crashes),
         }
+    }
+
+    fn cause_of_lack(&self, table: &WatchTable) -> Option<LackCause> {
+        match self.opened.lack().filter(|_| !table.has_accepted())? {
+            LackCause::Declined if self.accepted.is_proxied() => Some(LackCause::Proxy),
+            cause => Some(cause),
+        }
+    }
+
+    /// The doctor's check, if the node has no watch.
+    pub(crate) fn check_watches(&self, context: &Context) -> Option<Check> {
+        self.lack.check(context)
     }
 
     fn declare_dead(&mut self, context: &mut Context, process: &Process, lead: &Lead) {

@@ -15,6 +15,7 @@ use crate::base::time::Time;
 use crate::pool::api::action::{Action, Question};
 use crate::pool::context::{Context, name_hash, target};
 use crate::pool::exchange::{ExchangeNews, Opening};
+use crate::pool::parts::crashes::lack::LackCause;
 use crate::pool::parts::crashes::process::Process;
 use crate::pool::parts::crashes::table::{WatchPermit, WatchTable, Watcher};
 use crate::swim::roster::Record;
@@ -28,6 +29,9 @@ const CANDIDATES: usize = 8;
 
 /// The wait after a failure doubles from the first to the second.
 const RETRY: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(60)];
+
+/// Failures in a row that are more than a passing fault. They take 1.5 s.
+const FAILURES_LASTING: u32 = 5;
 
 /// The time between two searches for the next members, for each member of the pool. A search takes about a thousandth
 /// of that.
@@ -50,6 +54,10 @@ struct Neighbour {
     link: WatchLink,
     /// Failures in a row.
     failures: u32,
+    /// When the last of them was.
+    failed: Time,
+    /// The failures last, although datagrams of the member arrive.
+    is_failing: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,6 +89,22 @@ impl OpenedWatches {
 
     pub(super) fn is_pending(&self) -> bool {
         self.candidates.iter().any(Neighbour::is_pending)
+    }
+
+    /// Why the pool neither has nor shares a watch that this node has opened; `None` if it does.
+    pub(super) fn lack(&self) -> Option<LackCause> {
+        let any = |is_meant: fn(&Neighbour) -> bool| self.candidates.iter().any(is_meant);
+        if any(|candidate| matches!(candidate.link, WatchLink::Open { .. } | WatchLink::Shared)) {
+            None
+        } else if any(|candidate| candidate.is_failing) {
+            Some(LackCause::Failing)
+        } else if any(|candidate| candidate.link == WatchLink::Declined)
+            && !any(|candidate| candidate.is_pending() && candidate.failures == 0)
+        {
+            Some(LackCause::Declined)
+        } else {
+            Some(LackCause::NoCandidate)
+        }
     }
 
     /// When [`update`](Self::update) has something to do.
@@ -156,7 +180,7 @@ impl OpenedWatches {
             let known = former.iter().position(|candidate| candidate.process.node.name == record.node.name);
             self.candidates.push(match known {
                 Some(at) => former.remove(at),
-                None => Neighbour { process: Process::of(record), link: WatchLink::None, failures: 0 },
+                None => Neighbour::of(record),
             });
         }
         self.candidates.extend(former.into_iter().filter(|candidate| candidate.exchange().is_some()));
@@ -182,18 +206,25 @@ impl OpenedWatches {
         match news {
             ExchangeNews::WatchAnswered(WatchResponse::Accepted) => {
                 candidate.link = WatchLink::Open { id, since: context.now() };
+                candidate.is_failing = false;
             }
             ExchangeNews::WatchAnswered(WatchResponse::Declined) => {
                 debug!(member = %candidate.process.node.name, "the member declines a watch");
                 candidate.link = WatchLink::Declined;
+                candidate.is_failing = false;
             }
-            _ => candidate.fail(context.now()),
+            _ => candidate.fail(context),
         }
         matches!(news, ExchangeNews::HungUp).then(|| candidate.process.addr())
     }
 }
 
 impl Neighbour {
+    fn of(record: &Record) -> Self {
+        let process = Process::of(record);
+        Self { process, link: WatchLink::None, failures: 0, failed: Time::ZERO, is_failing: false }
+    }
+
     fn exchange(&self) -> Option<ExchangeId> {
         match self.link {
             WatchLink::Connecting(id) | WatchLink::Open { id, .. } => Some(id),
@@ -254,13 +285,21 @@ impl Neighbour {
         }
     }
 
-    fn fail(&mut self, now: Time) {
+    fn fail(&mut self, context: &Context) {
+        let now = context.now();
         let [first, longest] = RETRY;
         if matches!(self.link, WatchLink::Open { since, .. } if now.since(since) >= longest) {
             self.failures = 0;
         }
         let wait = first.saturating_mul(2_u32.saturating_pow(self.failures)).min(longest);
         self.failures = self.failures.saturating_add(1);
+        // A member that has failed, or is cut off, says nothing about this node's watches.
+        let heard =
+            context.swim.explain(now, self.process.node.name.as_bytes()).and_then(|known| known.heard);
+        let is_heard = heard.is_some_and(|ago| ago < now.since(self.failed));
+        let was_open = matches!(self.link, WatchLink::Open { .. });
+        self.is_failing |= self.failures >= FAILURES_LASTING && is_heard && !was_open;
+        self.failed = now;
         self.link = WatchLink::Failed { until: now + wait };
     }
 }

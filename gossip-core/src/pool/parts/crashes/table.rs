@@ -47,6 +47,8 @@ pub(crate) struct WatchTable {
     running: BTreeMap<CheckTicket, Watcher>,
     queued: BTreeMap<CheckTicket, Watcher>,
     tickets: u64,
+    /// A pool has logged that the node has no watch.
+    has_warned: bool,
     signals: VecDeque<(Watcher, WatchSignal)>,
 }
 
@@ -72,6 +74,15 @@ impl WatchTable {
 
     pub(super) fn can_accept(&self) -> bool {
         self.accepted.values().sum::<usize>() < WATCHES_MAX
+    }
+
+    pub(super) fn has_accepted(&self) -> bool {
+        self.accepted.values().any(|count| *count > 0)
+    }
+
+    /// Returns true only for the first pool that is about to log that the node has no watch.
+    pub(super) fn is_first_warning(&mut self) -> bool {
+        !std::mem::replace(&mut self.has_warned, true)
     }
 
     pub(super) fn want(&mut self, watcher: Watcher, addr: SocketAddr) -> WatchPermit {

@@ -47,6 +47,8 @@ pub(super) struct Facts {
     pub(super) versions: Option<(Versions, Versions)>,
     /// How the peer lists this node; `None` until its state has arrived.
     pub(super) listed: Option<Listed>,
+    /// Why this node has no watch.
+    pub(super) watch: Option<Check>,
 }
 
 /// This node in the state of the peer.
@@ -122,7 +124,7 @@ enum Talk {
 impl Facts {
     pub(super) fn diagnose(self, target: Target, member: Option<Member>, took: Duration) -> Diagnosis {
         let talk = self.talk();
-        let checks = vec![
+        let mut checks = vec![
             self.check_send(),
             self.check_tcp_out(took),
             self.check_talk(talk),
@@ -134,6 +136,7 @@ impl Facts {
             self.check_version(),
             self.check_listed(),
         ];
+        checks.extend(self.watch.clone());
         Diagnosis { findings: self.findings(talk, target.name.is_some()), target, member, took, checks }
     }
 
@@ -226,7 +229,9 @@ impl Facts {
             findings.push(Finding::NotListed);
         }
         if findings.is_empty() {
-            findings.push(Finding::Healthy);
+            // Any other finding is more urgent, and may be the cause.
+            let lacks_watch = self.watch.as_ref().is_some_and(|check| check.result == Failed);
+            findings.push(if lacks_watch { Finding::NoWatch } else { Finding::Healthy });
         }
         findings
     }

@@ -29,6 +29,7 @@ use crate::base::addr::Target;
 use crate::base::ids::{ExchangeId, TaskId};
 use crate::base::time::Time;
 use crate::pool::api::action::Outcome;
+use crate::pool::api::diagnosis::Check;
 use crate::pool::api::error::CommandError;
 use crate::pool::context::{Context, Purpose, TaskKind, Timer};
 use crate::pool::exchange::own_state::OwnState;
@@ -91,12 +92,13 @@ struct DoctorRun {
 }
 
 impl Doctor {
-    /// Examines the path to `to`, for at most `timeout`.
+    /// Examines the path to `to`, for at most `timeout`. `watch` is the check of a node without watches.
     pub(crate) fn begin(
         &mut self,
         context: &mut Context,
         to: Target,
         timeout: Duration,
+        watch: Option<Check>,
     ) -> Result<TaskId, CommandError> {
         if self.run.is_some() {
             return Err(CommandError::DoctorBusy);
@@ -124,6 +126,7 @@ impl Doctor {
             address_lost: swim.is_address_lost(),
             is_known,
             waits_for_nacks: timeout > probe_timeout,
+            watch,
             ..Facts::default()
         };
         let step = (probe_timeout / 2).min(timeout / 8).min(STEP);
@@ -375,7 +378,7 @@ mod tests {
         let mut context = Context::of(PoolConfig::lan(1));
         let mut doctor = Doctor::default();
         let peer = SocketAddr::from(([10, 0, 0, 2], 7946));
-        let task = doctor.begin(&mut context, peer.into(), Duration::from_secs(20)).unwrap();
+        let task = doctor.begin(&mut context, peer.into(), Duration::from_secs(20), None).unwrap();
 
         context.advance(Time::ZERO + Duration::from_secs(6));
         let mut ticks = 0;

@@ -1,21 +1,35 @@
-//! Members that were declared dead without having left.
+//! Members that were declared dead without having left, and the schedule on which they are tried.
+//!
+//! The wait for the next attempt is as long as the member has been lost: 0.25, 0.5, 1, 2 s and so on, up to
+//! `reconnect_interval`. All members keep this schedule, and [a few](super::duty) make each attempt.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::info;
+use tracing::{debug, info};
 
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::context::{Context, Timer};
+use crate::pool::parts::rejoin::duty::Duty;
 use crate::swim::node::{Member, Node, State};
 use crate::swim::oldest::make_room;
 
 /// The most lost members that are remembered. The oldest is dropped first.
 const LOST_MAX: usize = 1024;
+
+/// The wait for the first attempt, and the shortest time between two rounds of attempts.
+const ROUND_PAUSE: Duration = Duration::from_millis(250);
+
+/// The most attempts in a round. At this rate [`LOST_MAX`] members take 26 s, less than the usual `reconnect_interval`.
+const ROUND_MAX: usize = 10;
+
+/// So many attempts of a round are repeated, also over TCP. The others are a single datagram.
+const THOROUGH_MAX: usize = 2;
 
 #[derive(Debug, Default)]
 pub(super) struct LostMembers {
@@ -24,13 +38,38 @@ pub(super) struct LostMembers {
     leaving: BTreeMap<NodeName, u32>,
     /// Live members that the application has asked this node to forget.
     forgetting: BTreeSet<NodeName>,
+    duty: Duty,
+    /// The earliest time of the next round.
+    next_round: Time,
 }
 
 #[derive(Debug)]
 struct Lost {
     node: Arc<Node>,
     incarnation: u32,
+    start: u64,
     at: Time,
+    /// When the next attempt is due.
+    due: Time,
+}
+
+impl Lost {
+    /// The wait after an attempt at `now`.
+    fn wait(&self, context: &Context, now: Time) -> Duration {
+        // The rest of the interval is for the join.
+        now.since(self.at).max(ROUND_PAUSE).min(context.config.reconnect_interval * 15 / 16)
+    }
+
+    /// Sets the time of the next attempt, or of the expiry if that comes first.
+    fn schedule(&mut self, context: &Context) {
+        let now = context.now();
+        let next = if context.config.reconnect_interval.is_zero() {
+            Time::FAR
+        } else {
+            now + self.wait(context, now)
+        };
+        self.due = next.min(self.at + context.config.reconnect_timeout);
+    }
 }
 
 impl LostMembers {
@@ -60,43 +99,53 @@ impl LostMembers {
     /// Returns whether the new member is a lost one, at its former address.
     pub(super) fn on_member(&mut self, context: &Context, member: &Member) -> bool {
         let lost = self.lost.remove(member.name());
-        // If this node doesn't reconnect, nothing else notices that a member has taken a lost member's address.
-        if context.config.reconnect_interval.is_zero() {
-            self.lost.retain(|_, lost| lost.node.addr != member.node.addr);
+        self.lost.retain(|_, lost| lost.node.addr != member.node.addr);
+        if lost.as_ref().is_none_or(|lost| lost.start != context.swim.start_of(member.name().as_bytes())) {
+            self.on_new_process(context, member);
         }
         lost.is_some_and(|lost| lost.node.addr == member.node.addr)
     }
 
-    /// Returns whether this node should try to reconnect to the member.
-    pub(super) fn on_gone(&mut self, context: &mut Context, member: &Member) -> bool {
+    /// A process has become a member that knows nothing of those that are lost now.
+    pub(super) fn on_new_process(&mut self, context: &Context, member: &Member) {
+        if !self.lost.is_empty() {
+            self.duty.on_new_process(context.now(), member.name());
+        }
+    }
+
+    pub(super) fn on_gone(&mut self, context: &mut Context, member: &Member) {
         let name = member.name();
+        self.duty.on_gone(name);
         let has_left = self.leaving.remove(name).is_some_and(|left| left >= member.incarnation);
         // Gossip alone can skip a member, which would then keep reconnecting.
         if self.forgetting.remove(name) && has_left {
             context.swim.notify_all_of_forgotten(context.now(), name.clone(), member.incarnation);
         }
         if member.state != State::Dead {
-            return false;
+            return;
         }
         if has_left {
             context.swim.give_up(name.as_bytes(), member.incarnation);
-            return false;
+            return;
         }
         if name == context.swim.name() || context.config.reconnect_timeout.is_zero() {
-            return false;
-        }
-        context.stats.lost_overflowed += u64::from(make_room(&mut self.lost, LOST_MAX, |lost| lost.at));
-        let lost =
-            Lost { node: Arc::clone(&member.node), incarnation: member.incarnation, at: context.now() };
-        self.lost.insert(name.clone(), lost);
-        if !context.config.reconnect_interval.is_zero() {
-            return true;
+            return;
         }
         if context.peer_at(member.addr()).is_some_and(|(node, _)| node.name != *name) {
-            self.lost.remove(name);
+            return;
         }
-        self.schedule_expiry(context);
-        false
+        context.stats.lost_overflowed += u64::from(make_room(&mut self.lost, LOST_MAX, |lost| lost.at));
+        let mut lost = Lost {
+            node: Arc::clone(&member.node),
+            incarnation: member.incarnation,
+            start: context.swim.start_of(name.as_bytes()),
+            at: context.now(),
+            due: Time::FAR,
+        };
+        lost.schedule(context);
+        let due = lost.due;
+        self.lost.insert(name.clone(), lost);
+        self.wake_by(context, due);
     }
 
     pub(super) fn on_leave_message(&mut self, context: &mut Context, name: &[u8], incarnation: u32) {
@@ -129,33 +178,66 @@ impl LostMembers {
         Some(incarnation)
     }
 
-    /// Picks lost members at random, preferring recent ones. Most members on a long list will never return, and those
-    /// behind a partition are among the latest.
-    pub(super) fn pick(&self, rng: &mut Rng, now: Time, interval: Duration, count: usize) -> Vec<Arc<Node>> {
-        let draw = |lost: &'_ Lost| {
-            let age = (now.since(lost.at) + interval).as_secs_f64();
-            (-(1.0 - rng.unit()).ln() * age, Arc::clone(&lost.node))
-        };
-        let mut drawn: Vec<_> = self.lost.values().map(draw).collect();
-        drawn.sort_by(|one, other| one.0.total_cmp(&other.0));
-        drawn.into_iter().take(count).map(|(_, node)| node).collect()
-    }
-
-    pub(super) fn schedule_expiry(&self, context: &mut Context) {
-        if let Some(oldest) = self.lost.values().map(|lost| lost.at).min() {
-            context.timers.set(oldest + context.config.reconnect_timeout, Timer::LostEnd);
-        }
-    }
-
-    /// Forgets members that were lost too long ago, and those whose address another member has now.
-    pub(super) fn prune(&mut self, context: &Context) {
-        if self.lost.is_empty() {
-            return;
-        }
-        let live = context.swim.roster().iter().filter(|record| record.state.is_live());
-        let taken: BTreeSet<_> = live.map(|record| record.node.addr).collect();
+    /// Makes the attempts that are due. Forgets members that were lost too long ago, and those whose address another
+    /// member has now.
+    pub(super) fn run_round(&mut self, context: &mut Context, rng: &mut Rng) {
         let now = context.now();
-        let timeout = context.config.reconnect_timeout;
-        self.lost.retain(|_, lost| now.since(lost.at) < timeout && !taken.contains(&lost.node.addr));
+        let has_left = context.swim.has_left();
+        self.lost.retain(|_, lost| {
+            let is_taken = || context.swim.roster().live_at(lost.node.addr.socket_addr()).is_some();
+            lost.due > now || now.since(lost.at) < context.config.reconnect_timeout && !is_taken()
+        });
+        let mut due: Vec<_> = self.lost.values_mut().filter(|lost| lost.due <= now).collect();
+        // If not all fit into the round, those go first whose following attempt would be due first.
+        due.sort_by_key(|lost| lost.due + lost.wait(context, lost.due));
+        let mut round = Vec::new();
+        for lost in due {
+            if round.len() == ROUND_MAX {
+                break;
+            }
+            lost.schedule(context);
+            if !has_left && self.duty.is_own(context, rng, &lost.node.name, lost.at) {
+                round.push(Arc::clone(&lost.node));
+            }
+        }
+        if !round.is_empty() {
+            self.next_round = now + ROUND_PAUSE.min(context.config.reconnect_interval);
+        }
+        rng.shuffle(&mut round);
+        for (place, node) in round.into_iter().enumerate() {
+            attempt(context, node, place < THOROUGH_MAX);
+        }
+        if let Some(due) = self.lost.values().map(|lost| lost.due).min() {
+            self.wake_by(context, due);
+        }
     }
+
+    /// Tries the members that were lost last, outside the schedule. Those behind a partition are among them.
+    pub(super) fn try_latest(&self, context: &mut Context, count: usize) {
+        let mut latest: Vec<_> = self.lost.values().collect();
+        latest.sort_by_key(|lost| Reverse(lost.at));
+        for lost in latest.into_iter().take(count) {
+            attempt(context, Arc::clone(&lost.node), true);
+        }
+    }
+
+    /// The member has responded, but can't be joined just now.
+    pub(super) fn try_again_soon(&mut self, context: &mut Context, name: &NodeName) {
+        let Some(lost) = self.lost.get_mut(name) else { return };
+        lost.due = lost.due.min(context.now() + ROUND_PAUSE);
+        let due = lost.due;
+        self.wake_by(context, due);
+    }
+
+    fn wake_by(&self, context: &mut Context, due: Time) {
+        let due = due.max(self.next_round);
+        if context.timers.get(Timer::Lost).is_none_or(|set| due < set) {
+            context.timers.set(due, Timer::Lost);
+        }
+    }
+}
+
+fn attempt(context: &mut Context, node: Arc<Node>, is_thorough: bool) {
+    debug!(member = %node.name, addr = %node.addr, "trying to reconnect to a lost member");
+    context.swim.look_for(context.now(), node, is_thorough);
 }

@@ -2,15 +2,16 @@
 //!
 //! memberlist forgets a dead member after `gossip_to_the_dead_time`. After a longer network partition, the two halves
 //! of a cluster no longer know each other, and stay apart until a program calls `join`. This part makes these joins
-//! automatically, in turns:
+//! automatically:
 //!
 //! ```text
-//!  each reconnect_interval ---> some seed is not a member: Resolve .. set_seeds --> push/pull
-//!  (1, 2, 4 s .. if isolated)   a lost member: does it answer to its name? ----> push/pull
+//!  seeds: a turn in each reconnect_interval ---> one is not a member: Resolve .. set_seeds --> push/pull
+//!         (after 1, 2, 4 s .. if isolated)
+//!  a lost member: after 0.25, 0.5, 1 s .. -----> does it answer to its name? ----------------> push/pull
 //! ```
 //!
 //! - Seeds that are members aren't contacted, and their names are resolved again only now and then.
-//! - A node with other members takes its turn with a probability that makes all nodes together try each address about
+//! - A node with other members takes its turn with a probability that makes all nodes together try each seed about
 //!   once in an interval (Go: Serf's `reconnect`). An isolated node takes every turn. A node also tries seeds that were
 //!   added at run time in every turn, because other nodes may not have them.
 //! - An address may belong to a node of another cluster by now. So a lost member is pinged by name before the
@@ -18,14 +19,13 @@
 //! - If both sides list each other as dead, the first push/pull makes each refute that, and a second one soon
 //!   afterwards carries the refutations.
 
+mod duty;
 mod isolation;
 mod lost;
 mod seeds;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
-
-use tracing::debug;
 
 use crate::base::addr::Target;
 use crate::base::name::NodeName;
@@ -41,12 +41,17 @@ use seeds::{Seeds, is_member_at, is_self};
 /// The first wait of an isolated node. It doubles up to `reconnect_interval`.
 const FIRST_WAIT: Duration = Duration::from_secs(1);
 
-/// The number of seeds and lost members that a node tries in one turn, without and with other members.
-const ISOLATED: TurnQuota = TurnQuota { seeds: 16, lost: 3 };
-const CONNECTED: TurnQuota = TurnQuota { seeds: 2, lost: 1 };
+/// The number of seeds that a node tries in one turn, without and with other members.
+const SEEDS_ISOLATED: usize = 16;
+const SEEDS_CONNECTED: usize = 2;
 
-/// The most automatic joins in progress at a time.
+/// The number of lost members that a node tries at once when the network seems to be repaired.
+const LOST_AFTER_REPAIR: usize = 3;
+
+/// The most automatic joins in progress at a time. Lost members that have responded have a higher limit, so that silent
+/// seeds don't delay them.
 const RUNNING_MAX: usize = 4;
+const RUNNING_MAX_FOUND: usize = 12;
 
 /// Every tenth turn resolves names even if no member is missing, and tries the seeds that have responded but aren't the
 /// address of a member.
@@ -54,11 +59,6 @@ const QUIET_TURNS: u32 = 10;
 
 /// The most repeated push/pulls in a row with members that are still listed as dead after the first.
 const AGAIN_MAX: u32 = 5;
-
-struct TurnQuota {
-    seeds: usize,
-    lost: usize,
-}
 
 /// The seeds and lost members. The methods return the addresses to join.
 #[derive(Debug)]
@@ -132,7 +132,7 @@ impl Rejoin {
             return Vec::new();
         }
         self.rng.shuffle(&mut missing);
-        missing.truncate(if context.swim.has_peers() { CONNECTED.seeds } else { ISOLATED.seeds });
+        missing.truncate(if context.swim.has_peers() { SEEDS_CONNECTED } else { SEEDS_ISOLATED });
         self.join(context, missing)
     }
 
@@ -155,21 +155,20 @@ impl Rejoin {
             return Vec::new();
         }
         self.rng.shuffle(&mut seeds);
-        seeds.truncate(ISOLATED.seeds);
+        seeds.truncate(SEEDS_ISOLATED);
         self.join(context, seeds)
     }
 
     pub(crate) fn turn(&mut self, context: &mut Context) {
         self.turns += 1;
         self.agains = 0;
-        self.lost.prune(context);
         let interval = context.config.reconnect_interval;
         let live = context.swim.live();
         let is_only_member = live <= 1;
         let wait = if is_only_member { self.patience } else { interval };
         self.patience = if is_only_member { (wait * 2).min(interval) } else { FIRST_WAIT };
         let has_seeds = !context.config.seeds.is_empty();
-        if (has_seeds || !self.lost.is_empty()) && !interval.is_zero() {
+        if has_seeds && !interval.is_zero() {
             set_turn(context, self.wait(wait.min(interval)));
         }
         if context.swim.has_left() {
@@ -183,7 +182,7 @@ impl Rejoin {
         let lacks_added = self.seeds.lacks_added(&missing_seeds);
         let missing = missing_seeds.len() + self.seeds.unresolved() + usize::from(self.turns == 1);
         // At least three of all nodes take each turn, so that it never depends on one.
-        let wanted = (missing + self.lost.len()).max(3);
+        let wanted = missing.max(3);
         let takes_turn = is_only_member || self.rng.chance(wanted as f64 / live as f64);
         let resolves = takes_turn && (missing > 0 || is_only_member)
             || lacks_added
@@ -192,15 +191,16 @@ impl Rejoin {
         if resolves && has_seeds {
             self.seeds.resolve(context, takes_turn);
         }
-        if takes_turn {
-            self.reconnect(context, if is_only_member { ISOLATED.lost } else { CONNECTED.lost });
-        }
     }
 
-    fn reconnect(&mut self, context: &mut Context, count: usize) {
-        for node in self.lost.pick(&mut self.rng, context.now(), context.config.reconnect_interval, count) {
-            debug!(member = %node.name, addr = %node.addr, "trying to reconnect to a lost member");
-            context.swim.look_for(context.now(), node);
+    /// An attempt to reach a lost member is due, or one expires.
+    pub(crate) fn try_lost(&mut self, context: &mut Context) {
+        self.lost.run_round(context, &mut self.rng);
+    }
+
+    fn try_after_repair(&self, context: &mut Context) {
+        if !context.config.reconnect_interval.is_zero() && !context.swim.has_left() {
+            self.lost.try_latest(context, LOST_AFTER_REPAIR);
         }
     }
 
@@ -209,6 +209,7 @@ impl Rejoin {
         if !context.swim.has_peers() && !context.config.reconnect_interval.is_zero() {
             self.patience = FIRST_WAIT;
             set_turn(context, Duration::ZERO);
+            self.try_after_repair(context);
         }
     }
 
@@ -217,7 +218,12 @@ impl Rejoin {
         if context.swim.has_left() || !self.lost.contains(&node.name) {
             return Vec::new();
         }
-        self.join(context, vec![target(node)])
+        if self.running >= RUNNING_MAX_FOUND {
+            self.lost.try_again_soon(context, &node.name);
+            return Vec::new();
+        }
+        self.agains = 0;
+        self.count_join(context, vec![target(node)])
     }
 
     /// Joins nodes again that were reached, but are still listed as dead.
@@ -231,6 +237,10 @@ impl Rejoin {
         if targets.is_empty() || self.running >= RUNNING_MAX {
             return Vec::new();
         }
+        self.count_join(context, targets)
+    }
+
+    fn count_join(&mut self, context: &mut Context, targets: Vec<Target>) -> Vec<Target> {
         self.running += 1;
         context.stats.rejoins += targets.len() as u64;
         targets
@@ -275,11 +285,12 @@ impl Rejoin {
         self.consider_isolation(context);
     }
 
+    pub(crate) fn on_restarted(&mut self, context: &Context, member: &Member) {
+        self.lost.on_new_process(context, member);
+    }
+
     pub(crate) fn on_gone(&mut self, context: &mut Context, member: &Member) {
-        let reconnects = self.lost.on_gone(context, member);
-        if reconnects && context.timers.get(Timer::Rejoin).is_none() {
-            set_turn(context, self.wait(context.config.reconnect_interval));
-        }
+        self.lost.on_gone(context, member);
         self.consider_isolation(context);
     }
 
@@ -305,8 +316,8 @@ impl Rejoin {
     pub(crate) fn on_healed(&mut self, context: &mut Context) {
         let returned = self.isolation.on_healed(context, self.lost.len());
         // The missing members are probably back too: gossip occasionally skips a node.
-        if returned > 0 && !context.config.reconnect_interval.is_zero() && !context.swim.has_left() {
-            self.reconnect(context, ISOLATED.lost);
+        if returned > 0 {
+            self.try_after_repair(context);
         }
     }
 
@@ -330,12 +341,6 @@ impl Rejoin {
     /// A random wait, no longer than `longest` and no shorter than half of it.
     fn wait(&mut self, longest: Duration) -> Duration {
         longest / 2 + self.rng.up_to(longest / 2) + Duration::from_nanos(1)
-    }
-
-    /// Removes lost members that have expired. Reconnecting does that too, unless `reconnect_interval` is 0.
-    pub(crate) fn expire_lost(&mut self, context: &mut Context) {
-        self.lost.prune(context);
-        self.lost.schedule_expiry(context);
     }
 }
 
