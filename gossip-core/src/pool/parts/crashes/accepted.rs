@@ -18,7 +18,8 @@ use crate::wire::watch::{WatchRequest, WatchResponse};
 pub(super) struct AcceptedWatches {
     /// Requests without a response yet, and the peers of their connections.
     requests: BTreeMap<ExchangeId, (WatchRequest, SocketAddr)>,
-    open: BTreeMap<ExchangeId, WatchRequest>,
+    /// The open watches, and the start number under which each opener's name was listed when it asked.
+    open: BTreeMap<ExchangeId, (WatchRequest, u64)>,
     /// The latest request came from another port than it was sent from.
     is_proxied: bool,
 }
@@ -46,13 +47,17 @@ impl AcceptedWatches {
     /// Returns the request of a watch that its opener has hung up.
     pub(super) fn on_news(&mut self, id: ExchangeId, news: &ExchangeNews) -> Option<WatchRequest> {
         self.requests.remove(&id);
-        let request = self.open.remove(&id)?;
+        let (request, _) = self.open.remove(&id)?;
         matches!(news, ExchangeNews::HungUp).then_some(request)
     }
 
     /// Closes the watches that are of no use any more, and responds to requests.
     pub(super) fn update(&mut self, context: &mut Context, table: &mut WatchTable, watcher: Watcher) {
-        self.close_if(context, |context, request| !is_welcome(context, request));
+        self.close_if(context, |context, request, listed| {
+            // The late FIN of a process says nothing about its successor.
+            let is_replaced = ![0, listed, request.start].contains(&listed_start(context, request));
+            is_replaced || !is_welcome(context, request)
+        });
         table.set_accepted(watcher, self.open.len());
         while let Some((id, (request, peer))) = self.requests.pop_first() {
             self.is_proxied = request.port != peer.port();
@@ -63,7 +68,7 @@ impl AcceptedWatches {
                 WatchResponse::Busy
             } else {
                 // The member has lost its former watch, or it would not ask again.
-                self.close_if(context, |_, former| {
+                self.close_if(context, |_, former, _| {
                     former.from == request.from && former.start == request.start
                 });
                 table.set_accepted(watcher, self.open.len());
@@ -71,22 +76,28 @@ impl AcceptedWatches {
                 if table.can_accept() { WatchResponse::Accepted } else { WatchResponse::Busy }
             };
             if response == WatchResponse::Accepted {
-                self.open.insert(id, request);
+                let listed = listed_start(context, &request);
+                self.open.insert(id, (request, listed));
                 table.set_accepted(watcher, self.open.len());
             }
             context.act(Action::Reply { id, answer: Bytes::from_static(response.encode()) });
         }
     }
 
-    fn close_if(&mut self, context: &mut Context, is_meant: impl Fn(&Context, &WatchRequest) -> bool) {
-        self.open.retain(|&id, request| {
-            let closes = is_meant(context, request);
+    fn close_if(&mut self, context: &mut Context, is_meant: impl Fn(&Context, &WatchRequest, u64) -> bool) {
+        self.open.retain(|&id, (request, listed)| {
+            let closes = is_meant(context, request, *listed);
             if closes {
                 context.act(Action::Drop { id });
             }
             !closes
         });
     }
+}
+
+/// The start number of the process that is listed under the opener's name; 0 if unknown.
+fn listed_start(context: &Context, request: &WatchRequest) -> u64 {
+    context.swim.roster().get(request.from.as_bytes()).map_or(0, Record::last_start)
 }
 
 /// The record of the process that has asked for a watch.

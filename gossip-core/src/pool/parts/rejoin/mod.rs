@@ -132,7 +132,9 @@ impl Rejoin {
             return Vec::new();
         }
         self.rng.shuffle(&mut missing);
-        missing.truncate(if context.swim.has_peers() { SEEDS_CONNECTED } else { SEEDS_ISOLATED });
+        // A node that has joined this one before its first attempt may be just as alone.
+        let is_connected = context.swim.has_peers() && self.turns > 1;
+        missing.truncate(if is_connected { SEEDS_CONNECTED } else { SEEDS_ISOLATED });
         self.join(context, missing)
     }
 
