@@ -17,7 +17,6 @@ use crate::swim::alive::alive_from;
 use crate::swim::effect::Body;
 use crate::swim::swim::Swim;
 use crate::wire::message::{Message, NodeRecord};
-use crate::wire::push_pull::RemoteState;
 
 impl Swim {
     /// The name to put in front of the updates that are sent to `to` with `body`. A live Go member has no use for it.
@@ -45,21 +44,27 @@ impl Swim {
         matches!(message, Message::Ping(ping) if !ping.node.is_empty() && *ping.node != *self.name.as_bytes())
     }
 
-    /// Whether the node that opened a push/pull took this one for another. The doctor's state is empty.
-    pub(crate) fn is_state_misdirected(&self, state: &RemoteState) -> bool {
-        if state.join || state.is_empty() || self.is_from_member(state) {
+    /// Whether the node that opened a push/pull with these records took this one for another.
+    pub(crate) fn is_list_misdirected<'a>(
+        &self,
+        sender: Option<NodeRecord<'_>>,
+        records: impl Iterator<Item = NodeRecord<'a>>,
+    ) -> bool {
+        if sender.is_some_and(|sender| sender.start != 0 && sender.start == self.start_of(&sender.name)) {
             return false;
         }
-        let is_here =
-            |record: &NodeRecord<'_>| self.addr_of(&alive_from(record)) == Some(self.addr.socket_addr());
-        match state.nodes().find(|record| *record.name == *self.name.as_bytes()) {
-            // Both clusters may have a member of this name.
-            Some(own) => !is_here(&own) && state.nodes().any(|record| is_here(&record)),
-            None => true,
+        // Both clusters may have a member of this node's name.
+        let mut has_name = false;
+        let mut has_other_here = false;
+        for record in records {
+            let is_own = *record.name == *self.name.as_bytes();
+            let is_here = self.addr_of(&alive_from(&record)) == Some(self.addr.socket_addr());
+            if is_own && is_here {
+                return false;
+            }
+            has_name |= is_own;
+            has_other_here |= is_here;
         }
-    }
-
-    fn is_from_member(&self, state: &RemoteState) -> bool {
-        state.sender().is_some_and(|sender| sender.start != 0 && sender.start == self.start_of(&sender.name))
+        !has_name || has_other_here
     }
 }

@@ -53,7 +53,7 @@ fn a_small_state_does_not_wait_for_a_large_one() {
     const MANY: u32 = 100_000;
     let mut hosts = Hosts::new(&[PoolConfig::lan(1)]);
     let mut large = Vec::new();
-    begin_state(false, MANY, 0, b"", &mut large);
+    begin_state(true, MANY, 0, b"", &mut large);
     // Empty records.
     large.resize(large.len() + MANY as usize, 0xc0);
     send_state(&mut hosts, &large);
