@@ -50,7 +50,11 @@ impl Swim {
     /// that was cut off itself notifies no member, or one bad host would disturb the whole pool.
     pub(in crate::swim) fn notify_if_returned(&mut self, now: Time, alive: &Alive<'_>) {
         let Some(record) = self.roster.last_known(&alive.node) else { return };
-        let is_same = record.last_start() != 0 && [0, record.last_start()].contains(&alive.start);
+        let is_same = match record.last_start() {
+            // The record came from a state without start numbers. A new process ignores the message.
+            0 => record.runs_this_library(),
+            start => [0, start].contains(&alive.start),
+        };
         let was_dead = record.death().is_some_and(|death| death != Death::Isolation);
         if is_same && was_dead && self.own.deaths.notifying < NOTIFIED_MAX {
             let Some(node) = self.described(alive) else { return };
