@@ -109,6 +109,7 @@ typedef enum {
     GOSSIP_FINDING_NOT_ALLOWED = 21,
     GOSSIP_FINDING_NOT_LISTED = 22,
     GOSSIP_FINDING_ADDRESS_LOST = 23,
+    GOSSIP_FINDING_NO_WATCH = 24,
 } gossip_finding_t;
 typedef enum {
     GOSSIP_CB_FAILED = 0,

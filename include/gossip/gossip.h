@@ -463,6 +463,8 @@ typedef enum {
     GOSSIP_FINDING_NOT_LISTED = 22,
     /// This host no longer has its advertised address.
     GOSSIP_FINDING_ADDRESS_LOST = 23,
+    /// This node has no watch, so only probes find crashes.
+    GOSSIP_FINDING_NO_WATCH = 24,
 } gossip_finding_t;
 
 /// The return value of `local_state`.
@@ -1265,8 +1267,9 @@ gossip_status_t gossip_shutdown(const gossip_t *node,
                                 int32_t timeout_ms,
                                 gossip_error_t **err);
 
-/// Frees a node. If the node is still running, it is shut down without leaving. The handles of its
-/// pools, listeners and packet receiver may be freed before or after it.
+/// Frees a node. If the node is still running, it is shut down without leaving, and the other
+/// members take that for a crash; call `gossip_shutdown` first if a new node replaces it. The handles
+/// of its pools, listeners and packet receiver may be freed before or after it.
 ///
 /// Memory: frees `node`. Threads: any; in a callback of this node it returns at once, and another
 /// thread finishes the work. Blocks: until running callbacks return, so don't hold a lock that they
@@ -3171,7 +3174,7 @@ gossip_status_t gossip_diagnosis_finding_at(const gossip_diagnosis_t *diagnosis,
 GOSSIP_API size_t gossip_diagnosis_check_count(const gossip_diagnosis_t *diagnosis);
 
 /// Returns the check at `index`: its name (`lookup`, `send`, `tcp_out`, `talk`, `tcp_in`, `udp`,
-/// `udp_full`, `udp_in`, `helpers`, `version` or `listed`), its `gossip_check_t`, its duration (-1
+/// `udp_full`, `udp_in`, `helpers`, `version`, `listed` or `watch`), its `gossip_check_t`, its duration (-1
 /// if it has none), and a description. Each out-parameter may be NULL.
 ///
 /// Memory: the strings live as long as `diagnosis`. Threads: any. Blocks: no.

@@ -3721,9 +3721,9 @@ public:
 /// A node: one TCP and UDP port, shared by up to 256 pools and your own listeners. The constructor binds
 /// the port, and `start` starts serving it.
 ///
-/// Memory: the destructor shuts the node down without leaving, and waits for running callbacks. Pools and
-/// listeners may be destroyed before or after it. Threads: any. Errors: most functions also fail with
-/// closed after the shutdown.
+/// Memory: the destructor shuts the node down without leaving, and waits for running callbacks. Unless
+/// `shutdown` was called, the other members take that for a crash. Pools and listeners may be destroyed
+/// before or after it. Threads: any. Errors: most functions also fail with closed after the shutdown.
 class node : public handle<gossip_t, gossip_free> {
 public:
     using handle::handle;

@@ -72,6 +72,7 @@ static void end_node(ngx_cycle_t *cycle)
     ngx_close_connection(watched);
     if (shared->reloads == reloads) /* else the next worker is the same member */
         gossip_leave(node, GOODBYE_MS, NULL);
+    gossip_shutdown(node, GOODBYE_MS, NULL); /* without it, a reload would count as a crash */
     gossip_pool_free(pool);
     gossip_free(node), node = NULL;
     gossip_queue_free(queue);

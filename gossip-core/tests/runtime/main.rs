@@ -8,6 +8,7 @@ mod callbacks;
 mod calls;
 mod circles;
 mod config;
+mod crashes;
 mod delegate;
 mod delivery;
 mod doctor;

@@ -34,6 +34,8 @@ mod relay;
 mod relay_table;
 mod reliable;
 mod restart;
+mod returns;
+mod reused_address;
 mod sites;
 mod slow;
 mod takeover;

@@ -127,8 +127,9 @@ pub extern "C-unwind" fn gossip_shutdown(
     cancellable(err, || timeout.classify(node_to_end(node)?.shutdown(timeout.duration())))
 }
 
-/// Frees a node. If the node is still running, it is shut down without leaving. The handles of its
-/// pools, listeners and packet receiver may be freed before or after it.
+/// Frees a node. If the node is still running, it is shut down without leaving, and the other
+/// members take that for a crash; call `gossip_shutdown` first if a new node replaces it. The handles
+/// of its pools, listeners and packet receiver may be freed before or after it.
 ///
 /// Memory: frees `node`. Threads: any; in a callback of this node it returns at once, and another
 /// thread finishes the work. Blocks: until running callbacks return, so don't hold a lock that they
@@ -137,6 +138,7 @@ pub extern "C-unwind" fn gossip_shutdown(
 pub extern "C" fn gossip_free(node: Option<Box<gossip_t>>) {
     uncancellable(None, move || {
         let gossip = node_to_end(node.as_deref())?;
+        gossip.mark_abandoned();
         if matches!(gossip.shutdown(FOR_EVER), Err(Error::Deadlock)) {
             let _blocked = Blocked::new();
             let reap = move || drop(gossip.shutdown(FOR_EVER));

@@ -96,6 +96,8 @@ pub enum gossip_finding_t {
     GOSSIP_FINDING_NOT_LISTED = 22,
     /// This host no longer has its advertised address.
     GOSSIP_FINDING_ADDRESS_LOST = 23,
+    /// This node has no watch, so only probes find crashes.
+    GOSSIP_FINDING_NO_WATCH = 24,
 }
 
 impl From<Diagnosis> for gossip_diagnosis_t {
@@ -177,7 +179,7 @@ pub extern "C" fn gossip_diagnosis_check_count(diagnosis: Option<&gossip_diagnos
 }
 
 /// Returns the check at `index`: its name (`lookup`, `send`, `tcp_out`, `talk`, `tcp_in`, `udp`,
-/// `udp_full`, `udp_in`, `helpers`, `version` or `listed`), its `gossip_check_t`, its duration (-1
+/// `udp_full`, `udp_in`, `helpers`, `version`, `listed` or `watch`), its `gossip_check_t`, its duration (-1
 /// if it has none), and a description. Each out-parameter may be NULL.
 ///
 /// Memory: the strings live as long as `diagnosis`. Threads: any. Blocks: no.
@@ -218,7 +220,7 @@ mod tests {
 
     #[test]
     fn the_numbers_are_those_of_the_core() {
-        assert_eq!(Finding::ALL.len() - 1, gossip_finding_t::GOSSIP_FINDING_ADDRESS_LOST as usize);
+        assert_eq!(Finding::ALL.len() - 1, gossip_finding_t::GOSSIP_FINDING_NO_WATCH as usize);
         let pairs = [
             (Finding::CutOff, gossip_finding_t::GOSSIP_FINDING_CUT_OFF),
             (Finding::UdpBlocked, gossip_finding_t::GOSSIP_FINDING_UDP_BLOCKED),

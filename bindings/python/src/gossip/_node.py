@@ -245,6 +245,7 @@ class Gossip(BaseNode, EventSource):
     def __del__(self) -> None:
         if not self._closed:
             warnings.warn(f"unclosed {self!r}", ResourceWarning, source=self, stacklevel=2)
+            self._core.mark_abandoned()
             self.close()
 
     def __repr__(self) -> str:

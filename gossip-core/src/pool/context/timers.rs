@@ -15,7 +15,7 @@ pub(crate) enum Timer {
     Relay,
     Rejoin,
     RejoinAgain,
-    LostEnd,
+    Lost,
     Healed,
     Doctor,
     Migration,

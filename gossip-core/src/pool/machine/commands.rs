@@ -209,7 +209,8 @@ impl Machine {
     /// meanwhile fails with [`CommandError::DoctorBusy`].
     pub fn doctor(&mut self, now: Time, to: Target, timeout: Duration) -> Result<TaskId, CommandError> {
         self.at(now);
-        self.doctor.begin(&mut self.context, to, timeout)
+        let watch = self.crashes.as_ref().and_then(|crashes| crashes.check_watches(&self.context));
+        self.doctor.begin(&mut self.context, to, timeout, watch)
     }
 
     /// Migrates the whole pool; see [`migration`](crate::pool::migration). Ends with [`Outcome::Migrated`], even if the

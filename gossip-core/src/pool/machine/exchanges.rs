@@ -124,6 +124,14 @@ impl Machine {
 
     fn remote_state(&mut self, id: ExchangeId, mut state: RemoteState) {
         let context = &mut self.context;
+        let is_inbound = context.streams.get(&id).is_some_and(|stream| stream.purpose.is_inbound());
+        // The doctor's state is empty.
+        let is_periodic = is_inbound && !state.join && !state.is_empty();
+        if is_periodic && context.swim.is_list_misdirected(state.sender(), state.nodes()) {
+            debug!("push/pull refused: it is meant for another node that had this address");
+            context.swim.counters_mut().pings_misdirected += 1;
+            return context.close(id);
+        }
         let joins = context.tasks.has(TaskKind::Join) || context.tasks.has(TaskKind::Rejoin);
         if !joins && !context.swim.has_peers() {
             self.broadcast.on_entry(context.now());

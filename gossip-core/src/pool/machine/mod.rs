@@ -196,7 +196,7 @@ impl Machine {
                 let targets = self.rejoin.retry(context);
                 self.begin_rejoin(targets);
             }
-            Timer::LostEnd => self.rejoin.expire_lost(context),
+            Timer::Lost => self.rejoin.try_lost(context),
             Timer::Healed => self.rejoin.on_healed(context),
             Timer::Map => self.with_map(SharedMap::tick),
             Timer::Crashes => self.wake_crashes(),
@@ -289,6 +289,7 @@ impl Machine {
             }
             Effect::Restarted(member) => {
                 self.sending.close_idle(context, Some(member.addr()));
+                self.rejoin.on_restarted(context, &member);
                 self.broadcast.on_member(context, &member, true);
             }
             Effect::Suspected(member) => self.broadcast.on_absent(context, &member),

@@ -11,6 +11,7 @@ use std::net::{Shutdown, SocketAddr};
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
@@ -216,12 +217,13 @@ struct OpenSocket {
     is_watch: bool,
     /// Time spent on received bytes since other tasks had a turn.
     worked: Duration,
+    site: Arc<Site>,
 }
 
 impl Drop for OpenSocket {
     /// This runs however the task ends, but not if the process does.
     fn drop(&mut self) {
-        if self.is_watch {
+        if self.is_watch && !self.site.is_abandoned.load(Relaxed) {
             let _ = set_reset_on_close(&self.stream, true);
         }
     }
@@ -307,6 +309,7 @@ impl Conversation {
             resets_on_close: false,
             is_watch: false,
             worked: Duration::ZERO,
+            site: Arc::clone(&self.site),
         };
         let end = loop {
             socket.is_watch = self.exchange.is_watch();
