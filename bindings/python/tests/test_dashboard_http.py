@@ -87,7 +87,8 @@ def test_who_expects_100_continue_gets_it_before_the_body(served: Served) -> Non
     [
         ("http://127.0.0.1:7946/members.json", 200),
         ("HTTP://[::1]?x", 200),
-        ("http://[fe80::1%eth0]:7946/members.json", 200),
+        ("http://[::1%lo]:7946/members.json", 200),
+        ("http://[fe80::1%eth0]:7946/members.json", 403),
         # The host in the target counts, and not that of the field.
         ("https://x.example/members.json", 421),
         ("http://user@127.0.0.1/", 400),
