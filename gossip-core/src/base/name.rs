@@ -35,6 +35,12 @@ impl NodeName {
     }
 }
 
+impl Default for NodeName {
+    fn default() -> Self {
+        Self::from("")
+    }
+}
+
 impl From<&[u8]> for NodeName {
     fn from(name: &[u8]) -> Self {
         let mut bytes = [0; SHORT_MAX];

@@ -86,6 +86,19 @@ fn a_reader_that_falls_behind_is_asked_to_read_the_map_and_loses_no_message() {
 }
 
 #[test]
+fn a_seed_name_without_an_address_makes_the_map_incomplete() {
+    let (own, pool, _) = started_with("ada", config());
+    let own = own.local_addr().to_string();
+    pool.join(&[&own], PATIENCE).unwrap();
+    assert!(pool.map().unwrap().is_complete());
+
+    // The port is invalid, so no name server is asked.
+    pool.join(&[&own, "seed:99999"], PATIENCE).unwrap();
+
+    assert!(!pool.map().unwrap().is_complete());
+}
+
+#[test]
 fn a_pool_without_a_map_says_so() {
     let (_node, pool, _) = started("ada");
 

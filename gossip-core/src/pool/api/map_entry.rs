@@ -81,7 +81,9 @@ impl MapEntry {
 
     /// The value.
     pub fn value(&self) -> &[u8] {
-        self.fields().value.unwrap_or_default()
+        let &[flags, key, writer, ..] = &*self.0 else { return &[] };
+        let end = self.0.len().saturating_sub(if flags & HAS_TIMES == 0 { 0 } else { TIMES });
+        self.0.get(HEAD + usize::from(key) + 1 + usize::from(writer)..end).unwrap_or_default()
     }
 
     /// The name of the member that wrote the entry.

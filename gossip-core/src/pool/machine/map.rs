@@ -69,10 +69,7 @@ impl Machine {
                     self.push_pull.on_joined(&mut self.context, task, addr, result);
                 }
                 MapNeed::PushPull(node) => self.push_pull_with(&node),
-                MapNeed::Join(seed) if !self.context.swim.has_left() => {
-                    self.begin_rejoin(vec![target(&seed)])
-                }
-                MapNeed::Join(_) => {}
+                MapNeed::Join(seed) => self.begin_rejoin(vec![target(&seed)]),
             }
         }
     }

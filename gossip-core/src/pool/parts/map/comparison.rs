@@ -16,7 +16,10 @@
 use std::collections::VecDeque;
 
 use super::format::{EntryBatch, MapMessage, MapResponse, is_full};
+use super::loading::Compared;
 use super::table::{BUCKETS, MapTable, fingerprint};
+use crate::base::name::NodeName;
+use crate::base::time::Time;
 use crate::pool::api::map_entry::MapEntry;
 use crate::pool::context::HashRange;
 
@@ -32,19 +35,30 @@ const LITTLE: usize = 64 << 10;
 /// How often the sums are sent at most.
 const SUMS_MAX: usize = 5;
 
-/// What is left to do for the member that began a comparison.
+/// A comparison that this node has begun.
 #[derive(Debug, Default)]
 pub(super) struct Comparison {
+    pub(super) peer: NodeName,
+    pub(super) begun: Time,
+    /// When the last message was sent, or entries were merged.
+    pub(super) active: Time,
+    /// The last message has been answered.
+    pub(super) has_response: bool,
+    /// What to report if it runs to its end.
+    pub(super) result: Compared,
+    pub(super) has_news: bool,
+    /// Entries that have arrived. They are merged in several steps.
+    pub(super) unmerged: VecDeque<MapEntry>,
     /// What the last message asked for.
     pub(super) stage: ComparisonStage,
     /// How often the responder has said which buckets differ.
     pub(super) responses: usize,
-    asks_again: bool,
+    pub(super) asks_again: bool,
     pub(super) buckets: VecDeque<u8>,
     /// The values that are being copied.
     pub(super) copy: Option<OrderedScan>,
     /// The first bucket has been received up to this id.
-    after: Vec<u8>,
+    pub(super) after: Vec<u8>,
     /// Entries that the responder lacks.
     pub(super) wanted: Vec<MapEntry>,
     /// The retired tombstones, if they are to be fetched.
@@ -95,17 +109,11 @@ impl Comparison {
 
     /// Begins a copy, if the first response shows that the responder has far more than this node.
     pub(super) fn consider_copy(&mut self, table: &MapTable) {
-        let usage = table.usage();
+        let usage = table.usage;
         if self.responses == 1 && self.buckets.len() == BUCKETS && usage.shown() + usage.hidden <= LITTLE {
             self.copy = Some(OrderedScan::default());
             self.asks_again = true;
         }
-    }
-
-    /// Fetches nothing more, because the table has no room.
-    pub(super) fn stop_fetching(&mut self) {
-        self.buckets.clear();
-        (self.copy, self.retired) = (None, None);
     }
 
     /// Notes a [`MapResponse::Batch`] to a list of fingerprints. False if it brings the comparison no further.
@@ -174,12 +182,6 @@ impl Comparison {
     }
 }
 
-/// The buckets whose sums differ from `theirs`.
-pub(super) fn differences(table: &MapTable, theirs: &[u64]) -> Vec<u8> {
-    let pairs = (0..=u8::MAX).zip(table.sums().zip(theirs));
-    pairs.filter(|(_, (own, theirs))| own != *theirs).map(|(bucket, _)| bucket).collect()
-}
-
 /// The response to a [`MapMessage::Fetch`]. A table without room wants nothing.
 pub(super) fn fetch(
     table: &MapTable,
@@ -191,7 +193,7 @@ pub(super) fn fetch(
     let mut finished = 0;
     let mut wanted = Vec::new();
     if buckets.is_empty() {
-        batch.fill(table.view().starting_at(&after).skip_while(|entry| entry.id() == after).cloned());
+        batch.fill(table.view.starting_at(&after).skip_while(|entry| entry.id() == after).cloned());
     }
     for (bucket, mut theirs) in buckets {
         theirs.truncate(LISTED_MAX);

@@ -35,11 +35,10 @@ const BATCH: usize = 256;
 const RETRY: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Default)]
-pub(super) struct KeptConnections(BTreeMap<NodeName, KeptConnection>);
+pub(super) struct KeptConnections(BTreeMap<NodeName, (Arc<Node>, KeptConnection)>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct KeptConnection {
-    to: Arc<Node>,
     id: Option<ExchangeId>,
     /// The entries, each with the time at which it was queued and the range to which the member forwards it.
     queue: VecDeque<(Time, HashRange, MapEntry)>,
@@ -51,26 +50,13 @@ struct KeptConnection {
 
 impl KeptConnections {
     /// Queues an entry for a member. Returns whether that will forward it to the range of the share.
-    pub(super) fn add(
-        &mut self,
-        context: &mut Context,
-        Share { to, range }: Share,
-        entry: &MapEntry,
-    ) -> bool {
-        let now = context.now();
+    pub(super) fn add(&mut self, context: &mut Context, share: Share, entry: &MapEntry) -> bool {
+        let (now, Share { to, range }) = (context.now(), share);
         if self.0.len() >= CONNECTIONS_MAX && !self.0.contains_key(&to.name) {
             context.stats.map_deferred += 1;
             return false;
         }
-        let new = || KeptConnection {
-            to: Arc::clone(&to),
-            id: None,
-            queue: VecDeque::new(),
-            bytes: 0,
-            sent: now,
-            ready: now,
-        };
-        let kept = self.0.entry(to.name.clone()).or_insert_with(new);
+        let (_, kept) = self.0.entry(to.name.clone()).or_insert((to, KeptConnection::default()));
         let is_silent = kept.ready == Time::FAR && now.since(kept.sent) > context.config.probe_timeout;
         let has_failed = kept.id.is_none() && kept.ready > now;
         let forwards = kept.queue.len() < FORWARDED_MAX && !is_silent && !has_failed;
@@ -85,7 +71,7 @@ impl KeptConnections {
         let now = context.now();
         let idle_max = if self.0.len() > CONNECTIONS_MAX / 2 { Duration::ZERO } else { IDLE_MAX };
         let mut next = Time::FAR;
-        self.0.retain(|_, kept| {
+        self.0.retain(|_, (to, kept)| {
             if kept.bytes > QUEUED_MAX || kept.stale_at() <= now {
                 context.stats.map_deferred += std::mem::take(&mut kept.queue).len() as u64;
                 kept.bytes = 0;
@@ -95,7 +81,7 @@ impl KeptConnections {
                     kept.id.inspect(|&id| context.act(Action::Finish { id }));
                     return false;
                 }
-                kept.send(context);
+                kept.send(context, to);
             }
             next = next.min(kept.due(pause, idle_max)).min(kept.stale_at());
             true
@@ -103,15 +89,19 @@ impl KeptConnections {
         next
     }
 
-    /// A member has responded to a batch. Returns whether more entries wait, or `None` if this is another connection.
-    pub(super) fn on_merged(&mut self, now: Time, id: ExchangeId) -> Option<bool> {
-        let kept = self.0.values_mut().find(|kept| kept.id == Some(id))?;
-        kept.ready = now;
-        Some(!kept.queue.is_empty())
+    /// A response has arrived on a connection that isn't a comparison's. Returns whether more entries wait for it.
+    pub(super) fn on_response(&mut self, context: &mut Context, id: ExchangeId, is_merged: bool) -> bool {
+        let Some((_, kept)) = self.0.values_mut().find(|(_, kept)| kept.id == Some(id) && is_merged) else {
+            self.on_end(context.now(), id);
+            context.act(Action::Finish { id });
+            return false;
+        };
+        kept.ready = context.now();
+        !kept.queue.is_empty()
     }
 
     pub(super) fn on_end(&mut self, now: Time, id: ExchangeId) {
-        if let Some(kept) = self.0.values_mut().find(|kept| kept.id == Some(id)) {
+        if let Some((_, kept)) = self.0.values_mut().find(|(_, kept)| kept.id == Some(id)) {
             kept.id = None;
             kept.ready = kept.ready.min(now + RETRY);
         }
@@ -119,7 +109,7 @@ impl KeptConnections {
 
     /// The process that had this name has gone, or has been replaced.
     pub(super) fn close(&mut self, context: &mut Context, name: &NodeName) {
-        self.0.remove(name).and_then(|kept| kept.id).inspect(|&id| context.close(id));
+        self.0.remove(name).and_then(|(_, kept)| kept.id).inspect(|&id| context.close(id));
     }
 }
 
@@ -137,7 +127,7 @@ impl KeptConnection {
         }
     }
 
-    fn send(&mut self, context: &mut Context) {
+    fn send(&mut self, context: &mut Context, to: &Node) {
         let range = self.queue.front().map_or(HashRange::NONE, |(_, range, _)| *range);
         let alike = self.queue.iter().take_while(|(_, other, _)| *other == range);
         let mut batch = EntryBatch::default();
@@ -145,8 +135,8 @@ impl KeptConnection {
         self.bytes -= self.queue.drain(..batch.entries.len()).map(|(.., entry)| entry.size()).sum::<usize>();
         let message = MapMessage::Entries(range, batch.entries);
         match self.id {
-            Some(id) => say(context, id, &self.to.name, &message),
-            None => self.id = Some(open(context, &self.to, &message, context.config.tcp_timeout)),
+            Some(id) => say(context, id, &to.name, &message),
+            None => self.id = Some(open(context, to, &message, context.config.tcp_timeout)),
         }
         (self.sent, self.ready) = (context.now(), Time::FAR);
     }

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::comparison::Comparison;
 use super::loading::Compared;
-use super::streams::RunningComparison;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
@@ -26,17 +26,26 @@ const SPREADING: Duration = Duration::from_secs(1);
 const OUTAGE: Duration = Duration::from_secs(180);
 const LOST_MAX: usize = 8;
 
-/// What a node must know about the time before its leave.
 #[derive(Debug, Default)]
-pub(super) struct WriteHistory {
+pub(super) struct Handover {
     written: Option<Time>,
     /// The last write of a shared entry, unless a member is known to have had it.
     unconfirmed: Option<Time>,
     /// Members that were declared dead since a member last had all that this node has.
     lost: BTreeMap<NodeName, Arc<Node>>,
+    /// The remaining fields only matter during a leave.
+    pub(super) is_running: bool,
+    pub(super) due: Time,
+    /// The members that this round hasn't tried yet.
+    round: Vec<Arc<Node>>,
+    /// Members that have confirmed, or never will.
+    settled: BTreeSet<NodeName>,
+    is_confirmed: bool,
+    /// When the hand-over ends, unless it still needs the confirmation of a member that is responding.
+    end: Time,
 }
 
-impl WriteHistory {
+impl Handover {
     pub(super) fn on_write(&mut self, now: Time, is_own: bool) {
         self.written = Some(now);
         if !is_own {
@@ -61,111 +70,76 @@ impl WriteHistory {
         }
         self.lost.insert(node.name.clone(), Arc::clone(node));
     }
-}
 
-#[derive(Debug, Default)]
-pub(super) struct Handover {
-    pub(super) due: Time,
-    /// The members that this round hasn't tried yet.
-    round: Vec<Arc<Node>>,
-    /// Members that have confirmed, or never will.
-    settled: BTreeSet<NodeName>,
-    /// Once a member has confirmed: when the hand-over ends at the latest.
-    end: Option<Time>,
-    /// From then on it only waits for members that are responding.
-    patient_until: Time,
-}
-
-impl Handover {
-    pub(super) fn new(context: &Context, history: &WriteHistory) -> Self {
-        let offer_end = after(context, context.config.probe_timeout + history.spreading(context));
-        Self { patient_until: history.unconfirmed.map_or(offer_end, |_| Time::FAR), ..Self::default() }
+    pub(super) fn begin(&mut self, context: &Context, holds_anything: bool) {
+        let offer_end = after(context, context.config.probe_timeout + self.spreading(context));
+        self.end = self.unconfirmed.map_or(offer_end, |_| Time::FAR);
+        (self.is_running, self.is_confirmed, self.due) = (holds_anything, false, Time::ZERO);
+        (self.round, self.settled) = Default::default();
     }
 
-    pub(super) fn deadline(&self) -> Time {
-        self.end.unwrap_or(self.patient_until)
+    pub(super) fn end(&self, now: Time) -> Option<Time> {
+        (self.is_running && self.end > now).then_some(self.end)
     }
 
     /// Whether several members are tried at a time: one has confirmed, many may be leaving, or there is little time.
-    pub(super) fn hurries(&self, history: &WriteHistory) -> bool {
-        !self.settled.is_empty() || history.unconfirmed.is_none()
+    pub(super) fn hurries(&self) -> bool {
+        !self.settled.is_empty() || self.unconfirmed.is_none()
     }
 
     /// The next member to try.
-    pub(super) fn next(
-        &mut self,
-        context: &Context,
-        history: &WriteHistory,
-        rng: &mut Rng,
-    ) -> Option<Arc<Node>> {
-        if self.round.is_empty() && self.end.is_none() {
-            self.round = self.heirs(context, history).cloned().collect();
+    pub(super) fn next(&mut self, context: &Context, rng: &mut Rng) -> Option<Arc<Node>> {
+        if self.round.is_empty() && !self.is_confirmed {
+            self.round = self.heirs(context).cloned().collect();
             rng.shuffle(&mut self.round);
         }
         let heir = self.round.pop();
         if self.round.is_empty() {
             self.due = context.now() + PAUSE;
         }
-        heir.filter(|heir| !self.settled.contains(&heir.name) && !has_left(context, heir))
+        let state = |heir: &Node| context.swim.roster().get(heir.name.as_bytes()).map(|record| record.state);
+        heir.filter(|heir| !self.settled.contains(&heir.name) && state(heir) != Some(State::Left))
     }
 
     /// The members that may still confirm.
-    fn heirs<'a>(
-        &'a self,
-        context: &'a Context,
-        history: &'a WriteHistory,
-    ) -> impl Iterator<Item = &'a Arc<Node>> {
+    fn heirs<'a>(&'a self, context: &'a Context) -> impl Iterator<Item = &'a Arc<Node>> {
         let roster = context.swim.roster();
         let live = roster.iter().filter(|record| record.state.is_live() && record.has_map());
-        let lost = history.lost.values().filter(move |node| {
+        let lost = self.lost.values().filter(move |node| {
             let record = roster.last_known(node.name.as_bytes()).filter(|record| record.state == State::Dead);
             // If the others leave too, the whole cluster stops.
-            history.unconfirmed.is_some()
-                && self.settled.is_empty()
-                && record.is_some_and(|record| context.now().since(record.since) < OUTAGE)
+            !self.hurries() && record.is_some_and(|record| context.now().since(record.since) < OUTAGE)
         });
         let all = live.map(|record| &record.node).chain(lost);
         all.filter(|node| node.name != *context.swim.name() && !self.settled.contains(&node.name))
     }
 
-    pub(super) fn on_compared(
-        &mut self,
-        context: &Context,
-        history: &WriteHistory,
-        peer: &NodeName,
-        result: &Compared,
-        has_responded: bool,
-    ) {
-        match result {
-            Compared::Busy | Compared::Failed if has_responded => {
-                let retry_end = context.now() + PAUSE + context.config.probe_timeout;
-                self.patient_until = self.patient_until.max(retry_end);
+    pub(super) fn on_compared(&mut self, context: &Context, ended: &Comparison) {
+        match ended.result {
+            _ if self.is_confirmed => {}
+            Compared::Busy | Compared::Failed if ended.responses > 0 => {
+                self.end = self.end.max(context.now() + PAUSE + context.config.probe_timeout);
                 return;
             }
-            Compared::Busy | Compared::Failed | Compared::Full if history.unconfirmed.is_some() => return,
+            Compared::Busy | Compared::Failed | Compared::Full if self.unconfirmed.is_some() => return,
             Compared::Busy | Compared::Failed | Compared::Full | Compared::Absent => {}
-            _ => _ = self.end.get_or_insert_with(|| after(context, history.spreading(context))),
+            _ => (self.is_confirmed, self.end) = (true, after(context, self.spreading(context))),
         }
-        self.settled.insert(peer.clone());
+        self.settled.insert(ended.peer.clone());
     }
 
     /// Whether there is nothing left to wait for.
     pub(super) fn is_over<'a>(
         &self,
         context: &Context,
-        history: &WriteHistory,
-        mut running: impl Iterator<Item = &'a RunningComparison>,
+        mut running: impl Iterator<Item = &'a Comparison>,
     ) -> bool {
-        match self.end {
-            Some(end) => end <= context.now() || self.round.is_empty() && running.next().is_none(),
-            None if self.patient_until <= context.now() => running.all(|it| it.rest.responses == 0),
-            None => self.heirs(context, history).next().is_none(),
+        match (self.is_confirmed, self.end <= context.now()) {
+            (true, is_late) => is_late || self.round.is_empty() && running.next().is_none(),
+            (false, true) => running.all(|comparison| comparison.responses == 0),
+            (false, false) => self.heirs(context).next().is_none(),
         }
     }
-}
-
-fn has_left(context: &Context, node: &Node) -> bool {
-    context.swim.roster().get(node.name.as_bytes()).is_some_and(|record| record.state == State::Left)
 }
 
 /// The end of a wait, which must not make the leave fail.

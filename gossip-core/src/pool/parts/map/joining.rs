@@ -105,13 +105,13 @@ impl SharedMap {
         if is_first_node && context.swim.has_peers() {
             *loaded = MapLoaded::Yes;
         }
-        self.table.set_whole((is_first_node || *loaded == MapLoaded::Yes) && self.overflow.is_none());
+        self.table.view.set_whole((is_first_node || *loaded == MapLoaded::Yes) && self.overflow.is_none());
     }
 
     /// A join of these `targets` begins.
     pub(crate) fn on_join(&mut self, context: &Context, kind: TaskKind, targets: &[Target]) {
         let joining = &mut self.joining;
-        self.handover.take_if(|_| !context.swim.has_left());
+        self.handover.is_running &= context.swim.has_left();
         if !context.swim.has_peers() && self.load.is_none() {
             (joining.met, joining.has_seed, joining.has_retired) = (None, false, false);
         }
@@ -134,8 +134,13 @@ impl SharedMap {
     pub(crate) fn on_lookup(&mut self, context: &Context, targets: &[Target], unresolved: usize) {
         self.joining.seeds.configured = Some((others(context, targets).collect(), unresolved));
         self.on_called_lookup(context, if unresolved == 0 { &context.config.seeds } else { &[] }, Vec::new());
-        if self.joining.loaded == MapLoaded::No && self.load.is_none() {
-            let member = others(context, targets).find_map(|addr| context.peer_at(addr));
+        self.join_member_seed(context, others(context, targets));
+    }
+
+    /// No automatic join tries a seed that is a member, but one that has joined this node hasn't been loaded from.
+    fn join_member_seed(&mut self, context: &Context, mut seeds: impl Iterator<Item = SocketAddr>) {
+        if self.joining.loaded == MapLoaded::No && self.load.is_none() && !context.swim.has_left() {
+            let member = seeds.find_map(|addr| context.peer_at(addr));
             self.needs.extend(member.map(|(seed, _)| MapNeed::Join(Arc::clone(seed))));
         }
     }
@@ -146,10 +151,8 @@ impl SharedMap {
         if self.joining.met.is_none() && !self.view().is_announced() && !context.swim.has_left() {
             self.load.get_or_insert_with(|| Load::new(now)).add_member(now, member.name().clone());
         }
-        let is_seed = || self.joining.seeds.addresses().any(|addr| *addr == member.addr());
-        if self.joining.loaded == MapLoaded::No && self.load.is_none() && is_seed() {
-            self.needs.push_back(MapNeed::Join(Arc::clone(&member.node)));
-        }
+        let seed = self.joining.seeds.addresses().copied().find(|addr| *addr == member.addr());
+        self.join_member_seed(context, seed.into_iter());
         self.joining.met.get_or_insert(now);
         self.joining.is_active = true;
     }
@@ -215,8 +218,7 @@ impl SharedMap {
     /// Returns the next member to compare with.
     pub(super) fn continue_load(&mut self, context: &mut Context) -> Option<Arc<Node>> {
         self.follow_members(context);
-        let is_running =
-            |name: &NodeName| self.comparisons.values().any(|running| running.peer.name == *name);
+        let is_running = |name: &NodeName| self.comparisons.values().any(|running| running.peer == *name);
         match self.load.as_mut()?.next(context, &self.table, is_running, &mut self.rng) {
             LoadStep::Compare(peer) => return Some(peer),
             LoadStep::PushPull(seed) => self.needs.push_back(MapNeed::PushPull(seed)),

@@ -11,6 +11,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::comparison::Comparison;
 use super::format::{Holding, checksum};
 use super::table::MapTable;
 use crate::base::ids::TaskId;
@@ -55,7 +56,7 @@ pub(super) struct Load {
     next_push_pull: Time,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct LoadSeed {
     /// The join, until the listed nodes have been pinged.
     pinging: Option<TaskId>,
@@ -76,7 +77,7 @@ struct LoadResult {
 }
 
 /// How a comparison ended.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) enum Compared {
     /// The peer had the whole map.
     Whole,
@@ -91,6 +92,7 @@ pub(super) enum Compared {
     /// The peer has no map, or leaves and accepts no entries.
     Absent,
     Busy,
+    #[default]
     Failed,
 }
 
@@ -139,24 +141,14 @@ impl Load {
         }
         let seed = state.sender().filter(|seed| seed.relay & feature::MAP != 0);
         let sources = seed.iter().map(|seed| seed.name.as_ref().into()).collect();
-        self.seeds.push(LoadSeed {
-            pinging: Some(task),
-            responded: context.now(),
-            sources,
-            listed,
-            is_joiner: false,
-        });
+        let responded = context.now();
+        self.seeds.push(LoadSeed { pinging: Some(task), responded, sources, listed, is_joiner: false });
     }
 
     /// The first member of a node that hasn't joined may bring a map.
     pub(super) fn add_member(&mut self, now: Time, name: NodeName) {
-        self.seeds.push(LoadSeed {
-            pinging: None,
-            responded: now,
-            sources: BTreeSet::new(),
-            is_joiner: true,
-            listed: vec![name],
-        });
+        let listed = vec![name];
+        self.seeds.push(LoadSeed { responded: now, listed, is_joiner: true, ..LoadSeed::default() });
     }
 
     /// The nodes that a seed of this join has listed have had the time to answer. Returns whether the join waits.
@@ -266,10 +258,10 @@ impl Load {
         let mut plan = LoadPlan::default();
         let record = |name: &NodeName| context.swim.roster().get(name.as_bytes());
         for seed in &self.seeds {
-            let mut rest = LoadPlan::default();
+            let mut has_gap = false;
             let mut is_replaced = seed.sources.is_empty();
             for name in &seed.sources {
-                is_replaced |= !self.consider(context, seed, name, &mut plan, &mut rest.has_gap);
+                is_replaced |= !self.consider(context, seed, name, &mut plan, &mut has_gap);
             }
             if !is_replaced {
                 continue;
@@ -287,25 +279,20 @@ impl Load {
             if substitutes.iter().any(|name| self.result(seed, name) == Some(&Compared::Whole)) {
                 continue;
             }
-            let mut blind = Vec::new();
+            let (mut blind, open_before) = (Vec::new(), plan.open.len());
             for name in substitutes.into_iter().filter(|name| !seed.sources.contains(*name)) {
                 if self.expected.contains_key(name) || record(name).is_some_and(Record::has_map) {
-                    let mut has_gap = false;
-                    self.consider(context, seed, name, &mut rest, &mut has_gap);
-                    rest.has_gap |= has_gap;
+                    self.consider(context, seed, name, &mut plan, &mut has_gap);
                 } else if record(name).is_some_and(|it| it.state.is_live() && !it.runs_this_library()) {
                     blind.push(name);
                 }
             }
-            if rest.open.is_empty() {
+            if plan.open.len() == open_before {
                 for name in blind.into_iter().take(BLIND_MAX) {
-                    self.consider(context, seed, name, &mut rest, &mut false);
+                    self.consider(context, seed, name, &mut plan, &mut false);
                 }
             }
-            plan.open.append(&mut rest.open);
-            plan.again.append(&mut rest.again);
-            plan.awaited.append(&mut rest.awaited);
-            plan.has_gap |= rest.has_gap && !seed.is_joiner;
+            plan.has_gap |= has_gap && !seed.is_joiner;
         }
         plan
     }
@@ -372,15 +359,8 @@ impl Load {
         record.since <= self.begun && (record.state == State::Dead || is_replaced)
     }
 
-    /// Records how the comparison that began at `begun` has ended.
-    pub(super) fn on_compared(
-        &mut self,
-        context: &Context,
-        peer: &NodeName,
-        mut compared: Compared,
-        begun: Time,
-        rng: &mut Rng,
-    ) {
+    pub(super) fn on_compared(&mut self, context: &Context, ended: Comparison, rng: &mut Rng) {
+        let Comparison { ref peer, result: mut compared, begun, .. } = ended;
         let now = context.now();
         let record = context.swim.roster().get(peer.as_bytes());
         match &compared {

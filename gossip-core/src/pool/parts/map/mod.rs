@@ -40,14 +40,14 @@ use crate::pool::exchange::ExchangeError;
 use crate::swim::evidence::Death;
 use crate::swim::node::{Member, Node, State};
 use crate::swim::roster::Record;
+use comparison::Comparison;
 use connections::KeptConnections;
-use format::CLOCK_MAX;
-use handover::{Handover, WriteHistory};
+use format::{CLOCK_MAX, MapMessage};
+use handover::Handover;
 use joining::{Joining, MapLoaded};
 use loading::Load;
 use rules::EntryFate;
-use spreading::{MapDatagram, WriteBurst};
-use streams::RunningComparison;
+use spreading::WriteBurst;
 use table::MapTable;
 use totals::Totals;
 
@@ -67,15 +67,14 @@ pub(crate) struct SharedMap {
     totals: Totals,
     joining: Joining,
     load: Option<Load>,
-    /// Datagrams to send. The host takes them after each input, or after a few writes.
-    outbox: VecDeque<MapDatagram>,
+    /// Datagrams to send. The host takes them after each input.
+    outbox: VecDeque<(Arc<Node>, MapMessage)>,
     burst: WriteBurst,
     kept: KeptConnections,
     /// The comparisons that this node began, and those that it serves.
-    comparisons: BTreeMap<ExchangeId, RunningComparison>,
+    comparisons: BTreeMap<ExchangeId, Comparison>,
     served: BTreeSet<ExchangeId>,
-    history: WriteHistory,
-    handover: Option<Handover>,
+    handover: Handover,
     overflow: Option<MapOverflow>,
     /// The entry with the highest stamp since the clocks were last checked.
     newest: Option<MapEntry>,
@@ -110,7 +109,7 @@ pub(crate) enum MapNeed {
     EndJoin(TaskId, SocketAddr, Result<(), ExchangeError>),
     /// This node has a map, but its record is out of date, or came through a Go node and doesn't say so.
     PushPull(Arc<Node>),
-    /// This seed has joined a node that has yet to load the map. No automatic join tries a seed that is a member.
+    /// The map is to be loaded from this seed.
     Join(Arc<Node>),
 }
 
@@ -127,8 +126,7 @@ impl SharedMap {
             kept: KeptConnections::default(),
             comparisons: BTreeMap::new(),
             served: BTreeSet::new(),
-            history: WriteHistory::default(),
-            handover: None,
+            handover: Handover::default(),
             overflow: None,
             newest: None,
             members_version: 0,
@@ -139,12 +137,12 @@ impl SharedMap {
     }
 
     pub(crate) fn view(&self) -> &MapView {
-        self.table.view()
+        &self.table.view
     }
 
     pub(crate) fn fill_gauges(&self, stats: &mut Stats) {
         stats.map_entries = self.view().len() as u64;
-        let usage = self.table.usage();
+        let usage = self.table.usage;
         stats.map_bytes = usage.values as u64;
         stats.map_recent_deletion_bytes = usage.deletions as u64;
         stats.map_old_deletion_bytes = self.table.retired.bytes() as u64;
@@ -190,7 +188,7 @@ impl SharedMap {
         let entry = self.table.write(now, fields)?;
         context.stats.map_writes += 1;
         self.joining.is_active = true;
-        self.history.on_write(now, own);
+        self.handover.on_write(now, own);
         self.totals.begin_rounds(now);
         self.must_advance = true;
         self.spread(context, &entry);
@@ -205,7 +203,7 @@ impl SharedMap {
         if fields.is_own && !is_live {
             context.swim.check_reported_start(fields.writer, fields.version.start);
         }
-        let values = self.table.usage().values;
+        let values = self.table.usage.values;
         let fate = self.table.merge(now, entry, is_live);
         self.must_advance = true;
         match fate {
@@ -214,7 +212,7 @@ impl SharedMap {
                 match &mut self.overflow {
                     None => self.totals.begin_rounds(now),
                     // An operator is making room, and the other deletions must follow soon.
-                    Some(overflow) if self.table.usage().values < values => {
+                    Some(overflow) if self.table.usage.values < values => {
                         overflow.until = overflow.until.min(now + FULL_PAUSE);
                     }
                     Some(_) => {}
@@ -228,7 +226,7 @@ impl SharedMap {
             EntryFate::NoRoom => {
                 context.stats.map_dropped += 1;
                 let overflow = MapOverflow {
-                    used: self.table.usage().shown(),
+                    used: self.table.usage.shown(),
                     until: now + FULL_PAUSE,
                     pause: FULL_PAUSE,
                 };
@@ -278,7 +276,7 @@ impl SharedMap {
         } else if !has_crashed && record.is_none_or(Record::has_map) {
             self.table.note_absence();
             if member.state == State::Dead {
-                self.history.on_failure(&member.node);
+                self.handover.on_failure(&member.node);
             }
         }
     }
@@ -303,13 +301,13 @@ impl SharedMap {
         if self.load.take().is_some() {
             self.joining.loaded = MapLoaded::Partly(context.now());
         }
-        let holds_anything = self.table.usage().shown() + self.table.retired.bytes() > 0;
-        self.handover = holds_anything.then(|| Handover::new(context, &self.history));
+        let holds_anything = self.table.usage.shown() + self.table.retired.bytes() > 0;
+        self.handover.begin(context, holds_anything);
     }
 
     /// Whether this node leaves, and a member has yet to confirm that it has the map.
     pub(crate) fn is_handing_over(&self) -> bool {
-        self.handover.is_some()
+        self.handover.is_running
     }
 
     pub(crate) fn tick(&mut self, context: &mut Context) {
@@ -339,28 +337,26 @@ impl SharedMap {
 
     fn advance(&mut self, context: &mut Context) {
         let now = context.now();
-        self.totals.note_own(now, self.table.total());
-        self.overflow.take_if(|overflow| self.table.usage().shown() < overflow.used / 10 * 9);
+        self.totals.note_own(now, self.table.total);
+        self.overflow.take_if(|overflow| self.table.usage.shown() < overflow.used / 10 * 9);
         let mut next_turn = self.next_turn(context);
         while next_turn <= now {
             self.take_turn(context);
             next_turn = self.next_turn(context);
         }
-        let comparisons = || self.comparisons.values();
-        if self.handover.take_if(|handover| handover.is_over(context, &self.history, comparisons())).is_some()
-        {
+        if self.handover.is_running && self.handover.is_over(context, self.comparisons.values()) {
+            self.handover.is_running = false;
             self.close_comparisons(context);
         }
         self.update_completeness(context);
         for change in self.table.end_step() {
             context.notify(Notice::Entry(change));
         }
-        let handover_end = self.handover.as_ref().map(Handover::deadline).filter(|end| *end > now);
         let merging = self.comparisons.values().any(|running| !running.unmerged.is_empty()).then_some(now);
-        let batches = Some(self.kept.advance(context, self.burst.pause(now)));
+        let first = next_turn.min(self.kept.advance(context, self.burst.pause(now)));
         let deadlines =
-            [self.table.next_deadline(), self.totals.next_round(), handover_end, merging, batches];
-        let due = deadlines.into_iter().flatten().fold(next_turn, Time::min).max(now + BATCH_PAUSE);
+            [self.table.next_deadline(), self.totals.next_round(), self.handover.end(now), merging];
+        let due = deadlines.into_iter().flatten().fold(first, Time::min).max(now + BATCH_PAUSE);
         if due < context.timers.get(Timer::Map).unwrap_or(Time::FAR) {
             context.timers.set(due, Timer::Map);
         }
@@ -368,8 +364,8 @@ impl SharedMap {
 
     /// When the next comparison is to begin.
     fn next_turn(&self, context: &Context) -> Time {
-        if let Some(handover) = &self.handover {
-            handover.due.max(self.free_at(context, handover.hurries(&self.history)))
+        if self.handover.is_running {
+            self.handover.due.max(self.free_at(context, self.handover.hurries()))
         } else if let Some(load) = &self.load {
             load.due.max(self.free_at(context, load.has_source()))
         } else if let Some(due) =
@@ -383,15 +379,15 @@ impl SharedMap {
     }
 
     fn take_turn(&mut self, context: &mut Context) {
-        let peer = if let Some(handover) = &mut self.handover {
-            handover.next(context, &self.history, &mut self.rng)
+        let peer = if self.handover.is_running {
+            self.handover.next(context, &mut self.rng)
         } else if self.load.is_some() {
             self.continue_load(context)
         } else {
             self.totals.take_partner(context.now())
         };
         if let Some(peer) = peer {
-            self.compare(context, peer);
+            self.compare(context, &peer);
         }
     }
 

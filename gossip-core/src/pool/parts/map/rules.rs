@@ -36,7 +36,7 @@ impl MapTable {
         let known = old.as_ref().map(MapEntry::fields);
         let freed = old.as_ref().filter(|old| old.fields().value.is_some()).map(MapEntry::cost);
         let limit = self.limit;
-        let usage = self.usage();
+        let usage = self.usage;
         new.kept = new.expires;
         if new.value.is_none() {
             new.expires = now + DELETION_COMPARED.min(self.memory);

@@ -21,15 +21,11 @@ use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::api::map_entry::MapEntry;
 use crate::pool::context::{Context, HashRange, Pace, Packer, Share};
-use crate::swim::node::Node;
 use crate::wire::limits::{COMPOUND_OVERHEAD, COMPOUND_PART_OVERHEAD};
 use crate::wire::message::MessageType;
 
-/// The most entries in a datagram. Its receiver may forward each of them to eight members.
-const ENTRIES_EACH: usize = 8;
-
-/// Datagrams that forwarding may cause for one input. The pace limits those of own writes.
-const OUTBOX_MAX: usize = 8 * ENTRIES_EACH;
+/// Datagrams that forwarding may cause for one input: eight entries, each for eight members.
+const OUTBOX_MAX: usize = 64;
 
 /// A writer sends to so many members itself. In a larger pool they forward long entries, and the other members fetch a
 /// burst from them.
@@ -76,15 +72,6 @@ impl WriteBurst {
     }
 }
 
-/// A datagram that waits to be sent.
-#[derive(Debug)]
-pub(super) struct MapDatagram {
-    to: Arc<Node>,
-    messages: Vec<MapMessage>,
-    /// The size of the messages as the parts of a compound.
-    bytes: usize,
-}
-
 impl SharedMap {
     /// Sends an entry of this node to all members.
     pub(super) fn spread(&mut self, context: &mut Context, entry: &MapEntry) {
@@ -119,42 +106,18 @@ impl SharedMap {
         }
     }
 
-    pub(super) fn forward(&mut self, context: &mut Context, shares: Vec<Share>, entry: &MapEntry) {
+    fn forward(&mut self, context: &mut Context, shares: Vec<Share>, entry: &MapEntry) {
         let mut shares = VecDeque::from(shares);
         for _ in 0..CONNECTIONS_MAX {
             let Some(Share { to, range }) = shares.pop_front() else { return };
             if fits(context, entry) {
-                self.post(
-                    context,
-                    to,
-                    MapMessage::Entries(range, vec![entry.clone()]),
-                    ENTRY_HEAD + entry.size(),
-                );
+                self.outbox.push_back((to, MapMessage::Entries(range, vec![entry.clone()])));
             } else if !self.kept.add(context, Share { to, range }, entry) {
                 // The members in its range must not wait for it.
                 shares.extend(context.peers.with_map().share_range(range, entry.writer()));
             }
         }
         context.stats.map_deferred += shares.len() as u64;
-    }
-
-    /// Adds a message of `len` bytes to a recent datagram for the same member, or to a new one.
-    fn post(&mut self, context: &Context, to: Arc<Node>, message: MapMessage, len: usize) {
-        let bytes = COMPOUND_PART_OVERHEAD + len;
-        let has_room = |datagram: &&mut MapDatagram| {
-            datagram.messages.len() < ENTRIES_EACH && datagram.bytes + bytes <= context.packet_room()
-        };
-        let mut recent = self.outbox.iter_mut().rev().take(OUTBOX_MAX);
-        match recent.find(|datagram| Arc::ptr_eq(&datagram.to, &to)).filter(has_room) {
-            Some(datagram) => {
-                datagram.messages.push(message);
-                datagram.bytes += bytes;
-            }
-            None => {
-                let bytes = COMPOUND_OVERHEAD + bytes;
-                self.outbox.push_back(MapDatagram { to, messages: vec![message], bytes });
-            }
-        }
     }
 
     pub(crate) fn on_datagram(&mut self, context: &mut Context, from: SocketAddr, bytes: &[u8]) {
@@ -170,8 +133,8 @@ impl SharedMap {
     }
 
     fn on_total(&mut self, context: &mut Context, from: SocketAddr, total: u64) {
-        if total == self.table.total() {
-            self.history.on_confirmed(context.now());
+        if total == self.table.total {
+            self.handover.on_confirmed(context.now());
         }
         // Only a comparison shows whether the sender has the whole map.
         let must_ask =
@@ -212,7 +175,7 @@ impl SharedMap {
     pub(super) fn gossip_total(&mut self, context: &mut Context) {
         if self.load.is_none() {
             for to in self.random_members(context, context.config.gossip_nodes.max(1)) {
-                self.post(context, to, MapMessage::Total(self.table.total()), TOTAL_LEN);
+                self.outbox.push_back((to, MapMessage::Total(self.table.total)));
             }
         }
     }
@@ -222,16 +185,14 @@ impl SharedMap {
         let framing = COMPOUND_OVERHEAD + (packer.parts() + 1) * COMPOUND_PART_OVERHEAD;
         let fits = framing + packer.bytes() + TOTAL_LEN <= context.packet_room();
         if fits && self.load.is_none() && self.overflow.is_none() && takes_part(context, to) {
-            pack(context.now(), to, &MapMessage::Total(self.table.total()), packer);
+            pack(context.now(), to, &MapMessage::Total(self.table.total), packer);
         }
     }
 
     /// Packs the next datagram, and returns where it goes.
     pub(crate) fn take_packet(&mut self, now: Time, packer: &mut Packer) -> Option<SocketAddr> {
-        let MapDatagram { to, messages, .. } = self.outbox.pop_front()?;
-        for message in &messages {
-            pack(now, &to.name, message, packer);
-        }
+        let (to, message) = self.outbox.pop_front()?;
+        pack(now, &to.name, &message, packer);
         Some(to.addr.socket_addr())
     }
 }

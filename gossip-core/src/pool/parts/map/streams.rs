@@ -1,6 +1,5 @@
 //! Both ends of the TCP connections of comparisons.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,21 +34,6 @@ const AHEAD_MAX: usize = 2 << 20;
 /// A peer that has been silent in a comparison for this long no longer holds up other comparisons.
 const SILENCE: Duration = Duration::from_secs(2);
 
-#[derive(Debug)]
-pub(super) struct RunningComparison {
-    pub(super) peer: Arc<Node>,
-    pub(super) rest: Comparison,
-    /// What to report if it runs to its end.
-    result: Compared,
-    has_news: bool,
-    /// Entries that have arrived. They are merged in several steps.
-    pub(super) unmerged: VecDeque<MapEntry>,
-    awaits_response: bool,
-    begun: Time,
-    /// When the last message was sent, or entries were merged.
-    active: Time,
-}
-
 impl SharedMap {
     /// When another comparison may begin.
     pub(super) fn free_at(&self, context: &Context, are_short: bool) -> Time {
@@ -57,32 +41,24 @@ impl SharedMap {
             return Time::FAR;
         }
         // The first response is short, so it takes little longer than an ack.
-        let patience = |running: &RunningComparison| match running.rest.responses {
+        let patience = |running: &Comparison| match running.responses {
             0 => running.active + context.config.probe_timeout,
             _ => running.active + SILENCE,
         };
         self.comparisons.values().filter(|_| !are_short).map(patience).max().unwrap_or_default()
     }
 
-    pub(super) fn compare(&mut self, context: &mut Context, peer: Arc<Node>) {
-        if self.comparisons.values().any(|running| running.peer.name == peer.name) {
+    pub(super) fn compare(&mut self, context: &mut Context, peer: &Node) {
+        if self.comparisons.values().any(|running| running.peer == peer.name) {
             return;
         }
         self.follow_members(context);
         context.stats.map_comparisons += 1;
         let timeout = (context.config.probe_timeout * 4).max(SILENCE).min(context.config.tcp_timeout);
-        let id = open(context, &peer, &MapMessage::Sums(self.table.sums().collect()), timeout);
+        let id = open(context, peer, &MapMessage::Sums(self.table.sums().collect()), timeout);
         let now = context.now();
-        let running = RunningComparison {
-            peer,
-            rest: Comparison::default(),
-            result: Compared::Failed,
-            has_news: false,
-            unmerged: VecDeque::new(),
-            awaits_response: true,
-            begun: now,
-            active: now,
-        };
+        let running =
+            Comparison { peer: peer.name.clone(), begun: now, active: now, ..Comparison::default() };
         self.comparisons.insert(id, running);
     }
 
@@ -99,29 +75,21 @@ impl SharedMap {
         let response = MapResponse::decode(now, bytes);
         self.must_advance = true;
         let Some(mut running) = self.comparisons.remove(&id) else {
-            match matches!(response, Some(MapResponse::Merged))
-                .then(|| self.kept.on_merged(now, id))
-                .flatten()
-            {
-                Some(true) => self.totals.postpone(now),
-                Some(false) => {}
-                None => {
-                    self.kept.on_end(now, id);
-                    context.act(Action::Finish { id });
-                }
+            if self.kept.on_response(context, id, matches!(response, Some(MapResponse::Merged))) {
+                self.totals.postpone(now);
             }
             return;
         };
         if let Some(load) = &mut self.load {
             load.heard = now;
         }
-        running.awaits_response = false;
+        running.has_response = true;
         if let Err(result) = self.take_response(context, &mut running, response) {
             context.act(Action::Finish { id });
-            return self.end_comparison(context, RunningComparison { result, ..running });
+            return self.end_comparison(context, Comparison { result, ..running });
         }
         // A copy asks for the next batch before it merges one, so that both members work at the same time.
-        if running.rest.copy.is_none() {
+        if running.copy.is_none() {
             self.merge_part(context, &mut running);
         }
         self.proceed(context, id, running);
@@ -136,16 +104,16 @@ impl SharedMap {
     }
 
     /// Sends the next message or ends the comparison, unless it has to wait.
-    fn proceed(&mut self, context: &mut Context, id: ExchangeId, mut running: RunningComparison) {
-        let may_wait = if running.rest.copy.is_some() { BATCH } else { 0 };
+    fn proceed(&mut self, context: &mut Context, id: ExchangeId, mut running: Comparison) {
+        let may_wait = if running.copy.is_some() { BATCH } else { 0 };
         let bytes: usize = running.unmerged.iter().take(may_wait).map(MapEntry::size).sum();
-        if !running.awaits_response && running.unmerged.len() <= may_wait && bytes <= AHEAD_MAX {
-            let Some(next) = running.rest.next(&self.table) else {
+        if running.has_response && running.unmerged.len() <= may_wait && bytes <= AHEAD_MAX {
+            let Some(next) = running.next(&self.table) else {
                 context.act(Action::Finish { id });
                 return self.end_comparison(context, running);
             };
-            say(context, id, &running.peer.name, &next);
-            (running.active, running.awaits_response) = (context.now(), true);
+            say(context, id, &running.peer, &next);
+            (running.active, running.has_response) = (context.now(), false);
         }
         self.comparisons.insert(id, running);
     }
@@ -154,21 +122,21 @@ impl SharedMap {
     fn take_response(
         &mut self,
         context: &mut Context,
-        running: &mut RunningComparison,
+        running: &mut Comparison,
         response: Option<MapResponse>,
     ) -> Result<(), Compared> {
         let is_leaving = context.swim.has_left();
-        match (response, running.rest.stage) {
+        match (response, running.stage) {
             (Some(MapResponse::Differences { holding: Holding::Leaving, .. }), _) if is_leaving => {
                 return Err(Compared::Absent);
             }
             (Some(MapResponse::Differences { holding, details, buckets }), ComparisonStage::Sums) => {
-                if running.rest.responses == 0 {
+                if running.responses == 0 {
                     let offers_retired =
                         matches!(holding, Holding::Whole | Holding::Leaving) && !details.is_empty();
                     let is_loading = self.load.is_some() || self.joining.loaded != MapLoaded::Yes;
                     let wants_retired = is_loading && !self.joining.has_retired && !is_leaving;
-                    running.rest.retired = (offers_retired && wants_retired).then(OrderedScan::default);
+                    running.retired = (offers_retired && wants_retired).then(OrderedScan::default);
                     running.result = match holding {
                         Holding::Whole => Compared::Whole,
                         Holding::Loading => Compared::Loading(details),
@@ -177,34 +145,34 @@ impl SharedMap {
                         Holding::Leaving => Compared::Absent,
                     };
                 }
-                running.rest.on_differences(&self.table, buckets);
+                running.on_differences(&self.table, buckets);
                 if self.overflow.is_some() {
                     // It will end early, and each bucket needs its turn.
-                    running.rest.buckets.rotate_left(self.rng.below(running.rest.buckets.len()));
+                    running.buckets.rotate_left(self.rng.below(running.buckets.len()));
                 } else {
-                    running.rest.consider_copy(&self.table);
+                    running.consider_copy(&self.table);
                 }
             }
             (Some(MapResponse::Batch { entries, .. }), ComparisonStage::Copy) => {
-                running.rest.copy.take_if(|scan| scan.ends_with(&self.table, &entries));
+                running.copy.take_if(|scan| scan.ends_with(&self.table, &entries));
                 running.unmerged.extend(entries);
             }
             (Some(MapResponse::Batch { finished, after, wanted, entries }), ComparisonStage::Fetch) => {
                 let wanted = if running.result == Compared::Absent { Vec::new() } else { wanted };
-                if !running.rest.on_batch(&self.table, finished, after, wanted) {
+                if !running.on_batch(&self.table, finished, after, wanted) {
                     return Err(Compared::Failed);
                 }
                 running.unmerged.extend(entries);
             }
             (Some(MapResponse::Retired(entries)), ComparisonStage::Retired) => {
-                let ended = running.rest.retired.take_if(|scan| scan.ends_with(&self.table, &entries));
+                let ended = running.retired.take_if(|scan| scan.ends_with(&self.table, &entries));
                 self.joining.has_retired |= ended.is_some();
                 running.unmerged.extend(entries);
             }
             (Some(MapResponse::Merged), ComparisonStage::Send) => {}
             // The peer accepts no more entries, but still sends its own.
             (Some(MapResponse::Absent), ComparisonStage::Send) if !is_leaving => {
-                running.rest.wanted.clear();
+                running.wanted.clear();
                 if running.result == Compared::Whole {
                     running.result = Compared::Full;
                 }
@@ -221,14 +189,14 @@ impl SharedMap {
     }
 
     /// Merges as many entries as one step allows.
-    fn merge_part(&mut self, context: &mut Context, running: &mut RunningComparison) {
+    fn merge_part(&mut self, context: &mut Context, running: &mut Comparison) {
         let mut has_merged = false;
         let mut has_dropped = false;
         for entry in running.unmerged.drain(..self.table.step().min(running.unmerged.len())) {
             match self.merge(context, &entry) {
                 EntryFate::New => has_merged = true,
                 EntryFate::Known => {}
-                EntryFate::Deleted(tombstone) => running.rest.wanted.push(tombstone),
+                EntryFate::Deleted(tombstone) => running.wanted.push(tombstone),
                 // A node that leaves only compares to send its own entries.
                 EntryFate::NoRoom => has_dropped = !context.swim.has_left(),
             }
@@ -238,9 +206,10 @@ impl SharedMap {
             running.result = Compared::Overflowed;
         }
         if has_dropped && !has_merged {
-            running.rest.stop_fetching();
+            running.buckets.clear();
+            (running.copy, running.retired) = (None, None);
         }
-        if !running.awaits_response {
+        if running.has_response {
             running.active = context.now();
         }
     }
@@ -250,40 +219,37 @@ impl SharedMap {
         self.kept.on_end(context.now(), id);
         self.must_advance = true;
         if let Some(running) = self.comparisons.remove(&id) {
-            self.end_comparison(context, RunningComparison { result: Compared::Failed, ..running });
+            self.end_comparison(context, Comparison { result: Compared::Failed, ..running });
         }
     }
 
-    fn end_comparison(&mut self, context: &mut Context, ended: RunningComparison) {
-        let RunningComparison { peer, result, begun, has_news, rest, .. } = ended;
-        debug!(member = %peer.name, ?result, "maps compared");
-        self.must_advance = true;
-        match result {
+    fn end_comparison(&mut self, context: &mut Context, ended: Comparison) {
+        debug!(member = %ended.peer, result = ?ended.result, "maps compared");
+        match ended.result {
             Compared::Whole => {
                 self.overflow = None;
                 if self.load.is_none() {
                     self.joining.loaded = MapLoaded::Yes;
                 }
-                self.totals.adapt(has_news);
-                self.history.on_confirmed(begun);
-                if context.swim.roster().get(peer.name.as_bytes()).is_some_and(|record| !record.has_map()) {
-                    self.needs.push_back(MapNeed::PushPull(Arc::clone(&peer)));
-                }
+                self.totals.adapt(ended.has_news);
+                self.handover.on_confirmed(ended.begun);
+                let outdated = context.swim.roster().get(ended.peer.as_bytes()).filter(|it| !it.has_map());
+                self.needs.extend(outdated.map(|record| MapNeed::PushPull(Arc::clone(&record.node))));
             }
             Compared::Full => {
-                self.totals.adapt(has_news);
+                self.totals.adapt(ended.has_news);
                 self.table.note_absence();
             }
             _ => {}
         }
-        if let (Compared::Overflowed | Compared::Full, Some(overflow)) = (&result, &mut self.overflow) {
+        if let (Compared::Overflowed | Compared::Full, Some(overflow)) = (&ended.result, &mut self.overflow) {
             overflow.pause(context.now());
         }
-        if let Some(handover) = &mut self.handover {
-            handover.on_compared(context, &self.history, &peer.name, &result, rest.responses > 0);
+        if self.handover.is_running {
+            self.handover.on_compared(context, &ended);
         }
         if let Some(load) = &mut self.load {
-            load.on_compared(context, &peer.name, result, begun, &mut self.rng);
+            load.on_compared(context, ended, &mut self.rng);
         }
     }
 
@@ -309,11 +275,8 @@ impl SharedMap {
                 if matches!(holding, Holding::Whole | Holding::Leaving) && self.table.retired.bytes() > 0 {
                     details.push(self.table.retired.bytes() as u64);
                 }
-                MapResponse::Differences {
-                    holding,
-                    details,
-                    buckets: comparison::differences(&self.table, &sums),
-                }
+                let differing = (0..=u8::MAX).zip(self.table.sums().zip(sums)).filter(|(_, (a, b))| a != b);
+                MapResponse::Differences { holding, details, buckets: differing.map(|it| it.0).collect() }
             }
             Some(MapMessage::Entries(range, entries)) => {
                 self.on_entries(context, range, &entries);
@@ -334,9 +297,8 @@ impl SharedMap {
 
     fn admits(&mut self, context: &Context, id: ExchangeId) -> bool {
         // The peer would send the entries that this node is copying once more.
-        let is_copying = |it: &RunningComparison| {
-            it.rest.stage == ComparisonStage::Copy && context.now() < it.active + SILENCE
-        };
+        let is_copying =
+            |it: &Comparison| it.stage == ComparisonStage::Copy && context.now() < it.active + SILENCE;
         if self.comparisons.values().any(is_copying) {
             return false;
         }

@@ -38,7 +38,7 @@ pub(super) struct MapTable {
     /// All entries except the hidden and the retired ones, by a hash of their ids.
     buckets: Vec<MapBucket>,
     /// The sum of the sums of all buckets.
-    total: u64,
+    pub(super) total: u64,
     pub(super) retired: RetiredTombstones,
     owners: BTreeMap<OwnerId, OwnEntries>,
     /// The owners that aren't live members, by the time at which their entries are dropped. This node never drops its
@@ -51,9 +51,9 @@ pub(super) struct MapTable {
     this_node: OwnerId,
     /// When entries age next. The start number distinguishes own entries of the same id.
     deadlines: BTreeSet<(Time, u64, MapEntry)>,
-    view: MapView,
+    pub(super) view: MapView,
     changes: Vec<MapChange>,
-    usage: MapUsage,
+    pub(super) usage: MapUsage,
     /// The highest stamp so far, and when a member last went away.
     highest_stamp: u64,
     absent_stamp: u64,
@@ -122,18 +122,6 @@ impl MapTable {
         }
     }
 
-    pub(super) fn view(&self) -> &MapView {
-        &self.view
-    }
-
-    pub(super) fn total(&self) -> u64 {
-        self.total
-    }
-
-    pub(super) fn usage(&self) -> MapUsage {
-        self.usage
-    }
-
     pub(super) fn sums(&self) -> impl Iterator<Item = u64> {
         self.buckets.iter().map(|bucket| bucket.sum)
     }
@@ -158,10 +146,6 @@ impl MapTable {
     pub(super) fn end_step(&mut self) -> Vec<MapChange> {
         self.moves_left = self.step();
         std::mem::take(&mut self.changes)
-    }
-
-    pub(super) fn set_whole(&mut self, is_whole: bool) {
-        self.view.set_whole(is_whole);
     }
 
     /// From now on the application is notified of changes.

@@ -1,9 +1,8 @@
 //! Damaged messages, and the bytes on the wire. The simulator tests the rest.
 
-use super::format::MapMessage;
 use super::*;
 use crate::pool::api::config::PoolConfig;
-use crate::pool::context::{HashRange, Packer, Purpose, Share};
+use crate::pool::context::{HashRange, Purpose};
 use comparison::ComparisonStage;
 use format::{Holding, MapResponse};
 
@@ -35,7 +34,7 @@ fn damaged(rng: &mut Rng, bytes: &[u8]) -> Vec<u8> {
 
 #[test]
 fn the_table_stays_consistent_whatever_peers_send() {
-    let peer = Arc::new(Node::at(([10, 0, 0, 2], 7946).into(), "n1".into()));
+    let peer = Node::at(([10, 0, 0, 2], 7946).into(), "n1".into());
     for seed in 0..50 {
         let rng = &mut Rng::from_seed(seed);
         let config =
@@ -54,10 +53,10 @@ fn the_table_stays_consistent_whatever_peers_send() {
             };
             map.respond(context, inbound, &damaged(rng, &message.encode(now, &"n0".into())));
 
-            map.compare(context, Arc::clone(&peer));
+            map.compare(context, &peer);
             let (&id, running) = map.comparisons.first_key_value().unwrap();
             let entries = vec![entry(rng, now), entry(rng, now)];
-            let response = match running.rest.responses {
+            let response = match running.responses {
                 0 => MapResponse::Differences {
                     holding: Holding::Loading,
                     details: vec![1],
@@ -102,7 +101,7 @@ fn an_entry_travels_with_the_time_that_it_has_left() {
 fn a_release_that_offers_no_copy_is_asked_for_buckets() {
     let context = &mut Context::of(PoolConfig { map_size: 1 << 20, ..PoolConfig::lan(1) });
     let mut map = SharedMap::new(context);
-    map.compare(context, Arc::new(Node::at(([10, 0, 0, 2], 7946).into(), "n1".into())));
+    map.compare(context, &Node::at(([10, 0, 0, 2], 7946).into(), "n1".into()));
     let id = *map.comparisons.keys().next().unwrap();
     let all_differ = || MapResponse::Differences {
         holding: Holding::Whole,
@@ -114,34 +113,8 @@ fn a_release_that_offers_no_copy_is_asked_for_buckets() {
 
     let stages = [all_differ(), nothing, all_differ()].map(|response| {
         map.on_response(context, id, &response.encode(context.now()));
-        map.comparisons[&id].rest.stage
+        map.comparisons[&id].stage
     });
 
     assert_eq!(stages, [ComparisonStage::Copy, ComparisonStage::Sums, ComparisonStage::Fetch]);
-}
-
-#[test]
-fn entries_for_one_member_share_datagrams_that_fit() {
-    for size in [1, 100, 500] {
-        let context = &mut Context::of(PoolConfig { map_size: 1 << 20, ..PoolConfig::lan(1) });
-        let mut map = SharedMap::new(context);
-        let to = Arc::new(Node::at(([10, 0, 0, 2], 7946).into(), "n1".into()));
-        let value = vec![7; size];
-        let entry =
-            EntryFields { key: b"k", value: Some(&value), expires: Time::FAR, ..EntryFields::default() };
-        for _ in 0..16 {
-            let share = Share { to: Arc::clone(&to), range: HashRange::NONE };
-            map.forward(context, vec![share], &entry.at(Time::ZERO));
-        }
-
-        let mut parts = Vec::new();
-        let mut packer = Packer::default();
-        while map.take_packet(Time::ZERO, &mut packer).is_some() {
-            parts.push(packer.parts());
-            assert!(packer.finish().len() <= context.packet_room());
-            packer.clear();
-        }
-
-        assert_eq!(parts, if size == 500 { vec![2; 8] } else { vec![8; 2] });
-    }
 }
