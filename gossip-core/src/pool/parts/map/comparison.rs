@@ -16,7 +16,6 @@
 use std::collections::VecDeque;
 
 use super::format::{EntryBatch, MapMessage, MapResponse, is_full};
-use super::loading::Compared;
 use super::table::{BUCKETS, MapTable, fingerprint};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
@@ -63,6 +62,26 @@ pub(super) struct Comparison {
     pub(super) wanted: Vec<MapEntry>,
     /// The retired tombstones, if they are to be fetched.
     pub(super) retired: Option<OrderedScan>,
+}
+
+/// How a comparison ended.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) enum Compared {
+    /// The peer had the whole map.
+    Whole,
+    /// The peer's first pass wasn't over.
+    Early,
+    /// The peer waits for the nodes whose names have these checksums. If there are none, its load has failed.
+    Loading(Vec<u64>),
+    /// The peer has dropped entries, and accepts no more.
+    Full,
+    /// This node had no room for some entries.
+    Overflowed,
+    /// The peer has no map, or leaves and accepts no entries.
+    Absent,
+    Busy,
+    #[default]
+    Failed,
 }
 
 /// A download in the order of the ids.

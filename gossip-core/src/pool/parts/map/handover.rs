@@ -7,8 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::comparison::Comparison;
-use super::loading::Compared;
+use super::comparison::{Compared, Comparison};
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;

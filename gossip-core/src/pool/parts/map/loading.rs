@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::comparison::Comparison;
+use super::comparison::{Compared, Comparison};
 use super::format::{Holding, checksum};
 use super::table::MapTable;
 use crate::base::ids::TaskId;
@@ -74,26 +74,6 @@ struct LoadResult {
     begun: Time,
     failing_since: Option<Time>,
     retry: Time,
-}
-
-/// How a comparison ended.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) enum Compared {
-    /// The peer had the whole map.
-    Whole,
-    /// The peer's first pass wasn't over.
-    Early,
-    /// The peer waits for the nodes whose names have these checksums. If there are none, its load has failed.
-    Loading(Vec<u64>),
-    /// The peer has dropped entries, and accepts no more.
-    Full,
-    /// This node had no room for some entries.
-    Overflowed,
-    /// The peer has no map, or leaves and accepts no entries.
-    Absent,
-    Busy,
-    #[default]
-    Failed,
 }
 
 /// What a load has yet to do.

@@ -6,10 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use tracing::debug;
 
-use super::comparison::{self, Comparison, ComparisonStage, OrderedScan};
+use super::comparison::{self, Compared, Comparison, ComparisonStage, OrderedScan};
 use super::format::{BATCH, EntryBatch, Holding, MapMessage, MapResponse};
 use super::joining::MapLoaded;
-use super::loading::Compared;
 use super::rules::EntryFate;
 use super::{MapNeed, SharedMap};
 use crate::base::ids::ExchangeId;
