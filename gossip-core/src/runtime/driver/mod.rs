@@ -25,6 +25,7 @@ mod waiting;
 use std::mem;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
@@ -191,7 +192,7 @@ impl Driver {
             if let Some(held) = self.held.take() {
                 self.handle(Input::Stream(held));
             }
-            let mut full = self.take(PER_TURN, |driver| driver.control.try_recv().ok());
+            let mut full = self.take(PER_TURN, Self::next_input);
             full |= self.take_packets(PER_TURN);
             full |= self.take(PER_TURN, Self::next_stream);
             let worked = self.now().since(begun);
@@ -255,6 +256,17 @@ impl Driver {
             self.handle(input);
         }
         true
+    }
+
+    /// tokio's `try_recv` would wait for a thread of the program that was preempted in the middle of a send.
+    fn next_input(&mut self) -> Option<Input> {
+        if self.control.is_empty() {
+            return None;
+        }
+        match self.control.poll_recv(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(input) => input,
+            Poll::Pending => None,
+        }
     }
 
     fn take_packets(&mut self, bound: usize) -> bool {
