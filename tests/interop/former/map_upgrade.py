@@ -14,13 +14,19 @@ import random
 import signal
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from itertools import count
 from typing import Any
 
 DEADLINE = 90
+
+
+def value_of(key: str) -> bytes:
+    """Every tenth value is too long for a datagram."""
+    return key.encode() * (400 if key.endswith("0") else 1)
 
 
 def serve(name: str) -> None:
@@ -43,6 +49,20 @@ def serve(name: str) -> None:
     with gossip.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)) as node:
         pool = node.register_pool(gossip.PoolConfig.lan(1, map_size=16 << 20, reconnect_interval=2), Watcher())
 
+        traffic = threading.Event()
+
+        def send_messages() -> None:
+            """Writes short and long values, also during joins and leaves."""
+            for number in count():
+                traffic.wait()
+                # Writes fail once the leave has begun.
+                with suppress(gossip.GossipError):
+                    pool.map.own.put(f"message/{number:09}", os.urandom(2000 if number % 2 else 20), ttl=1)
+                time.sleep(0.02)
+
+        threading.Thread(target=send_messages, daemon=True).start()
+        traffic.set()
+
         def metric(text: str) -> int:
             samples = [line for line in pool.metrics().splitlines() if text in line and not line.startswith("#")]
             return sum(int(sample.split()[-1]) for sample in samples)
@@ -51,9 +71,10 @@ def serve(name: str) -> None:
             "address": lambda: "{}:{}".format(*node.address),
             "join": lambda seeds: len(pool.join(seeds, timeout=DEADLINE).joined),
             "leave": lambda: pool.leave(DEADLINE),
-            "put": lambda key, own, ttl: (pool.map.own if own else pool.map).put(key, key.encode(), ttl=ttl),
+            "put": lambda key, own, ttl: (pool.map.own if own else pool.map).put(key, value_of(key), ttl=ttl),
             "delete": lambda key, own: (pool.map.own if own else pool.map).pop(key, None) is not None,
-            "keys": lambda: [entry.key for entry in pool.map.entries()],
+            "keys": lambda: [entry.key for entry in pool.map.entries("key/")],
+            "traffic": lambda is_on: traffic.set() if is_on else traffic.clear(),
             "returned": lambda: returned,
             "comparisons": lambda: metric("gossip_pool_map_comparisons_total"),
             "invalid": lambda: metric('reason="map_invalid"'),
@@ -129,12 +150,15 @@ class Cluster:
         while any(set(node.call("keys")) != set(self.entries) for node in self.nodes):
             assert time.monotonic() < end, f"{phase}: the maps differ from what was written"
             time.sleep(0.2)
+        for node in self.nodes:
+            node.call("traffic", False)
         before = None
         while before != (before := [node.call("comparisons") for node in self.nodes]):
             assert time.monotonic() < end, f"{phase}: the members keep comparing"
             time.sleep(3)
         for node in self.nodes:
             self.check_history(node)
+            node.call("traffic", True)
         print(
             f"{phase}: {' '.join(node.name for node in self.nodes)} agree on {len(self.entries)} entries",
             flush=True,
