@@ -32,6 +32,8 @@ pub(super) struct Joining {
     met: Option<Time>,
     has_seed: bool,
     pub(super) has_retired: bool,
+    /// A seed that has responded only after the load. Its retired tombstones have yet to be fetched.
+    pub(super) late_seed: Option<NodeName>,
     /// The node has written, has begun a join or has a member. Until then it may be about to join.
     pub(super) is_active: bool,
     /// The joins that the first event waits for: the application's first, and those after the first lookup.
@@ -176,7 +178,13 @@ impl SharedMap {
         // A node that has had members for a while only needs one comparison when it reconnects to another.
         if is_new || !self.view().is_announced() || context.tasks.kind(task) == Some(TaskKind::Join) {
             self.load.get_or_insert_with(|| Load::new(now)).add_seed(context, task, state);
-        } else if let Some(seed) = seed.filter(|seed| seed.has_map()) {
+            return;
+        }
+        let was_member = seed.is_some_and(|it| it.state.is_live() && it.since + SEEDS_WAIT < now);
+        if !was_member && self.joining.seeds.addresses().any(|seed| *seed == addr) {
+            self.joining.late_seed = state.sender().map(|seed| seed.name.as_ref().into());
+        }
+        if let Some(seed) = seed.filter(|seed| seed.has_map()) {
             self.totals.insist(now, Arc::clone(&seed.node));
         }
     }
@@ -213,6 +221,15 @@ impl SharedMap {
             _ => Holding::Whole,
         };
         (holding, Vec::new())
+    }
+
+    /// Whether to fetch the retired tombstones of `peer`, which use `bytes`. A load does that once. If it has found
+    /// none, that may be because the nodes that have them were out of reach.
+    pub(super) fn wants_retired(&self, peer: &NodeName, bytes: u64) -> bool {
+        let is_loading = self.load.is_some() || self.joining.loaded != MapLoaded::Yes;
+        let lacks_most = bytes / 2 > self.table.retired.bytes() as u64;
+        self.joining.late_seed.as_ref() == Some(peer)
+            || !self.joining.has_retired && (is_loading || lacks_most)
     }
 
     /// Returns the next member to compare with.

@@ -131,11 +131,10 @@ impl SharedMap {
             }
             (Some(MapResponse::Differences { holding, details, buckets }), ComparisonStage::Sums) => {
                 if running.responses == 0 {
-                    let offers_retired =
-                        matches!(holding, Holding::Whole | Holding::Leaving) && !details.is_empty();
-                    let is_loading = self.load.is_some() || self.joining.loaded != MapLoaded::Yes;
-                    let wants_retired = is_loading && !self.joining.has_retired && !is_leaving;
-                    running.retired = (offers_retired && wants_retired).then(OrderedScan::default);
+                    let offered =
+                        details.first().filter(|_| matches!(holding, Holding::Whole | Holding::Leaving));
+                    let is_wanted = offered.is_some_and(|bytes| self.wants_retired(&running.peer, *bytes));
+                    running.retired = (is_wanted && !is_leaving).then(OrderedScan::default);
                     running.result = match holding {
                         Holding::Whole => Compared::Whole,
                         Holding::Loading => Compared::Loading(details),
@@ -166,6 +165,7 @@ impl SharedMap {
             (Some(MapResponse::Retired(entries)), ComparisonStage::Retired) => {
                 let ended = running.retired.take_if(|scan| scan.ends_with(&self.table, &entries));
                 self.joining.has_retired |= ended.is_some();
+                self.joining.late_seed.take_if(|seed| ended.is_some() && *seed == running.peer);
                 running.unmerged.extend(entries);
             }
             (Some(MapResponse::Merged), ComparisonStage::Send) => {}
