@@ -126,6 +126,10 @@ impl Rejoin {
             set_turn(context, Duration::ZERO);
         }
         let mut missing = self.seeds.on_resolved(context, targets, unresolved);
+        if self.turns == 1 && context.stats.rejoins == 0 {
+            // Gossip may have made a seed a member during the lookup. This node still lacks the seed's member list.
+            missing.extend(self.seeds.members(context).take(SEEDS_CONNECTED).cloned());
+        }
         if missing.is_empty() || context.swim.has_left() {
             self.isolation.on_seeds_tried();
             self.consider_isolation(context);

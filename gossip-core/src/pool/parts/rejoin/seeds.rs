@@ -139,6 +139,13 @@ impl Seeds {
             && !context.config.seeds.iter().any(is_literal)
     }
 
+    /// The configured seeds that are other members.
+    pub(super) fn members(&self, context: &Context) -> impl Iterator<Item = &Target> {
+        let is_member =
+            |seed: &&Target| context.peer_at(seed.addr).is_some() && !self.added.contains(&seed.addr);
+        self.targets.iter().filter(is_member)
+    }
+
     /// Whether a seed that was added at run time is among the `missing` ones, or has no address yet.
     pub(super) fn lacks_added(&self, missing: &[Target]) -> bool {
         self.has_unresolved_added() || missing.iter().any(|seed| self.added.contains(&seed.addr))
