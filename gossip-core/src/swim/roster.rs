@@ -63,6 +63,11 @@ impl Record {
         self.relay & feature::ROWS != 0
     }
 
+    /// Whether it relays broadcasts, but doesn't take part in comparisons.
+    pub(crate) fn only_relays(&self) -> bool {
+        self.relays() && !self.compares_broadcasts()
+    }
+
     /// Whether it is known to take part in the shared map.
     pub fn has_map(&self) -> bool {
         self.relay & feature::MAP != 0

@@ -306,7 +306,6 @@ impl Machine {
             Effect::ContactBack => self.rejoin.on_contact(context),
             Effect::Finished(task) => self.announcement_finished(task),
             Effect::PingDone { task, rtt } => {
-                self.broadcast.on_ping_end(context, task, rtt.is_some());
                 context.finish(task, rtt.map_or(Outcome::TimedOut, Outcome::Pinged));
             }
         }

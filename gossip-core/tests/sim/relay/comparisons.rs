@@ -322,3 +322,20 @@ fn a_member_that_has_missed_more_than_is_stored_gets_the_latest_messages_and_the
         assert!(received == 2800 && has_event(world, nodes[1]), "{received} of the latest 2800");
     });
 }
+
+#[test]
+fn the_last_node_leaves_although_a_member_went_silent_long_after_its_broadcast() {
+    for_each_seed(2, |world| {
+        let nodes = cluster(world, 3, &PoolConfig::lan(1));
+        world.broadcast(nodes[0], b"known").unwrap();
+        world.run_for(3 * MINUTE);
+        world.crash(nodes[2]);
+        world.run_for(MINUTE);
+        world.leave(nodes[1]);
+        world.run_for(5 * SECOND);
+
+        let leave = world.leave_within(nodes[0], 5 * SECOND);
+
+        world.run_until(SECOND, |world| matches!(world.outcome(nodes[0], leave), Some(Outcome::Left)));
+    });
+}

@@ -9,7 +9,6 @@ use crate::base::name::NodeName;
 use crate::pool::context::Context;
 use crate::swim::evidence::Death;
 use crate::swim::node::{Member, State};
-use crate::swim::roster::Record;
 
 /// As many as the lost members to which a pool reconnects, and as long by default.
 const ABSENT_MAX: usize = 1024;
@@ -56,7 +55,7 @@ impl Broadcast {
         let interval = context.config.probe_interval;
         if silence > storage_time.max(interval * 2) && !interval.is_zero() {
             self.absences.unsure_until = Some(now + storage_time / 4);
-            if context.swim.roster().iter().any(|record| record.state.is_live() && only_relays(record)) {
+            if context.swim.roster().iter().any(|record| record.state.is_live() && record.only_relays()) {
                 self.lose(context);
             }
         }
@@ -80,14 +79,9 @@ impl Broadcast {
         // Half, because the silence began before the suspicion.
         let was_long = context.now().since(absence.since) > stored_for(context) / 2;
         let was_isolated = Some(absence.since) <= self.absences.unsure_until;
-        let can_tell = is_same_process && !only_relays(record);
+        let can_tell = is_same_process && !record.only_relays();
         if !can_tell && (was_isolated || was_long && is_same_process) {
             self.lose(context);
         }
     }
-}
-
-/// Whether a member relays broadcasts, but doesn't take part in comparisons.
-pub(super) fn only_relays(record: &Record) -> bool {
-    record.relays() && !record.compares_broadcasts()
 }

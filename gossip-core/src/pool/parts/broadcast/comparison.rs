@@ -178,8 +178,9 @@ impl Broadcast {
                 self.table.close(row.instance, *numbers.start(), *numbers.end());
             }
         }
+        let repaired = context.stats.relay_repaired;
         self.deliver_bodies(context, from, &response.bodies, encrypted);
-        if response.has_more {
+        if response.has_more && context.stats.relay_repaired > repaired {
             return self.repair_after(context, Duration::ZERO, Some(from));
         }
         self.drop_old_numbers(context, &response.rows);

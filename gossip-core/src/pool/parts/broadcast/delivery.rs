@@ -1,9 +1,8 @@
 //! A leaving node makes sure that the members have its relayed messages, because it can't repair losses afterwards.
 //!
 //! It sends each member a digest that asks for a receipt. The receipt lists the messages that the member lacks, and they
-//! are sent again. Older releases send no receipts, but request what the digest lists; so they have everything once
-//! they acknowledge several pings in a row and request nothing. A member that stays silent is left to the others, as
-//! soon as any member has the last message.
+//! are sent again. A member without receipts requests what the digest lists, and confirms it with its own digests. A
+//! member that stays silent is left to the others, as soon as any member has the last message.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -18,7 +17,6 @@ use super::message_store::within;
 use super::outbox::RelayPacket;
 use super::progress::{Addressed, FinalDelivery};
 use super::receiving::{ENTRIES_MAX, SECTION_PART, room_for_entries};
-use crate::base::ids::TaskId;
 use crate::pool::context::Context;
 use crate::swim::node::Node;
 
@@ -33,9 +31,6 @@ const ROUNDS_BEFORE_STREAM: u32 = 4;
 
 /// Such push/pulls begun in a round.
 const STREAMS_MAX: usize = 4;
-
-/// Pings in a row that a node of an older release must acknowledge without requesting a message.
-const QUIET_ACKS: u32 = 4;
 
 /// Entries that a receipt has besides those of the digest: the membership, and how far the digest went.
 const RECEIPT_ENTRIES: usize = 2;
@@ -104,16 +99,9 @@ impl Broadcast {
         delivery.asked.retain(|addr, member| {
             context.record_at(*addr).is_some() && !(has_holder && member.silent_rounds >= silent_max)
         });
-        for (addr, member) in &mut delivery.asked {
+        for member in delivery.asked.values_mut() {
             member.silent_rounds += 1;
             self.ask_for_receipt(context, member);
-            // After the announcement, an older release still acknowledges pings but ignores digests.
-            if !member.sends_receipts && !context.swim.has_announced_leave() {
-                let task = TaskId(context.next_id());
-                let timeout = context.config.probe_timeout;
-                context.swim.ping(context.now(), task, *addr, member.node.name.clone(), timeout);
-                delivery.pings.insert(task, *addr);
-            }
             // Fewer and fewer, because each one to a crashed host lasts until its timeout.
             let is_stream_due =
                 member.silent_rounds >= ROUNDS_BEFORE_STREAM && member.silent_rounds.is_power_of_two();
@@ -129,29 +117,20 @@ impl Broadcast {
             let Some(node) = delivery.unasked.pop() else { return };
             let addr = node.addr.socket_addr();
             if context.record_at(addr).is_some() {
-                let mut member = Addressed {
-                    node,
-                    confirmed: 0,
-                    listed: 0,
-                    silent_rounds: 0,
-                    quiet_acks: 0,
-                    sends_receipts: false,
-                    responds_on_streams: false,
-                };
-                self.ask_for_receipt(context, &mut member);
+                let member = Addressed { node, confirmed: 0, silent_rounds: 0, responds_on_streams: false };
+                self.ask_for_receipt(context, &member);
                 delivery.asked.insert(addr, member);
             }
         }
     }
 
     /// Lists the first messages that `member` has not confirmed, as many as fit a datagram.
-    fn ask_for_receipt(&mut self, context: &mut Context, member: &mut Addressed) {
+    fn ask_for_receipt(&mut self, context: &mut Context, member: &Addressed) {
         let mut fits = within(room_for_entries(context, RECEIPT_ENTRIES));
         let unconfirmed = DigestEntry::listing(self.store.ids_after(self.own_id(member.confirmed)));
         let mut entries: Vec<_> =
             unconfirmed.take(ENTRIES_MAX - RECEIPT_ENTRIES).take_while(|entry| fits(entry.len())).collect();
-        member.listed = entries.last().and_then(|entry| entry.ids().last()).map_or(0, |id| id.sequence);
-        entries.push(DigestEntry::asking(self.instance));
+        entries.push(DigestEntry::naming(self.instance));
         let packet = RelayPacket::of(&Envelope::Digest(entries));
         self.push(context, member.node.addr.socket_addr(), member.node.understands(5), packet);
     }
@@ -178,25 +157,9 @@ impl Broadcast {
         };
         let last = entries.iter().find_map(DigestEntry::last_before);
         let Some(last) = last.filter(|last| last.instance == self.instance) else { return };
-        member.sends_receipts = true;
         member.silent_rounds = 0;
         let first_sent = self.answer(context, from, entries);
         self.confirm(context, from, first_sent.map_or(last.sequence, |id| id.sequence - 1));
-    }
-
-    /// A ping has ended, which may be one of those that accompany the digests.
-    pub(crate) fn on_ping_end(&mut self, context: &mut Context, task: TaskId, is_acked: bool) {
-        let Some(delivery) = &mut self.delivery else { return };
-        let Some(addr) = delivery.pings.remove(&task).filter(|_| is_acked) else { return };
-        let Some(member) = delivery.asked.get_mut(&addr).filter(|member| !member.sends_receipts) else {
-            return;
-        };
-        member.silent_rounds = 0;
-        member.quiet_acks += 1;
-        if member.quiet_acks >= QUIET_ACKS {
-            let listed = member.listed;
-            self.confirm(context, addr, listed);
-        }
     }
 
     /// The member at `from` stores the messages in `entries`.
@@ -252,7 +215,6 @@ impl Broadcast {
         let Some(mut delivery) = self.delivery.take() else { return };
         if let Some(member) = delivery.asked.get_mut(&addr).filter(|member| member.confirmed < sequence) {
             member.confirmed = sequence;
-            member.quiet_acks = 0;
             if self.store.last_of(self.instance).is_some_and(|last| sequence < last) {
                 self.ask_for_receipt(context, member);
             } else {

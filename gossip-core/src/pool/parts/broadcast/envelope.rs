@@ -193,17 +193,13 @@ impl DigestEntry {
             .map_or(0, |entry| entry.first)
     }
 
-    /// Says that the messages of a push/pull are for the process with this start number.
-    pub(crate) fn addressed_to(start: u64) -> Self {
-        Self { instance: start, first: 0, bitmap: vec![0] }
-    }
-
-    /// Asks for a response about the messages of `instance` that older releases don't give. Only in datagrams.
-    pub(crate) fn asking(instance: u64) -> Self {
+    /// In a push/pull, names the start number of the receiver of its messages. In a datagram, names an instance and asks
+    /// for a receipt or for the reasons of its gaps.
+    pub(crate) fn naming(instance: u64) -> Self {
         Self { instance, first: 0, bitmap: vec![0] }
     }
 
-    /// The instance that a datagram is [`asking`](Self::asking) about.
+    /// The instance that a datagram is asking about, by [`naming`](Self::naming) it last.
     pub(crate) fn asked(entries: &[Self]) -> Option<u64> {
         let asking =
             entries.last().filter(|entry| entry.instance != 0 && entry.first == 0 && entry.is_empty());

@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use super::Broadcast;
 use super::progress::TableHandOver;
+use super::{Broadcast, stored_for};
 use crate::base::ids::ExchangeId;
 use crate::pool::context::Context;
 
@@ -59,6 +59,10 @@ impl Broadcast {
             return self.hand_over.is_some() && !self.has_live_witness(context);
         }
         let was_known = self.sequence == 0 || self.current_witness().is_some();
-        !was_known && self.expects_members && self.absences.members.values().any(|it| !it.has_crashed)
+        // A member that went silent long after the last broadcast has had time to learn of it.
+        let mut silent = self.absences.members.values().filter(|absence| !absence.has_crashed);
+        !was_known
+            && self.expects_members
+            && silent.any(|it| it.since <= self.last_sent + stored_for(context) * 2)
     }
 }

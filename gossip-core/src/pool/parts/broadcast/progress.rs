@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use crate::base::ids::{ExchangeId, TaskId};
+use crate::base::ids::ExchangeId;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::swim::node::Node;
@@ -88,7 +88,6 @@ pub(super) struct FinalDelivery {
     pub(super) silent_max: u32,
     pub(super) unasked: Vec<Arc<Node>>,
     pub(super) asked: BTreeMap<SocketAddr, Addressed>,
-    pub(super) pings: BTreeMap<TaskId, SocketAddr>,
     /// Members that are to be tried by a push/pull.
     pub(super) unreached: Vec<Arc<Node>>,
 }
@@ -99,11 +98,7 @@ pub(super) struct Addressed {
     pub(super) node: Arc<Node>,
     /// It has confirmed the messages up to this sequence number.
     pub(super) confirmed: u64,
-    /// The last sequence number in the latest digest.
-    pub(super) listed: u64,
     pub(super) silent_rounds: u32,
-    pub(super) quiet_acks: u32,
-    pub(super) sends_receipts: bool,
     pub(super) responds_on_streams: bool,
 }
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use super::absences::only_relays;
 use super::envelope::{DigestEntry, Envelope, Id};
 use super::message_store::within;
 use super::outbox::RelayPacket;
@@ -19,7 +18,7 @@ impl Broadcast {
         let instances: BTreeMap<_, _> =
             self.table.gaps().map(|(instance, _)| (start_of(instance), instance)).collect();
         let members =
-            context.swim.roster().iter().filter(|record| record.state.is_live() && only_relays(record));
+            context.swim.roster().iter().filter(|record| record.state.is_live() && record.only_relays());
         let origins = members
             .filter_map(|record| Some((record.node.addr.socket_addr(), *instances.get(&record.start)?)));
         for (to, instance) in origins.filter(|(to, _)| !asked.contains(to)).collect::<Vec<_>>() {

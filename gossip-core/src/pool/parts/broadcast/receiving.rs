@@ -7,10 +7,10 @@ use bytes::Bytes;
 use tracing::debug;
 
 use super::envelope::{DigestEntry, ENTRY_OVERHEAD, Envelope, Id, MARK, RelayedBody, Section};
-use super::message_store::{StoredMessage, within};
+use super::message_store::{MESSAGES_MAX, StoredMessage, within};
 use super::outbox::RelayPacket;
 use super::progress::MISSING_MAX;
-use super::table::Sighting;
+use super::table::{SenderRow, Sighting};
 use super::{Broadcast, message_for, start_of};
 use crate::base::addr::Target;
 use crate::base::time::Time;
@@ -63,9 +63,7 @@ impl Broadcast {
         if is_plain || mode == BroadcastMode::Plain || !Envelope::is_marked(payload) {
             let sender = known.map(|(node, _)| node.name.clone());
             let bytes = Bytes::copy_from_slice(payload);
-            let reliable = false;
-            let encrypted = false;
-            let origin = None;
+            let (reliable, encrypted, origin) = (false, false, None);
             return Some(UserMessage { pool, bytes, from, sender, reliable, encrypted, at, origin });
         }
         let is_known = known.is_some();
@@ -124,12 +122,13 @@ impl Broadcast {
             }
             return None;
         }
+        let before = self.table.row(id.instance).copied();
         let sighting = match id.instance == self.instance {
             true => Sighting::Repeated,
             false => self.table.insert(now, id),
         };
         match sighting {
-            Sighting::New => {}
+            Sighting::New => self.on_new_number(context, &body, before),
             Sighting::Repeated => {
                 context.stats.relay_duplicates += 1;
                 // It may have arrived as a repair, in which case the members in the range still need it.
@@ -178,6 +177,24 @@ impl Broadcast {
         })
     }
 
+    /// Handles the gap that a new message may have opened. `before` is the row as it was.
+    fn on_new_number(&mut self, context: &mut Context, body: &RelayedBody<'_>, before: Option<SenderRow>) {
+        let unstored = Id { sequence: body.id.sequence.saturating_sub(MESSAGES_MAX as u64), ..body.id };
+        match before {
+            // This node has fallen further behind than any member can store. Named messages may have been replaced.
+            Some(row)
+                if row.dropped < row.highest && row.highest < unstored.sequence && body.name.is_empty() =>
+            {
+                self.table.drop_up_to(unstored, context.now());
+            }
+            // Only the origin can explain its earlier numbers, and it may be about to leave.
+            None if context.swim.roster().get(body.origin).is_some_and(Record::only_relays) => {
+                self.repair_after(context, Duration::ZERO, None);
+            }
+            _ => {}
+        }
+    }
+
     /// Forwards a message to the members of a range, once.
     fn forward_once(&mut self, context: &mut Context, range: HashRange, id: Id, origin: &[u8]) {
         if range.is_empty() || !self.store.mark_forwarded(id) {
@@ -219,7 +236,7 @@ impl Broadcast {
             return on_invalid(context, from);
         }
         if let Some(member) = self.delivery.as_mut().and_then(|delivery| delivery.asked.get_mut(&from)) {
-            (member.silent_rounds, member.quiet_acks) = (0, 0);
+            member.silent_rounds = 0;
         }
         self.answer(context, from, entries);
         if let Some(instance) = DigestEntry::asked(entries) {
@@ -313,7 +330,7 @@ impl Broadcast {
         let mut section = self.section(context, None);
         section.bodies = self.bodies_for_stream(to.addr);
         if !section.bodies.is_empty() {
-            section.entries.extend((start != 0).then(|| DigestEntry::addressed_to(start)));
+            section.entries.extend((start != 0).then(|| DigestEntry::naming(start)));
         }
         section.encode()
     }
@@ -330,7 +347,7 @@ impl Broadcast {
         let entries = section.as_ref().map(|section| &*section.entries);
         let mut answer = self.section(context, entries);
         let receiver = remote.sender().filter(|peer| peer.start != 0 && !answer.bodies.is_empty());
-        answer.entries.extend(receiver.map(|peer| DigestEntry::addressed_to(peer.start)));
+        answer.entries.extend(receiver.map(|peer| DigestEntry::naming(peer.start)));
         answer.encode()
     }
 
@@ -380,7 +397,7 @@ impl Broadcast {
             self.compare_all(context, from);
         }
         let names_receiver = state.sender().is_some_and(|peer| peer.start != 0);
-        if names_receiver && !section.entries.contains(&DigestEntry::addressed_to(context.swim.start())) {
+        if names_receiver && !section.entries.contains(&DigestEntry::naming(context.swim.start())) {
             context.stats.relay_dropped += section.bodies.drain(..).count() as u64;
         }
         if !section.bodies.is_empty() {

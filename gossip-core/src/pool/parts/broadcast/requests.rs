@@ -68,7 +68,7 @@ impl Broadcast {
         let mut fits = within(room_for_entries(context, 2));
         let mut entries = vec![self.membership(context)];
         entries.extend(DigestEntry::listing(ids).take(ENTRIES_MAX - 2).take_while(|entry| fits(entry.len())));
-        entries.extend(asking.map(DigestEntry::asking));
+        entries.extend(asking.map(DigestEntry::naming));
         self.push(context, to, crc, RelayPacket::of(&Envelope::Request(entries)));
     }
 }

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::envelope::Id;
-use super::message_store::MESSAGES_MAX;
 use crate::base::time::Time;
 use crate::wire::rows::Numbers;
 
@@ -101,11 +100,6 @@ impl SenderTable {
         let Some(before) = self.set_highest(now, id, now + REMEMBERED) else { return Sighting::TableFull };
         if id.sequence > before {
             self.open_gap(now, id.instance, before + 1, id.sequence - 1);
-            // This node was following the sender, and has fallen further behind than any member can store.
-            let was_following = self.row(id.instance).is_some_and(|row| row.dropped < before);
-            if was_following && id.sequence - before > MESSAGES_MAX as u64 {
-                self.drop_up_to(Id { sequence: id.sequence - MESSAGES_MAX as u64, ..id }, now);
-            }
         } else if self.close(id.instance, id.sequence, id.sequence) == 0 {
             return Sighting::Repeated;
         }
