@@ -36,6 +36,8 @@ pub enum Body {
     PingSuspect { seq: u32, node: NodeName, incarnation: u32 },
     /// This node's announcement, for a node that doesn't know this one or has missed its refutation.
     Alive,
+    /// The same after a leave, for the member of this name. Another node may have its address by now.
+    Return(NodeName),
     /// The announcement that this node has of the receiver, which replaces it if it is that of a former process.
     Listed(NodeName),
     /// A suspicion for one node alone. If that is its subject, it responds with an announcement.

@@ -81,3 +81,22 @@ fn gossip_alone_still_tells_a_member_that_it_was_declared_dead() {
         });
     });
 }
+
+#[test]
+fn a_node_that_returns_after_a_leave_does_not_announce_itself_to_another_cluster() {
+    for_each_seed(5, |world| {
+        let ours = cluster(world, 3, &PoolConfig::lan(1));
+        let stranger = world.spawn(1, &PoolConfig::lan(1))[0];
+        let leave = world.leave(ours[0]);
+        world.run_until(SECOND, |world| world.outcome(ours[0], leave).is_some());
+        let addr = world.addr(ours[2]);
+        world.crash(ours[2]);
+        world.restart_at(stranger, addr);
+
+        world.join(ours[0], ours[1]);
+        world.run_for(60 * SECOND);
+
+        assert_eq!(world.state(ours[1], ours[0]), Some(State::Alive));
+        assert!(world.app(stranger).news_of(&world.name(ours[0])).is_empty(), "{}", world.describe());
+    });
+}

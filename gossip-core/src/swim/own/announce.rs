@@ -46,7 +46,7 @@ impl Swim {
         // A new node pings every member. One that returns knows them already, and gossip alone can skip a member.
         if is_return {
             for member in self.pick(GREETED_MAX, |record| record.state.is_live()) {
-                self.post_to(&member, Body::Alive);
+                self.post_to(&member, Body::Return(member.name.clone()));
             }
         }
     }

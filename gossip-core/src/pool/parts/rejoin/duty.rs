@@ -56,8 +56,9 @@ impl Duty {
         self.predecessors.clear();
         for record in swim.roster().iter() {
             let name = &record.node.name;
-            // Go nodes don't reconnect.
-            if record.state != State::Alive || record.last_start() == 0 || name == swim.name() {
+            // Go nodes don't reconnect, and nodes that only relay broadcasts don't have this schedule.
+            let keeps_schedule = record.last_start() != 0 && !record.only_relays();
+            if record.state != State::Alive || !keeps_schedule || name == swim.name() {
                 continue;
             }
             let distance = distance(name, swim.name());
