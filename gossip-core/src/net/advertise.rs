@@ -197,6 +197,13 @@ fn families(ip: IpAddr) -> (&'static str, &'static str, &'static str) {
     if ip.is_ipv4() { ("IPv4", "IPv6", "0.0.0.0") } else { ("IPv6", "IPv4", "::") }
 }
 
+/// A public IPv6 address of this host, if a wildcard among `bound` covers it.
+pub fn public_ipv6(bound: &[SocketAddr]) -> Option<IpAddr> {
+    bound.iter().find(|addr| addr.is_ipv6() && addr.ip().is_unspecified())?;
+    let mut addrs = if_addrs::get_if_addrs().ok()?.into_iter().map(|interface| interface.ip());
+    addrs.find(|ip| ip.is_ipv6() && is_public(*ip))
+}
+
 /// Whether the port listens on any address of the family of `ip`.
 pub fn is_family_bound(ip: IpAddr, bound: &[SocketAddr]) -> bool {
     bound.iter().any(|addr| addr.ip().to_canonical().is_ipv4() == ip.is_ipv4())

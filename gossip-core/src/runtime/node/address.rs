@@ -11,7 +11,7 @@ use tracing::{info, warn};
 use crate::base::addr::NodeAddr;
 use crate::base::time::Time;
 use crate::net::advertise::{
-    addr_for_seeds, addr_towards, advertise_addr, is_family_bound, is_for_guests, is_public,
+    addr_for_seeds, addr_towards, advertise_addr, is_family_bound, is_for_guests, is_public, public_ipv6,
 };
 use crate::net::error::NetError;
 use crate::net::source::{AdvertisedSource, is_here};
@@ -69,12 +69,22 @@ pub(crate) fn warn_about(addr: NodeAddr, config: &PoolConfig, bound: &[SocketAdd
             "the port does not listen on the family of the advertised address"
         );
     }
-    if is_public(ip) && (config.keyring.is_empty() || !config.gossip_verify_outgoing) {
+    if !config.keyring.is_empty() && config.gossip_verify_outgoing {
+        return;
+    }
+    if is_public(ip) {
         warn!(
             target: LOG,
             %addr,
             hint = "anyone can read and join; give the pool a keyring or advertise a private address",
             "public address without encryption"
+        );
+    } else if let Some(addr) = public_ipv6(bound) {
+        warn!(
+            target: LOG,
+            %addr,
+            hint = "a firewall for IPv4 doesn't protect it; give the pool a keyring, or set bind_addr to 0.0.0.0",
+            "the port listens on a public ipv6 address without encryption"
         );
     }
 }
@@ -133,6 +143,8 @@ impl OwnAddress {
         latest: Arc<LatestCheck>,
     ) -> Self {
         let ip = advertised.ip.ip();
+        // IPv4 often arrives after IPv6, and members may listen only on IPv4.
+        let awaits_ipv4 = ip.is_ipv6() && is_family_bound(Ipv4Addr::UNSPECIFIED.into(), bound);
         Self {
             latest,
             is_reached: false,
@@ -140,7 +152,7 @@ impl OwnAddress {
             bound: bound.to_vec(),
             is_chosen,
             choice: if is_chosen { AddressChoice::Open } else { AddressChoice::Made },
-            is_provisional: is_chosen && (ip.is_loopback() || is_for_guests(ip)),
+            is_provisional: is_chosen && (ip.is_loopback() || is_for_guests(ip) || awaits_ipv4),
             is_here: (is_chosen || is_here(ip)).then_some(true),
             is_loss_logged: false,
             checked: now,
