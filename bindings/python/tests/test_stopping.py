@@ -233,3 +233,20 @@ def test_gunicorn_refuses_other_workers(node: gossip.Gossip, monkeypatch: pytest
     monkeypatch.setattr(gunicorn, "_Arbiter", lambda *_: pytest.fail("gunicorn was started"))
     with node.listen_tcp() as listener, pytest.raises(ValueError, match=f"worker_class.*{kind}.*sync or gthread"):
         gunicorn.run(wsgi, listener, worker_class=kind)
+
+
+@pytest.mark.parametrize(("limit", "closes_after"), [(None, 10), (8, 4)])
+def test_a_long_request_does_not_keep_the_port_open_for_new_clients(
+    monkeypatch: pytest.MonkeyPatch, limit: float | None, closes_after: float
+) -> None:
+    from gossip.contrib import _wind_down
+
+    now = 100.0
+    monkeypatch.setattr(_wind_down, "monotonic", lambda: now)
+    with gossip.Gossip(config("a")) as node, node.listen_tcp() as listener:
+        wind_down = _wind_down.WindDown(listener, limit)
+
+        now += closes_after - 0.1
+        assert not wind_down.is_over(oldest=90, latest=now)
+        now += 0.2
+        assert wind_down.is_over(oldest=90, latest=now)

@@ -21,6 +21,9 @@ QUIET = 1.0
 PATIENCE = 3.0
 """Seconds that load balancers get to notice the stop. Requests that begin later don't keep the port open."""
 
+EARLIER_REQUESTS = 10.0
+"""The most seconds for which a long request, such as a stream of events, keeps the port open while clients arrive."""
+
 
 class Requests:
     """The start times of a server's requests."""
@@ -51,6 +54,8 @@ class WindDown:
         self._listener = listener
         self._deadline = inf if limit is None else now + limit
         self._noticed = now + min(PATIENCE, (self._deadline - now) / 2)
+        # The other half of the limit is for the requests that begin meanwhile.
+        self._closing = now + min(EARLIER_REQUESTS, (self._deadline - now) / 2)
         self._is_quiet = False
 
     def is_over(self, oldest: float, latest: float) -> bool:
@@ -59,7 +64,7 @@ class WindDown:
         self._is_quiet = now - latest >= QUIET and not self._listener.pending
         if now >= self._deadline:
             return True
-        return oldest == inf if self._is_quiet else min(now, oldest) > self._noticed
+        return oldest == inf if self._is_quiet else min(now, oldest) > self._noticed or now > self._closing
 
     def left(self) -> float:
         """The seconds that remain of the limit."""
