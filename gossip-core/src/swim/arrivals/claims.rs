@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::base::addr::NodeAddr;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
+use crate::swim::effect::Effect;
 use crate::swim::oldest::make_room;
 use crate::wire::message::Alive;
 
@@ -53,14 +54,14 @@ impl Claims {
         self.contested.len() < CONTESTED_MAX && of_name() < CONTESTED_OF_NAME_MAX
     }
 
-    /// Ends a contest, and returns the waiting claims whose turn it is.
-    pub(super) fn end(&mut self, claimant: &Claimant) -> Vec<Box<Alive<'static>>> {
+    /// Ends a contest, and returns an effect for each waiting claim whose turn it is.
+    pub(super) fn end(&mut self, claimant: &Claimant) -> Vec<Effect> {
         self.contested.remove(claimant);
         // A claim may need no check any more. After the last contest, nothing would release those behind it.
         let room = if self.contested.is_empty() { usize::MAX } else { CONTESTED_MAX - self.contested.len() };
         let next: Vec<_> =
             self.waiting.keys().filter(|name| self.has_room(name)).take(room).cloned().collect();
-        next.iter().filter_map(|name| self.waiting.remove(name)).collect()
+        next.iter().filter_map(|name| self.waiting.remove(name)).map(Effect::HearAgain).collect()
     }
 
     /// Whether `name` left `addr` at most `ago` before.

@@ -109,7 +109,7 @@ impl Swim {
     }
 
     fn end_contest_of(&mut self, claimant: &Claimant) {
-        self.effects.extend(self.arrivals.claims.end(claimant).into_iter().map(Effect::HearAgain));
+        self.effects.extend(self.arrivals.claims.end(claimant));
     }
 
     /// The claim that inquiry `seq` is about was repeated, perhaps with a higher incarnation.

@@ -40,7 +40,7 @@ struct Subtree {
 impl HasId for MapEntry {
     #[inline]
     fn id(&self) -> &[u8] {
-        MapEntry::id(self)
+        Self::id(self)
     }
 }
 
@@ -207,7 +207,7 @@ impl TreeNode {
         let (bound, left, right) = match self {
             Self::Leaf(entries, _) => {
                 let left = entries.drain(..middle).collect();
-                (entries[0].id().into(), Self::leaf(left), Self::leaf(entries.drain(..).collect()))
+                (entries[0].id().into(), Self::leaf(left), Self::leaf(entries.split_off(0)))
             }
             Self::Branch(subtrees, _) => {
                 let right = subtrees.split_off(middle);

@@ -59,7 +59,7 @@ impl WatchLack {
             return;
         };
         let grace = context.config.probe_interval.saturating_mul(GRACE_INTERVALS);
-        if *self.warning.get_or_insert(context.now() + grace) <= context.now() {
+        if *self.warning.get_or_insert_with(|| context.now() + grace) <= context.now() {
             self.warning = Some(Time::FAR);
             if table.is_first_warning() {
                 warn!(hint = cause.describe(), "this node has no watch, so only probes find crashes");
