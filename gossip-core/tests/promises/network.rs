@@ -10,6 +10,9 @@ use gossip_core::sim::fabric::{Packet, PacketFate, Rule};
 
 use crate::manual::secs;
 
+/// When a packet was lost, and between which hosts.
+type LostPacket = (Time, [HostId; 2]);
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Trouble {
     /// Nothing passes: a partition, an outage or a suspended process.
@@ -40,7 +43,7 @@ struct Period {
 pub struct Network {
     periods: Vec<Period>,
     /// The packets that light loss has hit, in order of time, with their two hosts.
-    losses: Arc<Mutex<Vec<(Time, [HostId; 2])>>>,
+    losses: Arc<Mutex<Vec<LostPacket>>>,
 }
 
 impl Scope {

@@ -216,9 +216,8 @@ impl Broadcast {
     }
 
     fn merge_rows(&mut self, context: &Context, rows: &[WireRow]) {
-        let own = self.instance;
         for &WireRow { instance, highest, dropped, dropped_age, remaining, .. } in rows {
-            if instance != own {
+            if instance != self.instance {
                 self.table.raise(context.now(), Id { instance, sequence: highest }, Some(remaining));
                 self.skip_if_before_join(context, Id { instance, sequence: dropped }, dropped_age);
             }

@@ -133,12 +133,8 @@ impl MessageStore {
         ids: impl Iterator<Item = Id>,
     ) -> BTreeMap<u64, u64> {
         let is_before = |id: &Id| self.age(now, *id).is_some_and(|own| own > age);
-        let mut latest = BTreeMap::new();
-        for id in ids.filter(is_before) {
-            let last = latest.entry(id.instance).or_insert(id.sequence);
-            *last = id.sequence.max(*last);
-        }
-        latest
+        let ascending: BTreeSet<_> = ids.filter(is_before).collect();
+        ascending.into_iter().map(|id| (id.instance, id.sequence)).collect()
     }
 
     /// Marks a message as forwarded. False if it was before, or is not here.

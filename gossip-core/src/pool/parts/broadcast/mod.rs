@@ -1,9 +1,6 @@
 //! Broadcasts of the application: plain as in memberlist, or relayed, so that every live member gets each once.
 //!
-//! The members are ordered by a hash of their names (`context/peers.rs`). A member that gets a relayed message
-//! also gets a range of hashes. It cuts the range into at most eight parts of equal size, and sends
-//! the message to one member of each, with the part as range. So 4 hops reach 4680 members. The
-//! origin cuts the whole circle at a random place, so that all members forward equally much.
+//! A relayed message travels down a tree that is computed from the member list (`context/peers.rs`).
 //!
 //! Lost datagrams are repaired. Members store messages for a while ([`message_store`]) and list them in digests, which
 //! travel with gossip, pings and push/pulls. A member requests the messages that it lacks ([`requests`]). Its
@@ -144,7 +141,6 @@ impl Broadcast {
         self.instance
     }
 
-    /// The checksum of the table, for acks.
     pub(crate) fn checksum(&self) -> u64 {
         self.table.checksum()
     }
@@ -236,7 +232,7 @@ impl Broadcast {
         message: &[u8],
     ) -> Result<(), CommandError> {
         fits("broadcast name", name.len(), TEXT_MAX)?;
-        let taken = if context.config.broadcast_mode == BroadcastMode::Plain { 0 } else { name.len() };
+        let taken = if takes_part(context) { name.len() } else { 0 };
         fits("broadcast", message.len(), limit(context).saturating_sub(taken))?;
         check_mark(context, message)?;
         if context.swim.has_left() {
@@ -247,7 +243,7 @@ impl Broadcast {
             // Members that were only cut off request relayed messages when they return. Plain ones would never leave
             // the queue, so the caller must not wait for room either.
             let is_stored = self.expects_members
-                && context.config.broadcast_mode != BroadcastMode::Plain
+                && takes_part(context)
                 && self.plain.len() < context.config.broadcast_queue_depth;
             if !is_stored {
                 return Ok(());
@@ -309,8 +305,7 @@ impl Broadcast {
                 let message = [&[MessageType::User as u8], &**payload].concat();
                 self.plain.queue(subject, message.into(), None);
             } else if self.pace.spend(context.now(), payload.len() + MESSAGE_OVERHEAD) {
-                let name = name.clone();
-                let payload = payload.clone();
+                let (name, payload) = (name.clone(), payload.clone());
                 if self.plain.holds(&name) {
                     // The older message would arrive after this one.
                     self.plain.replace(&Subject::Named((&*name).into()));
@@ -463,17 +458,13 @@ fn stored_for(context: &Context) -> Duration {
 
 /// The longest broadcast that fits a datagram, relayed or not.
 pub(crate) fn limit(context: &Context) -> usize {
-    let relay = match context.config.broadcast_mode {
-        BroadcastMode::Plain => 0,
-        BroadcastMode::Relay | BroadcastMode::Auto => MESSAGE_OVERHEAD + context.swim.name().as_bytes().len(),
-    };
+    let relay = if takes_part(context) { MESSAGE_OVERHEAD + context.swim.name().as_bytes().len() } else { 0 };
     context.packet_room().saturating_sub(COMPOUND_OVERHEAD + COMPOUND_PART_OVERHEAD + 1 + relay)
 }
 
 /// Refuses a message that would be mistaken for a relayed one.
 pub(crate) fn check_mark(context: &Context, message: &[u8]) -> Result<(), CommandError> {
-    let is_reserved = context.config.broadcast_mode != BroadcastMode::Plain && Envelope::is_marked(message);
-    if is_reserved { Err(CommandError::ReservedMark) } else { Ok(()) }
+    if takes_part(context) && Envelope::is_marked(message) { Err(CommandError::ReservedMark) } else { Ok(()) }
 }
 
 /// How many origins are remembered: one for each member, and some that restart often. All their rows must

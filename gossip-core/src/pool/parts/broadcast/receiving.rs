@@ -11,11 +11,10 @@ use super::message_store::{MESSAGES_MAX, StoredMessage, within};
 use super::outbox::RelayPacket;
 use super::progress::MISSING_MAX;
 use super::table::{SenderRow, Sighting};
-use super::{Broadcast, message_for, start_of};
+use super::{Broadcast, message_for, start_of, takes_part};
 use crate::base::addr::Target;
 use crate::base::time::Time;
 use crate::pool::api::action::{Origin, UserMessage};
-use crate::pool::api::config::BroadcastMode;
 use crate::pool::context::{Context, HashRange, Packer};
 use crate::swim::effect::Body;
 use crate::swim::roster::Record;
@@ -55,12 +54,11 @@ impl Broadcast {
         payload: &[u8],
     ) -> Option<UserMessage> {
         let pool = context.config.id;
-        let mode = context.config.broadcast_mode;
         let known = context.peer_at(from);
         // A member that is known not to support relayed broadcasts did not mean one.
         let is_plain = known.is_some_and(|(_, understands)| !understands)
             && !context.record_at(from).is_some_and(Record::is_stripped);
-        if is_plain || mode == BroadcastMode::Plain || !Envelope::is_marked(payload) {
+        if is_plain || !takes_part(context) || !Envelope::is_marked(payload) {
             let sender = known.map(|(node, _)| node.name.clone());
             let bytes = Bytes::copy_from_slice(payload);
             let (reliable, encrypted, origin) = (false, false, None);
@@ -109,24 +107,20 @@ impl Broadcast {
             return None;
         };
         context.stats.relay_received += 1;
-        let id = body.id;
-        let now = context.now();
-        if !body.name.is_empty() && self.table.lacks(id) && !is_listed(context, body.origin, id.instance) {
+        let (id, now) = (body.id, context.now());
+        let is_own = id.instance == self.instance;
+        let is_new_value = !is_own && !body.name.is_empty() && self.table.lacks(id);
+        if is_new_value && !is_listed(context, body.origin, id.instance) {
             // Either the message is old, or the member has restarted unnoticed. Its gap stays open.
             context.swim.check_reported_start(body.origin, start_of(id.instance));
             context.stats.relay_superseded += 1;
             self.wanted.remove(&id.instance);
-            if id.instance != self.instance {
-                self.table.raise(now, id, None);
-                self.note_gaps(context, transport.from);
-            }
+            self.table.raise(now, id, None);
+            self.note_gaps(context, transport.from);
             return None;
         }
         let before = self.table.row(id.instance).copied();
-        let sighting = match id.instance == self.instance {
-            true => Sighting::Repeated,
-            false => self.table.insert(now, id),
-        };
+        let sighting = if is_own { Sighting::Repeated } else { self.table.insert(now, id) };
         match sighting {
             Sighting::New => self.on_new_number(context, &body, before),
             Sighting::Repeated => {
@@ -323,7 +317,7 @@ impl Broadcast {
         let understands = record.is_some_and(|record| record.relays());
         // The response would contain messages that this node must not receive.
         let is_pointless = join || !understands || context.swim.has_announced_leave();
-        if is_pointless || context.config.broadcast_mode == BroadcastMode::Plain {
+        if is_pointless || !takes_part(context) {
             return Bytes::new();
         }
         let start = record.map_or(0, |record| record.start);
@@ -340,7 +334,7 @@ impl Broadcast {
     pub(crate) fn section_answering(&mut self, context: &mut Context, remote: &RemoteState) -> Bytes {
         let understands = !remote.relay.is_empty()
             || remote.join && remote.nodes().any(|record| record.relay & feature::RELAY != 0);
-        if !understands || context.config.broadcast_mode == BroadcastMode::Plain {
+        if !understands || !takes_part(context) {
             return Bytes::new();
         }
         let section = Section::decode(&remote.relay);
@@ -382,7 +376,7 @@ impl Broadcast {
         }
         let relay = &state.relay;
         self.is_newcomer = false;
-        if context.config.broadcast_mode == BroadcastMode::Plain || relay.is_empty() {
+        if !takes_part(context) || relay.is_empty() {
             return Vec::new();
         }
         let Some(mut section) = Section::decode(relay) else {
