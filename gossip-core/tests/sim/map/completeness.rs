@@ -151,3 +151,22 @@ fn nodes_that_start_one_after_the_other_are_complete_although_a_seed_stays_down(
         });
     });
 }
+
+#[test]
+fn a_seed_that_has_dropped_entries_does_not_complete_a_new_node() {
+    for_each_seed(2, |world| {
+        let holder = world.spawn(1, &config())[0];
+        fill(world, holder, "key", 2000);
+        let small = world.spawn(1, &PoolConfig { map_size: 64 << 10, ..config() })[0];
+        world.join(small, holder);
+        world.run_for(SECOND * 5);
+        world.kill(holder);
+        world.run_for(SECOND * 60);
+        let new = world.spawn(1, &config())[0];
+
+        world.join(new, small);
+        world.run_for(SECOND * 5);
+
+        assert!(!map(world, new).is_empty() && !map(world, new).is_complete());
+    });
+}

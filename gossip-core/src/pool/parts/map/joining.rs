@@ -47,7 +47,7 @@ pub(super) enum MapLoaded {
     #[default]
     No,
     Yes,
-    /// The last load has failed at this time.
+    /// The last load has failed at this time, or the node has dropped entries until then.
     Partly(Time),
 }
 
@@ -242,7 +242,7 @@ impl SharedMap {
             LoadStep::Wait => {}
             LoadStep::Done(result) => {
                 let load = self.load.take()?;
-                if result.is_err() {
+                if result.is_err() || load.has_only_parts() && self.joining.loaded != MapLoaded::Yes {
                     self.joining.loaded = MapLoaded::Partly(context.now());
                 } else if load.has_evidence() {
                     self.joining.loaded = MapLoaded::Yes;

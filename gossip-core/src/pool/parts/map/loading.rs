@@ -147,6 +147,15 @@ impl Load {
         self.has_source() || self.seeds.iter().any(|seed| !seed.is_joiner)
     }
 
+    /// Whether a node has said that it lacks entries, and none that it has all.
+    pub(super) fn has_only_parts(&self) -> bool {
+        let is_part = |result: &LoadResult| match &result.compared {
+            Compared::Loading(awaited) => awaited.is_empty(),
+            compared => *compared == Compared::Full,
+        };
+        !self.has_source() && self.results.values().any(is_part)
+    }
+
     fn is_pinging(&self, context: &Context) -> bool {
         self.seeds.iter().filter_map(|seed| seed.pinging).any(|task| context.tasks.kind(task).is_some())
     }

@@ -338,7 +338,9 @@ impl SharedMap {
     fn advance(&mut self, context: &mut Context) {
         let now = context.now();
         self.totals.note_own(now, self.table.total);
-        self.overflow.take_if(|overflow| self.table.usage.shown() < overflow.used / 10 * 9);
+        if self.overflow.take_if(|overflow| self.table.usage.shown() < overflow.used / 10 * 9).is_some() {
+            self.joining.loaded = MapLoaded::Partly(now);
+        }
         let mut next_turn = self.next_turn(context);
         while next_turn <= now {
             self.take_turn(context);
