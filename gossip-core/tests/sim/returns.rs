@@ -76,6 +76,29 @@ fn members_that_came_after_the_loss_are_not_relied_on() {
 }
 
 #[test]
+fn members_that_came_while_the_lost_one_was_silent_are_not_relied_on() {
+    // The names decide which members are on duty, so each of the four is lost once.
+    for lost in 0..4 {
+        for_each_seed(3, |world| {
+            let mut nodes = world.spawn(4, &PoolConfig::lan(1));
+            let seed = nodes.remove(lost);
+            let first = nodes.remove(world.rng().below(3));
+            world.join(first, seed);
+            world.run_for(MINUTE);
+            world.crash(seed);
+            for &node in &nodes {
+                world.join(node, first);
+            }
+            world.run_for(2 * MINUTE);
+
+            world.restart(seed);
+
+            world.run_until(INTERVAL, |world| world.converged());
+        });
+    }
+}
+
+#[test]
 fn members_that_never_return_do_not_delay_the_end_of_a_partition() {
     for_each_seed(5, |world| {
         let nodes = cluster(world, 34, &PoolConfig::lan(1));
@@ -95,7 +118,7 @@ fn a_lost_member_costs_a_large_pool_no_more_than_a_small_one() {
     for count in [5, 60] {
         for_each_seed(2, |world| {
             let nodes = cluster(world, count, &PoolConfig::lan(1));
-            world.run_for(SECOND);
+            world.run_for(MINUTE);
 
             world.kill(nodes[0]);
             world.run_for(5 * MINUTE);

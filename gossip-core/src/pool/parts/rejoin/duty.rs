@@ -1,7 +1,7 @@
 //! Decides which members try to reconnect to a lost one, without any message between them.
 //!
 //! The hashes of all names form a ring. The two members that follow the lost one are on duty. Members that came after
-//! the loss don't know of it, so they are skipped. Each other member tries with a chance of one in the number of
+//! the loss don't know of it, so they are skipped, and those that came just before it may not. Each other member tries with a chance of one in the number of
 //! members, because member lists differ, and because a member on duty may have other settings.
 
 use std::collections::BTreeMap;
@@ -15,12 +15,20 @@ use crate::swim::node::State;
 /// The members that are on duty for one lost member.
 const ON_DUTY: usize = 2;
 
+/// A member that arrived within this many probe intervals before a death may never have heard from the dead member.
+/// Further members are then on duty, up to this many in all.
+const SILENT_PROBES: u32 = 30;
+const ON_DUTY_MAX: usize = 4;
+
+/// The most arrivals that are kept while no member is lost.
+const RECENT_MAX: usize = 64;
+
 /// How many of the members before this node are considered.
 const PREDECESSORS_MAX: usize = 64;
 
 #[derive(Debug, Default)]
 pub(super) struct Duty {
-    /// The processes that have become members while others were lost, and when.
+    /// The processes that have become members recently or while others were lost, and when.
     arrivals: BTreeMap<NodeName, Time>,
     /// The distances and arrivals of the members before this node, the nearest first.
     predecessors: Vec<(u32, Time)>,
@@ -30,7 +38,11 @@ pub(super) struct Duty {
 }
 
 impl Duty {
-    pub(super) fn on_new_process(&mut self, now: Time, name: &NodeName) {
+    pub(super) fn on_new_process(&mut self, context: &Context, name: &NodeName, has_lost: bool) {
+        let now = context.now();
+        if !has_lost && self.arrivals.len() >= RECENT_MAX {
+            self.arrivals.pop_first();
+        }
         self.arrivals.insert(name.clone(), now);
         self.version = None;
     }
@@ -44,7 +56,9 @@ impl Duty {
         self.refresh(context);
         let own = distance(name, context.swim.name());
         let nearer = self.predecessors.iter().filter(|&&(other, arrival)| other <= own && arrival < lost);
-        nearer.take(ON_DUTY).count() < ON_DUTY || rng.chance(1.0 / self.members as f64)
+        let silent = lost - context.config.probe_interval * SILENT_PROBES;
+        let informed = nearer.clone().filter(|(_, arrival)| *arrival <= silent);
+        informed.count() < ON_DUTY && nearer.count() < ON_DUTY_MAX || rng.chance(1.0 / self.members as f64)
     }
 
     fn refresh(&mut self, context: &Context) {

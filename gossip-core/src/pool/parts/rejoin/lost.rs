@@ -108,9 +108,7 @@ impl LostMembers {
 
     /// A process has become a member that knows nothing of those that are lost now.
     pub(super) fn on_new_process(&mut self, context: &Context, member: &Member) {
-        if !self.lost.is_empty() {
-            self.duty.on_new_process(context.now(), member.name());
-        }
+        self.duty.on_new_process(context, member.name(), !self.lost.is_empty());
     }
 
     pub(super) fn on_gone(&mut self, context: &mut Context, member: &Member) {
