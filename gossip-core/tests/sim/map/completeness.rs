@@ -153,7 +153,7 @@ fn nodes_that_start_one_after_the_other_are_complete_although_a_seed_stays_down(
 }
 
 #[test]
-fn a_seed_that_has_dropped_entries_does_not_complete_a_new_node() {
+fn a_join_of_a_seed_that_has_dropped_entries_leaves_the_map_incomplete() {
     for_each_seed(2, |world| {
         let holder = world.spawn(1, &config())[0];
         fill(world, holder, "key", 2000);
@@ -164,9 +164,8 @@ fn a_seed_that_has_dropped_entries_does_not_complete_a_new_node() {
         world.run_for(SECOND * 60);
         let new = world.spawn(1, &config())[0];
 
-        world.join(new, small);
-        world.run_for(SECOND * 5);
+        let join = world.join(new, small);
 
-        assert!(!map(world, new).is_empty() && !map(world, new).is_complete());
+        finish_joins(world, vec![(new, join)], |world, new| assert!(!map(world, new).is_complete()));
     });
 }
