@@ -56,11 +56,11 @@ impl Expiries {
 
     /// Whether `entry` may appear although `gone`, which has the same or a higher version, has disappeared.
     fn allow(&self, now: Time, entry: &MapEntry, gone: &MapEntry, stalled_until: Option<Time>) -> bool {
-        // map.md: "Of two concurrent writes, the later one by the writers' clocks wins everywhere, until it expires."
+        // map.md: "their clocks decide, and all members keep the same value until it expires"
         if version(entry).start != version(gone).start && self.expired(now, gone).is_some() {
             return true;
         }
-        // map.md: "A suspended member or a stalled connection can bring back expired entries"
+        // map.md: "A member that was suspended, or a stalled connection, can bring one back"
         self.expired(now, entry).is_some_and(|expiry| {
             stalled_until >= Some(expiry.first_seen) || entry.expires() <= Some(expiry.at + TRAVEL)
         })

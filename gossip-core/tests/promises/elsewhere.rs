@@ -73,7 +73,7 @@ fn the_other_promises_have_their_tests() {
     assert!(missing.is_empty(), "these tests no longer exist; name the ones that replace them: {missing:#?}");
 }
 
-fn read_sources(folder: &Path) -> String {
+pub fn read_sources(folder: &Path) -> String {
     let mut sources = String::new();
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();

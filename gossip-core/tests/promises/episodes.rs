@@ -8,7 +8,7 @@ use crate::checks::{failures, map};
 use crate::manual::{millis, secs};
 use crate::mix::{SeedList, pick, some_of};
 use crate::process::{Ending, Pid};
-use crate::run::Run;
+use crate::run::{Run, TIMEOUT};
 use crate::traffic;
 use crate::troubles::SMALL_DATAGRAM;
 
@@ -32,6 +32,8 @@ pub enum Episode {
     Job,
     /// A member works and leaves while packets are lost or it is cut off.
     LeaveInTrouble,
+    /// A member leaves, and its last broadcast or its first notices are lost.
+    LostNotice,
     /// A process leaves, and later joins again.
     LeaveAndReturn,
     /// The other processes end, and one that has only read leaves.
@@ -65,6 +67,7 @@ impl Episode {
         Self::StopAll,
         Self::Job,
         Self::LeaveInTrouble,
+        Self::LostNotice,
         Self::LeaveAndReturn,
         Self::LostAcknowledgement,
         Self::Forget,
@@ -125,14 +128,16 @@ pub fn begin(run: &mut Run, episode: Episode) {
             }
         }
         Episode::Job => job(run),
-        Episode::LeaveInTrouble => {
-            let time = millis(200) + run.rng.up_to(secs(5));
-            if run.rng.chance(0.5) {
-                run.outage(one, time);
+        Episode::LeaveInTrouble => leave_in_trouble(run, one),
+        Episode::LostNotice => {
+            let time = run.rng.up_to(millis(400));
+            if time < millis(200) {
+                run.limit_datagrams(Some(one), SMALL_DATAGRAM, time * 10);
+                traffic::broadcast_steadily(run, one, time, 1);
             } else {
-                loss(run, time);
+                run.limit_datagrams(Some(one), 0, time);
             }
-            work_and_leave(run, one);
+            run.leave(one, move |run| run.stop(one, Ending::Crash));
         }
         Episode::LeaveAndReturn => {
             let time = any_length(run);
@@ -289,6 +294,20 @@ pub fn crash_loop(run: &mut Run, pid: Pid, at_new_address: bool, restarts: u32) 
     });
 }
 
+fn leave_in_trouble(run: &mut Run, pid: Pid) {
+    let time = millis(200) + run.rng.up_to(secs(5));
+    match run.rng.below(4) {
+        0 => loss(run, time),
+        1 => run.outage(pid, time),
+        // No member can confirm anything.
+        _ => run.outage(pid, TIMEOUT + time),
+    }
+    if traffic::can_publish(run, pid) {
+        map::write(run, pid, format!("last{pid}"), Some(Put::default()));
+    }
+    work_and_leave(run, pid);
+}
+
 fn outlive(run: &mut Run, members: &[Pid]) {
     let Some(&reader) = members.iter().find(|&&pid| !traffic::can_publish(run, pid)) else { return };
     for &pid in members.iter().filter(|&&pid| pid != reader) {
@@ -311,9 +330,10 @@ fn lose_acknowledgement(run: &mut Run, members: &[Pid]) {
     // The first message leaves a connection open for the second.
     traffic::send_reliable(run, sender, receiver);
     run.after(run.limits.round_trips, move |run| {
-        // The sender repeats its message after a quarter of its timeout.
-        let is_restarted = run.rng.chance(0.4);
-        let time = if is_restarted { run.limits.round_trips } else { secs(2) + run.rng.up_to(secs(2)) };
+        // The sender repeats its message after a quarter of its timeout, or after a reset. TCP sends that after 200 ms,
+        // so the sender doesn't know of the restart yet.
+        let is_restarted = run.rng.chance(0.5);
+        let time = if is_restarted { millis(200) } else { secs(2) + run.rng.up_to(secs(2)) };
         run.cut_one_way(&[receiver], &[sender], time);
         traffic::send_reliable(run, sender, receiver);
         if is_restarted {

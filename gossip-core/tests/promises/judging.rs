@@ -35,7 +35,7 @@ impl Run {
         }
     }
 
-    /// Records that a check could have failed now, and whether it has.
+    /// Records that a check could have failed now, and whether it has. It couldn't if a known cause would excuse it.
     pub fn check(
         &mut self,
         promise: Promise,
@@ -43,7 +43,9 @@ impl Run {
         is_kept: bool,
         describe: impl FnOnce(&Self) -> String,
     ) {
-        self.arm(promise);
+        if known::cause_of(self, promise, concerned).is_none() {
+            self.arm(promise);
+        }
         if !is_kept {
             self.breach(promise, concerned, describe);
         }

@@ -3,9 +3,13 @@
 //! Everywhere in the campaign, a limit or an exemption has a comment with the page and the words that allow it. A test
 //! looks each of these quotations up. The manual gives its times for the preset `lan`; they grow with the settings.
 
+use std::fs;
+use std::path::Path;
 use std::time::Duration;
 
 use gossip_core::PoolConfig;
+
+use crate::elsewhere::read_sources;
 
 pub const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
@@ -64,4 +68,35 @@ impl Limits {
     pub fn detection(&self, seconds: u64) -> Duration {
         secs(seconds).mul_f64(self.slowness)
     }
+}
+
+/// The words of a text, without the markup of links and emphasis.
+fn words(text: &str) -> String {
+    let mut plain = String::new();
+    let mut rest = text;
+    while let Some((before, link)) = rest.split_once("](") {
+        plain += before;
+        rest = link.split_once(')').map_or("", |(_, after)| after);
+    }
+    plain += rest;
+    plain.replace(['[', '*'], "").split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn the_quotations_are_in_the_manual() {
+    let core = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let sources = read_sources(&core.join("tests/promises")) + &read_sources(&core.join("src/sim"));
+    let comments = sources.lines().filter_map(|line| line.trim().strip_prefix("//"));
+    let quotations: Vec<_> = comments.filter_map(|comment| comment.split_once(".md: \"")).collect();
+    let mut missing = quotations.clone();
+    missing.retain(|(page, quotation)| {
+        let page = core.join(format!("../docs/{}.md", page.trim_start_matches(['/', ' '])));
+        !words(&fs::read_to_string(page).unwrap()).contains(&words(quotation.trim_end_matches('"')))
+    });
+
+    assert!(!quotations.is_empty());
+    assert!(
+        missing.is_empty(),
+        "the manual has changed; update these comments, and check their limits: {missing:#?}"
+    );
 }

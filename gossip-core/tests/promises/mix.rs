@@ -154,6 +154,7 @@ impl Mix {
             self.has_floods = false;
             self.has_map = true;
         }
+        self.has_map |= self.episodes.contains(&Episode::LeaveInTrouble);
         if self.episodes.contains(&Episode::ReaderOutlives) {
             self.has_reader = true;
         }

@@ -6,12 +6,12 @@ use std::time::Duration;
 use gossip_core::Time;
 use gossip_core::base::rng::Rng;
 use gossip_core::sim::HostId;
-use gossip_core::sim::fabric::{Packet, PacketFate, Rule};
+use gossip_core::sim::fabric::{Carrier, Packet, PacketFate, Rule};
 
 use crate::manual::secs;
 
-/// When a packet was lost, and between which hosts.
-type LostPacket = (Time, [HostId; 2]);
+/// When a packet was lost, between which hosts, and how it travelled.
+type LostPacket = (Time, [HostId; 2], Carrier);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Trouble {
@@ -79,7 +79,7 @@ impl Network {
             if !rng.chance(share) {
                 return PacketFate::Pass;
             }
-            losses.lock().unwrap().push((packet.sent, [packet.from, packet.to]));
+            losses.lock().unwrap().push((packet.sent, [packet.from, packet.to], packet.carrier));
             PacketFate::Drop
         }
     }
@@ -119,6 +119,13 @@ impl Network {
         cuts.map(|period| period.end.min(now).since(period.begin)).sum()
     }
 
+    /// Whether all trouble between two of the hosts since `since` was shorter than `limit` together.
+    pub fn is_brief(&self, hosts: &[HostId], since: Time, limit: Duration) -> bool {
+        let periods =
+            self.periods.iter().filter(|period| period.end >= since && period.scope.separates(hosts));
+        periods.map(|period| period.end.since(period.begin)).sum::<Duration>() < limit
+    }
+
     pub fn lacks_datagrams(&self, hosts: &[HostId], since: Time) -> bool {
         self.periods.iter().any(|period| {
             period.trouble == Trouble::NoDatagrams && period.end >= since && period.scope.touches(hosts)
@@ -131,11 +138,12 @@ impl Network {
     }
 
     /// How long the packets that the hosts have really lost since `since` can delay them. TCP repeats a lost attempt to
-    /// connect after 1, 3 and 7 s (RFC 6298).
+    /// connect after 1, 3 and 7 s (RFC 6298). Lost datagrams cost a second, however many they are.
     pub fn delay_by_losses(&self, hosts: &[HostId], since: Time) -> Duration {
         let losses = self.losses.lock().unwrap();
-        let recent = &losses[losses.partition_point(|(at, _)| *at < since)..];
-        let hits = recent.iter().filter(|(_, ends)| ends.iter().any(|end| hosts.contains(end)));
-        secs((1 << hits.take(3).count()) - 1)
+        let recent = &losses[losses.partition_point(|(at, ..)| *at < since)..];
+        let hits = recent.iter().filter(|(_, ends, _)| ends.iter().any(|end| hosts.contains(end)));
+        let on_streams = hits.clone().filter(|(.., carrier)| *carrier == Carrier::Stream).take(3).count();
+        secs((1 << on_streams) - 1).max(secs(hits.take(1).count() as u64))
     }
 }

@@ -203,6 +203,7 @@ impl Run {
         self.step(|run| format!("{} leaves", run.processes[pid]));
         let leave = leaves::begin(self, pid);
         self.processes[pid].left = Some(self.now());
+        self.last_change = self.now();
         self.processes[pid].met.clear();
         for other in &mut self.processes {
             other.met.remove(&pid);

@@ -8,7 +8,7 @@ use gossip_core::sim::seed::seeds;
 use crate::checks::map;
 use crate::episodes::{self, Episode};
 use crate::findings::Summary;
-use crate::known::KNOWN_FAILURES;
+use crate::known::{KNOWN_FAILURES, KnownFailure};
 use crate::manual::{millis, secs};
 use crate::mix::{Joining, Mix, SeedList};
 use crate::process::{Ending, Pid};
@@ -20,6 +20,9 @@ pub type Scenario = fn(&mut Run);
 /// The seeds for each scenario.
 const SEEDS: u64 = 6;
 
+/// The rarest known failure occurs in one of about forty seeds of its scenario.
+const SEEDS_FOR_A_FAILURE: u64 = 400;
+
 macro_rules! scenarios {
     ($($name:ident,)+) => { &[$((stringify!($name), $name),)+] };
 }
@@ -29,6 +32,7 @@ const SCENARIOS: &[(&str, Scenario)] = scenarios![
     the_only_seed_restarts,
     a_seed_is_joined_before_its_own_attempt,
     the_members_that_could_confirm_a_suspicion_leave,
+    many_nodes_join_just_after_a_failure,
     a_member_is_killed_while_another_moves,
     a_restarted_node_is_cut_off_in_one_direction,
     nodes_join_while_their_seed_suspects_its_only_member,
@@ -62,10 +66,13 @@ fn scenarios_keep_the_promises() {
 
 #[test]
 fn known_failures_still_occur() {
-    let mended = KNOWN_FAILURES
-        .iter()
-        .filter(|known| play(known.cause, known.scenario).failed_by(Some(known.cause)) == 0);
-    let mended: Vec<_> = mended.map(|known| known.cause).collect();
+    let occurs = |known: &&KnownFailure| {
+        (0..SEEDS_FOR_A_FAILURE).any(|seed| {
+            run::play(seed, false, known.scenario).broken.keys().any(|(_, cause)| *cause == Some(known.cause))
+        })
+    };
+    let mended: Vec<_> =
+        KNOWN_FAILURES.iter().filter(|known| !occurs(known)).map(|known| known.cause).collect();
 
     assert!(
         mended.is_empty(),
@@ -109,19 +116,19 @@ fn restart(run: &mut Run, pid: Pid, ending: Ending, after: Duration, at_new_addr
     run.start(run.processes[pid].host, at_new_address).unwrap()
 }
 
-pub fn a_container_restarts_twice(run: &mut Run) {
+fn a_container_restarts_twice(run: &mut Run) {
     let [.., container] = settle::<5>(run, Mix::plain());
     let second = restart(run, container, Ending::Kill, millis(50), true);
     run.pass(secs(1));
     restart(run, second, Ending::Kill, millis(50), true);
 }
 
-pub fn the_only_seed_restarts(run: &mut Run) {
+fn the_only_seed_restarts(run: &mut Run) {
     let [seed, ..] = settle::<4>(run, Mix { seed_list: SeedList::Addresses(1), ..Mix::plain() });
     restart(run, seed, Ending::Kill, millis(100), false);
 }
 
-pub fn a_seed_is_joined_before_its_own_attempt(run: &mut Run) {
+fn a_seed_is_joined_before_its_own_attempt(run: &mut Run) {
     let [_, seed, others @ ..] = settle::<12>(run, Mix { seed_list: SeedList::Addresses(7), ..Mix::plain() });
     for &pid in others[..5].iter().chain([&seed]) {
         run.leave(pid, move |run| run.stop(pid, Ending::Crash));
@@ -141,6 +148,14 @@ fn the_members_that_could_confirm_a_suspicion_leave(run: &mut Run) {
     }
 }
 
+pub fn many_nodes_join_just_after_a_failure(run: &mut Run) {
+    let [.., failed] = settle::<4>(run, Mix::plain());
+    run.stop(failed, Ending::Silence);
+    for _ in 0..6 {
+        start_another(run);
+    }
+}
+
 fn a_member_is_killed_while_another_moves(run: &mut Run) {
     let [_, _, mover, killed] = settle(run, Mix::plain());
     restart(run, mover, Ending::Silence, millis(10), true);
@@ -148,7 +163,7 @@ fn a_member_is_killed_while_another_moves(run: &mut Run) {
     run.stop(killed, Ending::Kill);
 }
 
-pub fn a_restarted_node_is_cut_off_in_one_direction(run: &mut Run) {
+fn a_restarted_node_is_cut_off_in_one_direction(run: &mut Run) {
     let [_, watcher, restarted] = settle(run, Mix::plain());
     run.cut_one_way(&[restarted], &[watcher], millis(1200));
     run.cut_one_way(&[watcher], &[restarted], millis(2500));
@@ -223,13 +238,13 @@ pub fn most_members_fail_just_before_a_write(run: &mut Run) {
     }
 }
 
-pub fn udp_is_blocked_during_broadcasts(run: &mut Run) {
+fn udp_is_blocked_during_broadcasts(run: &mut Run) {
     let [sender, ..] = settle::<4>(run, Mix::plain());
     run.limit_datagrams(None, 0, secs(30));
     traffic::broadcast_steadily(run, sender, secs(5), 3);
 }
 
-pub fn a_sender_is_killed_during_a_long_partition(run: &mut Run) {
+fn a_sender_is_killed_during_a_long_partition(run: &mut Run) {
     let [sender, beside, one, other] = settle(run, Mix::plain());
     run.partition(&[sender, beside], &[one, other], secs(100));
     traffic::broadcast_steadily(run, sender, secs(1), 1);
@@ -237,14 +252,14 @@ pub fn a_sender_is_killed_during_a_long_partition(run: &mut Run) {
     run.stop(sender, Ending::Kill);
 }
 
-pub fn a_member_is_suspended_without_broadcasts(run: &mut Run) {
+fn a_member_is_suspended_without_broadcasts(run: &mut Run) {
     let [sender, sleeper, _] = settle(run, Mix::plain());
     traffic::broadcast_steadily(run, sender, secs(1), 1);
     run.pass(secs(1));
     run.pause(sleeper, secs(150));
 }
 
-pub fn all_seeds_are_down(run: &mut Run) {
+fn all_seeds_are_down(run: &mut Run) {
     let seeds = settle::<2>(run, with_map());
     for seed in seeds {
         run.stop(seed, Ending::Kill);
@@ -252,14 +267,14 @@ pub fn all_seeds_are_down(run: &mut Run) {
     start_another(run);
 }
 
-pub fn a_reader_outlives_its_peer(run: &mut Run) {
+fn a_reader_outlives_its_peer(run: &mut Run) {
     let [writer, _] = settle(run, Mix { has_reader: true, ..with_map() });
     map::write(run, writer, "flag".to_owned(), Some(Put::default()));
     run.pass(secs(1));
     episodes::begin(run, Episode::ReaderOutlives);
 }
 
-pub fn a_node_joins_during_numbered_writes(run: &mut Run) {
+fn a_node_joins_during_numbered_writes(run: &mut Run) {
     settle::<2>(run, Mix { far_hosts: 1.0, joining: Joining::Call, ..with_map() });
     episodes::begin(run, Episode::NumberedKeys);
 }

@@ -109,8 +109,14 @@ fn end_of_patience(run: &Run, survivor: Pid, pid: Pid) -> Option<Time> {
         process.is_with(&run.processes[other], failed.ended.unwrap())
             && !run.is_cut(&[survivor, other], failed.ended.unwrap())
     });
-    if has_company || !process.lists(failed) || run.hosts[failed.host.index()].silence.is_none() {
+    // A host behind a cut is silent too.
+    let is_silent =
+        run.hosts[failed.host.index()].silence.is_some() || run.is_cut(&[survivor, pid], failed.ended?);
+    if !process.lists(failed) || !is_silent {
         return None;
+    }
+    if has_company {
+        return Some(failed.ended? + run.limits.detection(20));
     }
     // concepts.md: "to a node | 40 s"
     let listed = run.processes.iter().filter(|other| process.lists(other));

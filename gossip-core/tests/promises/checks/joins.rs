@@ -148,7 +148,12 @@ fn check_duration(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
     }
     // joining.md: "`join` waits two more seconds for the other seeds"
     // limits.md: "`join` waits for the check of the old address"
-    let limit = secs(2).max(run.limits.address_check) + run.limits.round_trips * 2 + delay;
+    let mut limit = secs(2).max(run.limits.address_check) + run.limits.round_trips * 2 + delay;
+    // joining.md: "the members that the seeds listed have been checked"
+    let mut listed = reached_seeds.iter().flat_map(|&seed| run.processes[seed].listed.values());
+    if listed.any(|listing| run.running_at(listing.addr).is_none()) {
+        limit += run.limits.address_check / 4;
+    }
     let took = run.now().since(join.begun);
     if took >= secs(2) {
         run.check(Promise::SilentSeedDelaysLittle, &concerned, took <= limit, |run| {
@@ -174,7 +179,7 @@ fn check_members(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
 }
 
 /// Whether a process has started at a new address since `since`.
-pub fn has_moved_since(run: &Run, pid: Pid, since: Time) -> bool {
+fn has_moved_since(run: &Run, pid: Pid, since: Time) -> bool {
     let process = &run.processes[pid];
     process.started >= since
         && run.predecessor(pid).is_some_and(|old| run.processes[old].addr != process.addr)

@@ -3,6 +3,7 @@
 use gossip_core::{CommandError, Put, State, Time};
 
 use crate::checks::{losses, map};
+use crate::manual::millis;
 use crate::process::Pid;
 use crate::run::{Returned, Run, TIMEOUT};
 use crate::table::Promise;
@@ -93,8 +94,11 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
 fn check_notified(run: &mut Run, leave: &Leave) {
     for &member in &leave.members {
         let pair = [member, leave.leaver];
-        // Light loss is no excuse: the notice is repeated.
-        if run.processes[member].has_stayed_since(leave.begun) && run.delay(&pair, leave.begun).is_some() {
+        let hosts = run.hosts_of(&pair);
+        // joining.md: "`leave` retries for about a second"
+        // So neither light loss nor a short cut is an excuse.
+        let is_reachable = run.network.is_brief(&hosts, leave.begun - run.limits.recovery, millis(500));
+        if run.processes[member].has_stayed_since(leave.begun) && is_reachable {
             let state = run.world.state(run.processes[member].host, run.processes[leave.leaver].host);
             run.check(Promise::LeaveNotifiesAll, &pair, state == Some(State::Left), |run| {
                 format!(

@@ -7,7 +7,7 @@ use gossip_core::Time;
 use crate::checks::map::check_has;
 use crate::checks::writes::Load;
 use crate::mix::Joining;
-use crate::process::Pid;
+use crate::process::{Pid, Process};
 use crate::run::Run;
 use crate::table::Promise;
 
@@ -63,7 +63,10 @@ fn check_evidence(run: &mut Run, pid: Pid) {
     let has_other_seed = run.seed_addresses().iter().any(|&addr| addr != process.addr);
     let is_first_join = process.member_since == process.started;
     let is_alone = process.first_met.is_none() && is_first_join;
-    if run.mix.has_map && has_other_seed && is_alone {
+    // A seed that has left still responds with its map.
+    let has_left =
+        |other: &Process| other.left.is_some() && other.ended.is_none_or(|ended| ended > process.started);
+    if run.mix.has_map && has_other_seed && is_alone && !run.processes.iter().any(has_left) {
         let is_complete = run.world.machine(process.host).map().unwrap().is_complete();
         run.check(Promise::CompleteNeedsEvidence, &[pid], !is_complete, |run| {
             format!("{} has reached no seed, but its map is complete", run.processes[pid])

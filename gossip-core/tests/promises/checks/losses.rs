@@ -33,8 +33,13 @@ pub fn on_event(run: &mut Run, pid: Pid) {
     for (number, _) in run.broadcasts.missing.clone().into_iter().filter(|&(_, owed)| owed == pid) {
         let broadcast = &run.broadcasts.sent[number];
         // A program that reloads its data while it is still cut off doesn't get what the broadcast has changed.
-        let is_out_of_reach = knowers(broadcast).all(|(&other, _)| {
-            other != pid && run.network.is_cut_throughout(&run.hosts_of(&[pid, other]), broadcast.at, now)
+        let is_apart = |one: Pid, other: Pid| {
+            one != other && run.network.is_cut_throughout(&run.hosts_of(&[one, other]), broadcast.at, now)
+        };
+        // A member that reaches both sides passes the number on.
+        let is_out_of_reach = knowers(broadcast).all(|(&knower, _)| {
+            let mut members = run.processes[pid].met.iter();
+            is_apart(pid, knower) && members.all(|&member| is_apart(pid, member) || is_apart(member, knower))
         });
         if !is_out_of_reach {
             run.broadcasts.sent[number].reported.insert(pid, now);
@@ -52,7 +57,7 @@ fn check_need(run: &mut Run, pid: Pid) {
             });
         is_owed && !broadcast.holders.contains_key(&pid) && !is_stored(run, broadcast, run.now())
     };
-    // What a member broadcast before its restart can't be known to a node that was alone for longer than it is stored.
+    // limits.md: "after a long absence of a member that was restarted meanwhile"
     let cannot_know = process.last_isolated.is_some_and(|isolated| {
         let is_replaced = |&member: &Pid| {
             let old = &run.processes[member];
@@ -126,12 +131,12 @@ fn is_settled(run: &mut Run, number: usize, pid: Pid) -> bool {
         run.processes[*other].has_stayed_since(since) && (*other == pid || receiver.met.contains(other))
     };
     // messages.md: "and remains one"
-    // A broadcast also ends with the last process that knows of it.
+    // limits.md: "if every process that knew of the broadcast has ended"
     if !receiver.has_stayed_since(at) || !knowers(broadcast).any(|knower| remains(&knower)) {
         return true;
     }
     let reached = |(&other, &since): (&Pid, &Time)| Some((contact(run, pid, other)?.max(since), other));
-    // A named broadcast of a process that has been replaced is reported instead.
+    // limits.md: "A named broadcast that is still on its way when its sender restarts is reported as lost"
     let is_outdated = !broadcast.name.is_empty() && run.named(&run.processes[author].name) != author;
     let holder = broadcast.holders.iter().filter(remains).filter_map(reached).min();
     let holder = holder.filter(|&(since, holder)| {

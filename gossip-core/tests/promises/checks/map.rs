@@ -97,11 +97,18 @@ fn expect_spreading(run: &mut Run, id: WriteId) {
         for member in members {
             // A pool of more than nine passes a write on through other members, whose trouble delays it too.
             let mut way = vec![member, writer];
-            if run.processes[writer].listed.len() > 8 {
+            let is_relayed = run.processes[writer].listed.len() > 8;
+            if is_relayed {
                 way.extend(&run.processes[writer].met);
             }
-            let is_steady = run.have_stayed(&way, at) && run.is_perfect(&way, at);
-            // map.md: "Lost datagrams and bulk writes take up to about a second"
+            // concepts.md: "Every member must be able to reach every other member"
+            if run.is_cut(&way, at) {
+                continue;
+            }
+            // A datagram to a member that has just left or moved is lost.
+            let has_changed = is_relayed && run.last_change + run.limits.address_check > at;
+            let is_steady = !has_changed && run.have_stayed(&way, at) && run.is_perfect(&way, at);
+            // map.md: "After packet loss, a bulk load or a partition, members catch up in about a second"
             let mut limit = run.limits.round_trips;
             if is_bulk || !is_steady {
                 limit += run.limits.about_a_second;
@@ -126,7 +133,7 @@ fn check_expired(run: &mut Run, pid: Pid, id: WriteId) {
     let write = &run.writes.all[id];
     let Some(&received) = write.holders.get(&pid).filter(|_| run.processes[pid].can_act()) else { return };
     let is_shown = run.read(pid, &write.slot) == Some(id);
-    // map.md: "for the time that they had left"
+    // map.md: "for the time that it had left"
     let latest = received + write.expires.unwrap().since(write.at) + run.limits.round_trips;
     if is_shown && run.now() < latest && run.may_be_late(id) {
         return run.after(latest.since(run.now()), move |run| check_expired(run, pid, id));
@@ -265,7 +272,7 @@ pub fn on_reunion(run: &mut Run, pid: Pid, other: Pid) {
     let mut writes = run.read_all(other);
     writes.retain(|&id| run.writes.all[id].slot.1.is_none_or(|owner| owner == other));
     writes.retain(|&id| !run.has(pid, id));
-    // map.md: "once its sides have found each other again"
+    // map.md: "or a partition, members catch up in about a second"
     let limit = run.limits.about_a_second + run.limits.round_trips * 2;
     run.after(limit, move |run| {
         let pair = [pid, other];
