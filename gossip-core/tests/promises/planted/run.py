@@ -137,7 +137,7 @@ def main() -> None:
     table = [f"| bug | seeds until {CATCHES} have failed | broken promises |", "| --- | ---: | --- |"]
     print("\n".join(table), flush=True)
     survivors = []
-    for bug, text in zip(bugs, texts):
+    for bug, text in zip(bugs, texts, strict=True):
         copy_sources()
         write(bug.path, text.encode())
         result = campaign(arguments.first, arguments.seeds)
