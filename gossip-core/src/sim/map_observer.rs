@@ -60,7 +60,7 @@ impl Expiries {
         if version(entry).start != version(gone).start && self.expired(now, gone).is_some() {
             return true;
         }
-        // map.md: "A member that was suspended, or a stalled connection, can bring one back"
+        // map.md: "If a member was suspended or a connection stalled, an expired entry can appear again"
         self.expired(now, entry).is_some_and(|expiry| {
             stalled_until >= Some(expiry.first_seen) || entry.expires() <= Some(expiry.at + TRAVEL)
         })

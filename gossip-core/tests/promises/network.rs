@@ -41,6 +41,8 @@ struct Period {
 
 #[derive(Default)]
 pub struct Network {
+    /// How long it takes until a lost datagram is repeated or made up for: a second with the preset `lan`.
+    pub datagram_delay: Duration,
     periods: Vec<Period>,
     /// The packets that light loss has hit, in order of time, with their two hosts.
     losses: Arc<Mutex<Vec<LostPacket>>>,
@@ -138,12 +140,12 @@ impl Network {
     }
 
     /// How long the packets that the hosts have really lost since `since` can delay them. TCP repeats a lost attempt to
-    /// connect after 1, 3 and 7 s (RFC 6298). Lost datagrams cost a second, however many they are.
+    /// connect after 1, 3 and 7 s (RFC 6298). Lost datagrams count once, however many they are.
     pub fn delay_by_losses(&self, hosts: &[HostId], since: Time) -> Duration {
         let losses = self.losses.lock().unwrap();
         let recent = &losses[losses.partition_point(|(at, ..)| *at < since)..];
         let hits = recent.iter().filter(|(_, ends, _)| ends.iter().any(|end| hosts.contains(end)));
         let on_streams = hits.clone().filter(|(.., carrier)| *carrier == Carrier::Stream).take(3).count();
-        secs((1 << on_streams) - 1).max(secs(hits.take(1).count() as u64))
+        secs((1 << on_streams) - 1).max(self.datagram_delay * hits.take(1).count() as u32)
     }
 }

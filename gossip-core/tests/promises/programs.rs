@@ -25,6 +25,7 @@ impl Run {
     pub fn start_pool(&mut self, spread: Duration) {
         self.log(format_args!("{:?}", self.mix));
         self.limits = Limits::new(&self.config(), self.mix.far_hosts > 0.0);
+        self.network.datagram_delay = self.config().probe_timeout * 2;
         self.world.set_quality(self.quality());
         if self.mix.loss > 0.0 {
             self.steady_loss = Some(self.light_loss(self.mix.loss));

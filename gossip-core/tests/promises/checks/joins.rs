@@ -106,7 +106,15 @@ pub fn on_return(run: &mut Run, join: Join, returned: &Returned) {
             && run.delay(&[joiner, seed], join.begun).is_some_and(|delay| delay < secs(7))
     };
     let has_seed = join.seeds.iter().any(is_reachable);
-    if has_seed && !(reached.is_empty() && loading::has_lost_source(run, joiner, &join.seeds, join.begun)) {
+    // A seed may also have started while the join was on its way.
+    let is_late_seed = |&pid: &Pid| {
+        let process = &run.processes[pid];
+        pid != joiner && process.started >= join.begun && join.addresses.contains(&process.addr)
+    };
+    let late_seeds: Vec<_> = (0..run.processes.len()).filter(is_late_seed).collect();
+    let has_lost_source = loading::has_lost_source(run, joiner, &join.seeds, join.begun)
+        || late_seeds.iter().any(|&seed| run.mix.has_map && !run.processes[seed].is_staying());
+    if has_seed && !(reached.is_empty() && has_lost_source) {
         run.check(Promise::OneSeedIsEnough, &[joiner], !reached_seeds.is_empty(), |run| {
             format!("the join of {} returns {returned:?}", run.processes[joiner])
         });
@@ -135,7 +143,7 @@ fn check_states(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
 fn check_duration(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
     let concerned = [&[join.joiner], reached_seeds].concat();
     let Some(delay) = run.delay(&concerned, join.begun) else { return };
-    // map.md: "had or were loading"
+    // map.md: "It waits for a seed that is still loading"
     let may_be_loading = |seed: &Pid| loading::was_loading(run, *seed, join.begun);
     // joining.md: "eight at a time"
     let silent = join.addresses.len() - reached_seeds.len();
