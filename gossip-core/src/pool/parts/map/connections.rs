@@ -56,7 +56,7 @@ impl KeptConnections {
             context.stats.map_deferred += 1;
             return false;
         }
-        let (_, kept) = self.0.entry(to.name.clone()).or_insert((to, KeptConnection::default()));
+        let (_, kept) = self.0.entry(to.name.clone()).or_insert_with(|| (to, KeptConnection::default()));
         let is_silent = kept.ready == Time::FAR && now.since(kept.sent) > context.config.probe_timeout;
         let has_failed = kept.id.is_none() && kept.ready > now;
         let forwards = kept.queue.len() < FORWARDED_MAX && !is_silent && !has_failed;
