@@ -1274,7 +1274,8 @@ gossip_status_t gossip_shutdown(const gossip_t *node,
 /// Memory: frees `node`. Threads: any; in a callback of this node it returns at once, and another
 /// thread finishes the work. Blocks: until running callbacks return, so don't hold a lock that they
 /// need. A long wait is logged.
-GOSSIP_API void gossip_free(gossip_t *node);
+GOSSIP_API
+void gossip_free(gossip_t *node);
 
 /// Returns 1 between a successful start and the shutdown. Returns 0 otherwise, for NULL, and if the
 /// node is FATAL.

@@ -120,6 +120,7 @@ static int suspect_events(int is_selected, const gossip_delegate_t *delegate)
         OK(gossip_pool_config_set_queue_events(config, UINT64_MAX, &err));
     struct peer ada = start_peer(open_node("ada"), config, delegate), bob = start_peer(open_node("bob"), fast_pool(1), NULL);
     join_two(ada.pool, bob.pool, bob.node);
+    OK(gossip_shutdown(bob.node, PATIENCE_MS, &err)); /* a crash would need no suspicion */
     free_peer(bob);
     EVENTUALLY(num_members(ada.pool) == 1);
     OK(gossip_shutdown(ada.node, PATIENCE_MS, &err));

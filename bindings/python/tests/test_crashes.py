@@ -154,12 +154,12 @@ def test_a_child_that_keeps_the_connections_leaves_it_to_probes(make_lab: MakeLa
     assert_no_evidence(others)
 
 
-def test_sockets_that_systemd_holds_leave_it_to_probes(make_lab: MakeLab) -> None:
+def test_sockets_that_systemd_holds_do_not_hide_a_crash(make_lab: MakeLab) -> None:
     *others, victim = make_lab(3).start_all(PROBES, systemd=True)
 
     victim.process.kill()
 
-    await_death(others, victim, is_crash=False)
+    await_death(others, victim, is_crash=True)
     assert all(other.count("crash_checks") > 0 for other in others)
 
 
@@ -261,11 +261,11 @@ def test_a_proxy_that_dies_kills_no_member(make_lab: MakeLab) -> None:
     assert_no_evidence(members)
 
 
-def test_a_process_that_is_killed_behind_a_proxy_is_left_to_probes(make_lab: MakeLab) -> None:
+def test_a_process_that_is_killed_behind_a_proxy_is_found_by_the_watches_that_it_opened(make_lab: MakeLab) -> None:
     lab = make_lab(3)
     lab.proxy(2)
     *others, victim = lab.start_all(PROBES, watches=2)
 
     victim.process.kill()
 
-    await_death(others, victim, is_crash=False)
+    await_death(others, victim, is_crash=True)

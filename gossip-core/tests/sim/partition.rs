@@ -125,10 +125,13 @@ fn broadcasts_that_a_long_partition_has_swallowed_are_reported_as_lost() {
         for_each_seed(3, |world| {
             let nodes = cluster(world, 4, &PoolConfig::lan(1));
             let partition = world.partition(&[&nodes[..2], &nodes[2..]]);
+            world.broadcast(nodes[0], b"one side").unwrap();
+            world.broadcast(nodes[3], b"the other side").unwrap();
             world.run_for(Duration::from_secs(seconds));
 
             drop(partition);
             world.run_until_agreed();
+            world.run_for(Duration::from_secs(10));
 
             assert!(nodes.iter().all(|&node| world.app(node).broadcasts_lost.len() == reports));
         });

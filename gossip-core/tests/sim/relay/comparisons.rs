@@ -237,7 +237,7 @@ fn an_idle_pool_compares_nothing_and_forgets_only_ended_senders() {
         world.run_for(3 * 60 * MINUTE);
 
         assert!(comparisons(world) - before <= 4, "{} comparisons", comparisons(world) - before);
-        assert_eq!(sum(world, &nodes[..2], |stats| stats.relay_origins), 2);
+        assert_eq!([0, 1].map(|node| stats(world, nodes[node]).relay_origins), [0, 1]);
         assert!(!has_event(world, nodes[0]) && !has_event(world, nodes[1]));
     });
 }
