@@ -19,6 +19,7 @@ class Stoppable(Protocol):
 
     def can_end(self) -> bool:
         """Whether its wind-down is over. The first call begins it."""
+        ...
 
     def drain(self) -> None:
         """Makes it accept no more connections, and end after the last one."""

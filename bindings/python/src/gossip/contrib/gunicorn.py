@@ -143,7 +143,8 @@ class _Arbiter(Arbiter):  # type: ignore[misc,unused-ignore]
         """Called after each signal, and every second. `StopIteration` ends gunicorn's loop."""
         if self._wind_down is not None:
             times = []
-            for worker in list(self.WORKERS.values()):
+            workers: list[Any] = list(self.WORKERS.values())
+            for worker in workers:
                 worker.gossip_requests.is_stopping[0] = True
                 times.append(worker.gossip_requests.times)
             oldest = min((each[0] for each in times), default=inf)
