@@ -43,7 +43,7 @@ def serve(address: str) -> None:
         calls: dict[str, Callable[..., object]] = {
             "join": lambda seed: len(pool.join([seed], timeout=DEADLINE).joined),
             "members": lambda: len(pool),
-            "broadcast": lambda text, name=None: pool.broadcast(text.encode(), name=name),
+            "broadcast": lambda text, name="": pool.broadcast(text.encode(), name=name),
             "leave": lambda: pool.leave(DEADLINE),
             "inbox": inbox,
         }
