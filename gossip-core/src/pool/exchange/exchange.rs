@@ -189,7 +189,7 @@ impl Exchange {
         self.acknowledge(now, why.as_deref(), rests);
     }
 
-    /// Responds to a migration step or a comparison, which ends the exchange, to a map message or to a request for a watch. For a
+    /// Responds to a migration step, which ends the exchange, to a map message or to a request for a watch. For a
     /// push/pull, `answer` is the reason why it is refused.
     pub fn handle_reply(&mut self, now: Time, answer: &[u8]) {
         if let ExchangeStage::WatchOffered { seq } = self.stage {
@@ -310,8 +310,11 @@ impl Exchange {
         }
     }
 
-    /// Responds to a push/pull with this node's state.
+    /// Responds to a push/pull with this node's state, or to a comparison of broadcasts with its part `relay`.
     pub fn handle_answer(&mut self, now: Time, state: OwnState) {
+        if let ExchangeStage::AwaitingVerdict { .. } = self.stage {
+            return self.handle_reply(now, &state.relay);
+        }
         if let ExchangeStage::Parked { join } = self.stage {
             self.deadline = now + self.timeout;
             self.message_due = now + self.timeout;

@@ -79,7 +79,7 @@ pub enum ExchangeNews {
     /// The response to a message of the shared map. The connection is idle, and may be used again.
     MapAnswered(Bytes),
     /// The request of a comparison of broadcasts. The exchange waits for
-    /// [`Exchange::handle_reply`](super::Exchange::handle_reply).
+    /// [`Exchange::handle_answer`](super::Exchange::handle_answer).
     RowsAsked(Bytes),
     /// The response to such a request. The exchange ends next.
     RowsAnswered { response: Bytes, encrypted: bool },

@@ -52,7 +52,7 @@ impl From<&Record> for Known {
 impl OwnState {
     /// How many bytes the message is likely to have.
     pub fn weight(&self) -> usize {
-        RECORD_LIKELY * self.known.len() + self.user_state.len()
+        RECORD_LIKELY * self.known.len() + self.user_state.len() + self.relay.len()
     }
 
     /// Puts the message, its type byte first, in pieces: as a whole it would be a megabyte for ten

@@ -16,6 +16,7 @@ use crate::base::ids::ExchangeId;
 use crate::pool::api::action::Action;
 use crate::pool::context::{Context, HashRange, Purpose, target};
 use crate::pool::exchange::Opening;
+use crate::pool::exchange::own_state::OwnState;
 use crate::swim::node::Node;
 use crate::wire::rows::{Numbers, RowsMessage, WireRow};
 
@@ -100,9 +101,10 @@ impl Broadcast {
         }
         let mut response = self.response(context, &request);
         response.will_forget = !is_for_this_process || context.swim.has_left();
-        let answer = response.encode();
-        self.served.push((id, answer.len()));
-        context.act(Action::Reply { id, answer });
+        // Not `Action::Reply`: hosts without a map or migrations needn't handle that.
+        let state = OwnState { relay: response.encode(), ..OwnState::default() };
+        self.served.push((id, state.relay.len()));
+        context.act(Action::Answer { id, state });
     }
 
     /// The rows in which the other node lacks numbers, and the stored messages among those.
