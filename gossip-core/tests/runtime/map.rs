@@ -93,7 +93,7 @@ fn a_seed_name_without_an_address_makes_the_map_incomplete() {
     assert!(pool.map().unwrap().is_complete());
 
     // The port is invalid, so no name server is asked.
-    pool.join(&[&own, "seed:99999"], PATIENCE).unwrap();
+    pool.join(&[own.as_str(), "seed:99999"], PATIENCE).unwrap();
 
     assert!(!pool.map().unwrap().is_complete());
 }

@@ -49,6 +49,8 @@ fn heals_after_ten_minutes(left: usize, right: usize, config: &PoolConfig) {
     for_each_seed(3, |world| {
         let nodes = cluster(world, left + right, config);
         let (left, right) = nodes.split_at(left);
+        // Members that have only just met share the attempts among twice as many.
+        world.run_for(MINUTE);
 
         let cut = world.partition(&[left, right]);
         world.run_for(10 * MINUTE);
