@@ -15,6 +15,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
+from ipaddress import IPv4Address
 from typing import Any
 
 DEADLINE = 90
@@ -57,7 +58,11 @@ class Node:
         self.address = address
         command = [sys.executable, __file__, "--serve", address]
         environment = {**os.environ, "PYTHONPATH": source}
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment)
+        # All connections come from 127.0.0.1, so the firewall tells the processes apart by their group.
+        self.group = int(IPv4Address(address)) & 0xFFFF
+        self.process = subprocess.Popen(
+            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment, group=self.group
+        )
         stack.enter_context(self.process)
         stack.callback(self.process.kill)
         self.call("members")
@@ -90,15 +95,22 @@ class Cluster:
     @contextmanager
     def dropping(self, *matches: str) -> Iterator[None]:
         table = f"ip scenario{self.number}"
-        rules = [f"add table {table}", f"add chain {table} in {{ type filter hook input priority 0; }}"]
-        subprocess.run(["nft", "; ".join(rules + [f"add rule {table} in {each} drop" for each in matches])], check=True)
+        # A packet that is dropped on its way out would give its sender an error.
+        rules = [
+            f"add table {table}",
+            f"add chain {table} out {{ type filter hook output priority 0; }}",
+            f"add chain {table} in {{ type filter hook input priority 0; }}",
+            f"add rule {table} in meta mark {self.number} drop",
+            *(f"add rule {table} out {each} meta mark set {self.number}" for each in matches),
+        ]
+        subprocess.run(["nft", "; ".join(rules)], check=True)
         yield
         subprocess.run(["nft", f"delete table {table}"], check=True)
 
     @contextmanager
     def apart(self, *nodes: Node) -> Iterator[None]:
-        side = "{" + ", ".join(node.address for node in nodes) + "}"
-        with self.dropping(f"ip saddr {side} ip daddr != {side}", f"ip saddr != {side} ip daddr {side}"):
+        pairs = [(one, other) for one in self.nodes for other in self.nodes if (one in nodes) != (other in nodes)]
+        with self.dropping(*(f"meta skgid {one.group} ip daddr {other.address}" for one, other in pairs)):
             yield
 
 
