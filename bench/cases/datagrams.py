@@ -19,7 +19,7 @@ from .servers import HELLO, TOKIO, bare, datagrams_of, go, port, tokio
 
 BARE, BATCHES = "a `recvfrom` loop", "a `recvmmsg` loop"
 USUAL = 10_000
-"""Datagrams per second that are no flood."""
+"""Datagrams per second at a rate below a flood."""
 SIZES = (200, 1400)
 # For pool 1: memberlist's message 0 with the fields {"SeqNo": 1}.
 PING = b"\xfe\x01\x00\x81\xa5SeqNo\x01"

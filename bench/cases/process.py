@@ -100,7 +100,7 @@ def measure(name: str, *node_options: str, count: int, settle: float, window: fl
 
 
 def introduce_to_all(node: Server, others: Sequence[Server]) -> None:
-    """Bare pings don't gossip, so each process is told of every other."""
+    """Bare pings don't gossip, so each process gets all addresses."""
     for other in others:
         other.ask(node.address)
         node.ask(other.address)
