@@ -52,9 +52,10 @@ newest)
     "$home/bin/python" -m pip install --quiet --root-user-action ignore --no-compile --only-binary :all: --constraint "$tools" \
         pytest aiohttp anyio fastapi freezegun gunicorn hypercorn starlette uvicorn uvloop waitress
     cd bindings/python/tests
-    "$home/bin/python" -m pytest -q test_aio*.py test_arguments.py test_config.py test_delegates.py test_events.py test_frozen_time.py \
-        test_hooks.py test_imports.py test_listeners.py test_map.py test_questions.py test_relay.py test_server_ends.py \
-        test_simulation_coroutines.py test_simulation_hooks.py test_tls.py test_values.py test_workers.py
+    "$home/bin/python" -m pytest -q aio api/test_arguments.py api/test_config.py api/test_delegates.py api/test_events.py \
+        api/test_hooks.py api/test_map.py api/test_questions.py api/test_values.py package/test_imports.py \
+        process/test_frozen_time.py servers/test_listeners.py servers/test_relay.py servers/test_shutdown.py servers/test_tls.py \
+        servers/test_workers.py simulation/test_coroutines.py simulation/test_hooks.py
     ;;
 types)
     cd bindings/python

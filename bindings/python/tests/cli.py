@@ -20,9 +20,8 @@ import gossip
 import pytest
 from gossip_agent.cli.main import main
 from gossip_agent.dashboard import Access, App, Limits, Server, View
-from support import DEADLINE, FAST
+from support import DEADLINE, FAST, PACKAGE
 
-HERE = Path(__file__).parent.parent
 COMMAND = [sys.executable, "-m", "gossip"]
 FAST_POOL = ",".join(["1", "preset=local", *(f"{key}={value}" for key, value in FAST.items())])
 
@@ -32,7 +31,7 @@ KEYS = [bytes([number]) * 32 for number in range(3)]
 def environment(folder: Path, **more: str) -> dict[str, str]:
     """An environment without anything of the user's."""
     kept = {key: value for key, value in os.environ.items() if not key.startswith("GOSSIP_")}
-    return {**kept, "PYTHONPATH": str(HERE / "src"), "RUNTIME_DIRECTORY": str(folder), "COLUMNS": "100", **more}
+    return {**kept, "PYTHONPATH": str(PACKAGE / "src"), "RUNTIME_DIRECTORY": str(folder), "COLUMNS": "100", **more}
 
 
 def run(folder: Path, *arguments: str, input: str | None = None, **more: str) -> "subprocess.CompletedProcess[str]":

@@ -1,4 +1,4 @@
-"""What must hold for the agent's parsers, whatever they read. test_hostile.py and fuzz_agent.py say what they read."""
+"""What must hold for the agent's parsers, whatever they read. agent/test_damaged_input.py and fuzz_agent.py say what they read."""
 
 import asyncio
 import logging

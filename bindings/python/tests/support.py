@@ -5,10 +5,15 @@ import os
 import socket
 import threading
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import gossip
 import pytest
+
+TESTS = Path(__file__).parent
+PACKAGE = TESTS.parent
+ROOT = PACKAGE.parents[1]
 
 DEADLINE = 60.0
 """How long a condition may take before a test fails; nothing waits this long when all is well."""

@@ -1,0 +1,1 @@
+"""Tests of nodes and pools, one file for each feature."""

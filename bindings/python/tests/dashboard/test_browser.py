@@ -1,0 +1,633 @@
+"""The page of the agent, in a browser: what people see, and how soon."""
+
+import asyncio
+import importlib.util
+import os
+import shutil
+import signal
+import sys
+from collections.abc import Iterator
+from datetime import datetime
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import gossip
+import pytest
+from cli import FAST_POOL, AgentProcess, Served, serving
+from conftest import MakeNode
+from gossip_agent.daemon.control import diagnosed
+from gossip_agent.dashboard import Access
+from gossip_agent.output.lines import render
+from support import DEADLINE, ROOT, eventually, pool_config
+
+CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
+FLAGS = [
+    "--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run",
+    "--disable-background-networking", "--disable-component-update", "--disable-sync",
+]  # fmt: skip
+PICTURES = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target") / "dashboard"
+WAIT = DEADLINE * 1000
+SOON = 5.0
+"""Seconds in which the page shows what the agent was told; a loaded machine takes most of them."""
+HOSTILE = '<img src=x onerror="alert(1)">'
+SCRIPT = "</script><script>alert(2)</script>\u202e"
+
+# Notes when each member was first shown in each state.
+OBSERVE = """
+window.shown = {};
+const note = () => {
+  for (const row of document.querySelectorAll("#rows tr"))
+    window.shown[`${row.dataset.name} ${row.dataset.state}`] ??= Date.now();
+};
+new MutationObserver(note).observe(document, { subtree: true, childList: true, attributes: true });
+"""
+
+CONTRAST = """() => {
+  const style = getComputedStyle(document.documentElement);
+  const light = (name) => {
+    const [r, g, b] = style.getPropertyValue(name).trim().slice(1).match(/../g)
+      .map((hex) => parseInt(hex, 16) / 255).map((v) => (v <= 0.03928 ? v / 12.92 : ((v + 0.055) / 1.055) ** 2.4));
+    return 0.2126 * r + 0.7152 * g + 0.0722 * b;
+  };
+  const ratio = (a, b) => (Math.max(a, b) + 0.05) / (Math.min(a, b) + 0.05);
+  const names = ["--text", "--quiet", "--accent", "--alive", "--suspect", "--dead", "--left"];
+  return Object.fromEntries(names.map((name) => [name, ratio(light(name), light("--card"))]));
+}"""
+
+# What reaches beyond the screen, and is in no part that scrolls by itself.
+TOO_WIDE = """() => {
+  const width = document.documentElement.clientWidth;
+  const scrolls = (element) => element && (getComputedStyle(element).overflowX !== "visible" || scrolls(element.parentElement));
+  return [...document.querySelectorAll("body *")]
+    .filter((element) => element.getBoundingClientRect().right > width + 1 && !scrolls(element.parentElement))
+    .map((element) => `${element.tagName} ${element.id} ${element.className}`);
+}"""
+
+
+@pytest.fixture(scope="module")
+def browser() -> Iterator[Any]:
+    there = importlib.util.find_spec("playwright") is not None
+    missing = "playwright is not installed" if not there else "" if CHROMIUM else "there is no chromium"
+    if missing:
+        if os.environ.get("CI") == "true":
+            pytest.fail(f"{missing}; the page cannot be tested")
+        pytest.skip(f"{missing}; the page is not tested")
+    from playwright.sync_api import sync_playwright
+
+    with sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=CHROMIUM, args=FLAGS)
+        yield browser
+        browser.close()
+
+
+@pytest.fixture
+def start(tmp_path: Path) -> Iterator[Any]:
+    agents: list[AgentProcess] = []
+
+    def start(name: str, *arguments: str, pool: str = FAST_POOL, bind: str = "127.0.0.1:0") -> AgentProcess:
+        agents.append(AgentProcess(tmp_path, "--name", name, "--bind", bind, "--pool", pool, *arguments))
+        return agents[-1]
+
+    yield start
+    for agent in agents:
+        agent.close()
+
+
+class Watched:
+    """A page, and everything that must not happen on it."""
+
+    def __init__(self, browser: Any, agent: AgentProcess | Served, query: str = "", **options: Any) -> None:
+        self.context = browser.new_context(viewport={"width": 1360, "height": 900}, **options)
+        self.page = self.context.new_page()
+        self.page.set_default_timeout(WAIT)
+        self.wrong: list[str] = []
+        address = agent.address if isinstance(agent.address, str) else "{}:{}".format(*agent.address)
+        self.origin = f"http://{address}/"
+        self.page.on("console", lambda message: self.wrong.append(message.text))
+        self.page.on("pageerror", lambda error: self.wrong.append(str(error)))
+        self.page.on("dialog", self._asked)
+        self.page.on("request", self._requested)
+        self.page.add_init_script(OBSERVE)
+        self.page.clock.install()
+        self.page.goto(self.origin + query)
+        self.page.locator("#link[data-state=live]").wait_for()
+
+    def _asked(self, dialog: Any) -> None:
+        self.wrong.append(f"dialog {dialog.message}")
+        dialog.dismiss()
+
+    def _requested(self, request: Any) -> None:
+        if not request.url.startswith(self.origin):
+            self.wrong.append(f"request to {request.url}")
+
+    def row(self, name: str, state: str) -> Any:
+        """The row of a member in a state, which may be yet to come."""
+        rows = self.page.locator(f"#rows tr[data-state={state}]")
+        row = rows.filter(has=self.page.get_by_role("button", name=name, exact=True))
+        row.wait_for()
+        return row
+
+    def has(self, count: int, selector: str) -> None:
+        """Waits until so many elements are there."""
+        from playwright.sync_api import expect
+
+        expect(self.page.locator(selector)).to_have_count(count, timeout=WAIT)
+
+    def shows_soon(self, event: dict[str, Any], state: str) -> None:
+        """A member's new state is shown soon after the event."""
+        self.row(event["name"], state)
+        shown = self.page.evaluate("key => window.shown[key]", f"{event['name']} {state}") / 1000
+        assert shown - datetime.fromisoformat(event["time"]).timestamp() < SOON
+
+    def picture(self, name: str) -> None:
+        PICTURES.mkdir(parents=True, exist_ok=True)
+        self.page.screenshot(path=PICTURES / f"{name}.png", full_page=True)
+
+    def close(self) -> None:
+        self.context.close()
+        assert not self.wrong, self.wrong
+
+
+@pytest.fixture
+def watch(browser: Any) -> Iterator[Any]:
+    pages: list[Watched] = []
+
+    def watch(agent: AgentProcess | Served, query: str = "", **options: Any) -> Watched:
+        pages.append(Watched(browser, agent, query, **options))
+        return pages[-1]
+
+    yield watch
+    for page in pages:
+        page.close()
+
+
+@pytest.fixture
+def served(node: gossip.Gossip) -> Iterator[Served]:
+    """The page of a node in this process, which starts sooner than an agent."""
+    with serving(node) as served:
+        served.call(lambda: served.view.register_pool(pool_config()))
+        yield served
+
+
+def test_a_node_joins_crashes_and_leaves(start: Any, watch: Any) -> None:
+    # The agent polls for suspicions, so one must last for a while.
+    patient = f"{FAST_POOL},suspicion_mult=15,crash_detection=false"
+    a = start("a", pool=patient)
+    page = watch(a)
+    b = start("b", "--seed", a.address, "--meta", "role=web", pool=patient)
+    page.shows_soon(a.event("join", name="b"), "alive")
+    c = start("c", "--seed", a.address, pool=patient)
+    page.shows_soon(a.event("join", name="c"), "alive")
+    assert "role=web" in page.row("b", "alive").inner_text()
+    page.page.locator("#rows tr", has_text="ms").first.wait_for()
+    assert page.page.locator("#picture .node.alive").count() == 2
+
+    b.process.send_signal(signal.SIGKILL)
+    suspected = a.event("suspect", name="b")
+    failed = a.event("fail", name="b")
+    page.shows_soon(failed, "dead")
+    assert suspected["time"] < failed["time"]
+    assert c.stop() == 0
+    page.shows_soon(a.event("leave", name="c"), "left")
+    assert page.page.locator("#picture .node.dead").count() == 1
+    # The last one has gone, and the first is looked for.
+    a.event("isolated")
+    page.page.locator("#events .kind", has_text="isolated").wait_for()
+    # What the core logs stands between them.
+    kinds = [kind for kind in page.page.locator("#events .kind").all_inner_texts() if kind != "log"]
+    assert kinds[:3] == ["isolated", "left", "dead"] and "suspect" in kinds
+    label = page.page.locator("#picture").get_attribute("aria-label")
+    assert "1 alive, 0 suspect, 1 dead, 1 left" in label
+
+
+def test_what_members_say_of_themselves_is_text(served: Served, watch: Any, make_node: MakeNode) -> None:
+    page = watch(served)
+    hostile = make_node(HOSTILE)
+    pool = hostile.register_pool(pool_config(meta=SCRIPT.encode()))
+    pool.join([served.address], timeout=DEADLINE)
+    pool.send(served.address, b"<b onclick=alert(3)>bold</b>", reliable=True, timeout=DEADLINE)
+    page.page.locator("#events", has_text="<b onclick=alert(3)>bold</b>").wait_for()
+
+    row = page.row(HOSTILE, "alive")
+    assert HOSTILE in row.inner_text() and "\u202e" not in row.inner_text()
+    assert "</script><script>alert(2)</script>\\u{202e}" in row.inner_text()
+    row.get_by_role("button", name=HOSTILE).click()
+    assert page.page.locator("dialog h2").inner_text() == HOSTILE
+    page.page.keyboard.press("Escape")
+    assert page.page.locator("main img, main script, main b[onclick], dialog img").count() == 0
+
+
+def test_it_is_used_with_a_keyboard(served: Served, watch: Any) -> None:
+    served.call(lambda: served.view.register_pool(pool_config(2, label="second")))
+    page = watch(served).page
+    page.keyboard.press("Tab")
+    assert page.evaluate("document.activeElement.className") == "skip"
+    page.keyboard.press("Tab")
+    assert page.evaluate("document.activeElement.id") == "tab-1"
+    page.keyboard.press("ArrowRight")
+    assert page.evaluate("document.activeElement.id") == "tab-2"
+    assert page.locator("[role=tab][aria-selected=true]").inner_text() == "pool 2 · second"
+    for _ in range(3):
+        page.keyboard.press("Tab")
+    page.keyboard.press("Space")
+    page.get_by_text("no member matches").wait_for()
+    assert page.locator("#tiles [aria-pressed=true]").inner_text().split() == ["dead", "0"]
+    page.keyboard.press("Enter")
+    page.locator("#rows tr").wait_for()
+    page.keyboard.press("/")
+    assert page.evaluate("document.activeElement.id") == "filter"
+    page.keyboard.type("nobody")
+    page.get_by_text("no member matches").wait_for()
+    for _ in "nobody":
+        page.keyboard.press("Backspace")
+    page.locator("#rows tr").wait_for()
+    page.keyboard.press("Tab")
+    page.keyboard.press("Enter")
+    assert page.locator("th[data-sort=state]").get_attribute("aria-sort") == "ascending"
+    assert page.locator("th[data-sort=name]").get_attribute("aria-sort") is None
+    for _ in range(4):
+        page.keyboard.press("Tab")
+    assert page.evaluate("document.activeElement.className") == "name"
+    page.keyboard.press("Enter")
+    page.locator("dialog[open]").wait_for()
+    page.keyboard.press("Escape")
+    assert page.locator("dialog[open]").count() == 0
+    assert page.evaluate("document.activeElement.className") == "name"
+
+
+def test_it_is_stale_until_the_agent_answers_again(start: Any, watch: Any) -> None:
+    # No other test can take the port on this address.
+    a = start("a", bind="127.0.0.35:0" if sys.platform == "linux" else "127.0.0.1:0")
+    page = watch(a)
+    assert page.page.title() == "a · gossip"
+    stale = page.page.get_by_role("alert")
+    # An agent that says nothing is as good as none.
+    a.process.send_signal(signal.SIGSTOP)
+    page.page.clock.fast_forward(6000)
+    stale.get_by_text("The agent has not answered since").wait_for()
+    a.process.send_signal(signal.SIGCONT)
+    stale.wait_for(state="hidden")
+    assert a.stop() == 0
+    stale.wait_for()
+    assert page.page.title() == "no answer: a · gossip"
+    assert page.page.locator("body.stale #link[data-state=lost]").count() == 1
+    start("again", bind=a.address)
+    page.page.locator("#link[data-state=live]").wait_for()
+    page.row("again", "alive")
+    assert stale.count() == 0
+    # What happened before is still there: the new agent knows nothing of it.
+    assert page.page.locator("#events .kind", has_text="leaving").count() == 1
+    # The browser says in the console that it could not connect meanwhile.
+    page.wrong = [text for text in page.wrong if "ERR_CONNECTION_REFUSED" not in text and "ERR_INCOMPLETE" not in text]
+
+
+def test_more_tabs_than_a_browser_has_connections_for_follow_the_agent(served: Served, watch: Any) -> None:
+    first = watch(served)
+    tabs = [first.page, *(first.context.new_page() for _ in range(7))]
+    for tab in tabs[1:]:
+        tab.goto(first.origin)
+    for tab in tabs:
+        tab.locator("#link[data-state=live]").wait_for()
+    served.call(lambda: served.view.publish("log", level="warning", text="to all tabs"))
+    for tab in tabs:
+        tab.locator("#events", has_text="to all tabs").wait_for()
+    # The others go on after the first is closed.
+    first.page.close()
+    served.call(lambda: served.view.publish("log", level="warning", text="to the others"))
+    tabs[-1].locator("#events", has_text="to the others").wait_for()
+
+
+def test_an_isolated_node_says_so_above_everything_else(served: Served, watch: Any) -> None:
+    page = watch(served).page
+    banner = page.get_by_role("alert")
+    assert banner.count() == 0
+    told = served.view.pool(1).numbers
+    served.view.pool(1).numbers = lambda: {**told(), "isolated": True}  # type: ignore[method-assign]
+    banner.get_by_text("This node is isolated").wait_for()
+    served.view.pool(1).numbers = told  # type: ignore[method-assign]
+    banner.wait_for(state="hidden")
+
+
+def test_a_node_that_was_declared_dead_says_so(served: Served, watch: Any) -> None:
+    page = watch(served).page
+    served.call(lambda: served.view._declared_dead(1))
+    page.locator("#events", has_text="other members had declared this node dead").wait_for()
+    page.locator("#about", has_text="declared dead once").wait_for()
+
+
+def test_blocked_udp_replaces_the_round_trip(served: Served, watch: Any) -> None:
+    page = watch(served)
+    served.call(lambda: served.view.pool(1).udp_blocked.add("a"))
+    page.row("a", "alive").get_by_text("UDP blocked").wait_for()
+    served.call(served.view.pool(1).udp_blocked.clear)
+    page.has(0, "td.rtt .warn")
+
+
+def test_old_links_to_failed_members_still_work(served: Served, watch: Any) -> None:
+    watch(served, "?state=failed").page.get_by_role("button", name="dead only").wait_for()
+
+
+def test_the_map_page_shows_who_wrote_what(start: Any, watch: Any, make_node: MakeNode, tmp_path: Path) -> None:
+    b = make_node("web-2")
+    pool = b.register_pool(pool_config(map_size=16 << 20, suspicion_mult=1000))
+    pool.map.update({f"user/{number:03}": b"plan=free" for number in range(120)})
+    pool.map.update({HOSTILE: SCRIPT.encode(), "large": b"x" * (1 << 20)})
+    pool.map.own.put("service/web", b"10.0.0.7:8080", ttl=3600)
+    token = tmp_path / "token"
+    token.touch(0o600)
+    token.write_text("t" * 16)
+    options = ["--seed", "{}:{}".format(*b.address), "--token-file", str(token)]
+    watched = watch(start("a", *options, pool=f"{FAST_POOL},map_size=16MiB,suspicion_mult=1000"))
+    page = watched.page
+    page.get_by_role("link", name="Shared map").click()
+    page.get_by_text("1 to 100 of 123").wait_for()
+    first = page.locator("#entries tr").first.locator("td").all_inner_texts()
+    assert first[:5] == [HOSTILE, "•••", str(len(SCRIPT.encode())), "shared", "web-2"]
+
+    for name, text, result in (("hidden", "wrong", "does not allow"), ("shown", "t" * 16, "10.0.0.7:8080")):
+        page.get_by_label("Token").fill(text)
+        page.get_by_role("button", name="Show values").click()
+        page.get_by_text(result).wait_for()
+        watched.picture(f"map-{name}")
+    # A double click goes past the last page.
+    page.get_by_role("button", name="Next").evaluate("button => { button.click(); button.click(); }")
+    watched.has(23, "#entries tr")
+    page.get_by_label("Key prefix").fill("user/00")
+    watched.has(10, "#entries tr")
+    pool.map["user/001"] = b"plan=paid\nseats=2"
+    page.get_by_text("plan=paid").wait_for()
+    value = page.locator("#entries td.meta").nth(1)
+    assert (value.inner_text(), value.get_attribute("title")) == (r"plan=paid\nseats=2", "plan=paid\nseats=2")
+    page.set_viewport_size({"width": 360, "height": 700})
+    assert page.evaluate(TOO_WIDE) == []
+
+
+def test_the_map_page_asks_for_no_token_that_the_agent_lacks(served: Served, watch: Any) -> None:
+    served.call(lambda: served.view.register_pool(pool_config(2, map_size=16 << 20)))
+    page = watch(served, "?pool=2").page
+    page.get_by_role("link", name="Shared map").click()
+    page.get_by_text("--token-file").wait_for()
+    assert page.get_by_label("Token").is_hidden()
+
+
+def test_details_and_curves_do_not_show_what_was_selected_before(served: Served, watch: Any) -> None:
+    served.call(lambda: served.view.register_pool(pool_config(2)))
+    eventually(lambda: served.call(lambda: all(served.view.pool(id).since for id in (1, 2))))
+    # As in a large pool, where the agent no longer has every join.
+    served.call(lambda: served.view._recent._kinds.clear())
+    watched = watch(served)
+    page = watched.page
+    served.call(lambda: served.view.publish("conflict", 1, name="a", endpoint="127.0.0.1:1", other="127.0.0.1:2"))
+    page.locator("#rows .name").click()
+    watched.has(1, "#lately li")
+    page.keyboard.press("Escape")
+    for second in range(60):
+        pools = {"2": {"stats": {"packets_received": second, "packets_sent": second}}}
+        numbers: dict[str, Any] = {"time": f"2100-01-01T00:00:{second:02}Z", "pools": pools, "port": {}}
+        served.call(partial(served.view.publish, "numbers", **numbers))
+    served.call(lambda: served.view.publish("log", level="warning", text="all sent"))
+    page.get_by_text("all sent").wait_for()
+
+    page.get_by_role("tab", name="pool 2").click()
+
+    assert page.locator("#rates path.line").first.get_attribute("d").count("L") > 30
+    page.locator("#rows .name").click()
+    page.locator("#details[open]").wait_for()
+    watched.has(0, "#lately li")
+
+
+def test_another_pool_shows_its_own_drops_while_the_agent_is_silent(
+    served: Served, watch: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    served.call(lambda: served.view.register_pool(pool_config(2)))
+    page, publish = watch(served).page, served.view.publish
+    monkeypatch.setattr(served.view, "publish", lambda *event, **facts: None)
+    packets = {"packets_received": 0, "packets_sent": 0}
+    pools = {"1": {"stats": {**packets, "conflicts": 3}}, "2": {"stats": {**packets, "stalls": 5}}}
+    served.call(lambda: publish("numbers", pools=pools, port={"send_errors": 7}))
+    page.get_by_text("name conflicts").wait_for()
+
+    page.get_by_role("tab", name="pool 2").click()
+
+    assert page.locator("#drops b").all_inner_texts() == ["5", "7"]
+
+
+def test_only_a_click_outside_closes_the_details(served: Served, watch: Any) -> None:
+    page = watch(served).page
+    page.locator("#rows .name").click()
+    dialog = page.locator("#details")
+    dialog.get_by_text("conclusion: ").wait_for()
+    dialog.click(position={"x": 8, "y": 80})
+    assert dialog.is_visible()
+    # Selects text, and releases the button outside.
+    page.locator("#why").hover()
+    page.mouse.down()
+    page.mouse.move(5, 5)
+    page.mouse.up()
+    assert dialog.is_visible()
+    page.mouse.click(5, 5)
+    dialog.wait_for(state="hidden")
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs more loopback addresses")
+def test_a_quick_restart_is_printed_and_shown(start: Any, watch: Any) -> None:
+    # The old process must not be declared dead, and no other test can take the port on this address.
+    patient = f"{FAST_POOL},suspicion_mult=1000"
+    a = start("a", pool=patient)
+    b = start("b", "--seed", a.address, pool=patient, bind="127.0.0.34:0")
+    a.event("join", name="b")
+    page = watch(a).page
+    b.stop(signal.SIGKILL)
+    start("b", "--seed", a.address, pool=patient, bind=b.address)
+
+    assert render(a.event("restart"), False).split()[2:] == ["restart", "pool", "1", "b", b.address]
+    page.locator("#events").get_by_text("restarted", exact=True).wait_for()
+
+
+def test_old_events_have_their_date_and_do_not_pile_up(served: Served, watch: Any) -> None:
+    page = watch(served).page
+    shown = page.evaluate("""async () => {
+      const { Events } = await import("./events.js");
+      const events = new Events(Date.parse);
+      const at = (ms) => new Date(ms).toISOString();
+      for (let start = 0; start < 20; start++) {
+        const joins = Array.from({ length: 500 }, (_, n) => ({ time: at(start * 60000 + n), event: "join", pool: 1, name: `n${n}` }));
+        events.reset(joins);
+      }
+      const kept = events.all.length;
+      events.reset([{ time: new Date().toISOString(), event: "fail", pool: 1, name: "b", endpoint: "" }]);
+      events.choose("fail");
+      const time = () => { events.draw(1); return document.querySelector("#events time").textContent; };
+      const today = time();
+      const real = Date.now;
+      const Then = Date;
+      globalThis.Date = class extends Then { constructor(...given) { super(...(given.length ? given : [real() + 864e5])); } };
+      const tomorrow = time();
+      globalThis.Date = Then;
+      return { kept, today, tomorrow };
+    }""")
+    assert shown["kept"] == 1000
+    assert len(shown["tomorrow"]) > len(shown["today"]) == len("23:59:59")
+
+
+def test_an_open_page_shows_that_encryption_was_turned_on(served: Served, watch: Any) -> None:
+    about = watch(served).page.locator("#about")
+    about.filter(has_text="· not encrypted").wait_for()
+    served.view.pool(1).pool.keyring.add(bytes(16))
+    about.filter(has_text="· encrypted").wait_for()
+
+
+def crowd(served: Served, size: int, odd: dict[int, dict[str, Any]]) -> None:
+    """Shows a pool of members that have just joined; every 20th has failed, the one after it is suspect.
+
+    `odd` says what is different about some of them.
+    """
+    told = served.view.snapshot()
+    [pool] = told["pools"]
+    [own] = pool["members"]
+    states = {0: "dead", 1: "suspect"}
+    members = [
+        {**own, "name": f"web-{n:03}", "endpoint": f"10.0.0.{n}:7946", "state": states.get(n % 20, "alive")}
+        for n in range(1, size)
+    ]
+    for number, facts in odd.items():
+        members[number].update(facts)
+    pool["members"] += [member for member in members if member["state"] != "dead"]
+    pool["gone"] = [member for member in members if member["state"] == "dead"]
+    joins = [{**member, "event": "join", "pool": 1, "time": told["time"]} for member in [own, *members]]
+    told["earlier"], told["events"] = joins[:50], [*joins[50:], {**joins[size // 2], "event": "fail"}]
+    served.view.snapshot = lambda: told  # type: ignore[method-assign]
+
+
+def test_members_in_trouble_come_first_and_a_filtered_page_has_an_address(served: Served, watch: Any) -> None:
+    long_ago = {"since": "2020-01-01T00:00:00.000Z"}
+    served.call(lambda: crowd(served, 60, {39: long_ago}))
+    page = watch(served, reduced_motion="reduce")
+    page.has(60, "#rows tr")
+
+    names = page.page.locator("#rows .name").all_text_contents()
+    failed = ["web-020"]
+    suspect = ["web-001", "web-021", "web-041"]
+    assert names[:5] == [*failed, *suspect, "a"] and names[-1] == "web-040"
+    labels = page.page.locator("#picture .names text:not(:empty)").all_text_contents()
+    assert sorted(labels) == sorted(["a", *failed, *suspect])
+    page.page.get_by_text("60 members: a, web-001").wait_for()
+    assert page.page.locator("#events .kind").all_inner_texts() == ["dead", "joined"]
+
+    page.page.get_by_role("button", name="dead 2").click()
+    page.has(2, "#rows tr")
+    page.page.locator("#filter").fill("Dead web")
+    page.page.locator("#kinds").select_option("fail")
+    page.has(1, "#events li")
+    page.page.clock.fast_forward(1000)
+    query = page.page.evaluate("location.search")
+    assert query == "?state=dead&filter=Dead+web&events=fail"
+    other = watch(served, query)
+    other.has(2, "#rows tr")
+    other.has(1, "#events li")
+    other.page.get_by_role("button", name="dead only").click()
+    other.page.locator("#filter").fill("failed")
+    other.has(2, "#rows tr")
+
+
+@pytest.mark.parametrize("read", ["open", "token"])
+def test_details_say_why_and_who_has_the_token_runs_the_doctor(
+    node: gossip.Gossip, watch: Any, make_node: MakeNode, read: str
+) -> None:
+    token = "a-token-of-some-length"
+    with serving(node, Access(read, token)) as served:
+        pool = served.call(lambda: served.view.register_pool(pool_config()))
+
+        async def control(command: str, body: dict[str, Any]) -> Any:
+            assert command == "doctor"
+            return diagnosed(pool, await asyncio.to_thread(pool.doctor, body["to"], timeout=DEADLINE))
+
+        served.app._control = control
+        make_node(HOSTILE).register_pool(pool_config()).join([served.address], timeout=DEADLINE)
+        # A browser that was asked for the token sends it by itself.
+        options = {"http_credentials": {"username": "anyone", "password": token}} if read == "token" else {}
+        page = watch(served, **options)
+        page.row(HOSTILE, "alive").get_by_role("button").click()
+        dialog = page.page.get_by_role("dialog")
+        dialog.get_by_text("conclusion: ").wait_for()
+        assert f"{HOSTILE} (127.0.0.1:" in dialog.locator("#why").inner_text()
+        dialog.get_by_role("button", name="Diagnose").click()
+        if read == "open":
+            dialog.get_by_text("the token is missing or wrong").wait_for()
+            # A browser cannot send this, and the page must not blame the agent.
+            dialog.locator("#token").fill("ключ")
+            assert dialog.locator("#token:invalid").count() == 1
+            dialog.locator("#token").fill("")
+            page.page.keyboard.type(token)
+            page.page.keyboard.press("Enter")
+        dialog.get_by_text("everything that can be tried from here works").wait_for()
+        assert dialog.locator(".checks .ok").count() > 5
+        page.wrong = [text for text in page.wrong if read == "token" or "401" not in text]
+
+
+def test_it_is_readable_everywhere(served: Served, watch: Any, make_node: MakeNode) -> None:
+    nodes = [make_node(name) for name in ("ben", "cleo", "dora", "emil", "finn")]
+    for number, node in enumerate(nodes):
+        meta = f"role={['web', 'db', 'cache'][number % 3]} zone={'abc'[number % 3]}".encode()
+        node.register_pool(pool_config(meta=meta)).join([served.address], timeout=DEADLINE)
+    watched = watch(served)
+    page = watched.page
+    for node in nodes:
+        watched.row(node.node_name, "alive")
+    nodes[1].leave(DEADLINE)
+    watched.row("cleo", "left")
+    nodes[2].shutdown()
+    watched.row("dora", "dead")
+    page.locator("#rows .rtt .bar:not([hidden])").nth(2).wait_for()
+    for scheme in ("light", "dark"):
+        page.emulate_media(color_scheme=scheme)
+        assert all(ratio >= 4.5 for ratio in page.evaluate(CONTRAST).values()), page.evaluate(CONTRAST)
+        for device, width in (("desktop", 1360), ("phone", 360)):
+            page.set_viewport_size({"width": width, "height": 844})
+            # Nothing is wider than the screen.
+            assert page.evaluate("document.documentElement.scrollWidth") <= width
+            watched.picture(f"{device}-{scheme}")
+    # Who wants no motion gets none.
+    page.emulate_media(reduced_motion="reduce")
+    watched.has(0, "#picture .pulse")
+    nodes[3].shutdown()
+    watched.row("emil", "dead")
+    assert page.evaluate("document.getAnimations().length") == 0
+    assert page.locator("#picture .pulse").count() == 0
+
+
+@pytest.mark.parametrize("size", [3, 150])
+def test_few_and_many_members_with_odd_names_are_read_on_a_phone_by_keyboard(
+    served: Served, watch: Any, size: int
+) -> None:
+    odd = {0: {"name": HOSTILE, "meta": SCRIPT}, 1: {"name": "w" * 200, "meta": "m" * 512, "state": "dead"}}
+    served.call(lambda: crowd(served, size, odd))
+    watched = watch(served, color_scheme="light", reduced_motion="reduce")
+    page = watched.page
+    watched.has(size, "#rows tr")
+    watched.has(size, "#picture .node")
+    assert page.locator("main img, main script").count() == 0
+    for scheme in ("light", "dark"):
+        page.emulate_media(color_scheme=scheme)
+        for width in (360, 1360):
+            page.set_viewport_size({"width": width, "height": 844})
+            assert page.evaluate(TOO_WIDE) == []
+
+    page.set_viewport_size({"width": 360, "height": 844})
+    page.keyboard.press("/")
+    page.keyboard.type("onerror")
+    watched.has(1, "#rows tr")
+    for _ in range(4):
+        page.keyboard.press("Tab")
+        assert page.evaluate("getComputedStyle(document.activeElement).outlineStyle") != "none"
+    page.keyboard.press("Enter")
+    dialog = page.get_by_role("dialog")
+    assert dialog.locator("h2").inner_text() == HOSTILE
+    dialog.get_by_text("</script><script>alert(2)</script>\\u{202e}").wait_for()
+    assert page.evaluate(TOO_WIDE) == []
+    page.keyboard.press("Escape")
+    dialog.wait_for(state="hidden")
+    assert page.evaluate("document.activeElement.textContent") == HOSTILE
+    # The pool itself does not know the members of this picture, and so has no explanation.
+    watched.wrong = [text for text in watched.wrong if "404" not in text]

@@ -1,0 +1,1 @@
+"""Tests of the package as a whole: its names, types, layers and manual."""

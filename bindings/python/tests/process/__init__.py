@@ -1,0 +1,1 @@
+"""Tests of a node in its process: signals, forks, exits and crashes."""

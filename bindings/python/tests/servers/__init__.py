@@ -1,0 +1,1 @@
+"""Tests of the application's own protocols on the gossip port."""
