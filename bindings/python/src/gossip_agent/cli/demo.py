@@ -3,43 +3,66 @@
 import argparse
 import asyncio
 import itertools
+import shlex
 import sys
+import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from functools import partial
+from pathlib import Path
 
 from gossip import Config, GossipError
 
+from ..config.control_socket import NoControlSocket, open_control
 from ..config.settings import Settings
 from ..daemon.agent import Agent
 from ..dashboard.view import Event, View, endpoint
 from ..output.lines import Lines
 from ..output.terminal import has_colour, paint
 from ..status import FAILED, USAGE, Failure
-from .demo_member import NAMES, ROLES, MemberProcess, pool_of
+from .demo_member import NAMES, ROLES, MemberProcess, pool_of, register
 
 __all__ = ["run"]
 
 PATIENCE = 20.0
 WATCHES = 4
 """The number of members to which a node keeps a watch."""
+COMMANDS = ("gossip members", "gossip map", f"gossip explain {NAMES[1]}")
 
 
 def run(arguments: argparse.Namespace) -> int:
     """Plays until Ctrl-C, or once."""
     lines = Lines(arguments.json)
     try:
-        return asyncio.run(_play(arguments, lines))
+        with _control_socket() as control:
+            return asyncio.run(_play(arguments, lines, control))
     finally:
         lines.close()
 
 
-async def _play(arguments: argparse.Namespace, lines: Lines) -> int:
+@contextmanager
+def _control_socket() -> Iterator[str]:
+    """A path in a temporary folder, or "off" if there is none that can hold a socket.
+
+    In the usual folder, commands that are meant for a real agent on this machine would find the demo.
+    """
+    with ExitStack() as stack:
+        try:
+            path = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="gossip-"))) / "demo.sock"
+            open_control(path).close()
+            control = str(path)
+        except (OSError, NoControlSocket):
+            control = "off"
+        yield control
+
+
+async def _play(arguments: argparse.Namespace, lines: Lines, control: str) -> int:
     try:
         config = Config(name=NAMES[0], bind_addr="127.0.0.1", bind_port=arguments.port)
     except GossipError as error:
         raise Failure(str(error), USAGE) from None
-    settings = Settings(config, (pool_of(0),), control="off", json=arguments.json)
+    settings = Settings(config, (pool_of(0),), control=control, json=arguments.json)
     agent = Agent(settings, lines, lambda: settings, bind_option="--port")
     running = asyncio.create_task(agent.run())
     started = asyncio.create_task(agent.started.wait())
@@ -48,7 +71,7 @@ async def _play(arguments: argparse.Namespace, lines: Lines) -> int:
         started.cancel()
         return await running
     say = _Narrator(arguments.json)
-    cluster = Cluster(agent.view, arguments.nodes, say, 0.0 if arguments.once else 2.5)
+    cluster = Cluster(agent.view, arguments.nodes, say, 0.0 if arguments.once else 2.5, control)
     scene = asyncio.create_task(asyncio.to_thread(cluster.play, arguments.once))
     await asyncio.wait([running, scene], return_when=asyncio.FIRST_COMPLETED)
     cluster.ending = True
@@ -74,8 +97,9 @@ class _Narrator:
 class Cluster:
     """The other members, and what they do."""
 
-    def __init__(self, view: View, size: int, say: Callable[[str], None], pause: float) -> None:
+    def __init__(self, view: View, size: int, say: Callable[[str], None], pause: float, control: str) -> None:
         self.ending = False
+        self._control = control
         self._first = view.node
         self._heard: set[str] = set()
         view.listeners.append(self._hear)
@@ -98,8 +122,15 @@ class Cluster:
     def _play(self, once: bool) -> bool:
         host, port = self._first.address
         self._say(f"dashboard: http://{host}:{port}/ (press Ctrl-C to stop)")
+        entries = self._first.pool(1).map
+        entries["flags/dark-mode"] = b"on"
+        entries["limits/requests-per-second"] = b"500"
+        register(self._first.pool(1), 0, self._first.address)
         if not all(self._start(number) for number in range(1, self._size)):
             return self.ending
+        if self._control != "off":
+            commands = [f"export GOSSIP_AGENT={shlex.quote(self._control)}", *COMMANDS]
+            self._say("\n     ".join(["try these in another terminal:", *commands]))
         for round in itertools.count():
             if not self._round(round):
                 return self.ending
@@ -112,7 +143,7 @@ class Cluster:
         return True
 
     def _round(self, round: int) -> bool:
-        """One member sends a message, crashes, returns, changes its metadata and leaves."""
+        """One member sends a message, crashes, returns, writes to the map, changes its metadata and leaves."""
         number = 1 + round % (self._size - 1)
         name, pool = NAMES[number], self._first.pool(1)
         self._rest(f"{name} sends a message to all members")
@@ -130,6 +161,9 @@ class Cluster:
         self._rest(f"{name} comes back")
         if not self._start(number):
             return False
+        self._rest(f"{name} writes to the shared map")
+        self._members[number].tell("banner", text)
+        self._wait(lambda: pool.map.get("banner") == text.encode(), 2.0)
         self._rest(f"{name} has new metadata")
         self._members[number].tell("meta", f"role={ROLES[round % 4]} round={round + 1}")
         self._rest(f"{name} leaves")

@@ -5,9 +5,9 @@ import subprocess
 import sys
 from contextlib import suppress
 
-from gossip import Config, Gossip, PoolConfig
+from gossip import Config, Gossip, Pool, PoolConfig
 
-__all__ = ["NAMES", "ROLES", "MemberProcess", "pool_of"]
+__all__ = ["NAMES", "ROLES", "MemberProcess", "pool_of", "register"]
 
 NAMES = ("ada", "ben", "cleo", "dora", "emil", "finn", "gwen", "hugo", "iris", "juri", "kaya", "lars")
 ROLES = ("web", "db", "cache", "queue")
@@ -16,7 +16,12 @@ ROLES = ("web", "db", "cache", "queue")
 def pool_of(number: int) -> PoolConfig:
     """The pool of a member. It probes often, so that the dashboard soon has round trips."""
     meta = f"role={ROLES[number % 4]} zone={'abc'[number % 3]}".encode()
-    return PoolConfig.lan(1, meta=meta, probe_interval=0.5, probe_timeout=0.3)
+    return PoolConfig.lan(1, meta=meta, probe_interval=0.5, probe_timeout=0.3, map_size=1 << 20)
+
+
+def register(pool: Pool, number: int, address: tuple[str, int]) -> None:
+    """Lists a member's service in the map. The entry disappears when the member crashes or leaves."""
+    pool.map.own[f"services/{ROLES[number % 4]}"] = "{}:{}".format(*address).encode()
 
 
 class MemberProcess:
@@ -37,7 +42,7 @@ class MemberProcess:
         self.pid = self._process.pid
 
     def tell(self, order: str, text: str) -> None:
-        """Makes it `broadcast` the text, or announce it as its `meta`."""
+        """Makes it `broadcast` the text, write it to the map as the `banner`, or announce it as its `meta`."""
         self._orders.write(f"{order} {text}\n".encode())
 
     def leave(self, timeout: float) -> None:
@@ -57,10 +62,13 @@ class MemberProcess:
 def _run(number: int, port: int, seed: str) -> None:
     with Gossip(Config(name=NAMES[number], bind_addr="127.0.0.1", bind_port=port)) as node:
         pool = node.register_pool(pool_of(number).replace(seeds=[seed]))
+        register(pool, number, node.address)
         for line in sys.stdin.buffer:
             order, _, text = line.rstrip().partition(b" ")
             if order == b"broadcast":
                 pool.broadcast(text)
+            elif order == b"banner":
+                pool.map["banner"] = text
             else:
                 pool.update_node(text)
 
