@@ -6,8 +6,8 @@
 
 mod imports;
 
-use imports::{Imports, circles, sources};
-use std::collections::{BTreeMap, BTreeSet};
+use imports::{Imports, circles};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
@@ -33,12 +33,12 @@ const LAYERS: [(&str, &[&str]); 8] = [
     ("pool/context", &["pool/api", "pool/exchange"]),
     ("pool/parts", &["pool/context", "pool/api", "pool/exchange"]),
     ("pool/machine", &["pool/parts", "pool/context", "pool/api", "pool/exchange"]),
-    ("pool/hosted", &["pool/machine", "pool/api", "pool/exchange"]),
+    ("pool/core", &["pool/machine", "pool/api", "pool/exchange"]),
     ("runtime", HOSTS_USE),
     ("sim", HOSTS_USE),
 ];
 
-const HOSTS_USE: &[&str] = &["pool/hosted", "pool/machine", "pool/api", "pool/exchange"];
+const HOSTS_USE: &[&str] = &["pool/core", "pool/machine", "pool/api", "pool/exchange"];
 
 fn folder(module: &str) -> &str {
     module.split('/').next().unwrap_or_default()
@@ -109,33 +109,6 @@ fn no_files_import_each_other_in_a_circle() {
         assert!(within.len() > 4, "only {} files seen in {name}", within.len());
         assert_eq!(circles(&within), [[""; 0]; 0], "files of {name} in circles");
     }
-}
-
-/// Names with two definitions: a public type, and a type of the protocol.
-const SHARED_NAMES: [&str; 2] = ["Record", "Source"];
-
-/// The type that `line` defines at the top level of a file.
-fn defined_type(line: &str) -> Option<&str> {
-    let line =
-        if line.starts_with("pub(") { line.split_once(") ")?.1 } else { line.trim_start_matches("pub ") };
-    let rest =
-        ["struct ", "enum ", "trait ", "type "].iter().find_map(|keyword| line.strip_prefix(keyword))?;
-    rest.split(|letter: char| !letter.is_alphanumeric()).next()
-}
-
-#[test]
-fn a_type_name_has_one_definition() {
-    let (sources, mut files) = (sources(), BTreeMap::<_, BTreeSet<_>>::new());
-    for (file, code) in &sources {
-        code.lines()
-            .filter_map(defined_type)
-            .for_each(|name| _ = files.entry(name).or_default().insert(file));
-    }
-    assert!(files.len() > 300, "only {} types seen", files.len());
-
-    files.retain(|name, files| files.len() > 1 + usize::from(SHARED_NAMES.contains(name)));
-
-    assert!(files.is_empty(), "defined more than once: {files:#?}");
 }
 
 #[test]

@@ -14,9 +14,9 @@ use gossip_core::pool::action::Asks;
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::pool::machine::{Identity, Machine, Received};
 use gossip_core::wire::encode::encode;
+use gossip_core::wire::layers::Wire;
 use gossip_core::wire::message::{Ack, Alive, Dead, Message, Ping, Source, Suspect};
 use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::onion::Wire;
 use gossip_core::wire::packet::{self, Scratch};
 use gossip_core::wire::{compound, keyring::Key, keyring::Keyring};
 

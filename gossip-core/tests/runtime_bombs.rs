@@ -22,9 +22,9 @@ use gossip_core::pool::own_state::{Known, OwnState};
 use gossip_core::swim::node::{Meta, Node, State, Versions};
 use gossip_core::wire::compound;
 use gossip_core::wire::compress::Coder;
+use gossip_core::wire::layers::Wire;
 use gossip_core::wire::limits::{STREAMS_HELD_MAX, USER_STATE_MAX};
 use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::onion::Wire;
 use gossip_core::{Config, Delegate, Gossip, Member, Pool, PoolConfig, PoolId};
 
 /// Long enough for anything on a busy machine.

@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 use gossip_core::wire::compress::Coder;
 use gossip_core::wire::keyring::Key;
+use gossip_core::wire::layers::Wire;
 use gossip_core::wire::limits::DATAGRAM_DECOMPRESSED_MAX;
 use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::onion::Wire;
 use gossip_core::wire::packet::{self, Scratch};
 use gossip_core::wire::stream::FrameReader;
 

@@ -8,9 +8,9 @@ use gossip_core::wire::compound;
 use gossip_core::wire::decode::decode;
 use gossip_core::wire::encode::{encode, encode_alive};
 use gossip_core::wire::keyring::Key;
+use gossip_core::wire::layers::Wire;
 use gossip_core::wire::message::{Alive, Message};
 use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::onion::Wire;
 use gossip_core::wire::packet::{self, Scratch};
 
 fn alive() -> Alive<'static> {

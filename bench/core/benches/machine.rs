@@ -11,9 +11,9 @@ use gossip_core::pool::action::{Action, Asks};
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::pool::machine::{Identity, Machine, Received};
 use gossip_core::wire::encode::encode;
+use gossip_core::wire::layers::Wire;
 use gossip_core::wire::message::{Ack, Alive, Message};
 use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::onion::Wire;
 use gossip_core::wire::packet::{self, Scratch};
 
 const MEMBERS: usize = 1000;

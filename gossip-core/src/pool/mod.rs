@@ -3,7 +3,7 @@
 //! A [`Machine`](machine::Machine) is one node's membership in one pool, and an [`Exchange`](exchange::Exchange) is one
 //! of its TCP connections. Neither has a socket, clock, thread or lock: they take time, randomness and bytes as
 //! arguments, and return what must be done. The runtime and the simulator are two hosts of the same machines.
-//! The rules that both add, such as broadcasts that wait for room, are in `pool/hosted`.
+//! The rules that both add, such as broadcasts that wait for room, are in `pool/core`.
 //!
 //! # The contract
 //!
@@ -43,12 +43,12 @@
 
 pub mod api;
 mod context;
+#[cfg(any(feature = "net", feature = "sim"))]
+#[doc(hidden)]
+pub mod core;
 pub mod exchange;
 #[doc(hidden)]
 pub mod fuzz;
-#[cfg(any(feature = "net", feature = "sim"))]
-#[doc(hidden)]
-pub mod hosted;
 pub mod machine;
 mod parts;
 #[doc(hidden)]

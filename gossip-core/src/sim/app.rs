@@ -12,11 +12,11 @@ use crate::base::time::Time;
 use crate::pool::api::action::{Asks, Notice, Outcome, PeerState, Question, Reply, UserMessage};
 use crate::pool::api::migration::{Migrated, MigrationProgress};
 use crate::pool::exchange::{Refusal, Verdict};
-use crate::sim::ports::HostId;
+use crate::sim::network::ports::HostId;
 use crate::swim::node::State;
 
 /// Application code that a host calls directly, such as a delegate.
-pub(super) trait Program: std::fmt::Debug + Send {
+pub(crate) trait Program: std::fmt::Debug + Send {
     /// Begins a life of the host, and returns the questions that it answers.
     fn start(&mut self, life: u32) -> Asks;
     fn crash(&mut self);
@@ -62,7 +62,7 @@ impl Script {
     }
 
     /// The answer to a question and how long it takes to find; `None` for none ever.
-    pub(super) fn consider(&self, rng: &mut Rng, question: &Question) -> Option<(Duration, Reply)> {
+    pub(crate) fn consider(&self, rng: &mut Rng, question: &Question) -> Option<(Duration, Reply)> {
         let habit = match question {
             Question::LocalState { .. } => self.local_state,
             Question::AdmitAlive(_) => self.admit_alive,
@@ -166,7 +166,7 @@ pub struct App {
     /// How many probes of this node were answered directly.
     pub pings: u64,
     pub questions: u64,
-    pub(super) outcomes: BTreeMap<TaskId, Outcome>,
+    pub(crate) outcomes: BTreeMap<TaskId, Outcome>,
 }
 
 impl App {
@@ -180,7 +180,7 @@ impl App {
         self.messages.iter().any(|got| got.bytes == message)
     }
 
-    pub(super) fn hear(&mut self, at: Time, notice: Notice) {
+    pub(crate) fn on_notice(&mut self, at: Time, notice: Notice) {
         let (name, news) = match notice {
             Notice::Joined(member) => (member.name().clone(), News::Joined),
             Notice::Left(member) => (member.name().clone(), News::Left(member.state)),

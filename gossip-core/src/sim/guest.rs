@@ -18,8 +18,8 @@ use crate::pool::api::error::CommandError;
 use crate::pool::machine::Machine;
 use crate::sim::app::Script;
 pub use crate::sim::app::{GuestEvent, GuestEvent as Heard};
-use crate::sim::ports::HostId;
-use crate::sim::queue::{HostInput, HostReply};
+use crate::sim::network::event_queue::{HostInput, HostReply};
+use crate::sim::network::ports::HostId;
 pub use crate::sim::report::Failure;
 use crate::sim::world::World;
 
@@ -43,7 +43,7 @@ impl World {
     /// so many events. Returns whether `end` was reached.
     pub fn run_some(&mut self, end: Time, events: usize) -> bool {
         for _ in 0..events {
-            if !self.fabric.heard.is_empty() {
+            if !self.fabric.guest_events.is_empty() {
                 return false;
             }
             if !self.step(end) {
@@ -57,7 +57,7 @@ impl World {
 
     /// The next thing that a guest has heard, in the order in which things happened.
     pub fn hear(&mut self) -> Option<GuestEvent> {
-        self.fabric.heard.pop_front()
+        self.fabric.guest_events.pop_front()
     }
 
     /// Answers a question at once. An answer that comes too late, or from an earlier life,
@@ -75,7 +75,7 @@ impl World {
 
     /// Lets [`GuestEvent::Alarm`] with this number be heard after `delay`.
     pub fn alarm(&mut self, delay: Duration, number: u64) {
-        self.after(delay, move |world| world.fabric.heard.push_back(GuestEvent::Alarm(number)));
+        self.after(delay, move |world| world.fabric.guest_events.push_back(GuestEvent::Alarm(number)));
     }
 
     /// Runs a command that completes later, or says why it was refused.
@@ -84,8 +84,8 @@ impl World {
         host: HostId,
         run: impl FnOnce(&mut Machine, Time) -> Result<TaskId, CommandError>,
     ) -> Result<TaskId, CommandError> {
-        let result = self.hosts[host.index()]
-            .begin(&mut self.fabric, None, |hosted, now| run(&mut hosted.machine, now));
+        let result =
+            self.hosts[host.index()].begin(&mut self.fabric, None, |core, now| run(&mut core.machine, now));
         self.inspect(host);
         result
     }
@@ -139,10 +139,11 @@ mod tests {
 
         while !world.run_some(end, 1000) {
             let before = world.now();
-            assert!(!world.run_some(end, 1000) || world.fabric.heard.is_empty());
-            while let Some(heard) = world.hear() {
+            assert!(!world.run_some(end, 1000) || world.fabric.guest_events.is_empty());
+            while let Some(guest_events) = world.hear() {
                 assert_eq!(world.now(), before);
-                joined += usize::from(matches!(heard, GuestEvent::Told { notice: Notice::Joined(_), .. }));
+                joined +=
+                    usize::from(matches!(guest_events, GuestEvent::Told { notice: Notice::Joined(_), .. }));
             }
         }
 
@@ -192,7 +193,7 @@ mod tests {
         let mut world = world.quiet();
 
         let failure = Failure::catch(|| {
-            world.hosts[a.index()].break_promise("made up".to_owned());
+            world.hosts[a.index()].fail_invariant("made up".to_owned());
             world.inspect(a);
         });
 

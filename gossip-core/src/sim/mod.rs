@@ -25,10 +25,10 @@
 //!   `after` for what is planned, `spawn_beside` for several pools on one port, `spawn_crowd` for thousands;
 //! - **commands**: `join`, `add_seeds`, `leave`, `update`, `send`, `broadcast`, `broadcast_within` (which waits for
 //!   room), and any other of the machine through `command` and `task`;
-//! - **faults** (`faults.rs`): `partition`, `cut`, `cut_one_way`, `isolate`, `block_datagrams`, `limit_datagrams`,
+//! - **faults** (`world/faults.rs`): `partition`, `cut`, `cut_one_way`, `isolate`, `block_datagrams`, `limit_datagrams`,
 //!   `crash`, `kill`, `restart`, `restart_elsewhere`, `pause`, `resume`;
 //! - **time**: `run_for`, `run_until` a condition holds, `run_until_agreed`;
-//! - and lets itself be **looked at** (`look.rs`): beliefs, agreement, what applications were
+//! - and lets itself be **looked at** (`world/queries.rs`): beliefs, agreement, what applications were
 //!   told, how commands ended, a [`report::Report`]. How long something may take is
 //!   computed from the tuning ([`bounds`]).
 //!
@@ -36,7 +36,7 @@
 //!
 //! # What is always checked
 //!
-//! After every event, the simulator checks the affected host (`checks.rs`): incarnations never decrease and only their
+//! After every event, the simulator checks the affected host (`checks/`): incarnations never decrease and only their
 //! owner raises them, no node lists itself as dead, no name moves away from a running process or into another pool,
 //! joins and leaves alternate, datagrams fit, queues keep their limits, gauges are right, timers lie in the future, and
 //! each task ends once. After time has passed, it checks that no exchange or task is overdue or forgotten. Scenarios
@@ -71,36 +71,20 @@
 
 pub mod app;
 pub mod bounds;
-mod calls;
 mod checks;
-#[cfg(feature = "net")]
-mod delegate;
-mod dns;
-mod exchanging;
-pub mod fabric;
-mod faults;
 pub mod guest;
 pub mod host;
-mod inspect;
-pub mod link;
-mod look;
-mod map;
-mod map_observer;
-mod ports;
+mod network;
 pub mod protection;
-mod queue;
 mod random;
 pub mod report;
 pub mod seed;
-mod stream;
-mod summary;
-mod tcp;
-mod watches;
 pub mod world;
 
-pub use crate::pool::hosted::BroadcastId;
-#[cfg(feature = "net")]
-pub use delegate::HostHandle;
-pub use ports::HostId;
+pub use crate::pool::core::BroadcastId;
+pub use network::ports::HostId;
+pub use network::{fabric, link};
 pub use seed::for_each_seed;
 pub use world::World;
+#[cfg(feature = "net")]
+pub use world::delegate::HostHandle;

@@ -2,7 +2,7 @@
 
 use crate::pool::api::config::PoolConfig;
 use crate::sim::app::Script;
-use crate::sim::ports::HostId;
+use crate::sim::network::ports::HostId;
 use crate::sim::world::World;
 use crate::swim::tuning::Guards;
 

@@ -5,7 +5,7 @@
 
 /// Whose randomness a child seed feeds.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum SeedPurpose {
+pub(crate) enum SeedPurpose {
     Machine = 1,
     Nonces = 2,
     App = 3,
@@ -15,7 +15,7 @@ pub(super) enum SeedPurpose {
 }
 
 /// The child of `seed` for a purpose and two numbers (host and life, or both ends of a link).
-pub(super) fn child(seed: u64, purpose: SeedPurpose, first: u64, second: u64) -> u64 {
+pub(crate) fn child(seed: u64, purpose: SeedPurpose, first: u64, second: u64) -> u64 {
     [purpose as u64, first, second].into_iter().fold(scatter(seed), |state, word| scatter(state ^ word))
 }
 
@@ -29,18 +29,18 @@ fn scatter(word: u64) -> u64 {
 
 /// A running hash: equal runs have equal fingerprints. Not for adversaries.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Fingerprint(u64);
+pub(crate) struct Fingerprint(u64);
 
 impl Fingerprint {
-    pub(super) fn value(self) -> u64 {
+    pub(crate) fn value(self) -> u64 {
         scatter(self.0)
     }
 
-    pub(super) fn word(&mut self, word: u64) {
+    pub(crate) fn word(&mut self, word: u64) {
         self.0 = (self.0.rotate_left(5) ^ word).wrapping_mul(0x517C_C1B7_2722_0A95);
     }
 
-    pub(super) fn bytes(&mut self, bytes: &[u8]) {
+    pub(crate) fn bytes(&mut self, bytes: &[u8]) {
         self.word(bytes.len() as u64);
         let (words, rest) = bytes.as_chunks::<8>();
         for word in words {

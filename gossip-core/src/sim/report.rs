@@ -4,8 +4,8 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::base::time::Time;
-use crate::sim::fabric::Traffic;
-use crate::sim::ports::HostId;
+use crate::sim::network::fabric::Traffic;
+use crate::sim::network::ports::HostId;
 
 /// A run, summed up.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -104,7 +104,7 @@ pub struct Failure {
 }
 
 impl Traffic {
-    pub(super) fn plus(self, other: &Self) -> Self {
+    pub(crate) fn plus(self, other: &Self) -> Self {
         Self {
             datagrams: self.datagrams + other.datagrams,
             datagram_bytes: self.datagram_bytes + other.datagram_bytes,

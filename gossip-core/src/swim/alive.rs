@@ -177,7 +177,7 @@ impl Swim {
             if self.roster.len() > 1 {
                 self.wake_tickers(now);
             }
-            return self.tell(Effect::Joined, &alive.node);
+            return self.emit(Effect::Joined, &alive.node);
         };
         let versions = announced.unwrap_or(record.node.versions);
         let new = Node { name: record.node.name.clone(), addr, meta, versions };
@@ -203,17 +203,17 @@ impl Swim {
             self.request_announcement(&node);
         }
         if has_restarted {
-            self.tell(Effect::Restarted, &alive.node);
+            self.emit(Effect::Restarted, &alive.node);
         } else if was_suspect {
             self.refuted_by(now, &alive.node);
         }
         if !was_live {
-            self.tell(Effect::Joined, &alive.node);
+            self.emit(Effect::Joined, &alive.node);
             if is_quick_restart {
-                self.tell(Effect::Restarted, &alive.node);
+                self.emit(Effect::Restarted, &alive.node);
             }
         } else if new_meta {
-            self.tell(Effect::Updated, &alive.node);
+            self.emit(Effect::Updated, &alive.node);
         }
     }
 

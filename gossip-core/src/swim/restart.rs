@@ -68,7 +68,7 @@ impl Swim {
             self.broadcast(&alive.node, None, |out| encode_alive(&complete, out));
         }
         if has_restarted {
-            self.tell(Effect::Restarted, &alive.node);
+            self.emit(Effect::Restarted, &alive.node);
         }
     }
 
@@ -156,7 +156,7 @@ impl Swim {
         if let Some(record) = self.roster.get_mut(name).filter(|record| record.state.is_live()) {
             record.case_mut().former_start = 0;
             self.version += 1;
-            self.tell(Effect::Restarted, name);
+            self.emit(Effect::Restarted, name);
         }
     }
 

@@ -397,7 +397,7 @@ impl Swim {
         }
     }
 
-    pub(crate) fn tell(&mut self, effect: fn(Member) -> Effect, name: &[u8]) {
+    pub(crate) fn emit(&mut self, effect: fn(Member) -> Effect, name: &[u8]) {
         if let Some(record) = self.roster.get(name) {
             self.effects.push_back(effect(record.member()));
         }

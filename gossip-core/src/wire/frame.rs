@@ -5,10 +5,10 @@ use zeroize::Zeroizing;
 use super::compress::Coder;
 use super::encode::encode_user_header;
 use super::label;
+use super::layers::Wire;
 use super::lzw::may_shrink;
 use super::message::{MessageType, Ticket, UserHeader};
 use super::nonce::Nonces;
-use super::onion::Wire;
 use super::seal::{self, Sealing};
 use super::step::StepRequest;
 

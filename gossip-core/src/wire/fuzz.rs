@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use super::error::Refused;
 use super::keyring::{Key, Keyring};
+use super::layers::Wire;
 use super::message::Message;
-use super::onion::Wire;
 use super::stream::FrameReader;
 use super::{compress, decode, encode, limits, lzw, packet};
 
@@ -32,7 +32,7 @@ pub fn stream(bytes: &[u8], piece: usize) {
     for wire in [Wire::plain(), encrypted()].map(Arc::new) {
         for mut reader in [FrameReader::request(wire.clone()), FrameReader::response(wire)] {
             for chunk in bytes.chunks(piece.max(1)) {
-                let _work = reader.unwraps(chunk);
+                let _work = reader.decoded_len(chunk);
                 match reader.push(chunk) {
                     Ok(None) => {}
                     Ok(Some(_)) => reader.next(),

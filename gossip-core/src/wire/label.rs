@@ -30,7 +30,7 @@ pub fn split(bytes: &[u8]) -> Result<(&[u8], &[u8]), Refused> {
 
 /// The label of a received message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Under {
+pub enum WhichLabel {
     /// The label that the pool writes.
     Own,
     /// The other label that it accepts during a migration.

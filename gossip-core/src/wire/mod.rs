@@ -24,7 +24,7 @@
 //!  message          00 ping | 02 ack | 06 push/pull | 08 user message | 0D error
 //! ```
 //!
-//! [`onion::Wire`] has the layers of a pool.
+//! [`layers::Wire`] has the layers of a pool.
 
 // The names say what most items are. Comments give reasons, units and sources.
 #![allow(missing_docs)]
@@ -60,14 +60,14 @@ pub mod keyring;
 #[doc(hidden)]
 pub mod label;
 #[doc(hidden)]
+pub mod layers;
+#[doc(hidden)]
 pub mod limits;
 mod lzw;
 #[doc(hidden)]
 pub mod message;
 mod msgpack;
 pub mod nonce;
-#[doc(hidden)]
-pub mod onion;
 #[doc(hidden)]
 pub mod packet;
 #[doc(hidden)]

@@ -4,11 +4,11 @@ use std::fmt;
 
 use super::compress::Coder;
 use super::error::Refused;
-use super::label::Under;
+use super::label::WhichLabel;
+use super::layers::Wire;
 use super::limits::{COMPOUND_PARTS_MAX, DATAGRAM_DECOMPRESSED_MAX, DATAGRAM_MESSAGE_MIN, NESTING_MAX};
 use super::message::{Message, MessageType};
 use super::nonce::Nonces;
-use super::onion::Wire;
 use super::seal::{self, Sealing};
 use super::{compound, decode, label};
 
@@ -46,14 +46,14 @@ pub fn open(
     scratch: &mut Scratch,
     datagram: &mut [u8],
     each: &mut dyn FnMut(Result<Message<'_>, Refused>),
-) -> Result<Under, Refused> {
+) -> Result<WhichLabel, Refused> {
     let (received, rest) = label::split(datagram)?;
-    let under = wire.check_label(received)?;
+    let which = wire.check_label(received)?;
     let header_len = datagram.len() - rest.len();
     let payload = datagram.get_mut(header_len..).unwrap_or_default();
     let (message, was_encrypted) = match wire.keyring.is_empty() {
         true => (&*payload, false),
-        false => decrypted(wire, wire.label_under(under), payload, &mut scratch.spare)?,
+        false => decrypted(wire, wire.label_of(which), payload, &mut scratch.spare)?,
     };
     scratch.was_encrypted = was_encrypted;
     let message = strip_checksum(message)?;
@@ -61,7 +61,7 @@ pub fn open(
     let mut unpacking =
         Unpacking { coder: &mut scratch.coder, left: DATAGRAM_DECOMPRESSED_MAX, messages, each };
     unpacking.message(message, &mut scratch.levels);
-    Ok(under)
+    Ok(which)
 }
 
 /// Appends the datagram of a message or compound. It is compressed only if that makes it shorter.

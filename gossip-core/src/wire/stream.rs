@@ -14,14 +14,14 @@ use super::compress::{self, Coder};
 use super::decode::{decode_ack, decode_error_reply, decode_ping, decode_user_header, decode_watch};
 use super::error::Refused;
 use super::frame::{ENCRYPT, UNIT_HEAD_LEN, unit_aad};
-use super::label::{self, Under};
+use super::label::{self, WhichLabel};
+use super::layers::Wire;
 use super::limits::{
     DECOMPRESSED_MAX, MAP_MESSAGE_MAX, ROWS_MESSAGE_MAX, STREAM_COMPRESSED_MAX, STREAM_RECORD_MAX,
     STREAM_UNIT_MAX, USER_MESSAGE_MAX,
 };
 use super::message::{Addressee, MessageType, Ticket, UserHeader, blob_bytes};
 use super::msgpack::scan::Scan;
-use super::onion::Wire;
 use super::push_pull::{RemoteState, StateReader, checked};
 use super::seal;
 use super::step::StepRequest;
@@ -176,7 +176,7 @@ impl FrameReader {
     }
 
     /// How much [`push`](Self::push) would decrypt or decompress with `chunk`, in bytes: 10 kB may become 40 MB.
-    pub fn unwraps(&self, chunk: &[u8]) -> usize {
+    pub fn decoded_len(&self, chunk: &[u8]) -> usize {
         let have = self.bytes.len() + chunk.len();
         match &self.stage {
             FrameStage::Label | FrameStage::Outer => {
@@ -303,11 +303,11 @@ impl FrameReader {
             Ok(([], [])) | Err(Refused::LabelTruncated) => return Ok(None),
             split => split?,
         };
-        let under = self.wire.check_label(received)?;
+        let which = self.wire.check_label(received)?;
         self.at = self.bytes.len() - rest.len();
         // The response has the label that the peer chose.
-        if let Some(turned) = self.wire.turned().filter(|_| under == Under::Other) {
-            self.wire = Arc::new(turned);
+        if let Some(swapped) = self.wire.with_labels_swapped().filter(|_| which == WhichLabel::Other) {
+            self.wire = Arc::new(swapped);
         }
         self.front = self.at;
         Ok(Some(ReadStep::Next(FrameStage::Outer)))

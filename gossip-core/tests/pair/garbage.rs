@@ -6,9 +6,9 @@ use gossip_core::pool::config::PoolConfig;
 use gossip_core::pool::machine::{Identity, Machine, Received};
 use gossip_core::wire::compress::Coder;
 use gossip_core::wire::keyring::{Key, Keyring};
+use gossip_core::wire::layers::Wire;
 use gossip_core::wire::limits::DATAGRAM_DECOMPRESSED_MAX;
 use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::onion::Wire;
 use gossip_core::wire::packet::{self, Scratch};
 
 use crate::hosts::addr;

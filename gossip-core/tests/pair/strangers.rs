@@ -12,9 +12,9 @@ use gossip_core::pool::machine::{Identity, Machine, Received};
 use gossip_core::swim::node::State;
 use gossip_core::wire::compound;
 use gossip_core::wire::encode::encode;
+use gossip_core::wire::layers::Wire;
 use gossip_core::wire::message::{Ack, Alive, Dead, IndirectPing, Message, Nack, Ping, Source, Suspect};
 use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::onion::Wire;
 use gossip_core::wire::packet::{self, Scratch};
 
 use crate::hosts::addr;

@@ -13,9 +13,9 @@ use gossip_core::swim::node::State;
 use gossip_core::wire::encode::encode;
 use gossip_core::wire::error::Refused;
 use gossip_core::wire::keyring::{Key, Keyring};
+use gossip_core::wire::layers::Wire;
 use gossip_core::wire::message::{Ack, Alive, Message, Suspect};
 use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::onion::Wire;
 use gossip_core::wire::packet::{self, Scratch};
 
 use crate::capture;

@@ -8,9 +8,9 @@ use gossip_core::base::time::Time;
 use gossip_core::pool::exchange::{Exchange, ExchangeError, ExchangeNews, Opening, Refusal, Verdict};
 use gossip_core::wire::encode::encode_user_header;
 use gossip_core::wire::keyring::{Key, Keyring};
+use gossip_core::wire::layers::Wire;
 use gossip_core::wire::message::{Ticket, UserHeader};
 use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::onion::Wire;
 use gossip_core::wire::stream::{self, Frame, FrameReader};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -21,7 +21,7 @@ fn ticket(sequence: u64) -> Ticket {
     Ticket { instance: 0x0102_0304_0506_0708, sequence, from: "a".into(), to: None }
 }
 
-fn onions() -> Vec<Wire> {
+fn layer_sets() -> Vec<Wire> {
     let keyring = Keyring::new([], Some(Key::new(&[7; 32]).unwrap())).unwrap();
     let label = Bytes::from_static(b"dc1");
     vec![
@@ -133,15 +133,15 @@ fn a_key_that_makes_no_sense_asks_for_nothing() {
 
 #[test]
 fn messages_follow_each_other_on_one_connection() {
-    for wire in onions() {
+    for wire in layer_sets() {
         let mut pair = Pair::new(&wire, b"one");
         pair.client.handle_connected(NOW);
         assert_eq!(pair.told(), ["server: 'one' Some(1)"]);
-        assert!(!pair.server.rests() && !pair.client.rests());
+        assert!(!pair.server.is_idle() && !pair.client.is_idle());
 
         pair.server.handle_verdict(NOW, Ok(()), true);
         assert_eq!(pair.told(), ["client: Ok(())"]);
-        assert!(pair.server.rests() && pair.client.rests());
+        assert!(pair.server.is_idle() && pair.client.is_idle());
 
         pair.client.handle_message(NOW, b"two", &ticket(2), DEADLINE);
         assert_eq!(pair.told(), ["server: NextBegun", "server: 'two' Some(2)"]);
@@ -159,7 +159,7 @@ fn messages_follow_each_other_on_one_connection() {
 
 #[test]
 fn an_empty_message_is_delivered_like_any_other() {
-    for wire in onions() {
+    for wire in layer_sets() {
         let mut pair = Pair::new(&wire, b"");
         pair.client.handle_connected(NOW);
         assert_eq!(pair.told(), ["server: '' Some(1)"]);

@@ -13,9 +13,9 @@ use gossip_core::swim::node::{Meta, Node, State, Versions};
 use gossip_core::wire::budget::Budget;
 use gossip_core::wire::error::Refused;
 use gossip_core::wire::keyring::{Key, Keyring};
+use gossip_core::wire::layers::Wire;
 use gossip_core::wire::limits::USER_MESSAGE_MAX;
 use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::onion::Wire;
 use gossip_core::wire::push_pull::begin_state;
 use gossip_core::wire::stream::{self, Frame, FrameReader};
 
@@ -23,7 +23,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[test]
 fn a_push_pull_tells_both_sides_what_the_other_knows() {
-    for wire in onions() {
+    for wire in layer_sets() {
         let opening = Opening::PushPull { join: true, state: state(&["a", "b"], b"from the client") };
         let mut pair = Pair::new(&wire, &wire, opening);
 
@@ -36,7 +36,7 @@ fn a_push_pull_tells_both_sides_what_the_other_knows() {
 
 #[test]
 fn a_ping_for_the_node_is_acknowledged() {
-    for wire in onions() {
+    for wire in layer_sets() {
         let mut pair = Pair::new(&wire, &wire, ping("server"));
 
         pair.run();
@@ -60,7 +60,7 @@ fn a_ping_for_another_member_gets_no_answer() {
 
 #[test]
 fn a_user_message_arrives_and_an_empty_one_is_kept_quiet() {
-    for wire in onions() {
+    for wire in layer_sets() {
         for (payload, news) in [("hello", &["user 'hello'", "finished"][..]), ("", &["finished"])] {
             let mut server = inbound(wire.clone());
             let plain = stream::encode_user(payload.as_bytes(), None);
@@ -282,7 +282,7 @@ fn it_is_known_beforehand_how_much_is_unwrapped_in_one_go() {
     // Half as long when it is compressed.
     let noise: Vec<u8> = (0..LONG).map(|i| (i.wrapping_mul(0x9E37_79B1) >> 28) as u8).collect();
 
-    for wire in onions() {
+    for wire in layer_sets() {
         let has_layers = wire.compression || !wire.keyring.is_empty();
         for request in [false, true] {
             let frame = stream::frame(&wire, &mut Nonces::seeded(1), request, &state_of(noise.clone()));
@@ -294,11 +294,11 @@ fn it_is_known_beforehand_how_much_is_unwrapped_in_one_go() {
             };
             let mut reader = fresh();
 
-            assert_eq!(fresh().unwraps(&frame) > frame.len() / 2, has_layers);
-            assert_eq!(reader.unwraps(first), 0, "it is not complete");
+            assert_eq!(fresh().decoded_len(&frame) > frame.len() / 2, has_layers);
+            assert_eq!(reader.decoded_len(first), 0, "it is not complete");
             assert!(reader.push(first).unwrap().is_none());
-            assert_eq!(reader.unwraps(&rest[1..]), 0, "it is not complete");
-            assert_eq!(reader.unwraps(rest) > frame.len() / 2, has_layers);
+            assert_eq!(reader.decoded_len(&rest[1..]), 0, "it is not complete");
+            assert_eq!(reader.decoded_len(rest) > frame.len() / 2, has_layers);
             assert!(reader.push(rest).unwrap().is_some());
         }
     }
@@ -311,15 +311,15 @@ fn a_short_message_that_unpacks_to_much_counts_for_much() {
     assert!(bomb.len() < 16_384, "{} bytes", bomb.len());
     let reader = || FrameReader::request(packed().into());
 
-    assert!(reader().unwraps(&short) < 1000);
-    assert!(reader().unwraps(&bomb) > 65_536);
+    assert!(reader().decoded_len(&short) < 1000);
+    assert!(reader().decoded_len(&bomb) > 65_536);
     let mut begun = reader();
     begun.push(&bomb[..20]).unwrap();
-    assert!(begun.unwraps(&bomb[20..]) > 65_536);
+    assert!(begun.decoded_len(&bomb[20..]) > 65_536);
     // Go writes the label header separately.
     let mut labelled = FrameReader::request(Wire { label: "a".into(), ..packed() }.into());
     labelled.push(b"\xf4\x01a").unwrap();
-    assert!(labelled.unwraps(&bomb) > 65_536);
+    assert!(labelled.decoded_len(&bomb) > 65_536);
 }
 
 #[test]
@@ -490,7 +490,7 @@ fn ring(byte: u8) -> Keyring {
 }
 
 /// A pool without layers, one with all of them, and two between.
-fn onions() -> [Wire; 4] {
+fn layer_sets() -> [Wire; 4] {
     let all =
         Wire { label: Bytes::from_static(b"dc1"), keyring: ring(1), compression: true, ..Wire::plain() };
     let padded = Wire { encryption_version: 0, compression: false, ..all.clone() };

@@ -9,12 +9,12 @@ use gossip_core::wire::decode::{decode, decode_node_record, decode_push_pull_hea
 use gossip_core::wire::encode::{encode, encode_node_record, encode_push_pull_header};
 use gossip_core::wire::error::Refused;
 use gossip_core::wire::keyring::{Key, Keyring};
+use gossip_core::wire::layers::Wire;
 use gossip_core::wire::message::{
     Ack, Addressee, Alive, Blob, Dead, IndirectPing, Message, Nack, NodeRecord, Ping, PushPullHeader, Source,
     Suspect, Text, Ticket,
 };
 use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::onion::Wire;
 use gossip_core::wire::packet::{self, Scratch};
 use gossip_core::wire::push_pull::begin_state;
 use gossip_core::wire::stream::{self, Frame, FrameReader};
@@ -53,7 +53,7 @@ proptest! {
 
     #[test]
     fn a_datagram_opens_to_the_messages_it_was_made_of(
-        messages in vec(message(), 1..20), wire in onion(), crc: bool, seed: u64,
+        messages in vec(message(), 1..20), wire in layers(), crc: bool, seed: u64,
     ) {
         let parts: Vec<_> = messages.iter().map(encoded).collect();
         let (mut plain, mut datagram, mut scratch) = (Vec::new(), Vec::new(), Scratch::default());
@@ -71,7 +71,7 @@ proptest! {
 
     #[test]
     fn a_changed_byte_of_an_encrypted_datagram_is_noticed(
-        message in message(), mut wire in onion(), at in any::<Index>(), flip in 1u8..,
+        message in message(), mut wire in layers(), at in any::<Index>(), flip in 1u8..,
     ) {
         wire.keyring.add(Key::new(&[9; 16]).unwrap());
         let (mut datagram, mut scratch) = (Vec::new(), Scratch::default());
@@ -87,7 +87,7 @@ proptest! {
 
     #[test]
     fn a_stream_gives_the_same_frame_however_it_is_split(
-        plain in request(), wire in onion(), cuts in vec(any::<Index>(), 0..6), rest in vec(any::<u8>(), 0..9),
+        plain in request(), wire in layers(), cuts in vec(any::<Index>(), 0..6), rest in vec(any::<u8>(), 0..9),
     ) {
         let wire = Arc::new(wire);
         let mut bytes = stream::frame(&wire, &mut Nonces::seeded(1), true, &plain);
@@ -108,7 +108,7 @@ proptest! {
     }
 
     #[test]
-    fn a_stream_that_ends_early_gives_no_frame(plain in request(), wire in onion(), cut in any::<Index>()) {
+    fn a_stream_that_ends_early_gives_no_frame(plain in request(), wire in layers(), cut in any::<Index>()) {
         let wire = Arc::new(wire);
         let bytes = stream::frame(&wire, &mut Nonces::seeded(1), true, &plain);
         let mut reader = FrameReader::request(Arc::clone(&wire));
@@ -277,7 +277,7 @@ fn request() -> impl Strategy<Value = Vec<u8>> {
 }
 
 /// Any combination of layers. A prefix is the host's business.
-fn onion() -> impl Strategy<Value = Wire> {
+fn layers() -> impl Strategy<Value = Wire> {
     let key = prop_oneof![Just(16), Just(24), Just(32)].prop_map(|size| Key::new(&vec![7; size]).unwrap());
     let label = prop_oneof![Just(vec![]), vec(any::<u8>(), 1..256)].prop_map(Bytes::from);
     (label, option::of(key), any::<bool>(), 0u8..2).prop_map(

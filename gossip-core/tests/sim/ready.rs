@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip_core::pool::hosted::Task;
+use gossip_core::pool::core::Task;
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::seed::for_each_seed;

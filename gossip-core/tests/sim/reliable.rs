@@ -7,7 +7,7 @@ use std::time::Duration;
 use gossip_core::base::ids::TaskId;
 use gossip_core::pool::action::{Delivery, Outcome};
 use gossip_core::pool::config::{BroadcastMode, PoolConfig};
-use gossip_core::pool::exchange::{ExchangeError, REST, Refusal};
+use gossip_core::pool::exchange::{ExchangeError, IDLE_TIMEOUT, Refusal};
 use gossip_core::pool::stats::Stats;
 use gossip_core::sim::app::Script;
 use gossip_core::sim::fabric::{Carrier, Packet, Verdict};
@@ -60,7 +60,7 @@ fn a_connection_that_is_kept_for_the_next_message_is_not_late() {
 
         let sent = world.send_reliable(nodes[0], nodes[1], "x");
         assert_eq!(outcome(world, nodes[0], sent), Ok(Delivery::Acknowledged));
-        world.run_for(REST - SECOND);
+        world.run_for(IDLE_TIMEOUT - SECOND);
 
         assert_eq!(stats(world, nodes[0]).streams_resting, 1);
     });
@@ -274,24 +274,24 @@ fn messages_arrive_over_links_that_lose_a_tenth() {
 fn resting_connections_close_with_the_keys_and_with_the_member() {
     for_each_seed(1, |world| {
         let (from, to) = two(world, &Script::default());
-        let rests = |world: &World| stats(world, from).streams_resting;
+        let idle = |world: &World| stats(world, from).streams_resting;
         let send = |world: &mut World| {
             let sent = world.send_reliable(from, to, "hello");
             assert_eq!(outcome(world, from, sent), Ok(Delivery::Acknowledged));
-            assert_eq!(rests(world), 1);
+            assert_eq!(idle(world), 1);
         };
 
         send(world);
         world.command(from, |machine, _| machine.add_key(Key::new(&[7; 16]).unwrap())).unwrap();
         world.command(to, |machine, _| machine.add_key(Key::new(&[7; 16]).unwrap())).unwrap();
-        assert_eq!(rests(world), 0);
+        assert_eq!(idle(world), 0);
         world.run_for(SECOND);
         assert_eq!(stats(world, to).exchanges_inbound, 0);
 
         send(world);
         assert!(world.app(to).messages.last().unwrap().encrypted);
         world.leave(to);
-        world.run_until(SECOND * 9, |world| rests(world) == 0);
+        world.run_until(SECOND * 9, |world| idle(world) == 0);
     });
 }
 

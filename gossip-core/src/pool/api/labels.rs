@@ -5,7 +5,7 @@ use bytes::Bytes;
 use crate::mux::prefix::Framing;
 use crate::pool::api::config::PoolConfig;
 use crate::wire::budget::Budget;
-use crate::wire::onion::Wire;
+use crate::wire::layers::Wire;
 use crate::wire::step::Step;
 
 /// The labels of a pool. An empty label means that no label is sent.

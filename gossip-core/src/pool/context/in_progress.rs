@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::base::ids::TaskId;
 use crate::base::time::Time;
 use crate::pool::api::action::Question;
-use crate::wire::onion::Wire;
+use crate::wire::layers::Wire;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TaskKind {

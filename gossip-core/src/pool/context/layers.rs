@@ -14,8 +14,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use crate::wire::budget::Budget;
-use crate::wire::label::Under;
-use crate::wire::onion::Wire;
+use crate::wire::label::WhichLabel;
+use crate::wire::layers::Wire;
 
 /// The most addresses whose label is remembered.
 const SPEAKERS_MAX: usize = 65_536;
@@ -51,10 +51,10 @@ impl Layers {
     }
 
     /// A datagram from `from` was accepted with one of the two labels.
-    pub(crate) fn on_label(&mut self, from: SocketAddr, under: Under) {
-        match under {
-            Under::Own => drop(self.speakers.remove(&from)),
-            Under::Other => drop(self.remember(from)),
+    pub(crate) fn on_label(&mut self, from: SocketAddr, which: WhichLabel) {
+        match which {
+            WhichLabel::Own => drop(self.speakers.remove(&from)),
+            WhichLabel::Other => drop(self.remember(from)),
         }
     }
 
@@ -86,6 +86,6 @@ impl Layers {
     }
 
     fn accept_next(&mut self, accepts_next: bool) {
-        self.next = self.own.turned().filter(|_| accepts_next).map(Arc::new);
+        self.next = self.own.with_labels_swapped().filter(|_| accepts_next).map(Arc::new);
     }
 }

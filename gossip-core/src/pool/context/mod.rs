@@ -34,10 +34,10 @@ use crate::swim::node::{Member, Node, State};
 use crate::swim::roster::Record;
 use crate::swim::swim::Swim;
 use crate::wire::encode::{encode, encode_alive};
+use crate::wire::layers::Wire;
 use crate::wire::limits::{CHECKSUM_OVERHEAD, COMPOUND_OVERHEAD, COMPOUND_PART_OVERHEAD, META_MAX};
 use crate::wire::message::{Alive, Message, NodeRecord, Ping, Ticket};
 use crate::wire::nonce::Nonces;
-use crate::wire::onion::Wire;
 use in_progress::Tasks;
 pub(crate) use in_progress::{Purpose, Stream, TaskKind, Topic};
 use layers::Layers;
@@ -379,7 +379,7 @@ mod tests {
     #[test]
     fn what_the_rules_have_done_is_told_before_what_comes_of_it() {
         let mut context = Context::of(PoolConfig::lan(1));
-        context.swim.tell(Effect::Left, b"n0");
+        context.swim.emit(Effect::Left, b"n0");
 
         context.notify(Notice::Isolated);
 

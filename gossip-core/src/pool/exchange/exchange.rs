@@ -11,12 +11,14 @@ use crate::base::time::Time;
 use crate::pool::exchange::error::{ExchangeError, Refusal, Verdict};
 use crate::pool::exchange::news::{ExchangeInput, ExchangeNews, Opening};
 use crate::pool::exchange::own_state::OwnState;
-use crate::pool::exchange::stage::{AckFor, ExchangeStage, Expected, REST, REST_INBOUND, VERDICT_WAIT_MAX};
+use crate::pool::exchange::stage::{
+    AckFor, ExchangeStage, Expected, IDLE_TIMEOUT, IDLE_TIMEOUT_INBOUND, VERDICT_WAIT_MAX,
+};
 use crate::pool::exchange::traffic::Traffic;
 use crate::wire::encode::{encode, encode_error_reply, encode_watch};
+use crate::wire::layers::Wire;
 use crate::wire::message::{Ack, ErrorReply, Message, MessageType, Ping, Ticket};
 use crate::wire::nonce::Nonces;
-use crate::wire::onion::Wire;
 use crate::wire::stream::{self, Frame, FrameReader, StreamRefused};
 use crate::wire::watch::WatchResponse;
 
@@ -42,7 +44,7 @@ pub struct Exchange {
     /// Whether the owner knows of the push/pull.
     is_announced: bool,
     /// A message was acknowledged, and the next one has not begun.
-    rests: bool,
+    is_idle: bool,
     /// The response to a push/pull did not arrive in time.
     gave_up: bool,
     /// The latest request was a message of the shared map.
@@ -100,9 +102,9 @@ impl Exchange {
     }
 
     /// The number of bytes that [`handle_connected`](Self::handle_connected) will encode.
-    pub fn weight(&self) -> usize {
+    pub fn encoded_len(&self) -> usize {
         match &self.stage {
-            ExchangeStage::Connecting(Opening::PushPull { state, .. }) => state.weight(),
+            ExchangeStage::Connecting(Opening::PushPull { state, .. }) => state.encoded_len(),
             ExchangeStage::Connecting(
                 Opening::User { payload, .. }
                 | Opening::Map { message: payload, .. }
@@ -161,7 +163,9 @@ impl Exchange {
             ExchangeInput::Message { payload, ticket, deadline } => {
                 self.handle_message(now, &payload, &ticket, deadline);
             }
-            ExchangeInput::Verdict { verdict, rests } => self.handle_verdict(now, verdict, rests),
+            ExchangeInput::Verdict { verdict, rests: keep_open } => {
+                self.handle_verdict(now, verdict, keep_open)
+            }
             ExchangeInput::Reply(answer) => self.handle_reply(now, &answer),
             ExchangeInput::Finish => self.handle_finish(now),
         }
@@ -172,7 +176,7 @@ impl Exchange {
     pub fn handle_message(&mut self, _now: Time, payload: &[u8], ticket: &Ticket, deadline: Time) {
         if let ExchangeStage::Idle = self.stage {
             self.deadline = deadline;
-            self.rests = false;
+            self.is_idle = false;
             self.reader.next();
             if self.is_map {
                 self.stage = ExchangeStage::Asking(self.put_map(false, payload, ticket));
@@ -183,10 +187,10 @@ impl Exchange {
         }
     }
 
-    /// Sends the application's verdict on the received message. If `rests` is set, the connection then stays open.
-    pub fn handle_verdict(&mut self, now: Time, verdict: Verdict, rests: bool) {
+    /// Sends the application's verdict on the received message. If `keep_open` is set, the connection then stays open.
+    pub fn handle_verdict(&mut self, now: Time, verdict: Verdict, keep_open: bool) {
         let why = verdict.err().map(Refusal::encode);
-        self.acknowledge(now, why.as_deref(), rests);
+        self.acknowledge(now, why.as_deref(), keep_open);
     }
 
     /// Responds to a migration step, which ends the exchange, to a map message or to a request for a watch. For a
@@ -213,11 +217,11 @@ impl Exchange {
         self.deadline = Time::FAR;
     }
 
-    fn acknowledge(&mut self, now: Time, payload: Option<&[u8]>, rests: bool) {
+    fn acknowledge(&mut self, now: Time, payload: Option<&[u8]>, keep_open: bool) {
         if let ExchangeStage::AwaitingVerdict { seq } = self.stage {
             self.deadline = now + self.timeout;
             self.put(false, &encode_ack(seq, payload));
-            self.stage = if rests { ExchangeStage::Acknowledging } else { ExchangeStage::Ending(Ok(())) };
+            self.stage = if keep_open { ExchangeStage::Acknowledging } else { ExchangeStage::Ending(Ok(())) };
         }
     }
 
@@ -225,15 +229,15 @@ impl Exchange {
     pub fn handle_finish(&mut self, _now: Time) {
         match self.stage {
             ExchangeStage::Acknowledging => self.stage = ExchangeStage::Ending(Ok(())),
-            _ if self.rests => self.end(Ok(())),
+            _ if self.is_idle => self.end(Ok(())),
             _ => {}
         }
     }
 
     /// The number of bytes that [`handle_bytes`](Self::handle_bytes) would decrypt or decompress at once for `chunk`;
-    /// see [`FrameReader::unwraps`].
-    pub fn unwraps(&self, chunk: &[u8]) -> usize {
-        self.reader.unwraps(chunk)
+    /// see [`FrameReader::decoded_len`].
+    pub fn decoded_len(&self, chunk: &[u8]) -> usize {
+        self.reader.decoded_len(chunk)
     }
 
     /// Bytes have arrived from the peer.
@@ -248,7 +252,7 @@ impl Exchange {
             // One message in each direction at a time: whatever else comes is ignored.
             _ => return,
         };
-        if std::mem::take(&mut self.rests) {
+        if std::mem::take(&mut self.is_idle) {
             self.deadline = now + self.timeout;
             self.message_due = now + self.timeout;
             // Most messages arrive in one piece, and have their own news.
@@ -305,7 +309,7 @@ impl Exchange {
             ExchangeStage::Ending(Err(first)) => self.end(Err(first)),
             ExchangeStage::Over => {}
             ExchangeStage::Idle => self.end(Ok(())),
-            _ if self.rests => self.end(Ok(())),
+            _ if self.is_idle => self.end(Ok(())),
             _ => self.end(Err(error)),
         }
     }
@@ -351,8 +355,8 @@ impl Exchange {
         match &mut self.stage {
             ExchangeStage::Acknowledging => {
                 self.reader.next();
-                self.rests = true;
-                self.deadline = now + REST_INBOUND;
+                self.is_idle = true;
+                self.deadline = now + IDLE_TIMEOUT_INBOUND;
                 self.stage = ExchangeStage::Reading;
             }
             &mut ExchangeStage::Asking(expected) => {
@@ -402,8 +406,8 @@ impl Exchange {
     }
 
     /// Whether nothing is in progress: the connection is kept for the next message.
-    pub fn rests(&self) -> bool {
-        self.rests
+    pub fn is_idle(&self) -> bool {
+        self.is_idle
     }
 
     /// Whether the peer is waiting for the verdict on its message. It would take a normal close as an acknowledgement.
@@ -457,7 +461,7 @@ impl Exchange {
             outgoing: None,
             news: VecDeque::new(),
             is_announced: false,
-            rests: false,
+            is_idle: false,
             gave_up: false,
             is_map: false,
             allows_watch: false,
@@ -586,8 +590,8 @@ impl Exchange {
         if begins_watch {
             self.begin_watch();
         } else if let AckFor::Message | AckFor::Map = of {
-            self.deadline = now + REST;
-            self.rests = true;
+            self.deadline = now + IDLE_TIMEOUT;
+            self.is_idle = true;
             self.stage = ExchangeStage::Idle;
         } else {
             self.end(Ok(()));
@@ -636,7 +640,8 @@ impl Exchange {
     fn put_state(&mut self, request: bool, join: bool, state: &OwnState) {
         let wire = self.reader.wire();
         let write = |put: &mut dyn FnMut(&[u8])| state.write(join, put);
-        let (frame, front) = stream::frame_pieces(wire, &mut self.nonces, request, state.weight(), write);
+        let (frame, front) =
+            stream::frame_pieces(wire, &mut self.nonces, request, state.encoded_len(), write);
         self.traffic.local_state = Some((frame.len() - front) as u64);
         self.send(frame);
     }

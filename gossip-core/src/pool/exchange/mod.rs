@@ -40,4 +40,6 @@ pub mod traffic;
 pub use error::{Broken, ExchangeError, Refusal, Verdict};
 pub use exchange::Exchange;
 pub use news::{ExchangeInput, ExchangeNews, Opening};
-pub use stage::REST;
+pub use stage::IDLE_TIMEOUT;
+#[doc(hidden)]
+pub use stage::IDLE_TIMEOUT as REST;

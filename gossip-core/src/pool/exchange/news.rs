@@ -48,9 +48,9 @@ pub enum ExchangeInput {
 
 impl ExchangeInput {
     /// The number of bytes that the exchange will encode.
-    pub fn weight(&self) -> usize {
+    pub fn encoded_len(&self) -> usize {
         match self {
-            Self::State(state) => state.weight(),
+            Self::State(state) => state.encoded_len(),
             Self::Message { payload, .. } | Self::Reply(payload) => payload.len(),
             Self::Verdict { .. } | Self::Finish => 0,
         }

@@ -51,7 +51,7 @@ impl From<&Record> for Known {
 
 impl OwnState {
     /// How many bytes the message is likely to have.
-    pub fn weight(&self) -> usize {
+    pub fn encoded_len(&self) -> usize {
         RECORD_LIKELY * self.known.len() + self.user_state.len() + self.relay.len()
     }
 
@@ -60,7 +60,7 @@ impl OwnState {
     pub fn write(&self, join: bool, put: &mut dyn FnMut(&[u8])) {
         let nodes = u32::try_from(self.known.len()).unwrap_or(u32::MAX);
         let mut piece =
-            Vec::with_capacity((PIECE + GROUP * RECORD_LIKELY).min(self.weight() + RECORD_LIKELY));
+            Vec::with_capacity((PIECE + GROUP * RECORD_LIKELY).min(self.encoded_len() + RECORD_LIKELY));
         begin_state(join, nodes, self.user_state.len(), &self.relay, &mut piece);
         for group in self.known.chunks(GROUP) {
             black_box(group.iter().filter_map(|known| known.node.meta.as_bytes().first()).max());

@@ -52,10 +52,10 @@ pub(super) enum AckFor {
 }
 
 /// How long a node keeps an idle connection that it opened, for the next message.
-pub const REST: Duration = Duration::from_secs(10);
+pub const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long the receiver keeps it: longer, so that a message doesn't cross with the close.
-pub(super) const REST_INBOUND: Duration = Duration::from_secs(20);
+pub(super) const IDLE_TIMEOUT_INBOUND: Duration = Duration::from_secs(20);
 
 /// The longest wait for the application's verdict. The sender will have given up long before.
 pub(super) const VERDICT_WAIT_MAX: Duration = Duration::from_secs(600);

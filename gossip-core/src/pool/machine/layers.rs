@@ -12,7 +12,7 @@ use crate::pool::api::labels::Labels;
 use crate::pool::machine::Machine;
 use crate::wire::budget::Budget;
 use crate::wire::keyring::{Key, Keyring};
-use crate::wire::onion::Wire;
+use crate::wire::layers::Wire;
 
 impl Machine {
     /// The layers for new inbound exchanges.

@@ -37,7 +37,7 @@ impl Machine {
         }
         swim.preload(now, records);
         for name in names {
-            self.context.swim.tell(Effect::Joined, name.as_bytes());
+            self.context.swim.emit(Effect::Joined, name.as_bytes());
             // One by one, so that no queue keeps room for thousands.
             self.at(now);
         }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::base::time::Time;
 use crate::pool::api::labels::Labels;
-use crate::pool::hosted::Task;
+use crate::pool::core::Task;
 use crate::runtime::driver::Driver;
 use crate::runtime::driver::input::{CallId, Command};
 use crate::runtime::driver::waiting::TaskCaller;
@@ -19,7 +19,7 @@ impl Driver {
                 self.begin(now, task, timeout, TaskCaller { call, reply, progress })
             }
             Command::Broadcast { name, message, timeout, reply } => {
-                let sent = self.hosted.broadcast(now, name, message, timeout);
+                let sent = self.core.broadcast(now, name, message, timeout);
                 self.note_queued();
                 match sent {
                     Ok(Some(id)) => self.calls.add_broadcast(id, call, reply),
@@ -27,9 +27,9 @@ impl Driver {
                     Err(error) => _ = reply.send(Err(error)),
                 }
             }
-            Command::Machine(command) => command(&mut self.hosted.machine, now),
+            Command::Machine(command) => command(&mut self.core.machine, now),
             Command::Relabel { step, label, reply } => {
-                let labels = self.hosted.labels().clone().after(step, label);
+                let labels = self.core.labels().clone().after(step, label);
                 let _ = reply.send(self.relabel(labels));
             }
             Command::Subscribe(subscriber, reply) => {
@@ -37,25 +37,25 @@ impl Driver {
                 let _ = reply.send(());
             }
             Command::Stats(reply) => {
-                self.hosted.machine.note_time(now);
+                self.core.machine.note_time(now);
                 let driver_stats = self.driver_stats();
-                *self.shared.remembered.lock() = driver_stats.clone();
+                *self.shared.last_stats.lock() = driver_stats.clone();
                 let _ = reply.send(driver_stats);
             }
         }
     }
 
     pub(super) fn relabel(&mut self, labels: Labels) -> Result<(), Error> {
-        self.hosted.set_labels(labels, |pool| {
+        self.core.set_labels(labels, |pool| {
             let framing = pool.config().framing.clone();
             self.shared
-                .site
+                .resources
                 .port
                 .set_framing(self.shared.id(), framing, pool.other_framing())
                 .map_err(from_net)
         })?;
         // Labels reduce the size of broadcasts.
-        self.shared.publish_limit(&self.hosted.machine);
+        self.shared.publish_limit(&self.core.machine);
         Ok(())
     }
 
@@ -63,11 +63,11 @@ impl Driver {
     fn subscribe(&mut self, now: Time, subscriber: Subscriber) {
         self.publish(now);
         self.deliver();
-        let mut present = self.hosted.first_events(subscriber.options.with_members);
+        let mut present = self.core.first_events(subscriber.options.with_members);
         present.retain(|notice| subscriber.wants(notice));
         if !present.is_empty() {
-            let mut told: Vec<_> = present.into_iter().map(PendingNotice::from).collect();
-            let (_, waker) = subscriber.tell(self.shared.id(), told.iter_mut(), true);
+            let mut pending: Vec<_> = present.into_iter().map(PendingNotice::from).collect();
+            let (_, waker) = subscriber.emit(self.shared.id(), pending.iter_mut(), true);
             if let Some(waker) = waker {
                 self.shared.callbacks.wake(waker);
             }
@@ -79,10 +79,10 @@ impl Driver {
     /// Publishes the length of the broadcast queue.
     pub(super) fn note_queued(&mut self) {
         // After a leave the queue counts as full, so that each call reaches the machine and gets its error.
-        let queued = if self.hosted.machine.has_left() {
+        let queued = if self.core.machine.has_left() {
             usize::MAX / 2
         } else {
-            self.hosted.machine.broadcasts_waiting() + self.hosted.broadcasters_waiting()
+            self.core.machine.broadcasts_waiting() + self.core.broadcasters_waiting()
         };
         self.shared.permits.note(queued);
     }
@@ -91,25 +91,25 @@ impl Driver {
     pub(super) fn driver_stats(&self) -> DriverStats {
         let (streams_inbound, streams_open) = self.streams.count();
         DriverStats {
-            machine: self.hosted.machine.stats(),
+            machine: self.core.machine.stats(),
             turns: self.turns,
             packets_waiting: self.packets.len(),
             streams_waiting: self.inbound.len(),
             streams_inbound,
             streams_open,
-            broadcasts_waiting: self.hosted.broadcasters_waiting(),
-            broadcasts_refused: self.hosted.broadcasts_refused(),
+            broadcasts_waiting: self.core.broadcasters_waiting(),
+            broadcasts_refused: self.core.broadcasts_refused(),
         }
     }
 
     fn begin(&mut self, now: Time, task: Task, timeout: Duration, caller: TaskCaller) {
         if let Task::Join { seeds, leaves } = &task
-            && *leaves == self.hosted.leaves()
+            && *leaves == self.core.leaves()
         {
-            self.address.meet(now, &mut self.hosted.machine, seeds.iter().map(|seed| seed.addr));
+            self.address.meet(now, &mut self.core.machine, seeds.iter().map(|seed| seed.addr));
         }
         let is_leave = matches!(task, Task::Leave);
-        let begun = self.hosted.begin(now, task, Some(timeout));
+        let begun = self.core.begin(now, task, Some(timeout));
         // This must happen before `leave` returns.
         self.note_queued();
         if is_leave {

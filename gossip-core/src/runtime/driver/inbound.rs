@@ -36,7 +36,7 @@ impl Driver {
     /// its large stack frame off the path of datagrams.
     #[inline(never)]
     pub(super) fn serve(&mut self, now: Time, inbound: InboundStream) {
-        let choice = self.address.on_connection(now, &self.hosted.machine);
+        let choice = self.address.on_connection(now, &self.core.machine);
         if choice == AddressChoice::Open {
             self.look_up_seeds();
         }
@@ -51,17 +51,17 @@ impl Driver {
             self.held = Some(inbound);
             return;
         }
-        if self.streams.has_room() || self.hosted.machine.make_room(now, false) {
+        if self.streams.has_room() || self.core.machine.make_room(now, false) {
             self.crowded = None;
         } else if now.since(*self.crowded.get_or_insert(now)) < CROWDED_FOR {
             self.held = Some(inbound);
             return;
         } else {
-            self.hosted.machine.make_room(now, true);
+            self.core.machine.make_room(now, true);
         }
         self.drain(now);
         if !self.streams.has_room() {
-            self.shared.site.counters.streams_refused.raise();
+            self.shared.resources.counters.streams_refused.raise();
             let peer = inbound.peer;
             warn_limited!(
                 self.limiter, now, "the pool serves too many connections, new ones are closed",
@@ -69,12 +69,12 @@ impl Driver {
             );
             return;
         }
-        let Some(id) = self.hosted.machine.accept(now, inbound.peer) else { return };
-        let name = self.shared.site.identity.name.clone();
+        let Some(id) = self.core.machine.accept(now, inbound.peer) else { return };
+        let name = self.shared.resources.identity.name.clone();
         let timeout = self.shared.config.tuning().stream_timeout;
         let mut exchange =
-            Exchange::inbound(now, Arc::clone(self.hosted.machine.wire()), nonces(), name, timeout);
-        if self.hosted.machine.detects_crashes() {
+            Exchange::inbound(now, Arc::clone(self.core.machine.wire()), nonces(), name, timeout);
+        if self.core.machine.detects_crashes() {
             exchange.allow_watch();
         }
         self.streams.serve(id, exchange, inbound.stream);

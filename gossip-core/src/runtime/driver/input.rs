@@ -14,9 +14,9 @@ use crate::pool::api::action::{Outcome, Reply};
 use crate::pool::api::error::CommandError;
 use crate::pool::api::joined::Joined;
 use crate::pool::api::migration::{MigrationProgress, Step};
+use crate::pool::core::Task;
 use crate::pool::exchange::traffic::Traffic;
 use crate::pool::exchange::{ExchangeNews, Verdict};
-use crate::pool::hosted::Task;
 use crate::pool::machine::Machine;
 use crate::pool::machine::crashes::WatchSignal;
 use crate::runtime::error::Error;
@@ -48,7 +48,7 @@ pub(crate) enum Input {
     Verdict(ExchangeId, Verdict),
     /// A broadcast for which room was reserved in the [`BroadcastPermits`](super::permits::BroadcastPermits).
     Broadcast { name: Bytes, message: Bytes },
-    /// A datagram of the application, for which room was reserved in `Shared::datagrams`.
+    /// A datagram of the application, for which room was reserved in `PoolInner::datagrams`.
     Send { to: Target, message: Bytes },
     /// A call of the application.
     Command(CallId, Command),

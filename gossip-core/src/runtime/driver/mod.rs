@@ -11,6 +11,7 @@
 //! faster than its socket.
 
 mod commands;
+mod connection;
 mod deadline;
 mod first_request;
 mod inbound;
@@ -19,7 +20,7 @@ pub(crate) mod permits;
 mod publishing;
 mod seeds;
 mod sleep;
-pub(crate) mod stream;
+pub(crate) mod streams;
 mod waiting;
 
 use std::mem;
@@ -41,17 +42,18 @@ use crate::net::port::PoolPort;
 use crate::net::udp::UdpSender;
 use crate::pool::api::action::kinds::{EventKind, EventKinds};
 use crate::pool::api::action::{Action, Notice};
+use crate::pool::core::PoolCore;
 use crate::pool::exchange::{Broken, Exchange, ExchangeNews, Opening, Refusal};
-use crate::pool::hosted::HostedPool;
 use crate::pool::machine::{Machine, Received};
+use crate::runtime::driver::connection::LONG_TURN;
 use crate::runtime::driver::input::{CallId, Input};
 use crate::runtime::driver::sleep::Sleep;
-use crate::runtime::driver::stream::{LONG_TURN, Streams};
+use crate::runtime::driver::streams::Streams;
 use crate::runtime::driver::waiting::WaitingCalls;
 use crate::runtime::entropy;
 use crate::runtime::events::subscriber::PendingNotice;
 use crate::runtime::node::address::OwnAddress;
-use crate::runtime::node::shared::Shared;
+use crate::runtime::node::pool::PoolInner;
 use crate::runtime::node::watches::PoolWatches;
 use crate::runtime::stats::TurnStats;
 use crate::wire::nonce::Nonces;
@@ -81,12 +83,12 @@ const LONG_STALL: Duration = Duration::from_millis(500);
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Notices are delivered before the end of the turn once they reach one of these limits.
-const TOLD_MAX: usize = 4096;
-const TOLD_BYTES_MAX: usize = 4 << 20;
+const PENDING_MAX: usize = 4096;
+const PENDING_BYTES_MAX: usize = 4 << 20;
 
 pub(crate) struct Driver {
-    hosted: HostedPool,
-    shared: Arc<Shared>,
+    core: PoolCore,
+    shared: Arc<PoolInner>,
     control: UnboundedReceiver<Input>,
     packets: InboxReceiver,
     inbound: Receiver<InboundStream>,
@@ -107,9 +109,9 @@ pub(crate) struct Driver {
     /// They are cancelled together at the end of the turn, so that one doesn't make room for the next to begin.
     abandoned: Vec<CallId>,
     /// Notices, held back until the view includes their changes.
-    told: Vec<PendingNotice>,
+    pending_notices: Vec<PendingNotice>,
     /// Bytes of messages and states in them.
-    told_bytes: usize,
+    pending_bytes: usize,
     /// The kinds of events that the application wants.
     wants: EventKinds,
     datagram: Vec<u8>,
@@ -126,28 +128,29 @@ pub(crate) struct Driver {
 impl Driver {
     pub(crate) fn new(
         mut machine: Box<Machine>,
-        shared: Arc<Shared>,
+        shared: Arc<PoolInner>,
         control: UnboundedReceiver<Input>,
         port: PoolPort,
         sender: UdpSender,
     ) -> Self {
-        let streams = Streams::new(Arc::clone(&shared.site));
-        let watches = PoolWatches::register(Arc::clone(&shared.site.watches), shared.site.inputs.clone());
+        let streams = Streams::new(Arc::clone(&shared.resources));
+        let watches =
+            PoolWatches::register(Arc::clone(&shared.resources.watches), shared.resources.inputs.clone());
         machine.detect_crashes(watches.watcher());
-        let sleep = Sleep::new(shared.site.clock);
-        let told = machine.local().map_or(shared.site.identity.addr, |member| member.node.addr);
-        let now = shared.site.clock.now();
-        let bound = shared.site.port.local_addrs();
+        let sleep = Sleep::new(shared.resources.clock);
+        let advertised = machine.local().map_or(shared.resources.identity.addr, |member| member.node.addr);
+        let now = shared.resources.clock.now();
+        let bound = shared.resources.port.local_addrs();
         let address = OwnAddress::new(
             now,
-            told,
-            shared.site.chooses_addr,
+            advertised,
+            shared.resources.chooses_addr,
             bound,
-            Arc::clone(&shared.site.latest_check),
+            Arc::clone(&shared.resources.latest_check),
         );
         let wants = shared.wants();
         Self {
-            hosted: HostedPool::new(machine),
+            core: PoolCore::new(machine),
             shared,
             control,
             packets: port.packets,
@@ -163,8 +166,8 @@ impl Driver {
             watches,
             calls: WaitingCalls::default(),
             abandoned: Vec::new(),
-            told: Vec::new(),
-            told_bytes: 0,
+            pending_notices: Vec::new(),
+            pending_bytes: 0,
             wants,
             datagram: Vec::new(),
             published_version: 0,
@@ -219,8 +222,8 @@ impl Driver {
     #[cold]
     fn end(&mut self) {
         let abandoned = self.packets.len() + self.inbound.len() + usize::from(self.held.is_some());
-        self.shared.site.counters.packets_abandoned.add(abandoned as u64);
-        *self.shared.remembered.lock() = self.driver_stats();
+        self.shared.resources.counters.packets_abandoned.add(abandoned as u64);
+        *self.shared.last_stats.lock() = self.driver_stats();
     }
 
     /// Waits for the first input of a turn, or for the time at which something is due.
@@ -237,10 +240,10 @@ impl Driver {
     /// When something is to be done even if nothing comes in.
     fn due(&self) -> Time {
         let mut due = self.address.due();
-        if let Some(timeout) = self.hosted.poll_timeout() {
+        if let Some(timeout) = self.core.poll_timeout() {
             due = due.min(timeout);
         }
-        if self.published_version != self.hosted.machine.version() {
+        if self.published_version != self.core.machine.version() {
             due = due.min(self.view_due());
         }
         if self.held.is_some() {
@@ -279,7 +282,7 @@ impl Driver {
     async fn fire_timers(&mut self, mut due: Time) {
         let mut now = self.now();
         if now.since(due) <= STALL {
-            if self.hosted.machine.poll_timeout().is_none_or(|due| due > now) {
+            if self.core.machine.poll_timeout().is_none_or(|due| due > now) {
                 return;
             }
             // Only a gap between two packets is a stall; the work on all of them is not.
@@ -305,16 +308,16 @@ impl Driver {
             self.take_packets(AFTER_STALL);
             now = self.now();
         }
-        let rounds = self.hosted.machine.gossip_rounds();
-        self.hosted.machine.handle_timeout(now);
+        let rounds = self.core.machine.gossip_rounds();
+        self.core.machine.handle_timeout(now);
         self.drain(now);
-        if self.hosted.machine.gossip_rounds() > rounds {
+        if self.core.machine.gossip_rounds() > rounds {
             self.turns.gossip.time(self.now().since(now));
         }
     }
 
     fn note_stall(&mut self, now: Time, late: Duration) {
-        self.shared.site.counters.stalls.raise();
+        self.shared.resources.counters.stalls.raise();
         debug!(?late, "the process was stalled");
         if late > LONG_STALL {
             warn_limited!(
@@ -333,7 +336,7 @@ impl Driver {
                 let at = packet.received;
                 self.address.on_datagram(packet.asked());
                 self.asked = packet.asked().map(|asked| (from, asked));
-                self.hosted.machine.handle_packet(now, Received { from, at, bytes: packet.bytes_mut() });
+                self.core.machine.handle_packet(now, Received { from, at, bytes: packet.bytes_mut() });
             }
             Input::Stream(stream) => self.serve(now, stream),
             Input::News(id, news) => {
@@ -345,24 +348,24 @@ impl Driver {
                 } else if let ExchangeNews::WatchAsked(_) | ExchangeNews::WatchAnswered(_) = news {
                     self.streams.exempt(id);
                 }
-                self.hosted.machine.handle_exchange(now, id, news);
+                self.core.machine.handle_exchange(now, id, news);
             }
-            Input::Traffic(traffic) => return self.hosted.machine.handle_traffic(traffic),
-            Input::Watch(signal) => self.hosted.machine.handle_watch_signal(now, signal),
-            Input::Reply(id, reply) => self.hosted.machine.handle_reply(now, id, reply),
-            Input::Refusal(id, reason) => self.hosted.machine.handle_refusal(now, id, &reason),
+            Input::Traffic(traffic) => return self.core.machine.handle_traffic(traffic),
+            Input::Watch(signal) => self.core.machine.handle_watch_signal(now, signal),
+            Input::Reply(id, reply) => self.core.machine.handle_reply(now, id, reply),
+            Input::Refusal(id, reason) => self.core.machine.handle_refusal(now, id, &reason),
             Input::Seeds(resolved) => self.take_seeds(now, resolved),
             Input::SeedsTried { seeds, leaves, tried } => {
-                self.hosted.handle_seeds_tried(now, seeds, leaves, tried)
+                self.core.handle_seeds_tried(now, seeds, leaves, tried)
             }
-            Input::Verdict(id, verdict) => self.hosted.machine.handle_verdict(now, id, verdict),
+            Input::Verdict(id, verdict) => self.core.machine.handle_verdict(now, id, verdict),
             Input::Broadcast { name, message } => {
-                self.hosted.broadcast_accepted(now, name, message);
+                self.core.broadcast_accepted(now, name, message);
                 self.note_queued();
                 self.shared.permits.arrived();
             }
             Input::Send { to, message } => {
-                if let Err(error) = self.hosted.machine.send(&to, &message) {
+                if let Err(error) = self.core.machine.send(&to, &message) {
                     debug!(%error, "a datagram of the application does not fit any more");
                 }
                 self.shared.datagrams.add_permits(1);
@@ -370,14 +373,14 @@ impl Driver {
             // Enter the scope again: the caller may have changed the log sink since this task was polled.
             Input::Command(call, command) => {
                 let shared = Arc::clone(&self.shared);
-                shared.site.scope.enter(|| self.command(now, call, command));
+                shared.resources.scope.enter(|| self.command(now, call, command));
             }
             Input::Abandon(call) => self.abandoned.push(call),
             Input::Stop => self.stopping = true,
         }
         self.drain(now);
         self.asked = None;
-        if self.told.len() >= TOLD_MAX || self.told_bytes >= TOLD_BYTES_MAX {
+        if self.pending_notices.len() >= PENDING_MAX || self.pending_bytes >= PENDING_BYTES_MAX {
             self.publish(now);
             self.deliver();
         }
@@ -390,27 +393,27 @@ impl Driver {
             self.watched = now;
             self.shared.callbacks.watch(now);
         }
-        if self.address.look(now, &mut self.hosted.machine) {
+        if self.address.look(now, &mut self.core.machine) {
             self.drain(now);
         }
         if !self.abandoned.is_empty() {
             for call in mem::take(&mut self.abandoned) {
-                self.calls.cancel(call, &mut self.hosted);
+                self.calls.cancel(call, &mut self.core);
             }
             self.drain(now);
         }
-        if self.hosted.retry_broadcasts(now) {
+        if self.core.retry_broadcasts(now) {
             self.drain(now);
         }
-        while self.hosted.machine.has_crash_work() {
-            self.watches.with_table(|table| self.hosted.machine.serve_crashes(now, table));
+        while self.core.machine.has_crash_work() {
+            self.watches.with_table(|table| self.core.machine.serve_crashes(now, table));
             self.drain(now);
         }
         self.note_queued();
-        while let Some((id, result)) = self.hosted.poll_broadcast() {
+        while let Some((id, result)) = self.core.poll_broadcast() {
             self.calls.end_broadcast(id, result);
         }
-        if !self.told.is_empty() || self.calls.are_done() || now >= self.view_due() {
+        if !self.pending_notices.is_empty() || self.calls.are_done() || now >= self.view_due() {
             self.publish(now);
         }
         self.deliver();
@@ -420,11 +423,11 @@ impl Driver {
     /// Performs the machine's pending sends and actions. Required after each input.
     fn drain(&mut self, now: Time) {
         loop {
-            while let Some(to) = self.hosted.machine.poll_transmit(now, &mut self.datagram) {
+            while let Some(to) = self.core.machine.poll_transmit(now, &mut self.datagram) {
                 self.transmit(now, to);
                 self.datagram.clear();
             }
-            let Some(action) = self.hosted.poll_action() else { return };
+            let Some(action) = self.core.poll_action() else { return };
             self.act(now, action);
         }
     }
@@ -439,11 +442,11 @@ impl Driver {
             return trace!(%to, bytes = self.datagram.len(), "datagram sent");
         };
         trace!(%to, %error, "datagram not sent");
-        self.hosted.machine.handle_unsent(to, || {
+        self.core.machine.handle_unsent(to, || {
             let os_error = error.io_error().and_then(std::io::Error::raw_os_error);
             Broken { text: error.to_string(), os_error }
         });
-        self.shared.site.counters.send_dropped.raise();
+        self.shared.resources.counters.send_dropped.raise();
         match &error {
             NetError::Closed => {}
             NetError::Send { reason, .. } if reason.kind() == std::io::ErrorKind::WouldBlock => {
@@ -468,7 +471,7 @@ impl Driver {
             | Action::Reply { .. }
             | Action::Finish { .. } => {
                 if let Some((id, input)) = action.into_exchange() {
-                    self.streams.give(id, input);
+                    self.streams.instruct(id, input);
                 }
             }
             Action::Relabel { labels } => {
@@ -476,27 +479,27 @@ impl Driver {
                 if let Err(error) = &changed {
                     debug!(%error, "the label of a migration was refused");
                 }
-                self.hosted.machine.handle_relabelled(now, changed.is_ok());
+                self.core.machine.handle_relabelled(now, changed.is_ok());
             }
             Action::Progress { id, progress } => self.calls.progress(id, progress),
             Action::Drop { id } => self.streams.close(id),
             Action::Resolve => self.look_up_seeds(),
             Action::Tell(notice) => {
                 if let Notice::Migrated(_) = notice {
-                    self.shared.publish_limit(&self.hosted.machine);
+                    self.shared.publish_limit(&self.core.machine);
                 }
-                self.tell(notice);
+                self.emit(notice);
             }
             Action::Deliver { id, message } => {
                 if self.wants.contains(EventKind::Message) {
                     let verdict = Some((id, Err(Refusal::Unheard)));
                     self.keep(PendingNotice { notice: Notice::Message(message), verdict });
                 } else {
-                    self.hosted.machine.handle_verdict(now, id, Err(Refusal::Unheard));
+                    self.core.machine.handle_verdict(now, id, Err(Refusal::Unheard));
                 }
             }
             Action::Ask { id, question, deadline } => {
-                let Shared { subscribers, callbacks, .. } = &*self.shared;
+                let PoolInner { subscribers, callbacks, .. } = &*self.shared;
                 let answer = callbacks.answer_to(id, &question, deadline);
                 subscribers.ask(self.shared.id(), question, answer, callbacks);
             }
@@ -508,12 +511,12 @@ impl Driver {
     #[inline(never)]
     fn open(&mut self, now: Time, id: ExchangeId, to: SocketAddr, opening: Opening, deadline: Time) {
         let timeout = self.shared.config.tuning().stream_timeout;
-        let wire = Arc::clone(self.hosted.machine.wire_of(id, to));
+        let wire = Arc::clone(self.core.machine.wire_of(id, to));
         self.streams.connect(id, Exchange::outbound(now, wire, nonces(), opening, deadline, timeout), to);
     }
 
     fn now(&self) -> Time {
-        self.shared.site.clock.now()
+        self.shared.resources.clock.now()
     }
 }
 

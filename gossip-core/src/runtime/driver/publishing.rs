@@ -7,7 +7,7 @@ use crate::pool::api::action::Notice;
 use crate::runtime::clock::Clock;
 use crate::runtime::driver::Driver;
 use crate::runtime::events::subscriber::PendingNotice;
-use crate::runtime::node::shared::Shared;
+use crate::runtime::node::pool::PoolInner;
 
 /// While nothing needs the view, changes are gathered for this long per member, because a new view lists all members.
 const VIEW_INTERVAL_EACH: Duration = Duration::from_micros(250);
@@ -16,49 +16,49 @@ const VIEW_INTERVAL_EACH: Duration = Duration::from_micros(250);
 const VIEW_INTERVALS: [Duration; 2] = [Duration::from_millis(10), Duration::from_millis(100)];
 
 /// The capacity that the buffer of notices keeps when idle.
-const TOLD_KEPT: usize = 16;
+const PENDING_KEPT: usize = 16;
 
 impl Driver {
     /// When a changed view is published at the latest.
     pub(super) fn view_due(&self) -> Time {
-        let interval = VIEW_INTERVAL_EACH.saturating_mul(self.hosted.machine.members().len() as u32);
+        let interval = VIEW_INTERVAL_EACH.saturating_mul(self.core.machine.members().len() as u32);
         self.published_at + interval.clamp(VIEW_INTERVALS[0], VIEW_INTERVALS[1])
     }
 
     /// Shows readers what has changed.
     pub(super) fn publish(&mut self, now: Time) {
-        if self.published_version != self.hosted.machine.version() || self.published_at == Time::ZERO {
-            self.published_version = self.hosted.machine.version();
+        if self.published_version != self.core.machine.version() || self.published_at == Time::ZERO {
+            self.published_version = self.core.machine.version();
             self.published_at = now;
-            self.shared.publish(&self.hosted.machine);
+            self.shared.publish(&self.core.machine);
         }
     }
 
     /// Delivers notices first, and then the results of commands.
     pub(super) fn deliver(&mut self) {
-        if self.shared.publish_map(&self.hosted.machine) {
-            self.hosted.machine.check_clocks(Clock::wall());
+        if self.shared.publish_map(&self.core.machine) {
+            self.core.machine.check_clocks(Clock::wall());
         }
-        let told = self.told.len();
-        self.told_bytes = 0;
-        if told > 0 {
-            let Shared { subscribers, callbacks, .. } = &*self.shared;
-            subscribers.tell(self.shared.id(), &mut self.told, callbacks);
+        let count = self.pending_notices.len();
+        self.pending_bytes = 0;
+        if count > 0 {
+            let PoolInner { subscribers, callbacks, .. } = &*self.shared;
+            subscribers.emit(self.shared.id(), &mut self.pending_notices, callbacks);
         }
         self.calls.answer();
-        if self.told.capacity() > TOLD_KEPT && told < self.told.capacity() / 4 {
-            self.told.shrink_to(TOLD_KEPT);
+        if self.pending_notices.capacity() > PENDING_KEPT && count < self.pending_notices.capacity() / 4 {
+            self.pending_notices.shrink_to(PENDING_KEPT);
         }
     }
 
-    pub(super) fn tell(&mut self, notice: Notice) {
+    pub(super) fn emit(&mut self, notice: Notice) {
         if self.wants.want(&notice) {
             self.keep(notice.into());
         }
     }
 
-    pub(super) fn keep(&mut self, told: PendingNotice) {
-        self.told_bytes += told.notice.weight();
-        self.told.push(told);
+    pub(super) fn keep(&mut self, pending: PendingNotice) {
+        self.pending_bytes += pending.notice.payload_len();
+        self.pending_notices.push(pending);
     }
 }

@@ -12,12 +12,12 @@ use crate::runtime::node::lookup::Resolved;
 impl Driver {
     /// Resolves the seeds in another task. The results arrive as inputs.
     pub(super) fn look_up_seeds(&self) {
-        let inputs = self.shared.site.inputs.clone();
+        let inputs = self.shared.resources.inputs.clone();
         let lookup = self.shared.lookup();
-        let seeds = self.hosted.machine.config().seeds.clone();
-        let timeout = self.hosted.machine.config().tcp_timeout;
-        let is_alone = self.hosted.machine.members().filter(|member| member.state.is_live()).count() <= 1;
-        tokio::spawn(self.shared.site.scope.clone().run(async move {
+        let seeds = self.core.machine.config().seeds.clone();
+        let timeout = self.core.machine.config().tcp_timeout;
+        let is_alone = self.core.machine.members().filter(|member| member.state.is_live()).count() <= 1;
+        tokio::spawn(self.shared.resources.scope.clone().run(async move {
             let mut lookups = lookup.seeds(seeds, timeout, false);
             let found = loop {
                 let found = tokio::select! {
@@ -40,9 +40,9 @@ impl Driver {
     }
 
     pub(super) fn take_seeds(&mut self, now: Time, resolved: Resolved) {
-        self.address.meet(now, &mut self.hosted.machine, resolved.targets.iter().map(|seed| seed.addr));
+        self.address.meet(now, &mut self.core.machine, resolved.targets.iter().map(|seed| seed.addr));
         if resolved.is_partial {
-            return self.hosted.machine.try_seeds(now, resolved.targets);
+            return self.core.machine.try_seeds(now, resolved.targets);
         }
         for SeedError { seed, reason, .. } in &resolved.failed {
             debug!(seed, reason, "seed has no address");
@@ -54,6 +54,6 @@ impl Driver {
                 hint: "check the names and the name servers; they are looked up again", seed, reason, unresolved
             );
         }
-        self.hosted.machine.set_seeds(now, resolved.targets, unresolved);
+        self.core.machine.set_seeds(now, resolved.targets, unresolved);
     }
 }

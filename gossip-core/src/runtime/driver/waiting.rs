@@ -9,7 +9,7 @@ use crate::base::ids::TaskId;
 use crate::pool::api::action::Outcome;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::migration::MigrationProgress;
-use crate::pool::hosted::{BroadcastId, HostedPool};
+use crate::pool::core::{BroadcastId, PoolCore};
 use crate::runtime::driver::input::{CallId, Progress};
 
 pub(crate) type TaskReply = Sender<Result<Outcome, CommandError>>;
@@ -70,12 +70,12 @@ impl WaitingCalls {
     }
 
     /// Cancels the command or the broadcast of a call, unless it has ended.
-    pub(crate) fn cancel(&mut self, call: CallId, hosted: &mut HostedPool) {
+    pub(crate) fn cancel(&mut self, call: CallId, core: &mut PoolCore) {
         match self.calls.remove(&call) {
-            Some(Awaited::Task(id)) => hosted.machine.abandon(id),
+            Some(Awaited::Task(id)) => core.machine.abandon(id),
             Some(Awaited::Broadcast(id)) => {
                 self.broadcasts.remove(&id);
-                hosted.cancel_broadcast(id);
+                core.cancel_broadcast(id);
             }
             None => {}
         }

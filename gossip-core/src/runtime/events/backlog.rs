@@ -24,8 +24,8 @@ pub(crate) struct Backlog {
     bytes: usize,
     /// The number of `IfRoom` entries.
     droppable: usize,
-    /// The number of `IfRoomAside` entries.
-    aside: usize,
+    /// The number of `IfRoomSeparately` entries.
+    separate: usize,
     /// The number and weight of `OrReload` entries.
     map_changes: usize,
     map_bytes: usize,
@@ -62,7 +62,7 @@ impl Backlog {
     /// Appends or merges an entry. Returns false if it was dropped.
     pub(crate) fn push(&mut self, entry: Event) -> bool {
         let keep = entry.keep();
-        let bytes = self.bytes.saturating_add(entry.weight());
+        let bytes = self.bytes.saturating_add(entry.payload_len());
         let has_room = match &keep {
             Keep::IfRoom => self.droppable < self.capacity && bytes - self.map_bytes <= self.bytes_max,
             Keep::OrReload(reload)
@@ -76,7 +76,7 @@ impl Backlog {
                 return self.latest.contains_key(reload)
                     || self.push(Event::Told { source: reload.0, notice });
             }
-            Keep::IfRoomAside => self.aside < self.capacity,
+            Keep::IfRoomSeparately => self.separate < self.capacity,
             Keep::Latest(_) | Keep::LatestAfter(..) | Keep::OrReload(_) | Keep::Last(_) | Keep::Always => {
                 true
             }
@@ -99,12 +99,12 @@ impl Backlog {
         let number = self.front + self.queue.len() as u64;
         match keep {
             Keep::IfRoom => self.droppable += 1,
-            Keep::IfRoomAside => self.aside += 1,
+            Keep::IfRoomSeparately => self.separate += 1,
             Keep::OrReload(reload) => {
                 // A reload in front of this change would not undo it.
                 self.latest.remove(&reload);
                 self.map_changes += 1;
-                self.map_bytes += entry.weight();
+                self.map_bytes += entry.payload_len();
             }
             Keep::Latest(key) => _ = self.latest.insert(key, number),
             Keep::LatestAfter(key, earlier) => {
@@ -133,13 +133,13 @@ impl Backlog {
         let entry = self.queue.pop_front()?;
         let number = self.front;
         self.front += 1;
-        self.bytes -= entry.weight();
+        self.bytes -= entry.payload_len();
         match entry.keep() {
             Keep::IfRoom => self.droppable -= 1,
-            Keep::IfRoomAside => self.aside -= 1,
+            Keep::IfRoomSeparately => self.separate -= 1,
             Keep::OrReload(_) => {
                 self.map_changes -= 1;
-                self.map_bytes -= entry.weight();
+                self.map_bytes -= entry.payload_len();
             }
             Keep::Latest(key) | Keep::LatestAfter(key, _) => {
                 if self.latest.get(&key) == Some(&number) {

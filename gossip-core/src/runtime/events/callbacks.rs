@@ -36,7 +36,7 @@ use crate::runtime::events::delegate::{CallbackFailed, Delegate};
 use crate::runtime::events::event::{Event, Source};
 use crate::runtime::events::queue::Waker;
 use crate::runtime::events::subscriber::PendingNotice;
-use crate::runtime::node::site::Site;
+use crate::runtime::node::resources::PoolResources;
 use crate::runtime::threads::callers::within;
 use crate::runtime::threads::serial_queue::{SerialQueue, Then};
 
@@ -59,16 +59,16 @@ pub(crate) struct Callbacks {
     wants: Option<EventKinds>,
     /// The last counters of the delegate's own queue.
     last_queue: Mutex<Option<QueueStats>>,
-    tell: SerialQueue<Backlog>,
-    ask: SerialQueue<VecDeque<PendingQuestion>>,
-    /// How many of the remote states queued in `tell` the delegate has merged.
+    notices: SerialQueue<Backlog>,
+    questions: SerialQueue<VecDeque<PendingQuestion>>,
+    /// How many of the remote states queued in `notices` the delegate has merged.
     merged: AtomicU64,
     state_merged: Notify,
     /// When the running callback of each queue began.
-    telling: Since,
-    asking: Since,
+    notice_since: Since,
+    question_since: Since,
     limiter: Mutex<Limiter>,
-    site: Arc<Site>,
+    resources: Arc<PoolResources>,
 }
 
 type Since = Mutex<Option<Time>>;
@@ -82,25 +82,25 @@ impl Callbacks {
     pub(crate) fn new(
         (delegate, wants): (Option<Arc<dyn Delegate>>, Option<EventKinds>),
         depth: usize,
-        site: &Arc<Site>,
+        resources: &Arc<PoolResources>,
     ) -> Arc<Self> {
         Arc::new(Self {
             delegate: Mutex::new(delegate),
             wants,
             last_queue: Mutex::default(),
-            tell: SerialQueue::new(Backlog::new(depth, BYTES_MAX)),
-            ask: SerialQueue::new(VecDeque::new()),
+            notices: SerialQueue::new(Backlog::new(depth, BYTES_MAX)),
+            questions: SerialQueue::new(VecDeque::new()),
             merged: AtomicU64::new(0),
             state_merged: Notify::new(),
-            telling: Mutex::default(),
-            asking: Mutex::default(),
+            notice_since: Mutex::default(),
+            question_since: Mutex::default(),
             limiter: Mutex::default(),
-            site: Arc::clone(site),
+            resources: Arc::clone(resources),
         })
     }
 
     /// Whether the delegate receives events by callback.
-    pub(crate) fn are_told(&self) -> bool {
+    pub(crate) fn delivers_by_callback(&self) -> bool {
         self.wants.is_some()
     }
 
@@ -109,15 +109,15 @@ impl Callbacks {
     }
 
     /// Queues the notices that the delegate wants. For other reliable messages, the event queues' verdict applies.
-    pub(crate) fn tell(self: &Arc<Self>, told: &mut Vec<PendingNotice>) {
+    pub(crate) fn emit(self: &Arc<Self>, pending: &mut Vec<PendingNotice>) {
         let wants = self.wants();
         let mut dropped = 0;
-        let mut wanted = told
+        let mut wanted = pending
             .drain(..)
-            .filter_map(|told| match told.verdict {
-                _ if wants.want(&told.notice) => Some(told),
+            .filter_map(|pending| match pending.verdict {
+                _ if wants.want(&pending.notice) => Some(pending),
                 Some((id, verdict)) => {
-                    let _ = self.site.inputs.send(Input::Verdict(id, verdict));
+                    let _ = self.resources.inputs.send(Input::Verdict(id, verdict));
                     None
                 }
                 None => None,
@@ -126,35 +126,35 @@ impl Callbacks {
         if wanted.peek().is_none() {
             return;
         }
-        let then = self.tell.put(|queue| {
-            for told in wanted {
-                let id = told.verdict.map(|(id, _)| id);
-                let source = Source { exchange: id, ..Source::untagged(self.site.id) };
-                if !queue.push(Event::Told { source, notice: wants.adapt(told.notice) }) {
+        let then = self.notices.put(|queue| {
+            for pending in wanted {
+                let id = pending.verdict.map(|(id, _)| id);
+                let source = Source { exchange: id, ..Source::untagged(self.resources.id) };
+                if !queue.push(Event::Told { source, notice: wants.adapt(pending.notice) }) {
                     dropped += 1;
                     if let Some(id) = id {
-                        let _ = self.site.inputs.send(Input::Verdict(id, Err(Refusal::QueueFull)));
+                        let _ = self.resources.inputs.send(Input::Verdict(id, Err(Refusal::QueueFull)));
                     }
                 }
             }
         });
         if dropped > 0 {
-            self.site.counters.messages_dropped.add(dropped);
-            if let Some(suppressed) = self.may_warn(self.site.clock.now(), "full") {
+            self.resources.counters.messages_dropped.add(dropped);
+            if let Some(suppressed) = self.may_warn(self.resources.clock.now(), "full") {
                 let hint = "make the handler faster or raise message_queue_depth";
                 warn!(target: LOG, suppressed, hint, "delegate queue full, messages are dropped");
             }
         }
-        self.follow(then, Self::run_tell);
+        self.follow(then, Self::run_notices);
     }
 
     /// Creates the `Answer` for a question. The driver receives the reply as an input.
     pub(crate) fn answer_to(&self, id: AskId, question: &Question, deadline: Time) -> Answer {
-        Answer::new(id, question, deadline, Arc::clone(&self.site))
+        Answer::new(id, question, deadline, Arc::clone(&self.resources))
     }
 
     pub(crate) fn ask(self: &Arc<Self>, question: Question, answer: Answer) {
-        let then = self.ask.put(|asked| {
+        let then = self.questions.put(|asked| {
             // Questions would pile up while a callback is stuck. Dropping one gives the default answer.
             while asked.front().is_some_and(|first| first.answer.is_late()) {
                 asked.pop_front();
@@ -163,7 +163,7 @@ impl Callbacks {
                 asked.push_back(PendingQuestion { question, answer });
             }
         });
-        self.follow(then, Self::run_ask);
+        self.follow(then, Self::run_questions);
     }
 
     /// Calls the waker of an event queue, once for all events queued until then.
@@ -179,11 +179,11 @@ impl Callbacks {
 
     /// Waits until the delegate has merged the remote states queued so far, or the pool has ended.
     pub(crate) async fn states_merged(&self) {
-        let told = self.tell.look(Backlog::states);
+        let queued = self.notices.look(Backlog::states);
         loop {
             // Created first, so that no change is missed.
             let changed = self.state_merged.notified();
-            if self.merged.load(Acquire) >= told {
+            if self.merged.load(Acquire) >= queued {
                 return;
             }
             changed.await;
@@ -192,13 +192,13 @@ impl Callbacks {
 
     /// The depth of the queue of events, and the number of queued questions.
     pub(crate) fn depth(&self) -> (Depth, usize) {
-        (self.tell.look(Backlog::depth), self.ask.look(VecDeque::len))
+        (self.notices.look(Backlog::depth), self.questions.look(VecDeque::len))
     }
 
     /// The depth of the delegate's own queue, if it has one.
     pub(crate) fn delegate_queue(&self) -> Option<QueueStats> {
         // A shutdown must wait until this thread has dropped its reference to the delegate.
-        let _running = self.site.wait_group.enter();
+        let _running = self.resources.wait_group.enter();
         // Not in the `match`, which would hold the lock while the delegate answers.
         let delegate = self.delegate.lock().clone();
         match delegate {
@@ -209,7 +209,7 @@ impl Callbacks {
 
     /// Warns about callbacks that don't return. The driver calls it regularly.
     pub(crate) fn watch(&self, now: Time) {
-        for (lane, since) in [("notifications", &self.telling), ("questions", &self.asking)] {
+        for (lane, since) in [("notifications", &self.notice_since), ("questions", &self.question_since)] {
             let running = since.lock().map(|begun| now.since(begun));
             if let Some(running) = running.filter(|running| *running >= LONG)
                 && let Some(suppressed) = self.may_warn(now, "slow")
@@ -224,26 +224,26 @@ impl Callbacks {
     pub(crate) fn close(self: &Arc<Self>) {
         let then = self.close_queues();
         if self.delegate.lock().is_some() {
-            self.follow(then, Self::run_tell);
+            self.follow(then, Self::run_notices);
         }
     }
 
     /// Like `close`, for a pool that never started: the calling thread delivers `Ended`.
     pub(crate) fn close_here(&self) {
         if self.close_queues() == Then::Run {
-            self.run_tell();
+            self.run_notices();
         }
     }
 
     fn close_queues(&self) -> Then {
         // No question is left, so no run is needed.
-        let _ = self.ask.close(VecDeque::clear);
-        self.tell.close(|queue| {
+        let _ = self.questions.close(VecDeque::clear);
+        self.notices.close(|queue| {
             let dropped = queue.clear();
             self.merged.store(u64::MAX / 2, Release);
             self.state_merged.notify_waiters();
-            self.site.counters.notices_abandoned.add(dropped as u64);
-            queue.push(Event::Told { source: Source::untagged(self.site.id), notice: Notice::Ended });
+            self.resources.counters.notices_abandoned.add(dropped as u64);
+            queue.push(Event::Told { source: Source::untagged(self.resources.id), notice: Notice::Ended });
         })
     }
 
@@ -256,31 +256,32 @@ impl Callbacks {
     /// Runs application code on a callback thread. A shutdown waits until the job has dropped its references.
     fn start(self: &Arc<Self>, run: impl FnOnce(&Self) + Send + 'static) {
         let callbacks = Arc::clone(self);
-        let running = self.site.wait_group.enter();
-        self.site.workers.run(move || {
+        let running = self.resources.wait_group.enter();
+        self.resources.workers.run(move || {
             run(&callbacks);
             drop(callbacks);
             drop(running);
         });
     }
 
-    fn run_tell(&self) {
-        while let Some((notice, exchange)) = self.tell.next(|queue| queue.pop()?.into_notice()) {
+    fn run_notices(&self) {
+        while let Some((notice, exchange)) = self.notices.next(|queue| queue.pop()?.into_notice()) {
             let is_last = matches!(notice, Notice::Ended);
             match (notice, exchange) {
                 (Notice::Message(message), Some(id)) => {
-                    let take = |delegate: &dyn Delegate| delegate.take(self.site.id, message);
-                    let verdict = match self.call(&self.telling, take) {
+                    let take = |delegate: &dyn Delegate| delegate.take(self.resources.id, message);
+                    let verdict = match self.call(&self.notice_since, take) {
                         Ok(verdict) => verdict,
                         // The callback has returned, and the sender waits only for that.
                         Err(panic) if panic.is::<CallbackFailed>() => Ok(()),
                         Err(_) => Err(Refusal::Failed),
                     };
-                    let _ = self.site.inputs.send(Input::Verdict(id, verdict));
+                    let _ = self.resources.inputs.send(Input::Verdict(id, verdict));
                 }
-                (notice, _) if self.are_told() => {
+                (notice, _) if self.delivers_by_callback() => {
                     let is_state = notice.is_state();
-                    let _ = self.call(&self.telling, |delegate| delegate.tell(self.site.id, notice));
+                    let _ =
+                        self.call(&self.notice_since, |delegate| delegate.tell(self.resources.id, notice));
                     if is_state {
                         self.merged.fetch_add(1, Release);
                         self.state_merged.notify_waiters();
@@ -294,10 +295,11 @@ impl Callbacks {
         }
     }
 
-    fn run_ask(&self) {
-        while let Some(PendingQuestion { question, answer }) = self.ask.next(VecDeque::pop_front) {
+    fn run_questions(&self) {
+        while let Some(PendingQuestion { question, answer }) = self.questions.next(VecDeque::pop_front) {
             if !answer.is_late() {
-                let _ = self.call(&self.asking, |delegate| delegate.ask(self.site.id, question, answer));
+                let _ = self
+                    .call(&self.question_since, |delegate| delegate.ask(self.resources.id, question, answer));
             }
         }
     }
@@ -307,7 +309,7 @@ impl Callbacks {
         let Some(delegate) = self.delegate.lock().clone() else {
             return Err(Box::new("the delegate has been dropped"));
         };
-        *since.lock() = Some(self.site.clock.now());
+        *since.lock() = Some(self.resources.clock.now());
         let result = self.caught(move || callback(&*delegate));
         *since.lock() = None;
         result
@@ -329,10 +331,10 @@ impl Callbacks {
     }
 
     fn caught<T>(&self, callback: impl FnOnce() -> T) -> thread::Result<T> {
-        let result = within(self.site.place(), || catch_unwind(AssertUnwindSafe(callback)));
+        let result = within(self.resources.callback_owner(), || catch_unwind(AssertUnwindSafe(callback)));
         result.inspect_err(|panic| {
-            self.site.counters.callback_panics.raise();
-            self.site.scope.enter(|| self.log_failure(panic.downcast_ref()));
+            self.resources.counters.callback_panics.raise();
+            self.resources.scope.enter(|| self.log_failure(panic.downcast_ref()));
         })
     }
 
@@ -344,7 +346,7 @@ impl Callbacks {
 
     /// Logs that a callback has panicked, or has failed in another language.
     fn log_failure(&self, failed: Option<&CallbackFailed>) {
-        let now = self.site.clock.now();
+        let now = self.resources.clock.now();
         let Some(CallbackFailed(why)) = failed else {
             if let Some(suppressed) = self.may_warn(now, "panic") {
                 let hint = "fix the delegate; the default answer was used, and the event is lost";
@@ -397,7 +399,7 @@ mod tests {
 
     fn ask(callbacks: &Arc<Callbacks>, id: u64) {
         let question = Question::LocalState { join: false };
-        let answer = callbacks.answer_to(AskId(id), &question, callbacks.site.clock.now() + PATIENCE);
+        let answer = callbacks.answer_to(AskId(id), &question, callbacks.resources.clock.now() + PATIENCE);
         callbacks.ask(question, answer);
     }
 
@@ -410,7 +412,7 @@ mod tests {
         }
 
         // One question may have reached the application.
-        assert!(callbacks.site.counters.questions_defaulted.get() >= 2 * QUESTIONS_MAX as u64 - 1);
+        assert!(callbacks.resources.counters.questions_defaulted.get() >= 2 * QUESTIONS_MAX as u64 - 1);
         drop(release);
         node.shutdown(PATIENCE).unwrap();
     }
@@ -423,12 +425,13 @@ mod tests {
         let sink = move |record: &Record| keep.lock().push(record.to_string());
         node.set_log(LogLevel::Warn, Some(Arc::new(sink))).unwrap();
         let await_asking = |asks| {
-            while callbacks.asking.lock().is_some() != asks {
+            while callbacks.question_since.lock().is_some() != asks {
                 thread::yield_now();
             }
         };
-        let watch =
-            |ahead| callbacks.site.scope.enter(|| callbacks.watch(callbacks.site.clock.now() + ahead));
+        let watch = |ahead| {
+            callbacks.resources.scope.enter(|| callbacks.watch(callbacks.resources.clock.now() + ahead))
+        };
 
         ask(&callbacks, 1);
         await_asking(true);

@@ -71,7 +71,7 @@ pub(crate) enum Keep {
     /// It is dropped.
     IfRoom,
     /// Like `IfRoom`, with a separate limit of the same size.
-    IfRoomAside,
+    IfRoomSeparately,
     /// A change of the map, with separate limits of the same size. Beyond them it becomes a request to read the map,
     /// which has this key.
     OrReload(MergeKey),
@@ -107,17 +107,17 @@ impl Event {
         match self {
             Self::Told { source, notice } => notice.keep(*source),
             Self::Asked { .. } => Keep::IfRoom,
-            Self::Logged { .. } => Keep::IfRoomAside,
+            Self::Logged { .. } => Keep::IfRoomSeparately,
             Self::Overflow { .. } | Self::Result(_) => Keep::Always,
         }
     }
 
     /// The bytes that count towards a queue's limit.
-    pub(super) fn weight(&self) -> usize {
+    pub(super) fn payload_len(&self) -> usize {
         let size =
             |member: &Member| size_of::<Member>() + member.name().as_bytes().len() + member.meta().len();
         match self {
-            Self::Told { notice, .. } => notice.weight(),
+            Self::Told { notice, .. } => notice.payload_len(),
             Self::Asked { question: Question::AdmitMerge(members), .. } => members.iter().map(size).sum(),
             Self::Asked { question: Question::AdmitAlive(member), .. } => size(member),
             _ => 0,
@@ -175,7 +175,7 @@ impl Notice {
         }
     }
 
-    pub(crate) fn weight(&self) -> usize {
+    pub(crate) fn payload_len(&self) -> usize {
         match self {
             Self::Message(message) => message.bytes.len(),
             Self::RemoteState { state, .. } => state.len(),

@@ -94,7 +94,7 @@ impl Delegate for EventDelegate {
     }
 
     fn tell(&self, pool: PoolId, notice: Notice) {
-        let (_, waker) = self.0.tell(pool, [&mut notice.into()].into_iter(), true);
+        let (_, waker) = self.0.emit(pool, [&mut notice.into()].into_iter(), true);
         if let Some(waker) = waker {
             waker.call();
         }
@@ -102,12 +102,12 @@ impl Delegate for EventDelegate {
 
     fn take(&self, pool: PoolId, message: UserMessage) -> Verdict {
         let verdict = Some((ExchangeId(0), Err(Refusal::Unheard)));
-        let mut told = PendingNotice { notice: Notice::Message(message), verdict };
-        let (_, waker) = self.0.tell(pool, [&mut told].into_iter(), true);
+        let mut pending = PendingNotice { notice: Notice::Message(message), verdict };
+        let (_, waker) = self.0.emit(pool, [&mut pending].into_iter(), true);
         if let Some(waker) = waker {
             waker.call();
         }
-        told.verdict.map_or(Ok(()), |(_, verdict)| verdict)
+        pending.verdict.map_or(Ok(()), |(_, verdict)| verdict)
     }
 
     fn ask(&self, pool: PoolId, question: Question, answer: Answer) {

@@ -97,15 +97,15 @@ impl Subscriber {
 
     /// Queues notices under one lock. The last subscriber moves them instead of cloning. Returns whether the queue is
     /// open, and the waker to call.
-    pub(crate) fn tell<'t>(
+    pub(crate) fn emit<'t>(
         &self,
         pool: PoolId,
-        told: impl Iterator<Item = &'t mut PendingNotice>,
+        pending: impl Iterator<Item = &'t mut PendingNotice>,
         is_last: bool,
     ) -> (bool, Option<Arc<Waker>>) {
         let source = self.source(pool);
         let filled = self.fill(|queue| {
-            for PendingNotice { notice, verdict } in told {
+            for PendingNotice { notice, verdict } in pending {
                 if let Notice::Overflow { dropped } = notice {
                     queue.report_dropped(*dropped);
                     continue;

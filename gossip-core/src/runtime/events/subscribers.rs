@@ -39,24 +39,25 @@ impl Subscribers {
     }
 
     /// Notifies the queues and then the delegate, and removes queues that are closed or dropped.
-    pub(crate) fn tell(&self, pool: PoolId, told: &mut Vec<PendingNotice>, callbacks: &Arc<Callbacks>) {
+    pub(crate) fn emit(&self, pool: PoolId, pending: &mut Vec<PendingNotice>, callbacks: &Arc<Callbacks>) {
         let mut list = self.list.lock();
         let mut index = 0;
         let count = list.len();
         list.retain(|subscriber| {
             index += 1;
-            if !told.iter().any(|told| subscriber.wants(&told.notice)) {
+            if !pending.iter().any(|pending| subscriber.wants(&pending.notice)) {
                 return true;
             }
-            let wanted = told.iter_mut().filter(|told| subscriber.wants(&told.notice));
-            let (is_open, waker) = subscriber.tell(pool, wanted, index == count && !callbacks.are_told());
+            let wanted = pending.iter_mut().filter(|pending| subscriber.wants(&pending.notice));
+            let (is_open, waker) =
+                subscriber.emit(pool, wanted, index == count && !callbacks.delivers_by_callback());
             if let Some(waker) = waker {
                 callbacks.wake(waker);
             }
             subscriber.stays || is_open
         });
         drop(list);
-        callbacks.tell(told);
+        callbacks.emit(pending);
     }
 
     /// Passes a question to the queue that answers questions, or else to the delegate.
@@ -78,7 +79,7 @@ impl Subscribers {
         for subscriber in list {
             if subscriber.options.kinds.contains(EventKind::Ended) {
                 let mut ended = [Notice::Ended.into()];
-                if let (_, Some(waker)) = subscriber.tell(pool, ended.iter_mut(), true) {
+                if let (_, Some(waker)) = subscriber.emit(pool, ended.iter_mut(), true) {
                     wake(waker);
                 }
             }

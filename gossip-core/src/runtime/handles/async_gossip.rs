@@ -16,7 +16,7 @@ use crate::net::queue::QueueStats;
 use crate::net::stats::PortStats;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::api::error::CommandError;
-use crate::pool::hosted::Task;
+use crate::pool::core::Task;
 use crate::runtime::config::Config;
 use crate::runtime::error::Error;
 use crate::runtime::events::delegate::Delegate;
@@ -24,7 +24,7 @@ use crate::runtime::handles::gossip::Gossip;
 use crate::runtime::handles::pool::{AsyncPool, Pool, shut_down_aside};
 use crate::runtime::log::{LogLevel, LogSink, LogStats};
 use crate::runtime::metrics;
-use crate::runtime::threads::callers::CallbackSite;
+use crate::runtime::threads::callers::CallbackOwner;
 
 /// A [`Gossip`] node for async programs. Clones are the same node.
 ///
@@ -120,7 +120,7 @@ impl AsyncGossip {
     /// Shuts down the node: [`Gossip::shutdown`]. Once begun, the shutdown continues even if the future is dropped.
     pub async fn shutdown(&self, timeout: Duration) -> Result<(), Error> {
         let node = Arc::clone(self.0.node());
-        shut_down_aside(CallbackSite { node: node.number, pool: None }, move || node.shutdown(timeout)).await
+        shut_down_aside(CallbackOwner { node: node.number, pool: None }, move || node.shutdown(timeout)).await
     }
 
     /// The metrics for Prometheus: [`Gossip::metrics`].

@@ -25,7 +25,7 @@ use crate::runtime::error::{Error, from_net};
 use crate::runtime::events::delegate::Delegate;
 use crate::runtime::handles::pool::Pool;
 use crate::runtime::log::{LogLevel, LogSink, LogStats};
-use crate::runtime::node::SharedNode;
+use crate::runtime::node::NodeInner;
 use crate::runtime::threads::interrupt::{block_briefly, block_on};
 
 /// The node that owns the port. Clones are the same node.
@@ -39,13 +39,13 @@ use crate::runtime::threads::interrupt::{block_briefly, block_on};
 pub struct Gossip(Arc<NodeOwner>);
 
 /// Shuts the node down when the last clone is dropped.
-struct NodeOwner(Arc<SharedNode>, Origin);
+struct NodeOwner(Arc<NodeInner>, Origin);
 
 impl Gossip {
     /// Checks the configuration and binds the port, TCP and UDP; nothing is served before
     /// [`start`](Self::start). After an error nothing stays open.
     pub fn new(config: Config) -> Result<Self, Error> {
-        SharedNode::open_port(config, None).map(Self::of)
+        NodeInner::open_port(config, None).map(Self::of)
     }
 
     /// Like [`new`](Self::new), with sockets that are already bound, for example by a service manager. Each address
@@ -54,7 +54,7 @@ impl Gossip {
     ///
     /// It doesn't read systemd's `LISTEN_FDS`, because that needs unsafe code. Use a crate for socket activation.
     pub fn with_sockets(config: Config, sockets: Sockets) -> Result<Self, Error> {
-        SharedNode::open_port(config, Some(sockets)).map(Self::of)
+        NodeInner::open_port(config, Some(sockets)).map(Self::of)
     }
 
     /// Serves the port and starts every registered pool. After an error nothing has started. A second call does
@@ -238,11 +238,11 @@ impl Gossip {
         self.node().mark_abandoned();
     }
 
-    fn of(node: Arc<SharedNode>) -> Self {
+    fn of(node: Arc<NodeInner>) -> Self {
         Self(Arc::new(NodeOwner(node, Origin::here())))
     }
 
-    pub(super) fn node(&self) -> &Arc<SharedNode> {
+    pub(super) fn node(&self) -> &Arc<NodeInner> {
         &self.0.0
     }
 }

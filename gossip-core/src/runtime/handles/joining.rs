@@ -10,8 +10,8 @@ use tokio::time::sleep;
 use crate::base::time::Time;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::api::joined::{Joined, SeedError, family_hint};
+use crate::pool::core::{PoolCore, Task};
 use crate::pool::exchange::ExchangeError;
-use crate::pool::hosted::{HostedPool, Task};
 use crate::runtime::call::Response;
 use crate::runtime::driver::input::{CallId, Command, Input};
 use crate::runtime::error::Error;
@@ -59,8 +59,8 @@ immediate!(
         // Nothing waits for this command, so its number doesn't matter.
         let expect_seeds = Command::Machine(Box::new(|machine, _| machine.expect_seeds()));
         self.0.send(Input::Command(CallId(0), expect_seeds))?;
-        self.0.runtime()?.spawn(self.0.site.scope.clone().run(async move {
-            let timeout = HostedPool::added_seeds_timeout(pool.config().tcp_timeout);
+        self.0.runtime()?.spawn(self.0.resources.scope.clone().run(async move {
+            let timeout = PoolCore::added_seeds_timeout(pool.config().tcp_timeout);
             let tried = match pool.join_after(leaves, seeds.clone(), timeout).await {
                 Ok(joined) => joined,
                 Err(Error::Join(failed)) => Joined { failed, ..Joined::default() },
@@ -86,7 +86,7 @@ impl AsyncPool {
         if timeout.is_zero() {
             return Err(Error::Timeout(timeout));
         }
-        let deadline = self.0.site.clock.now() + timeout;
+        let deadline = self.0.resources.clock.now() + timeout;
         let pool = self.clone();
         let join = async move {
             pool.note_lookups(seeds.clone(), seeds.clone()).await?;
@@ -101,9 +101,9 @@ impl AsyncPool {
     /// Waits until the delegate has merged the states that have arrived.
     pub(super) async fn await_merges(&self, deadline: Time) {
         // A callback of this pool must not wait for the merge, which runs after it.
-        if let Ok(_waiting) = ShutdownWait::for_end_of(self.0.site.place()) {
+        if let Ok(_waiting) = ShutdownWait::for_end_of(self.0.resources.callback_owner()) {
             let callbacks = Arc::clone(&self.0.callbacks);
-            let left = self.0.site.clock.until(deadline);
+            let left = self.0.resources.clock.until(deadline);
             let merged = async move { Ok(tokio::time::timeout(left, callbacks.states_merged()).await) };
             // The join has succeeded even if this fails.
             let _ = self.0.on_node(merged).await;
@@ -135,7 +135,7 @@ impl AsyncPool {
                 }
                 else => break,
             };
-            let left = self.0.site.clock.until(deadline);
+            let left = self.0.resources.clock.until(deadline);
             match found {
                 Some(targets) if left.is_zero() => {
                     let late: Vec<_> =

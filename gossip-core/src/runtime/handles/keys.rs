@@ -8,7 +8,7 @@ use bytes::Bytes;
 use tokio::sync::mpsc::unbounded_channel;
 
 use crate::pool::api::migration::{Migration, MigrationOptions, MigrationProgress, MigrationReport, Step};
-use crate::pool::hosted::Task;
+use crate::pool::core::Task;
 use crate::runtime::call::Response;
 use crate::runtime::driver::input::{Command, Progress};
 use crate::runtime::error::Error;

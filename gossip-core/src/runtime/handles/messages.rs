@@ -13,7 +13,7 @@ use crate::net::error::NetError;
 use crate::pool::api::action::Delivery;
 use crate::pool::api::diagnosis::Diagnosis;
 use crate::pool::api::error::CommandError;
-use crate::pool::hosted::Task;
+use crate::pool::core::Task;
 use crate::pool::machine::relay_limits::{Envelope, TEXT_MAX};
 use crate::runtime::call::Response;
 use crate::runtime::driver::input::{Command, Input};
@@ -37,7 +37,7 @@ interruptible!(
     /// An IP address is tried first, then a member's name; neither blocks. Anything else is a host name, which resolves
     /// to the first address of a family that this node listens on.
     pub async fn look_up(&self, text: &str, timeout: Duration) -> Result<(Target, Duration), Error> {
-        let deadline = self.0.site.clock.now() + timeout;
+        let deadline = self.0.resources.clock.now() + timeout;
         let lookup = self.0.lookup();
         if let Some(member) = lookup.member(text) {
             return Ok((member, timeout));
@@ -49,7 +49,7 @@ interruptible!(
         // Boxed, or the future of every message would have room for a DNS query.
         let find = Box::pin(async move { lookup.find(endpoint, timeout).await });
         let target = self.0.on_node(find).await.map_err(mention_members)?;
-        Ok((target, self.0.site.clock.until(deadline)))
+        Ok((target, self.0.resources.clock.until(deadline)))
     }
 
     /// Sends a message to every other member. A pool without other members discards it.
@@ -106,16 +106,16 @@ interruptible!(
     /// It works with Go nodes too, and changes nothing on either side. Allow a few seconds; a `timeout` of zero gives
     /// [`Error::Timeout`]. Only one check runs in a pool at a time (`DoctorBusy`).
     pub async fn doctor(&self, target: &str, timeout: Duration) -> Result<Diagnosis, Error> {
-        let begun = self.0.site.clock.now();
+        let begun = self.0.resources.clock.now();
         let (target, looked_up) = match self.explain(target).await {
             Ok(known) => (Target::from(&known.member), None),
             Err(Error::Command(CommandError::UnknownMember(_))) => {
                 let (target, _) = self.look_up(target, timeout).await?;
-                (target, Some(self.0.site.clock.now().since(begun)))
+                (target, Some(self.0.resources.clock.now().since(begun)))
             }
             Err(error) => return Err(error),
         };
-        let left = self.0.site.clock.until(begun + timeout);
+        let left = self.0.resources.clock.until(begun + timeout);
         match self.0.run(Task::Doctor(target), left).await? {
             Response::Examined(mut diagnosis) => {
                 if let Some(took) = looked_up {

@@ -15,7 +15,7 @@ use crate::pool::api::action::Asks;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::api::error::CommandError;
 pub use crate::pool::api::joined::Joined;
-use crate::pool::hosted::Task;
+use crate::pool::core::Task;
 use crate::pool::machine::Machine;
 use crate::runtime::call::Response;
 use crate::runtime::driver::input::{Change, Command};
@@ -24,9 +24,9 @@ use crate::runtime::events::queue::Events;
 use crate::runtime::events::subscriber::{SubscribeOptions, Subscriber};
 use crate::runtime::metrics;
 pub use crate::runtime::node::lookup::ADDRS_PER_SEED;
-use crate::runtime::node::shared::Shared;
+use crate::runtime::node::pool::PoolInner;
 pub use crate::runtime::stats::{Level, PoolStats};
-use crate::runtime::threads::callers::{CallbackSite, ShutdownWait};
+use crate::runtime::threads::callers::{CallbackOwner, ShutdownWait};
 use crate::runtime::view::View;
 use crate::swim::explanation::Explanation;
 use crate::swim::node::Member;
@@ -63,7 +63,7 @@ pub struct Pool(pub(crate) AsyncPool);
 /// # }
 /// ```
 #[derive(Clone)]
-pub struct AsyncPool(pub(crate) Arc<Shared>);
+pub struct AsyncPool(pub(crate) Arc<PoolInner>);
 
 immediate!(
     /// The pool's id on its node.
@@ -95,7 +95,7 @@ immediate!(
 
     /// Converts the arrival time of a [message](crate::UserMessage) to system time.
     pub fn wall_clock(&self, at: Time) -> SystemTime {
-        self.0.site.clock.wall_at(at)
+        self.0.resources.clock.wall_at(at)
     }
 
     /// The memberlist protocol version that this node speaks in the pool.
@@ -182,11 +182,11 @@ brief!(
 );
 
 impl Pool {
-    pub(crate) fn of(shared: Arc<Shared>) -> Self {
+    pub(crate) fn of(shared: Arc<PoolInner>) -> Self {
         Self(AsyncPool(shared))
     }
 
-    pub(crate) fn shared(&self) -> &Arc<Shared> {
+    pub(crate) fn shared(&self) -> &Arc<PoolInner> {
         &self.0.0
     }
 
@@ -211,7 +211,7 @@ impl AsyncPool {
     /// Shuts down this pool: [`Pool::shutdown`]. Once begun, the shutdown continues even if the future is dropped.
     pub async fn shutdown(&self, timeout: Duration) -> Result<(), Error> {
         let pool = self.to_blocking();
-        shut_down_aside(self.0.site.place(), move || pool.shutdown(timeout)).await
+        shut_down_aside(self.0.resources.callback_owner(), move || pool.shutdown(timeout)).await
     }
 
     /// Changes the machine. Before the start, the latest change of each `name` is kept for later.
@@ -243,7 +243,7 @@ impl fmt::Debug for AsyncPool {
 
 /// Runs a shutdown on a thread of its own, because it waits for the node's threads.
 pub(super) async fn shut_down_aside(
-    place: CallbackSite,
+    place: CallbackOwner,
     shutdown: impl FnOnce() -> Result<(), Error> + Send + 'static,
 ) -> Result<(), Error> {
     // The future may be polled in a callback, which the new thread cannot know.

@@ -15,7 +15,7 @@ use crate::runtime::events::backlog::Backlog;
 use crate::runtime::events::call_result::{CallOutcome, CallValue, OpenCalls};
 use crate::runtime::events::queue::{Events, put_results};
 use crate::runtime::handles::pool::Pool;
-use crate::runtime::node::site::Site;
+use crate::runtime::node::resources::PoolResources;
 use crate::runtime::threads::wait_group::WaitGuard;
 
 impl Events {
@@ -112,7 +112,7 @@ impl Events {
             if queue.is_closed() { Err(Error::Closed) } else { calls.add(tag, pool.id()) }
         };
         let number = self.change(add).0?;
-        let Site { clock, wait_group, .. } = &*pool.shared().site;
+        let PoolResources { clock, wait_group, .. } = &*pool.shared().resources;
         let reply = ResultSlot {
             events: Arc::downgrade(self),
             number,
@@ -143,7 +143,7 @@ struct ResultSlot {
 impl ResultSlot {
     fn give(self, outcome: CallOutcome) {
         let Some(events) = self.events.upgrade() else { return };
-        let is_late = self.pool.shared().site.clock.now() >= self.deadline;
+        let is_late = self.pool.shared().resources.clock.now() >= self.deadline;
         let (tasks, waker) = events.change(|queue, calls| {
             put_results(queue, calls.end(self.number, outcome, is_late).into_iter().collect())
         });

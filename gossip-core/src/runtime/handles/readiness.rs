@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::pool::api::readiness::Readiness;
-use crate::pool::hosted::Task;
+use crate::pool::core::Task;
 use crate::runtime::call::Call;
 use crate::runtime::driver::input::Command;
 use crate::runtime::error::Error;
@@ -19,7 +19,7 @@ interruptible!(
     ///
     /// Like [`join`](Self::join), it also waits for [`merge_remote_state`](crate::Delegate::merge_remote_state).
     pub async fn wait_ready(&self, timeout: Duration) -> Result<Readiness, Error> {
-        let deadline = self.0.site.clock.now() + timeout;
+        let deadline = self.0.resources.clock.now() + timeout;
         let command = |reply| Command::Task { task: Task::Ready, timeout, progress: None, reply };
         let readiness = Readiness::of(&self.0.request(command).await??).ok_or(Error::Cancelled)?;
         if readiness == Readiness::Joined {

@@ -31,7 +31,7 @@ use crate::net::stats::Counter;
 use crate::runtime::clock::Clock;
 use crate::runtime::error::Error;
 pub use crate::runtime::log::record::{LogLevel, Record};
-use crate::runtime::threads::callers::{CallbackSite, is_within, within};
+use crate::runtime::threads::callers::{CallbackOwner, is_within, within};
 use crate::runtime::threads::wait_group::WaitGroup;
 
 /// The limit on queued records.
@@ -74,7 +74,7 @@ pub type LogSink = Arc<dyn Fn(&Record) + Send + Sync>;
 
 /// Carries records from the threads that log to the sink.
 struct Outlet {
-    place: CallbackSite,
+    place: CallbackOwner,
     /// Writes records to the `log` logger or stderr at once, instead of queueing them for a sink.
     is_fallback: bool,
     /// A `LogLevel`.
@@ -215,7 +215,7 @@ impl Log {
 impl Outlet {
     fn new(node: u64) -> Self {
         Self {
-            place: CallbackSite { node, pool: None },
+            place: CallbackOwner { node, pool: None },
             is_fallback: false,
             level: AtomicU8::new(LogLevel::Off as u8),
             state: Mutex::default(),

@@ -16,18 +16,19 @@ use metric::{PortReport, Read};
 use crate::net::port::Port;
 use crate::pool::api::config::PoolConfig;
 use crate::runtime::driver::input::Command;
-use crate::runtime::node::shared::{PendingReply, Shared};
+use crate::runtime::node::commands::PendingReply;
+use crate::runtime::node::pool::PoolInner;
 use crate::runtime::stats::PoolStats;
 
 /// The metrics of `port`, if it is given, and of `pools`. All drivers are asked before the first is waited for.
-pub(crate) async fn text(port: Option<&Port>, pools: &[Arc<Shared>]) -> String {
+pub(crate) async fn text(port: Option<&Port>, pools: &[Arc<PoolInner>]) -> String {
     let port = port.map(|port| PortReport { stats: port.stats(), queues: port.queues() });
     let asked: Vec<_> = pools.iter().map(|pool| (pool, PendingReply::begin(pool, Command::Stats))).collect();
     let mut pools = Vec::with_capacity(asked.len());
     for (pool, asked) in asked {
         let answer = async { asked?.answer().await }.await;
         // If the driver has ended, use its last counters.
-        let driver_stats = answer.unwrap_or_else(|_| pool.remembered.lock().clone());
+        let driver_stats = answer.unwrap_or_else(|_| pool.last_stats.lock().clone());
         pools.push((lines::common(pool.config.config()), pool.stats(driver_stats)));
     }
     render(port.as_ref(), &pools)

@@ -13,20 +13,20 @@ use tracing::{error, info, warn};
 use crate::pool::machine::Machine;
 use crate::runtime::driver::Driver;
 use crate::runtime::node::address::warn_about;
-use crate::runtime::node::shared::{Parked, Shared};
+use crate::runtime::node::pool::{Parked, PoolInner};
 use crate::runtime::threads::wait_group::WaitGuard;
 
 /// Programs filter by log target, so it does not follow the module path.
 const LOG: &str = "gossip_core::runtime::launch";
 
 /// Starts the driver of `pool` with `machine`, unless it was started before.
-pub(crate) fn launch(pool: &Arc<Shared>, mut machine: Box<Machine>, runtime: &Handle) {
+pub(crate) fn launch(pool: &Arc<PoolInner>, mut machine: Box<Machine>, runtime: &Handle) {
     let Some(parked) = pool.start(runtime) else { return };
     let Parked { port, control, changes, running } = *parked;
     // The program may have published something since the machine was created.
     for change in changes.into_values() {
         if let Err(error) = change(&mut machine) {
-            pool.site.scope.enter(
+            pool.resources.scope.enter(
                 || warn!(target: LOG, %error, hint = "make it smaller; the error gives the limit", "a state or ack payload is too large and is not sent"),
             );
         }
@@ -34,12 +34,13 @@ pub(crate) fn launch(pool: &Arc<Shared>, mut machine: Box<Machine>, runtime: &Ha
     pool.publish(&machine);
     let _runtime = runtime.enter();
     // Boxed, or each future that wraps it would reserve room for it.
-    let driver = Box::new(Driver::new(machine, Arc::clone(pool), control, port, pool.site.port.sender()));
-    runtime.spawn(pool.site.scope.clone().run(supervise(Arc::clone(pool), driver, running)));
+    let driver =
+        Box::new(Driver::new(machine, Arc::clone(pool), control, port, pool.resources.port.sender()));
+    runtime.spawn(pool.resources.scope.clone().run(supervise(Arc::clone(pool), driver, running)));
 }
 
 /// Runs the driver, then ends the pool's callbacks and event queues.
-async fn supervise(pool: Arc<Shared>, mut driver: Box<Driver>, running: WaitGuard) {
+async fn supervise(pool: Arc<PoolInner>, mut driver: Box<Driver>, running: WaitGuard) {
     log_start(&pool);
     let bug = catch_panic(driver.run()).await.err().map(describe);
     if let Some(text) = &bug {
@@ -65,12 +66,12 @@ async fn catch_panic<T>(future: impl Future<Output = T>) -> Result<T, Box<dyn An
     .await
 }
 
-fn log_start(pool: &Shared) {
+fn log_start(pool: &PoolInner) {
     let config = pool.config.config();
-    let addr = pool.site.identity.addr;
+    let addr = pool.resources.identity.addr;
     let is_encrypted = !config.keyring.is_empty();
     info!(target: LOG, %addr, framing = ?config.framing, encrypted = is_encrypted, "pool started");
-    warn_about(addr, config, pool.site.port.local_addrs());
+    warn_about(addr, config, pool.resources.port.local_addrs());
 }
 
 fn describe(payload: Box<dyn Any + Send>) -> String {

@@ -9,11 +9,13 @@
 //! frees the threads and the port, and closes the log.
 
 pub(crate) mod address;
+pub(crate) mod commands;
 mod launch;
 pub(crate) mod lookup;
 pub(crate) mod outcome;
-pub(crate) mod shared;
-pub(crate) mod site;
+pub(crate) mod pool;
+mod pool_stats;
+pub(crate) mod resources;
 pub(crate) mod watches;
 
 use std::mem;
@@ -55,11 +57,11 @@ use crate::runtime::events::subscriber::Subscriber;
 use crate::runtime::log::Log;
 use crate::runtime::node::address::{LatestCheck, first_addr, is_chosen};
 use crate::runtime::node::launch::launch;
-use crate::runtime::node::shared::{Pools, Shared};
-use crate::runtime::node::site::Site;
+use crate::runtime::node::pool::{PoolInner, Pools};
+use crate::runtime::node::resources::PoolResources;
 use crate::runtime::node::watches::NodeWatches;
 use crate::runtime::stats::RuntimeCounters;
-use crate::runtime::threads::callers::{CallbackSite, ShutdownWait, in_callback};
+use crate::runtime::threads::callers::{CallbackOwner, ShutdownWait, in_callback};
 use crate::runtime::threads::network;
 use crate::runtime::threads::wait_group::{GRACE, WaitGroup};
 use crate::runtime::threads::workers::Workers;
@@ -73,7 +75,7 @@ static NODES: AtomicU64 = AtomicU64::new(0);
 const DROP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The state that the handles of a node share.
-pub(crate) struct SharedNode {
+pub(crate) struct NodeInner {
     pub(crate) number: u64,
     pub(crate) config: Config,
     pub(crate) identity: Identity,
@@ -82,7 +84,7 @@ pub(crate) struct SharedNode {
     pub(crate) log: Log,
     pub(crate) workers: Arc<Workers>,
     /// Limits concurrent long steps of TCP exchanges to the number of network threads.
-    pub(crate) heavy: Arc<Semaphore>,
+    pub(crate) blocking_permits: Arc<Semaphore>,
     watches: Arc<NodeWatches>,
     /// The memory that the TCP messages of all pools may use.
     budget: Budget,
@@ -109,7 +111,7 @@ enum Phase {
     Stopped,
 }
 
-impl SharedNode {
+impl NodeInner {
     /// Binds the port, or takes over `sockets` that are already bound.
     pub(crate) fn open_port(mut config: Config, sockets: Option<Sockets>) -> Result<Arc<Self>, Error> {
         if sockets.is_some() {
@@ -141,7 +143,7 @@ impl SharedNode {
         let port = port.logging_to(log.scope.clone());
         Ok(Arc::new(Self {
             number,
-            heavy: Arc::new(Semaphore::new(config.threads)),
+            blocking_permits: Arc::new(Semaphore::new(config.threads)),
             watches: Arc::default(),
             budget: Budget::default(),
             latest_check: Arc::default(),
@@ -230,7 +232,7 @@ impl SharedNode {
         self: &Arc<Self>,
         config: PoolConfig,
         delegate: Option<Arc<dyn Delegate>>,
-    ) -> Result<Arc<Shared>, Error> {
+    ) -> Result<Arc<PoolInner>, Error> {
         // These calls run application code, so no lock may be held. The same goes for the delegate's destructor if the
         // pool is refused, which `_hold` delays.
         let asks = delegate.as_ref().map(|delegate| delegate.asks()).unwrap_or_default();
@@ -250,7 +252,7 @@ impl SharedNode {
         asks: Asks,
         delegate: (Option<Arc<dyn Delegate>>, Option<EventKinds>),
         subscribers: Vec<Subscriber>,
-    ) -> Result<Arc<Shared>, Error> {
+    ) -> Result<Arc<PoolInner>, Error> {
         let id = checked.config().id;
         // Fails now if the pool could not start later.
         let machine = self.machine(&checked, asks)?;
@@ -259,9 +261,9 @@ impl SharedNode {
         if self.pools.lock().contains_key(&id) {
             return Err(Error::PoolExists(id));
         }
-        let (site, control) = self.site(checked.config());
+        let (resources, control) = self.resources(checked.config());
         let pools = Arc::downgrade(&self.pools);
-        let pool = Shared::register(site, control, pools, checked, asks, delegate, subscribers)?;
+        let pool = PoolInner::register(resources, control, pools, checked, asks, delegate, subscribers)?;
         pool.publish_limit(&machine);
         // Its first callback may look for it.
         self.pools.lock().insert(id, Arc::clone(&pool));
@@ -272,13 +274,13 @@ impl SharedNode {
     }
 
     /// Creates the site of a pool, and the channel to its driver.
-    fn site(&self, pool: &PoolConfig) -> (Site, UnboundedReceiver<Input>) {
+    fn resources(&self, pool: &PoolConfig) -> (PoolResources, UnboundedReceiver<Input>) {
         // The channel needs no limit. A thread or a `Call` waits for each command. `BroadcastPermits` limits
         // broadcasts, and `datagrams` limits datagrams. Each verdict belongs to a message in a bounded queue.
         // Connections are limited by INBOUND_MAX and by the machine, and each carries one message at a time.
         let (inputs, control) = unbounded_channel();
         let scope = self.log.scope.of_pool(&self.identity.name, pool.id);
-        let site = Site {
+        let resources = PoolResources {
             node: self.number,
             id: pool.id,
             identity: self.identity_in(pool),
@@ -291,11 +293,11 @@ impl SharedNode {
             wait_group: WaitGroup::warning_in(scope.clone()),
             scope,
             workers: Arc::clone(&self.workers),
-            heavy: Arc::clone(&self.heavy),
+            blocking_permits: Arc::clone(&self.blocking_permits),
             watches: Arc::clone(&self.watches),
             is_abandoned: AtomicBool::new(false),
         };
-        (site, control)
+        (resources, control)
     }
 
     /// Boxed, because each stack frame that a machine passes through would keep several pages of memory.
@@ -329,7 +331,7 @@ impl SharedNode {
     }
 
     /// The machine of a registered pool, with what was published before the start.
-    fn machine_of(&self, pool: &Shared) -> Result<Box<Machine>, Error> {
+    fn machine_of(&self, pool: &PoolInner) -> Result<Box<Machine>, Error> {
         let mut machine = self.machine(&pool.config, pool.asks)?;
         for change in pool.parked() {
             change(&mut machine)?;
@@ -338,7 +340,7 @@ impl SharedNode {
     }
 
     /// Every pool, sorted by id.
-    pub(crate) fn all_pools(&self) -> Vec<Arc<Shared>> {
+    pub(crate) fn all_pools(&self) -> Vec<Arc<PoolInner>> {
         self.pools.lock().values().cloned().collect()
     }
 
@@ -348,7 +350,7 @@ impl SharedNode {
 
     /// Stops the node and waits for that. It may be called again, and by several threads.
     pub(crate) fn shutdown(&self, timeout: Duration) -> Result<(), Error> {
-        let _waiting = ShutdownWait::for_end_of(CallbackSite { node: self.number, pool: None })?;
+        let _waiting = ShutdownWait::for_end_of(CallbackOwner { node: self.number, pool: None })?;
         let deadline = self.clock.now() + timeout.max(GRACE);
         self.stop();
         if self.finish(deadline) { Ok(()) } else { Err(Error::Timeout(timeout)) }
@@ -359,7 +361,7 @@ impl SharedNode {
     pub(crate) fn mark_abandoned(&self) {
         if lock(&self.state).phase == Phase::Running {
             for pool in self.all_pools() {
-                pool.site.is_abandoned.store(true, Relaxed);
+                pool.resources.is_abandoned.store(true, Relaxed);
             }
         }
     }
@@ -437,7 +439,7 @@ impl SharedNode {
     /// Waits for the stopped pools and frees all resources. Returns false if `deadline` comes first.
     fn finish(&self, deadline: Time) -> bool {
         let pools = self.all_pools();
-        if !pools.iter().all(|pool| pool.site.wait_group.wait(self.clock, deadline)) {
+        if !pools.iter().all(|pool| pool.resources.wait_group.wait(self.clock, deadline)) {
             return false;
         }
         let runtime = {

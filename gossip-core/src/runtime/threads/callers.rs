@@ -14,14 +14,14 @@ use crate::runtime::error::Error;
 
 /// The pool or node to which a callback belongs, or whose shutdown is awaited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct CallbackSite {
+pub(crate) struct CallbackOwner {
     /// Unique among the nodes of the process.
     pub(crate) node: u64,
     /// `None` means the node's log sink or, as a target, the whole node.
     pub(crate) pool: Option<PoolId>,
 }
 
-impl CallbackSite {
+impl CallbackOwner {
     /// Whether a shutdown of this site waits for a callback of `caller`.
     fn waits_for(self, caller: Self) -> bool {
         self.node == caller.node && (self.pool.is_none() || self.pool == caller.pool)
@@ -34,7 +34,7 @@ const DEPTH: usize = 8;
 thread_local! {
     /// The callbacks that this thread is in, the innermost last. The type must have no destructor: a callback may call
     /// `exit`, which destroys thread-local values before it runs the program's exit handlers.
-    static CALLBACKS: Cell<[Option<CallbackSite>; DEPTH]> = const { Cell::new([None; DEPTH]) };
+    static CALLBACKS: Cell<[Option<CallbackOwner>; DEPTH]> = const { Cell::new([None; DEPTH]) };
 }
 
 /// Whether the calling thread is in a callback or log sink of any node.
@@ -43,12 +43,12 @@ pub(crate) fn in_callback() -> bool {
 }
 
 /// Whether the calling thread is in a callback of `place`.
-pub(crate) fn is_within(place: CallbackSite) -> bool {
+pub(crate) fn is_within(place: CallbackOwner) -> bool {
     CALLBACKS.get().contains(&Some(place))
 }
 
 /// Runs a callback that belongs to `place`.
-pub(crate) fn within<T>(place: CallbackSite, callback: impl FnOnce() -> T) -> T {
+pub(crate) fn within<T>(place: CallbackOwner, callback: impl FnOnce() -> T) -> T {
     let outer = CALLBACKS.get();
     let mut places = outer;
     if let Some(free) = places.iter_mut().find(|free| free.is_none()) {
@@ -66,8 +66,8 @@ static WAITS: PerProcess<Mutex<Vec<Wait>>> = PerProcess::new(Mutex::default);
 /// A callback of `from` waits for the shutdown of `target`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Wait {
-    from: CallbackSite,
-    target: CallbackSite,
+    from: CallbackOwner,
+    target: CallbackOwner,
 }
 
 /// One registered wait for each callback that the thread is in. Dropping it removes them.
@@ -77,7 +77,7 @@ pub(crate) struct ShutdownWait(Vec<Wait>);
 impl ShutdownWait {
     /// Registers that this thread will wait for the shutdown of `target`. Fails with `Deadlock` if that shutdown would
     /// wait for this thread.
-    pub(crate) fn for_end_of(target: CallbackSite) -> Result<Self, Error> {
+    pub(crate) fn for_end_of(target: CallbackOwner) -> Result<Self, Error> {
         // A shutdown waits only for threads that are in a callback.
         let own: Vec<_> = CALLBACKS.get().into_iter().flatten().map(|from| Wait { from, target }).collect();
         if own.is_empty() {
@@ -104,7 +104,7 @@ impl Drop for ShutdownWait {
 }
 
 /// Whether a shutdown of `target` waits for `caller`, directly or through other callbacks.
-fn waits_for(waits: &[Wait], target: CallbackSite, caller: CallbackSite) -> bool {
+fn waits_for(waits: &[Wait], target: CallbackOwner, caller: CallbackOwner) -> bool {
     let mut reached = vec![target];
     let mut next = 0;
     while let Some(target) = reached.get(next).copied() {
@@ -125,13 +125,13 @@ fn waits_for(waits: &[Wait], target: CallbackSite, caller: CallbackSite) -> bool
 mod tests {
     use super::*;
 
-    fn pool(node: u64, pool: u8) -> CallbackSite {
-        CallbackSite { node, pool: Some(PoolId(pool)) }
+    fn pool(node: u64, pool: u8) -> CallbackOwner {
+        CallbackOwner { node, pool: Some(PoolId(pool)) }
     }
 
     /// A node, or its log sink.
-    fn node(node: u64) -> CallbackSite {
-        CallbackSite { node, pool: None }
+    fn node(node: u64) -> CallbackOwner {
+        CallbackOwner { node, pool: None }
     }
 
     #[test]

@@ -285,7 +285,7 @@ impl Swim {
         record.since = now;
         self.counters.deaths += 1;
         self.drop_suspicion(&alive.node);
-        self.tell(Effect::Left, &alive.node);
+        self.emit(Effect::Left, &alive.node);
     }
 
     /// Reports a second node of a known name. If it is at the former address of a node that moved, the

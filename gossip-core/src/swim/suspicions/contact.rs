@@ -168,7 +168,7 @@ impl Swim {
         self.suspicions.contact.silent.insert(name.clone());
         self.counters.suspicions += 1;
         self.version += 1;
-        self.tell(Effect::Suspected, name.as_bytes());
+        self.emit(Effect::Suspected, name.as_bytes());
     }
 
     /// A suspicion has expired. The member is dead only if its refutation could have reached this node.
@@ -246,7 +246,7 @@ impl Swim {
         self.suspicions.contact.silent.insert(name.clone());
         self.counters.deaths += 1;
         self.version += 1;
-        self.tell(Effect::Left, name.as_bytes());
+        self.emit(Effect::Left, name.as_bytes());
     }
 
     /// The state of a member in a push/pull: as it was before all members were silent. `None` leaves the

@@ -57,7 +57,7 @@ impl Swim {
             return self.refute(now, suspect.incarnation);
         }
         self.begin_suspicion(now, suspect);
-        self.tell(Effect::Suspected, &suspect.node);
+        self.emit(Effect::Suspected, &suspect.node);
         if *suspect.from != *self.name.as_bytes() {
             self.look_for_more_failures(now);
         }
@@ -172,7 +172,7 @@ impl Swim {
             record.case_mut().death = Death::Silence;
         }
         record.since = now;
-        self.tell(Effect::Left, &dead.node);
+        self.emit(Effect::Left, &dead.node);
     }
 }
 

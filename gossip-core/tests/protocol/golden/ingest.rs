@@ -28,7 +28,7 @@ fn datagrams_are_taken_and_refused_as_go_does() {
             Err(_) => seen.refused = true,
         };
 
-        let result = packet::open(&vector.onion(), &mut scratch, &mut vector.wire(), &mut each);
+        let result = packet::open(&vector.layers(), &mut scratch, &mut vector.wire(), &mut each);
 
         let log = vector.expect("log").as_str().unwrap();
         let refused = !log.is_empty() && !log.contains("ping for unexpected node");
@@ -96,7 +96,7 @@ struct Run {
 impl Run {
     /// Plays the bytes of the vector in pieces, then the peer's half-close.
     fn of(vector: &Vector, piece: usize) -> Self {
-        let wire = Arc::new(vector.onion());
+        let wire = Arc::new(vector.layers());
         let mut exchange =
             Exchange::inbound(Time::ZERO, wire, golden_nonces(), "node-a".into(), Duration::from_secs(10));
         let mut run = Self { members: vec!["node-a:alive".into()], ..Self::default() };

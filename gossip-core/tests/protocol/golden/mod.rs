@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use gossip_core::wire::compress::Coder;
 use gossip_core::wire::label;
-use gossip_core::wire::onion::Wire;
+use gossip_core::wire::layers::Wire;
 use gossip_core::wire::packet::{self, Scratch};
 use gossip_core::wire::push_pull::begin_state;
 use gossip_core::wire::seal::{self, Sealing};
@@ -147,7 +147,7 @@ fn encrypted_payloads_are_written_and_opened_as_go_does() {
         sealing.finish(&aad, &mut payload);
 
         assert_eq!(to_hex(&payload), to_hex(&vector.wire()), "{}", vector.id());
-        let message = seal::open(&vector.onion().keyring, &aad, &mut payload, &mut Vec::new()).unwrap();
+        let message = seal::open(&vector.layers().keyring, &aad, &mut payload, &mut Vec::new()).unwrap();
         assert_eq!(to_hex(&payload[message]), to_hex(&inner), "{}", vector.id());
     });
 }
@@ -156,7 +156,7 @@ fn encrypted_payloads_are_written_and_opened_as_go_does() {
 fn datagrams_are_closed_as_go_does_and_open_to_their_message() {
     let mut scratch = Scratch::default();
     each_of("packet", 21, |vector| {
-        let (wire, inner) = (vector.onion(), vector.inner());
+        let (wire, inner) = (vector.layers(), vector.inner());
         let crc = vector.param("peer_pmax").as_i64().unwrap() >= 5;
         let mut ours = Vec::new();
         packet::close(&wire, &mut scratch, &mut golden_nonces(), &inner, crc, &mut ours);
@@ -185,7 +185,7 @@ fn streams_are_written_as_go_does() {
         if vector.param("codec") == "0.5" {
             return;
         }
-        let (wire, request) = (vector.onion(), vector.param("direction") == "request");
+        let (wire, request) = (vector.layers(), vector.param("direction") == "request");
         let plain = plain_stream(vector);
 
         // Go compresses each message, even if that makes it longer.
@@ -207,7 +207,7 @@ fn streams_are_written_as_go_does() {
 #[test]
 fn streams_are_read_whole_and_byte_by_byte() {
     each_of("stream", 69, |vector| {
-        let (wire, bytes) = (Arc::new(vector.onion()), vector.wire());
+        let (wire, bytes) = (Arc::new(vector.layers()), vector.wire());
         for piece in [bytes.len(), 1] {
             let mut reader = match vector.param("direction") == "request" {
                 true => FrameReader::request(wire.clone()),

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use bytes::Bytes;
 use gossip_core::wire::keyring::{Key, Keyring};
+use gossip_core::wire::layers::Wire;
 use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::onion::Wire;
 use serde_json::Value;
 
 /// One vector; the accessors panic where the schema says that the key is present.
@@ -51,7 +51,7 @@ impl Vector {
     }
 
     /// The layers that the parameters describe.
-    pub(crate) fn onion(&self) -> Wire {
+    pub(crate) fn layers(&self) -> Wire {
         let keys = match (self.param("keys").as_array(), self.param("key").as_str()) {
             (Some(keys), _) => keys.iter().filter_map(Value::as_str).map(key).collect(),
             (None, Some(one)) => vec![key(one)],

@@ -39,7 +39,7 @@ use crate::swim::node::{Member, Node, State};
 use crate::swim::oldest::make_room;
 use crate::swim::roster::Record;
 use crate::wire::error::Refused;
-use crate::wire::onion::Wire;
+use crate::wire::layers::Wire;
 use crate::wire::push_pull::RemoteState;
 use findings::{Ask, Facts, Helper, Listed, Pinged, Try};
 

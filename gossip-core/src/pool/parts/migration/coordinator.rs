@@ -36,8 +36,8 @@ use crate::pool::api::migration::{
 use crate::pool::context::{Context, Purpose, TaskKind, Timer, target};
 use crate::pool::exchange::{ExchangeError, Opening};
 use crate::swim::node::Node;
+use crate::wire::layers::Wire;
 use crate::wire::limits::LABEL_MAX;
-use crate::wire::onion::Wire;
 use crate::wire::step::{StepAnswer, StepRequest, Token, seal_token};
 
 /// Members asked at a time.
@@ -310,7 +310,7 @@ fn layers_for(context: &Context, to: SocketAddr, kind: MigrationKind, failed: us
         MigrationKind::Encryption if failed % 2 == 1 && !wire.verify_incoming => {
             wire.verify_outgoing = !wire.verify_outgoing;
         }
-        MigrationKind::Label if failed % 2 == 1 => wire = wire.turned().unwrap_or(wire),
+        MigrationKind::Label if failed % 2 == 1 => wire = wire.with_labels_swapped().unwrap_or(wire),
         MigrationKind::Encryption | MigrationKind::Label => {}
     }
     if failed == 0 { Arc::clone(own) } else { Arc::new(wire) }

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use crate::sim::fabric::{Carrier, Packet, RuleGuard, Verdict};
-use crate::sim::ports::HostId;
+use crate::sim::network::fabric::{Carrier, Packet, RuleGuard, Verdict};
+use crate::sim::network::ports::HostId;
 use crate::sim::report::Detection;
 use crate::sim::world::World;
 
@@ -104,7 +104,7 @@ impl World {
         self.process(host).into_iter().for_each(|host| self.start(host));
     }
 
-    pub(super) fn start(&mut self, host: HostId) {
+    pub(crate) fn start(&mut self, host: HostId) {
         self.settle(host, true);
         self.hosts[host.index()].start(&mut self.fabric);
         self.inspect(host);

@@ -19,12 +19,12 @@ use crate::runtime::events::answer::Asker;
 use crate::runtime::node::address::LatestCheck;
 use crate::runtime::node::watches::NodeWatches;
 use crate::runtime::stats::RuntimeCounters;
-use crate::runtime::threads::callers::CallbackSite;
+use crate::runtime::threads::callers::CallbackOwner;
 use crate::runtime::threads::wait_group::WaitGroup;
 use crate::runtime::threads::workers::Workers;
 
 /// A pool on its node.
-pub(crate) struct Site {
+pub(crate) struct PoolResources {
     /// The number of the node.
     pub(crate) node: u64,
     pub(crate) id: PoolId,
@@ -44,19 +44,19 @@ pub(crate) struct Site {
     pub(crate) wait_group: Arc<WaitGroup>,
     pub(crate) workers: Arc<Workers>,
     /// Limits the long steps of TCP exchanges, for all pools of the node together.
-    pub(crate) heavy: Arc<Semaphore>,
+    pub(crate) blocking_permits: Arc<Semaphore>,
     pub(crate) watches: Arc<NodeWatches>,
     /// The program has dropped the node while this pool was running. The other members take that for a crash.
     pub(crate) is_abandoned: AtomicBool,
 }
 
-impl Site {
-    pub(crate) fn place(&self) -> CallbackSite {
-        CallbackSite { node: self.node, pool: Some(self.id) }
+impl PoolResources {
+    pub(crate) fn callback_owner(&self) -> CallbackOwner {
+        CallbackOwner { node: self.node, pool: Some(self.id) }
     }
 }
 
-impl Asker for Site {
+impl Asker for PoolResources {
     fn now(&self) -> Time {
         self.clock.now()
     }

@@ -13,7 +13,7 @@ use crate::pool::exchange::{Refusal, Verdict};
 use crate::runtime::events::answer::{Answer, Asker};
 use crate::runtime::events::delegate::Delegate;
 use crate::sim::app::{Program, Script};
-use crate::sim::ports::HostId;
+use crate::sim::network::ports::HostId;
 use crate::sim::world::{Deferred, World};
 
 impl World {
@@ -59,7 +59,7 @@ impl HostHandle {
     /// Runs `action` after the current callback, before any virtual time passes.
     pub fn run(&self, action: impl FnOnce(&mut World, HostId) + Send + 'static) {
         let (Some(deferred), host, life) = (self.deferred.upgrade(), self.host, self.life) else { return };
-        lock(&deferred).cues.push(Box::new(move |world| {
+        lock(&deferred).scheduled.push(Box::new(move |world| {
             if world.is_up(host) && world.life(host) == life {
                 action(world, host);
             }

@@ -14,11 +14,11 @@ use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::machine::crashes::WatchTable;
 use crate::sim::app::GuestEvent;
-use crate::sim::link::{Link, Quality};
-use crate::sim::ports::{HostId, Ports};
-use crate::sim::queue::{Agenda, HostInput, SimEvent};
+use crate::sim::network::event_queue::{EventQueue, HostInput, SimEvent};
+use crate::sim::network::link::{Link, Quality};
+use crate::sim::network::ports::{HostId, Ports};
+use crate::sim::network::stream::{SimStream, StreamId};
 use crate::sim::random::{self, Fingerprint, SeedPurpose};
-use crate::sim::stream::{SimStream, StreamId};
 use crate::swim::node::Node;
 
 /// A packet that takes longer than this counts as stalled.
@@ -97,42 +97,42 @@ pub use {HostTraffic as Traffic, PacketFate as Verdict};
 
 /// Everything between the hosts.
 #[derive(Default)]
-pub(super) struct Fabric {
-    pub(super) now: Time,
-    pub(super) fingerprint: Fingerprint,
-    pub(super) events: u64,
+pub(crate) struct Fabric {
+    pub(crate) now: Time,
+    pub(crate) fingerprint: Fingerprint,
+    pub(crate) events: u64,
     /// Until when data was last held up: by a suspended host, a retransmission or a very slow link.
-    pub(super) stalled_until: Option<Time>,
+    pub(crate) stalled_until: Option<Time>,
     /// The watches of each process, by its computer.
-    pub(super) watches: BTreeMap<HostId, WatchTable>,
-    pub(super) traffic: Vec<HostTraffic>,
-    pub(super) streams: BTreeMap<StreamId, SimStream>,
-    pub(super) streams_dialed: u64,
+    pub(crate) watches: BTreeMap<HostId, WatchTable>,
+    pub(crate) traffic: Vec<HostTraffic>,
+    pub(crate) streams: BTreeMap<StreamId, SimStream>,
+    pub(crate) streams_dialed: u64,
     seed: u64,
-    queue: Agenda,
-    pub(super) quality: Quality,
+    queue: EventQueue,
+    pub(crate) quality: Quality,
     /// Of the way from one computer to another.
-    pub(super) exceptions: BTreeMap<(HostId, HostId), Quality>,
+    pub(crate) exceptions: BTreeMap<(HostId, HostId), Quality>,
     /// By sender.
-    pub(super) links: Vec<Link>,
+    pub(crate) links: Vec<Link>,
     /// Each with its guard.
     rules: Vec<(Weak<()>, Box<dyn Rule>)>,
-    pub(super) ports: Ports,
+    pub(crate) ports: Ports,
     /// What names of hosts stand for, as far as anything is known of them.
-    pub(super) dns: BTreeMap<String, Vec<SocketAddr>>,
+    pub(crate) dns: BTreeMap<String, Vec<SocketAddr>>,
     /// What guests have to hear before time goes on.
-    pub(super) heard: VecDeque<GuestEvent>,
+    pub(crate) guest_events: VecDeque<GuestEvent>,
     /// The latest of each name in a crowd.
     nodes: BTreeMap<NodeName, Arc<Node>>,
 }
 
 impl Fabric {
-    pub(super) fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         Self { seed, ..Self::default() }
     }
 
     /// Adds the next host, on a computer of its own or beside another.
-    pub(super) fn add_host(&mut self, beside: Option<HostId>) {
+    pub(crate) fn add_host(&mut self, beside: Option<HostId>) {
         let number = self.links.len() as u64;
         self.links.push(Link::new(random::child(self.seed, SeedPurpose::Link, number, 0)));
         self.traffic.push(HostTraffic::default());
@@ -140,34 +140,34 @@ impl Fabric {
     }
 
     /// Puts a rule behind those already in force.
-    pub(super) fn install(&mut self, rule: impl Rule + 'static) -> RuleGuard {
+    pub(crate) fn install(&mut self, rule: impl Rule + 'static) -> RuleGuard {
         let guard = Arc::new(());
         self.rules.push((Arc::downgrade(&guard), Box::new(rule)));
         RuleGuard(guard)
     }
 
     /// Lets `event` happen after `delay`.
-    pub(super) fn schedule(&mut self, delay: Duration, event: SimEvent) {
+    pub(crate) fn schedule(&mut self, delay: Duration, event: SimEvent) {
         self.queue.push(self.now + delay, event);
     }
 
     /// Lets `input` reach `host` at `at`, at once if that is over.
-    pub(super) fn schedule_at(&mut self, at: Time, host: HostId, input: HostInput) {
+    pub(crate) fn schedule_at(&mut self, at: Time, host: HostId, input: HostInput) {
         self.queue.push(at.max(self.now), SimEvent::Input(host, input));
     }
 
     /// Moves on to the next event no later than `limit`.
-    pub(super) fn next(&mut self, limit: Time) -> Option<SimEvent> {
+    pub(crate) fn next(&mut self, limit: Time) -> Option<SimEvent> {
         let (at, event) = self.queue.pop(limit)?;
         self.now = at;
         self.events += 1;
         self.fingerprint.word(at.as_nanos());
-        event.imprint(&mut self.fingerprint);
+        event.add_to_fingerprint(&mut self.fingerprint);
         Some(event)
     }
 
     /// The same node as the rest of the crowd holds it.
-    pub(super) fn shared(&mut self, node: &Arc<Node>) -> &Arc<Node> {
+    pub(crate) fn shared(&mut self, node: &Arc<Node>) -> &Arc<Node> {
         let known = self.nodes.entry(node.name.clone()).or_insert_with(|| Arc::clone(node));
         if known != node {
             *known = Arc::clone(node);
@@ -175,7 +175,7 @@ impl Fabric {
         known
     }
 
-    pub(super) fn send(&mut self, host: HostId, from: SocketAddr, to: SocketAddr, mut bytes: Vec<u8>) {
+    pub(crate) fn send(&mut self, host: HostId, from: SocketAddr, to: SocketAddr, mut bytes: Vec<u8>) {
         let traffic = &mut self.traffic[host.index()];
         traffic.datagrams += 1;
         traffic.datagram_bytes += bytes.len() as u64;
@@ -202,7 +202,7 @@ impl Fabric {
     }
 
     /// How long a packet takes, or `None` if it is lost.
-    pub(super) fn fate(&mut self, packet: &Packet<'_>) -> Option<Duration> {
+    pub(crate) fn fate(&mut self, packet: &Packet<'_>) -> Option<Duration> {
         let delay = self.delay(packet)?;
         if delay > STALL {
             self.note_stall(delay);
@@ -211,7 +211,7 @@ impl Fabric {
     }
 
     /// Data is held up for `time` from now.
-    pub(super) fn note_stall(&mut self, time: Duration) {
+    pub(crate) fn note_stall(&mut self, time: Duration) {
         self.stalled_until = self.stalled_until.max(Some(self.now + time));
     }
 
@@ -240,7 +240,7 @@ mod tests {
 
     impl Fabric {
         /// Two computers with a pool each.
-        pub(in crate::sim) fn of_two() -> (Self, [HostId; 2], [SocketAddr; 2]) {
+        pub(crate) fn of_two() -> (Self, [HostId; 2], [SocketAddr; 2]) {
             let mut fabric = Self::new(5);
             let hosts = [HostId::new(0), HostId::new(1)];
             let addrs = [1, 2].map(|last| SocketAddr::from(([10, 0, 0, last], 7946)));

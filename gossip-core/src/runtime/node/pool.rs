@@ -16,35 +16,30 @@ use arc_swap::ArcSwap;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::sync::{Semaphore, oneshot};
 use tokio::task::JoinSet;
 
 use crate::base::ids::PoolId;
-use crate::base::time::Time;
-use crate::net::port::{POOL_STREAMS, PoolPort};
+use crate::net::port::PoolPort;
 use crate::net::stats::PoolCounters;
 use crate::pool::api::action::Asks;
 use crate::pool::api::action::kinds::EventKinds;
 use crate::pool::api::check::CheckedPool;
 use crate::pool::api::config::PoolConfig;
-use crate::pool::api::error::CommandError;
 use crate::pool::api::map::MapView;
-use crate::pool::hosted::Task;
+use crate::pool::core::Task;
 use crate::pool::machine::Machine;
-use crate::runtime::call::Response;
-use crate::runtime::driver::input::{CallId, Change, Command, Input, Progress};
+use crate::runtime::driver::input::{Change, Command, Input};
 use crate::runtime::driver::permits::BroadcastPermits;
-use crate::runtime::driver::stream::INBOUND_MAX;
 use crate::runtime::error::{Error, from_net};
-use crate::runtime::events::callbacks::{BYTES_MAX, Callbacks, QUESTIONS_MAX};
+use crate::runtime::events::callbacks::Callbacks;
 use crate::runtime::events::delegate::Delegate;
 use crate::runtime::events::subscriber::Subscriber;
 use crate::runtime::events::subscribers::Subscribers;
 use crate::runtime::node::lookup::Lookup;
-use crate::runtime::node::outcome::OutcomeReader;
-use crate::runtime::node::site::Site;
-use crate::runtime::stats::{DriverStats, Level, PoolStats};
+use crate::runtime::node::resources::PoolResources;
+use crate::runtime::stats::DriverStats;
 use crate::runtime::threads::callers::ShutdownWait;
 use crate::runtime::threads::wait_group::{GRACE, WaitGuard};
 use crate::runtime::view::View;
@@ -53,8 +48,8 @@ use crate::runtime::view::View;
 const DATAGRAMS_MAX: usize = 1024;
 
 /// The shared state of one pool.
-pub(crate) struct Shared {
-    pub(crate) site: Arc<Site>,
+pub(crate) struct PoolInner {
+    pub(crate) resources: Arc<PoolResources>,
     pub(crate) config: CheckedPool,
     pub(crate) view: ArcSwap<View>,
     pub(crate) map: ArcSwap<MapView>,
@@ -69,19 +64,19 @@ pub(crate) struct Shared {
     pub(crate) asks: Asks,
     leaves: AtomicUsize,
     /// The number of the next call.
-    calls: AtomicU64,
-    life: Mutex<Life>,
+    pub(super) calls: AtomicU64,
+    lifecycle: Mutex<Lifecycle>,
     /// The message of the driver's panic.
     bug: OnceLock<String>,
     /// Closed when the pool has ended and [`closed`](Self::closed) knows why.
     ended: Semaphore,
     /// The driver's last reported counters, for the time after its end.
-    pub(crate) remembered: Mutex<DriverStats>,
+    pub(crate) last_stats: Mutex<DriverStats>,
 }
 
-pub(crate) type Pools = Mutex<BTreeMap<PoolId, Arc<Shared>>>;
+pub(crate) type Pools = Mutex<BTreeMap<PoolId, Arc<PoolInner>>>;
 
-enum Life {
+enum Lifecycle {
     /// Not started yet.
     Registered(Box<Parked>),
     /// The handle keeps file descriptors open, so it is dropped at the end: programs may keep a pool for longer.
@@ -99,10 +94,10 @@ pub(crate) struct Parked {
     pub(crate) running: WaitGuard,
 }
 
-impl Shared {
-    /// Registers the pool at the port. After an error nothing has changed. `control` is the other end of `site.inputs`.
+impl PoolInner {
+    /// Registers the pool at the port. After an error nothing has changed. `control` is the other end of `resources.inputs`.
     pub(crate) fn register(
-        site: Site,
+        resources: PoolResources,
         control: UnboundedReceiver<Input>,
         pools: Weak<Pools>,
         config: CheckedPool,
@@ -113,14 +108,17 @@ impl Shared {
         let PoolConfig { framing, handoff_queue_depth, message_queue_depth, .. } = config.config();
         let framing = framing.clone();
         let other = config.other_framing();
-        let port =
-            site.port.add_pool_with(site.id, framing, other, *handoff_queue_depth).map_err(from_net)?;
+        let port = resources
+            .port
+            .add_pool_with(resources.id, framing, other, *handoff_queue_depth)
+            .map_err(from_net)?;
         let port_counters = Arc::clone(&port.counters);
-        let parked = Parked { port, control, changes: BTreeMap::new(), running: site.wait_group.enter() };
-        let site = Arc::new(site);
+        let parked =
+            Parked { port, control, changes: BTreeMap::new(), running: resources.wait_group.enter() };
+        let resources = Arc::new(resources);
         Ok(Arc::new(Self {
-            callbacks: Callbacks::new(delegate, *message_queue_depth, &site),
-            site,
+            callbacks: Callbacks::new(delegate, *message_queue_depth, &resources),
+            resources,
             config,
             view: ArcSwap::default(),
             map: ArcSwap::default(),
@@ -133,23 +131,23 @@ impl Shared {
             asks,
             leaves: AtomicUsize::new(0),
             calls: AtomicU64::new(0),
-            life: Mutex::new(Life::Registered(Box::new(parked))),
+            lifecycle: Mutex::new(Lifecycle::Registered(Box::new(parked))),
             bug: OnceLock::new(),
             ended: Semaphore::new(0),
-            remembered: Mutex::default(),
+            last_stats: Mutex::default(),
         }))
     }
 
     pub(crate) fn id(&self) -> PoolId {
-        self.site.id
+        self.resources.id
     }
 
     /// Marks the pool as running and returns the driver's parts, or `None` if it was started before.
     pub(crate) fn start(&self, runtime: &Handle) -> Option<Box<Parked>> {
-        let mut life = self.life.lock();
-        let Life::Registered(_) = *life else { return None };
-        let registered = mem::replace(&mut *life, Life::Running(runtime.clone()));
-        if let Life::Registered(parked) = registered { Some(parked) } else { None }
+        let mut lifecycle = self.lifecycle.lock();
+        let Lifecycle::Registered(_) = *lifecycle else { return None };
+        let registered = mem::replace(&mut *lifecycle, Lifecycle::Running(runtime.clone()));
+        if let Lifecycle::Registered(parked) = registered { Some(parked) } else { None }
     }
 
     /// Cleans up after the driver. `bug` is the message of its panic.
@@ -157,40 +155,40 @@ impl Shared {
         if let Some(text) = bug {
             let _ = self.bug.set(text);
         }
-        *self.life.lock() = Life::Ended;
+        *self.lifecycle.lock() = Lifecycle::Ended;
         self.ended.close();
-        self.site.port.remove_pool(self.id());
+        self.resources.port.remove_pool(self.id());
         self.subscribers.end(self.id(), |waker| self.callbacks.wake(waker));
         self.callbacks.close();
     }
 
     /// Begins the pool's shutdown without waiting. Soon afterwards, open commands fail and no new callback begins.
     pub(crate) fn stop(&self) {
-        let mut life = self.life.lock();
+        let mut lifecycle = self.lifecycle.lock();
         self.ended.close();
-        match mem::replace(&mut *life, Life::Ended) {
-            Life::Registered(parked) => {
-                drop(life);
-                self.site.port.remove_pool(self.id());
+        match mem::replace(&mut *lifecycle, Lifecycle::Ended) {
+            Lifecycle::Registered(parked) => {
+                drop(lifecycle);
+                self.resources.port.remove_pool(self.id());
                 self.subscribers.end(self.id(), |waker| {
                     self.callbacks.guarded(|| waker.call());
                 });
                 self.callbacks.close_here();
                 drop(parked);
             }
-            Life::Running(_) => {
-                let _ = self.site.inputs.send(Input::Stop);
+            Lifecycle::Running(_) => {
+                let _ = self.resources.inputs.send(Input::Stop);
             }
-            Life::Ended => {}
+            Lifecycle::Ended => {}
         }
     }
 
     /// Stops the pool, waits for its callbacks and frees its id.
     pub(crate) fn shutdown(self: &Arc<Self>, timeout: Duration) -> Result<(), Error> {
-        let _waiting = ShutdownWait::for_end_of(self.site.place())?;
-        let deadline = self.site.clock.now() + timeout.max(GRACE);
+        let _waiting = ShutdownWait::for_end_of(self.resources.callback_owner())?;
+        let deadline = self.resources.clock.now() + timeout.max(GRACE);
         self.stop();
-        if !self.site.wait_group.wait(self.site.clock, deadline) {
+        if !self.resources.wait_group.wait(self.resources.clock, deadline) {
             return Err(Error::Timeout(timeout));
         }
         if let Some(pools) = self.pools.upgrade() {
@@ -211,7 +209,7 @@ impl Shared {
                 self.permits.leave_sent();
                 self.leaves.fetch_add(1, Relaxed);
             }
-            self.site.inputs.send(input).is_ok()
+            self.resources.inputs.send(input).is_ok()
         };
         if self.running(send)? { Ok(()) } else { Err(self.closed()) }
     }
@@ -228,54 +226,9 @@ impl Shared {
             if !self.permits.reserve(limit) {
                 return Ok(Some((name, message)));
             }
-            self.site.inputs.send(Input::Broadcast { name, message }).map(|()| None).map_err(drop)
+            self.resources.inputs.send(Input::Broadcast { name, message }).map(|()| None).map_err(drop)
         };
         self.running(send)?.map_err(|()| self.closed())
-    }
-
-    /// Runs `command` on the machine, in the pool's task.
-    pub(crate) async fn with_machine<T: Send + 'static>(
-        self: &Arc<Self>,
-        command: impl FnOnce(&mut Machine, Time) -> Result<T, CommandError> + Send + 'static,
-    ) -> Result<T, Error> {
-        let pool = Arc::downgrade(self);
-        let command = |reply: oneshot::Sender<_>| -> Command {
-            Command::Machine(Box::new(move |machine, now| {
-                let result = command(machine, now);
-                // Keys reduce the size of broadcasts. The caller must see the new limit when it gets the reply.
-                pool.upgrade().inspect(|pool| pool.publish_limit(machine));
-                let _ = reply.send(result);
-            }))
-        };
-        Ok(self.request(command).await??)
-    }
-
-    /// Sends a command and waits for its reply.
-    pub(crate) async fn request<T>(
-        self: &Arc<Self>,
-        command: impl FnOnce(oneshot::Sender<T>) -> Command,
-    ) -> Result<T, Error> {
-        PendingReply::begin(self, command)?.answer().await
-    }
-
-    /// Sends a command that takes time. It is sent at once, not when the future is polled.
-    pub(crate) fn run(
-        self: &Arc<Self>,
-        task: Task,
-        timeout: Duration,
-    ) -> impl Future<Output = Result<Response, Error>> {
-        self.run_with_progress(task, timeout, None)
-    }
-
-    pub(crate) fn run_with_progress(
-        self: &Arc<Self>,
-        task: Task,
-        timeout: Duration,
-        progress: Option<Progress>,
-    ) -> impl Future<Output = Result<Response, Error>> {
-        let reader = OutcomeReader::new(&task, timeout);
-        let pending = PendingReply::begin(self, |reply| Command::Task { task, timeout, progress, reply });
-        async move { reader.read(&pending?.answer().await??) }
     }
 
     /// Runs `work`, which needs tokio, on the node's threads. It stops when this future is dropped or the pool ends.
@@ -288,16 +241,16 @@ impl Shared {
         let work = async move {
             tokio::select! {
                 done = work => done,
-                () = pool.site.inputs.closed() => Err(pool.ended().await),
+                () = pool.resources.inputs.closed() => Err(pool.ended().await),
             }
         };
-        tasks.spawn_on(self.site.scope.clone().run(work), &self.runtime()?);
+        tasks.spawn_on(self.resources.scope.clone().run(work), &self.runtime()?);
         tasks.join_next().await.and_then(Result::ok).unwrap_or_else(|| Err(self.closed()))
     }
 
     pub(crate) fn lookup(&self) -> Lookup {
-        let bound = self.site.port.local_addrs().to_vec();
-        let default_port = bound.first().map_or(self.site.identity.addr.port, SocketAddr::port);
+        let bound = self.resources.port.local_addrs().to_vec();
+        let default_port = bound.first().map_or(self.resources.identity.addr.port, SocketAddr::port);
         let dns_config = Some(self.config.config().dns_config_path.clone()).filter(|path| !path.is_empty());
         Lookup { default_port, bound, dns_config, members: self.view.load_full() }
     }
@@ -309,8 +262,8 @@ impl Shared {
 
     /// Adds a subscriber if the pool has not started, and returns it otherwise.
     pub(crate) fn subscribe(&self, subscriber: Subscriber) -> Option<Subscriber> {
-        let life = self.life.lock();
-        if !matches!(*life, Life::Registered(_)) {
+        let lifecycle = self.lifecycle.lock();
+        if !matches!(*lifecycle, Lifecycle::Registered(_)) {
             return Some(subscriber);
         }
         self.subscribers.add(subscriber);
@@ -319,54 +272,15 @@ impl Shared {
 
     /// Keeps a change for the start, replacing an older one with that name. Returns false if the pool has started.
     pub(crate) fn park(&self, name: &'static str, change: &Change) -> bool {
-        let Life::Registered(parked) = &mut *self.life.lock() else { return false };
+        let Lifecycle::Registered(parked) = &mut *self.lifecycle.lock() else { return false };
         parked.changes.insert(name, Arc::clone(change));
         true
     }
 
     pub(crate) fn parked(&self) -> Vec<Change> {
-        match &*self.life.lock() {
-            Life::Registered(parked) => parked.changes.values().cloned().collect(),
-            Life::Running(_) | Life::Ended => Vec::new(),
-        }
-    }
-
-    /// Combines the driver's counters with those kept outside it.
-    pub(crate) fn stats(&self, driver_stats: DriverStats) -> PoolStats {
-        let DriverStats { machine, turns, .. } = driver_stats;
-        let port = self.port_counters.snapshot();
-        let counters = &self.site.counters;
-        let config = self.config.config();
-        let (delegate, questions) = self.callbacks.depth();
-        let queue = |waiting: usize, limit: usize| Level { now: waiting as u64, limit: limit as u64 };
-        PoolStats {
-            inbox_dropped: port.packets_dropped,
-            inbox_no_buffer: port.packets_no_buffer,
-            inbox_abandoned: counters.packets_abandoned.get(),
-            send_dropped: counters.send_dropped.get(),
-            streams_dropped: port.streams_dropped,
-            streams_refused: counters.streams_refused.get(),
-            messages_dropped: counters.messages_dropped.get(),
-            notices_abandoned: counters.notices_abandoned.get(),
-            broadcasts_refused: driver_stats.broadcasts_refused,
-            callback_panics: counters.callback_panics.get(),
-            questions_defaulted: counters.questions_defaulted.get(),
-            stalls: counters.stalls.get(),
-            turn_duration: turns.all,
-            gossip_duration: turns.gossip,
-            inbox: queue(driver_stats.packets_waiting, config.handoff_queue_depth),
-            inbox_peak: turns.packets_peak as u64,
-            stream_inbox: queue(driver_stats.streams_waiting, POOL_STREAMS),
-            streams_inbound: queue(driver_stats.streams_inbound, INBOUND_MAX),
-            streams_outbound: (driver_stats.streams_open - driver_stats.streams_inbound) as u64,
-            broadcasts_limit: config.broadcast_queue_depth as u64,
-            broadcasters_waiting: driver_stats.broadcasts_waiting as u64,
-            delegate: queue(delegate.queue.pending, config.message_queue_depth),
-            delegate_peak: delegate.peak as u64,
-            delegate_bytes: queue(delegate.bytes, BYTES_MAX),
-            questions: queue(questions, QUESTIONS_MAX),
-            events: self.callbacks.delegate_queue(),
-            machine,
+        match &*self.lifecycle.lock() {
+            Lifecycle::Registered(parked) => parked.changes.values().cloned().collect(),
+            Lifecycle::Running(_) | Lifecycle::Ended => Vec::new(),
         }
     }
 
@@ -389,10 +303,10 @@ impl Shared {
 
     /// Runs `action` if the pool is running, and keeps it from ending meanwhile.
     pub(crate) fn running<T>(&self, action: impl FnOnce(&Handle) -> T) -> Result<T, Error> {
-        match &*self.life.lock() {
-            Life::Registered(_) => Err(Error::NotStarted),
-            Life::Running(runtime) => Ok(action(runtime)),
-            Life::Ended => Err(self.closed()),
+        match &*self.lifecycle.lock() {
+            Lifecycle::Registered(_) => Err(Error::NotStarted),
+            Lifecycle::Running(runtime) => Ok(action(runtime)),
+            Lifecycle::Ended => Err(self.closed()),
         }
     }
 
@@ -414,43 +328,6 @@ impl Shared {
 
     pub(crate) fn publish_limit(&self, machine: &Machine) {
         self.broadcast_limit.store(machine.broadcast_limit(), Relaxed);
-    }
-}
-
-/// The future reply to a command. If it is dropped early, the driver cancels the command.
-pub(crate) struct PendingReply<T> {
-    shared: Arc<Shared>,
-    call: CallId,
-    answer: oneshot::Receiver<T>,
-}
-
-impl<T> PendingReply<T> {
-    /// Sends a command to the driver of a pool.
-    pub(crate) fn begin(
-        shared: &Arc<Shared>,
-        command: impl FnOnce(oneshot::Sender<T>) -> Command,
-    ) -> Result<Self, Error> {
-        let (reply, answer) = oneshot::channel();
-        let call = CallId(shared.calls.fetch_add(1, Relaxed));
-        shared.send(Input::Command(call, command(reply)))?;
-        Ok(Self { shared: Arc::clone(shared), call, answer })
-    }
-
-    pub(crate) async fn answer(mut self) -> Result<T, Error> {
-        match (&mut self.answer).await {
-            Ok(answer) => Ok(answer),
-            Err(_) => Err(self.shared.ended().await),
-        }
-    }
-}
-
-impl<T> Drop for PendingReply<T> {
-    fn drop(&mut self) {
-        if !self.answer.is_terminated() {
-            self.answer.close();
-            // A driver that has ended has nothing to abandon.
-            let _ = self.shared.send(Input::Abandon(self.call));
-        }
     }
 }
 

@@ -7,21 +7,21 @@ use bytes::Bytes;
 
 use crate::base::ids::ExchangeId;
 use crate::base::time::Time;
-use crate::sim::ports::HostId;
+use crate::sim::network::ports::HostId;
 
 /// Names a stream; never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct StreamId(pub(super) u64);
+pub(crate) struct StreamId(pub(crate) u64);
 
 /// The two ends of a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Side {
+pub(crate) enum Side {
     Dialer,
     Acceptor,
 }
 
 impl Side {
-    pub(super) fn other(self) -> Self {
+    pub(crate) fn other(self) -> Self {
         match self {
             Self::Dialer => Self::Acceptor,
             Self::Acceptor => Self::Dialer,
@@ -31,7 +31,7 @@ impl Side {
 
 /// What arrives at one end.
 #[derive(Debug)]
-pub(super) enum Piece {
+pub(crate) enum Piece {
     Open,
     Opened,
     Refused,
@@ -41,7 +41,7 @@ pub(super) enum Piece {
 }
 
 impl Piece {
-    pub(super) fn bytes(&self) -> &[u8] {
+    pub(crate) fn bytes(&self) -> &[u8] {
         match self {
             Self::Bytes(bytes) => bytes,
             _ => &[],
@@ -51,34 +51,34 @@ impl Piece {
 
 /// A connection.
 #[derive(Debug)]
-pub(super) struct SimStream {
-    pub(super) ends: [End; 2],
-    pub(super) ways: [StreamDirection; 2],
+pub(crate) struct SimStream {
+    pub(crate) ends: [End; 2],
+    pub(crate) ways: [StreamDirection; 2],
     /// Where it was opened, as the acceptor sees it, and to which port.
-    pub(super) dialer: SocketAddr,
-    pub(super) port: SocketAddr,
+    pub(crate) dialer: SocketAddr,
+    pub(crate) port: SocketAddr,
     /// What has come to a port before it was clear to which of its pools the stream belongs.
-    pub(super) first: Vec<u8>,
+    pub(crate) first: Vec<u8>,
 }
 
 /// One end of a connection, held by one life of a host.
 #[derive(Debug)]
-pub(super) struct End {
-    pub(super) host: HostId,
-    pub(super) life: u32,
-    pub(super) exchange: Option<ExchangeId>,
-    pub(super) open: bool,
+pub(crate) struct End {
+    pub(crate) host: HostId,
+    pub(crate) life: u32,
+    pub(crate) exchange: Option<ExchangeId>,
+    pub(crate) open: bool,
     /// It belongs to `host`; before that, to the port.
-    pub(super) owned: bool,
+    pub(crate) owned: bool,
 }
 
 /// One direction of a connection.
 #[derive(Debug, Default)]
-pub(super) struct StreamDirection {
-    pub(super) waiting: VecDeque<Piece>,
+pub(crate) struct StreamDirection {
+    pub(crate) waiting: VecDeque<Piece>,
     /// The first waiting piece has been lost this often.
-    pub(super) losses: u32,
-    pub(super) resending: bool,
+    pub(crate) losses: u32,
+    pub(crate) resending: bool,
     /// When the latest piece arrives: none may overtake it.
-    pub(super) arrival: Time,
+    pub(crate) arrival: Time,
 }

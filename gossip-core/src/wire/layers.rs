@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::budget::Budget;
 use super::error::Refused;
 use super::keyring::{Key, Keyring};
-use super::label::Under;
+use super::label::WhichLabel;
 use super::seal;
 
 /// The layers at one moment. A change of keys makes a new value; streams keep the one with which they began.
@@ -51,27 +51,27 @@ impl Wire {
 
     /// The same with the two labels exchanged, for members that know only the other one. `None` if there
     /// is no other label.
-    pub fn turned(&self) -> Option<Self> {
+    pub fn with_labels_swapped(&self) -> Option<Self> {
         let label = self.other_label.clone()?;
         Some(Self { label, other_label: Some(self.label.clone()), ..self.clone() })
     }
 
     /// Checks a received label; empty if there was none.
-    pub fn check_label(&self, received: &[u8]) -> Result<Under, Refused> {
+    pub fn check_label(&self, received: &[u8]) -> Result<WhichLabel, Refused> {
         if self.skip_inbound_label_check {
-            return if received.is_empty() { Ok(Under::Own) } else { Err(Refused::LabelDouble) };
+            return if received.is_empty() { Ok(WhichLabel::Own) } else { Err(Refused::LabelDouble) };
         }
         match &self.other_label {
-            _ if received == self.label => Ok(Under::Own),
-            Some(other) if received == other => Ok(Under::Other),
+            _ if received == self.label => Ok(WhichLabel::Own),
+            Some(other) if received == other => Ok(WhichLabel::Other),
             _ => Err(Refused::LabelMismatch),
         }
     }
 
-    pub fn label_under(&self, under: Under) -> &[u8] {
-        match under {
-            Under::Own => &self.label,
-            Under::Other => self.other_label.as_ref().unwrap_or(&self.label),
+    pub fn label_of(&self, which: WhichLabel) -> &[u8] {
+        match which {
+            WhichLabel::Own => &self.label,
+            WhichLabel::Other => self.other_label.as_ref().unwrap_or(&self.label),
         }
     }
 
@@ -124,12 +124,12 @@ mod tests {
     fn labels_must_match_unless_an_outer_layer_has_checked() {
         let cases = [
             // Received, own, another that is accepted during a migration.
-            ("dc1", "dc1", None, Ok(Under::Own)),
+            ("dc1", "dc1", None, Ok(WhichLabel::Own)),
             ("", "dc1", None, Err(Refused::LabelMismatch)),
-            ("", "dc1", Some(""), Ok(Under::Other)),
-            ("dc1", "dc1", Some(""), Ok(Under::Own)),
+            ("", "dc1", Some(""), Ok(WhichLabel::Other)),
+            ("dc1", "dc1", Some(""), Ok(WhichLabel::Own)),
             ("dc2", "dc1", Some(""), Err(Refused::LabelMismatch)),
-            ("dc2", "dc1", Some("dc2"), Ok(Under::Other)),
+            ("dc2", "dc1", Some("dc2"), Ok(WhichLabel::Other)),
             ("", "dc1", Some("dc2"), Err(Refused::LabelMismatch)),
         ];
         for (received, label, other, expected) in cases {
@@ -137,7 +137,7 @@ mod tests {
             assert_eq!(wire.check_label(received.as_bytes()), expected, "{received:?}, {label}, {other:?}");
 
             wire.skip_inbound_label_check = true;
-            let checked = if received.is_empty() { Ok(Under::Own) } else { Err(Refused::LabelDouble) };
+            let checked = if received.is_empty() { Ok(WhichLabel::Own) } else { Err(Refused::LabelDouble) };
             assert_eq!(wire.check_label(received.as_bytes()), checked);
         }
     }

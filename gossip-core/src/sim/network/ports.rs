@@ -13,7 +13,7 @@ use crate::pool::api::check::CheckedPool;
 pub struct HostId(usize);
 
 impl HostId {
-    pub(super) const fn new(index: usize) -> Self {
+    pub(crate) const fn new(index: usize) -> Self {
         Self(index)
     }
 
@@ -25,7 +25,7 @@ impl HostId {
 
 /// All ports, by address.
 #[derive(Debug, Default)]
-pub(super) struct Ports {
+pub(crate) struct Ports {
     ports: BTreeMap<SocketAddr, SimPort>,
     /// For each host the first one on its computer, by which links and rules know the computer.
     computers: Vec<HostId>,
@@ -40,7 +40,7 @@ struct SimPort {
 
 /// Which host gets what begins with certain bytes, without the first `skip` of them.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum PortReceiver {
+pub(crate) enum PortReceiver {
     Host {
         id: HostId,
         skip: usize,
@@ -52,19 +52,19 @@ pub(super) enum PortReceiver {
 
 impl Ports {
     /// Adds the next host, on a computer of its own or on that of another.
-    pub(super) fn add_host(&mut self, beside: Option<HostId>) {
+    pub(crate) fn add_host(&mut self, beside: Option<HostId>) {
         let own = HostId::new(self.computers.len());
         self.computers.push(beside.map_or(own, |host| self.computer(host)));
     }
 
     /// The first host on the computer of `host`.
-    pub(super) fn computer(&self, host: HostId) -> HostId {
+    pub(crate) fn computer(&self, host: HostId) -> HostId {
         self.computers[host.index()]
     }
 
     /// Lets the pool of `host` take part on the port at `addr`, or answer to other labels there. A
     /// computer that had the address before has it no more.
-    pub(super) fn open(
+    pub(crate) fn open(
         &mut self,
         addr: SocketAddr,
         host: HostId,
@@ -86,25 +86,25 @@ impl Ports {
     }
 
     /// The computer of `host` gives up the address, if it still has it.
-    pub(super) fn close(&mut self, addr: SocketAddr, host: HostId) {
+    pub(crate) fn close(&mut self, addr: SocketAddr, host: HostId) {
         if self.at(addr) == Some(self.computer(host)) {
             self.ports.remove(&addr);
         }
     }
 
     /// The computer that is reached at `addr`.
-    pub(super) fn at(&self, addr: SocketAddr) -> Option<HostId> {
+    pub(crate) fn at(&self, addr: SocketAddr) -> Option<HostId> {
         self.ports.get(&addr).map(|port| port.computer)
     }
 
     /// Which host gets a datagram.
-    pub(super) fn judge_datagram(&self, addr: SocketAddr, datagram: &[u8]) -> PortReceiver {
+    pub(crate) fn judge_datagram(&self, addr: SocketAddr, datagram: &[u8]) -> PortReceiver {
         let port = self.ports.get(&addr);
         port.map_or(PortReceiver::None, |port| port.receiver(&port.routes.judge_datagram(datagram)))
     }
 
     /// Which host gets a connection of which the `first` bytes have come.
-    pub(super) fn judge_stream(&self, addr: SocketAddr, first: &[u8]) -> PortReceiver {
+    pub(crate) fn judge_stream(&self, addr: SocketAddr, first: &[u8]) -> PortReceiver {
         let port = self.ports.get(&addr);
         port.map_or(PortReceiver::None, |port| port.receiver(&port.routes.judge_stream(first, Rest::Coming)))
     }

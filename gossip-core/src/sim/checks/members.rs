@@ -17,27 +17,27 @@ use crate::base::addr::NodeAddr;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::action::{Notice, UserMessage};
-use crate::sim::map_observer::Expiries;
+use crate::sim::checks::map::Expiries;
 use crate::swim::node::{Member, State};
 
 /// Which incarnation each node has given itself at most, in any of its lives, and where
 /// processes of its name run.
 #[derive(Debug, Default)]
-pub(super) struct Ledger {
+pub(crate) struct Ledger {
     claims: BTreeMap<NodeName, u32>,
     homes: BTreeSet<(NodeName, NodeAddr)>,
-    pub(super) expiries: Expiries,
+    pub(crate) expiries: Expiries,
 }
 
 impl Ledger {
     /// The node `name` is of this incarnation, and says so itself.
-    pub(super) fn claim(&mut self, name: &NodeName, incarnation: u32) {
+    pub(crate) fn claim(&mut self, name: &NodeName, incarnation: u32) {
         let claimed = self.claims.entry(name.clone()).or_default();
         *claimed = incarnation.max(*claimed);
     }
 
     /// A process of this name runs at this address from now on, or no more.
-    pub(super) fn settle(&mut self, name: &NodeName, addr: NodeAddr, runs: bool) {
+    pub(crate) fn settle(&mut self, name: &NodeName, addr: NodeAddr, runs: bool) {
         let home = (name.clone(), addr);
         _ = if runs { self.homes.insert(home) } else { self.homes.remove(&home) };
     }
@@ -58,7 +58,7 @@ impl Ledger {
 
 /// What one life of a host believed when it was last looked at.
 #[derive(Debug, Default)]
-pub(super) struct Observer {
+pub(crate) struct Observer {
     reclaim: Duration,
     entries: Vec<SeenMember>,
     places: BTreeMap<NodeName, usize>,
@@ -67,7 +67,7 @@ pub(super) struct Observer {
     relayed: BTreeSet<(u64, u64)>,
     isolated: bool,
     /// The states that the latest look found to be new.
-    pub(super) changes: Vec<(NodeName, State)>,
+    pub(crate) changes: Vec<(NodeName, State)>,
 }
 
 #[derive(Debug)]
@@ -79,13 +79,13 @@ struct SeenMember {
 impl Observer {
     /// An observer on a host that lets the names of the dead be taken over after
     /// `reclaim`, or not at all if it is zero.
-    pub(super) fn new(reclaim: Duration) -> Self {
+    pub(crate) fn new(reclaim: Duration) -> Self {
         Self { reclaim, ..Self::default() }
     }
 
     /// Hears what the application is told: joining and leaving alternate, no relayed
     /// broadcast comes twice, and a host that is isolated is healed before it is isolated again.
-    pub(super) fn hear(&mut self, notice: &Notice) -> Result<(), String> {
+    pub(crate) fn on_notice(&mut self, notice: &Notice) -> Result<(), String> {
         let (member, fits) = match notice {
             Notice::Joined(member) => {
                 (member, self.announced.insert(member.name().clone()) && member.state == State::Alive)
@@ -98,7 +98,7 @@ impl Observer {
             Notice::Suspected(member) => {
                 (member, self.announced.contains(member.name()) && member.state == State::Suspect)
             }
-            Notice::Message(message) => return self.hear_message(message),
+            Notice::Message(message) => return self.on_message(message),
             Notice::Isolated if std::mem::replace(&mut self.isolated, true) => {
                 return Err("is told twice that it is isolated".to_owned());
             }
@@ -111,7 +111,7 @@ impl Observer {
         if fits { Ok(()) } else { Err(format!("is told of {} out of turn: {notice:?}", member.name())) }
     }
 
-    fn hear_message(&mut self, message: &UserMessage) -> Result<(), String> {
+    fn on_message(&mut self, message: &UserMessage) -> Result<(), String> {
         let Some(origin) = &message.origin else { return Ok(()) };
         if self.relayed.insert((origin.instance, origin.sequence)) {
             Ok(())
@@ -121,7 +121,7 @@ impl Observer {
     }
 
     /// Looks at what the host believes now. Returns how many members it holds alive, suspect, dead, left.
-    pub(super) fn look(
+    pub(crate) fn check(
         &mut self,
         now: Time,
         members: impl Iterator<Item = Member>,
@@ -188,7 +188,7 @@ impl Observer {
         let is_anew = !before.state.is_live() && !Arc::ptr_eq(&before.node, &new.node);
         let from = (before.incarnation, rank(before.state));
         let to = (new.incarnation, rank(new.state));
-        let broken = if before.node.addr != new.node.addr {
+        let violation = if before.node.addr != new.node.addr {
             let reclaimable = !self.reclaim.is_zero() && now.since(old.since) > self.reclaim;
             let free = before.state == State::Left || before.state == State::Dead && reclaimable;
             let free = free || ledger.is_vacant(before);
@@ -201,7 +201,8 @@ impl Observer {
         } else {
             None
         };
-        broken.map_or(Ok(()), |broken| Err(format!("{broken}: from {} to {}", show(before), show(new))))
+        violation
+            .map_or(Ok(()), |violation| Err(format!("{violation}: from {} to {}", show(before), show(new))))
     }
 
     /// Those that are gone were gone before: only the dead and departed are forgotten.
@@ -239,7 +240,7 @@ fn rank(state: State) -> u8 {
 }
 
 /// A member on one line.
-pub(super) fn show(member: &Member) -> String {
+pub(crate) fn show(member: &Member) -> String {
     format!("{} {} {} (incarnation {})", member.name(), member.addr(), member.state, member.incarnation)
 }
 
@@ -259,23 +260,23 @@ mod tests {
         let mut observer = Observer::new(Duration::ZERO);
         let mut ledger = Ledger::default();
         ledger.claim(&"a".into(), 9);
-        observer.hear(&Notice::Joined(member("a", State::Alive, 3))).unwrap();
+        observer.on_notice(&Notice::Joined(member("a", State::Alive, 3))).unwrap();
         if !state.is_live() {
-            observer.hear(&Notice::Left(member("a", state, 3))).unwrap();
+            observer.on_notice(&Notice::Left(member("a", state, 3))).unwrap();
         }
-        observer.look(Time::ZERO, [member("a", state, 3)].into_iter(), &ledger).unwrap();
+        observer.check(Time::ZERO, [member("a", state, 3)].into_iter(), &ledger).unwrap();
         (observer, ledger)
     }
 
     fn then(before: State, members: &[Member]) -> Result<(), String> {
         let (mut observer, ledger) = seeing(before);
         for member in members.iter().filter(|member| member.state.is_live() && !before.is_live()) {
-            observer.hear(&Notice::Joined(member.clone())).unwrap();
+            observer.on_notice(&Notice::Joined(member.clone())).unwrap();
         }
         let node = &observer.entries[0].member.node.clone();
         let of_the_same_record =
             members.iter().map(|member| Member { node: Arc::clone(node), ..member.clone() });
-        observer.look(Time::ZERO, of_the_same_record, &ledger).map(|_| ())
+        observer.check(Time::ZERO, of_the_same_record, &ledger).map(|_| ())
     }
 
     #[test]
@@ -309,16 +310,16 @@ mod tests {
     fn a_member_that_was_forgotten_may_begin_anew() {
         let (mut observer, ledger) = seeing(State::Dead);
         let reborn = member("a", State::Alive, 1);
-        observer.hear(&Notice::Joined(reborn.clone())).unwrap();
+        observer.on_notice(&Notice::Joined(reborn.clone())).unwrap();
 
-        assert!(observer.look(Time::ZERO, [reborn].into_iter(), &ledger).is_ok());
+        assert!(observer.check(Time::ZERO, [reborn].into_iter(), &ledger).is_ok());
     }
 
     #[test]
     fn joining_and_leaving_alternate() {
         let (mut observer, _) = seeing(State::Alive);
 
-        assert!(observer.hear(&Notice::Joined(member("a", State::Alive, 4))).is_err());
-        assert!(observer.hear(&Notice::Left(member("b", State::Dead, 1))).is_err());
+        assert!(observer.on_notice(&Notice::Joined(member("a", State::Alive, 4))).is_err());
+        assert!(observer.on_notice(&Notice::Left(member("b", State::Dead, 1))).is_err());
     }
 }

@@ -17,15 +17,15 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::base::ids::ExchangeId;
-use crate::sim::fabric::{Carrier, Fabric, Packet};
-use crate::sim::ports::HostId;
-use crate::sim::ports::PortReceiver;
-use crate::sim::queue::{HostInput, SimEvent};
-use crate::sim::stream::{End, Piece, Side, SimStream, StreamId};
+use crate::sim::network::event_queue::{HostInput, SimEvent};
+use crate::sim::network::fabric::{Carrier, Fabric, Packet};
+use crate::sim::network::ports::HostId;
+use crate::sim::network::ports::PortReceiver;
+use crate::sim::network::stream::{End, Piece, Side, SimStream, StreamId};
 
 impl Fabric {
     /// Dials `to` for an exchange of `host`. Where no computer is, nothing ever happens.
-    pub(super) fn dial(
+    pub(crate) fn dial(
         &mut self,
         host: HostId,
         life: u32,
@@ -50,7 +50,7 @@ impl Fabric {
     }
 
     /// The acceptor's kernel takes the connection.
-    pub(super) fn accept(&mut self, id: StreamId, life: u32) {
+    pub(crate) fn accept(&mut self, id: StreamId, life: u32) {
         if let Some(stream) = self.streams.get_mut(&id) {
             let end = &mut stream.ends[Side::Acceptor as usize];
             end.life = life;
@@ -60,12 +60,12 @@ impl Fabric {
     }
 
     /// Nothing listens on the acceptor's side.
-    pub(super) fn refuse(&mut self, id: StreamId) {
+    pub(crate) fn refuse(&mut self, id: StreamId) {
         self.push(id, Side::Acceptor, Piece::Refused);
     }
 
     /// What arrives at a computer is for one of its hosts, or for none.
-    pub(super) fn arrive(&mut self, id: HostId, input: HostInput) -> Option<(HostId, HostInput)> {
+    pub(crate) fn arrive(&mut self, id: HostId, input: HostInput) -> Option<(HostId, HostInput)> {
         match input {
             HostInput::Packet { from, to, mut bytes } => {
                 let PortReceiver::Host { id, skip } = self.ports.judge_datagram(to, &bytes) else {
@@ -112,20 +112,20 @@ impl Fabric {
     }
 
     /// The accepted end belongs to an exchange from now on.
-    pub(super) fn adopt(&mut self, id: StreamId, exchange: ExchangeId) {
+    pub(crate) fn adopt(&mut self, id: StreamId, exchange: ExchangeId) {
         if let Some(stream) = self.streams.get_mut(&id) {
             stream.ends[Side::Acceptor as usize].exchange = Some(exchange);
         }
     }
 
     /// Whether that end is open and held by that life of its host, and its exchange.
-    pub(super) fn holder(&self, id: StreamId, side: Side, life: u32) -> Option<Option<ExchangeId>> {
+    pub(crate) fn owner_of(&self, id: StreamId, side: Side, life: u32) -> Option<Option<ExchangeId>> {
         let end = &self.streams.get(&id)?.ends[side as usize];
         (end.open && end.life == life).then_some(end.exchange)
     }
 
     /// Writes `bytes` from one side; they leave in pieces of random size.
-    pub(super) fn write(&mut self, id: StreamId, side: Side, mut bytes: Bytes) {
+    pub(crate) fn write(&mut self, id: StreamId, side: Side, mut bytes: Bytes) {
         let Some(stream) = self.streams.get(&id) else { return };
         let from = stream.ends[side as usize].host;
         self.traffic[from.index()].stream_bytes += bytes.len() as u64;
@@ -136,12 +136,12 @@ impl Fabric {
     }
 
     /// Closes one side after everything written has been sent.
-    pub(super) fn close(&mut self, id: StreamId, side: Side) {
+    pub(crate) fn close(&mut self, id: StreamId, side: Side) {
         self.leave(id, side, Piece::End);
     }
 
     /// Closes one side at once; what has not left yet never will.
-    pub(super) fn abort(&mut self, id: StreamId, side: Side) {
+    pub(crate) fn abort(&mut self, id: StreamId, side: Side) {
         if let Some(stream) = self.streams.get_mut(&id) {
             stream.ways[side as usize].waiting.clear();
             self.leave(id, side, Piece::Reset);
@@ -149,7 +149,7 @@ impl Fabric {
     }
 
     /// Aborts every stream of a host.
-    pub(super) fn abort_all(&mut self, host: HostId) {
+    pub(crate) fn abort_all(&mut self, host: HostId) {
         let ends = |(&id, stream): (&StreamId, &SimStream)| {
             [Side::Dialer, Side::Acceptor]
                 .into_iter()
@@ -164,7 +164,7 @@ impl Fabric {
     }
 
     /// Tries again to send what waits on one side.
-    pub(super) fn resend(&mut self, id: StreamId, from: Side) {
+    pub(crate) fn resend(&mut self, id: StreamId, from: Side) {
         if let Some(stream) = self.streams.get_mut(&id) {
             stream.ways[from as usize].resending = false;
             self.note_stall(Duration::ZERO);
@@ -242,7 +242,7 @@ const EPHEMERAL: u16 = 40_000;
 mod tests {
     use super::*;
     use crate::base::time::Time;
-    use crate::sim::fabric::Verdict;
+    use crate::sim::network::fabric::Verdict;
 
     const DIALER: HostId = HostId::new(0);
 

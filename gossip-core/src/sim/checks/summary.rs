@@ -5,7 +5,7 @@ use crate::swim::node::Member;
 
 /// How many live members there are, and hashes over them, whatever their order.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Summary {
+pub(crate) struct Summary {
     live: usize,
     names: u64,
     /// Over everything that is believed of them.
@@ -13,7 +13,7 @@ pub(super) struct Summary {
 }
 
 impl Summary {
-    pub(super) fn of(members: impl Iterator<Item = Member>) -> Self {
+    pub(crate) fn of(members: impl Iterator<Item = Member>) -> Self {
         let mut summary = Self::default();
         for member in members.filter(|member| member.state.is_live()) {
             summary.add(&member);
@@ -21,7 +21,7 @@ impl Summary {
         summary
     }
 
-    pub(super) fn add(&mut self, member: &Member) {
+    pub(crate) fn add(&mut self, member: &Member) {
         let mut print = Fingerprint::default();
         print.bytes(member.name().as_bytes());
         self.live += 1;
@@ -35,7 +35,7 @@ impl Summary {
     }
 
     /// Whether both are of the same names.
-    pub(super) fn names_as(&self, other: &Self) -> bool {
+    pub(crate) fn names_as(&self, other: &Self) -> bool {
         (self.live, self.names) == (other.live, other.names)
     }
 }

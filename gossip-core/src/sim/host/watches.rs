@@ -1,20 +1,20 @@
 //! Lets the pools of a simulated process share their watches, as those of a real node do.
 
-use crate::pool::hosted::HostedPool;
+use crate::pool::core::PoolCore;
 use crate::pool::machine::crashes::{WatchTable, Watcher};
-use crate::sim::fabric::Fabric;
 use crate::sim::host::Host;
-use crate::sim::ports::HostId;
-use crate::sim::queue::{HostInput, HostReply};
+use crate::sim::network::event_queue::{HostInput, HostReply};
+use crate::sim::network::fabric::Fabric;
+use crate::sim::network::ports::HostId;
 
 impl Host {
-    pub(super) fn watcher(&self) -> Watcher {
+    pub(crate) fn watcher(&self) -> Watcher {
         Watcher(self.id.index() as u64)
     }
 
     /// Lends the table of the process to the machine, if it has work. Returns whether it had any.
-    pub(super) fn serve_crashes(&mut self, fabric: &mut Fabric) -> bool {
-        let Some(HostedPool { machine, .. }) = &mut self.hosted else { return false };
+    pub(crate) fn serve_crashes(&mut self, fabric: &mut Fabric) -> bool {
+        let Some(PoolCore { machine, .. }) = &mut self.core else { return false };
         if !machine.has_crash_work() {
             return false;
         }
@@ -29,10 +29,10 @@ impl Host {
 
     /// Ends the watches with a FIN, as the kernel does when a process ends. Call it just before the crash, which
     /// resets all other connections.
-    pub(super) fn hang_up(&self, fabric: &mut Fabric) {
-        for talk in self.conversations.values() {
-            if talk.exchange.is_watch() {
-                fabric.close(talk.stream, talk.side);
+    pub(crate) fn hang_up(&self, fabric: &mut Fabric) {
+        for connection in self.connections.values() {
+            if connection.exchange.is_watch() {
+                fabric.close(connection.stream, connection.side);
             }
         }
     }

@@ -4,9 +4,9 @@
 //! Like the machine, it has no socket, clock, thread or lock. Calls that wait get numbers, which the host maps to its
 //! channels or tasks.
 //!
-//! A host passes inputs to [`HostedPool::machine`], and follows [the machine's contract](super) with two changes:
+//! A host passes inputs to [`PoolCore::machine`], and follows [the machine's contract](super) with two changes:
 //!
-//! - It calls `poll_action` and `poll_timeout` of the [`HostedPool`].
+//! - It calls `poll_action` and `poll_timeout` of the [`PoolCore`].
 //! - Before it sleeps, it calls `retry_broadcasts`, and drains the pool again if that returns true. It gets the results
 //!   of these broadcasts from `poll_broadcast`.
 
@@ -28,15 +28,15 @@ use crate::pool::api::error::CommandError;
 use crate::pool::api::joined::Joined;
 use crate::pool::api::labels::Labels;
 use crate::pool::api::map::{MapChange, MapView};
-pub use crate::pool::hosted::broadcasts::BroadcastId;
-use crate::pool::hosted::broadcasts::WaitingBroadcasts;
-use crate::pool::hosted::seeds::SeedList;
-pub use crate::pool::hosted::task::Task;
+pub use crate::pool::core::broadcasts::BroadcastId;
+use crate::pool::core::broadcasts::WaitingBroadcasts;
+use crate::pool::core::seeds::SeedList;
+pub use crate::pool::core::task::Task;
 use crate::pool::machine::Machine;
 
 /// One pool, as a host runs it.
 #[derive(Debug)]
-pub struct HostedPool {
+pub struct PoolCore {
     pub(crate) machine: Box<Machine>,
     broadcasts: WaitingBroadcasts,
     seeds: SeedList,
@@ -48,7 +48,7 @@ pub struct HostedPool {
     seeds_tried: VecDeque<Joined>,
 }
 
-impl HostedPool {
+impl PoolCore {
     /// `machine` must still have the seeds and the labels of its configuration.
     pub fn new(machine: Box<Machine>) -> Self {
         Self {

@@ -10,24 +10,24 @@ use crate::pool::api::action::Reply;
 use crate::pool::api::joined::SeedError;
 use crate::pool::exchange::Verdict;
 use crate::pool::machine::crashes::WatchSignal;
-use crate::sim::ports::HostId;
+use crate::sim::network::ports::HostId;
+use crate::sim::network::stream::{Piece, Side, StreamId};
 use crate::sim::random::Fingerprint;
-use crate::sim::stream::{Piece, Side, StreamId};
 
 /// Something that happens at one time, at one place.
 #[derive(Debug)]
-pub(super) enum SimEvent {
+pub(crate) enum SimEvent {
     /// Something reaches a host.
     Input(HostId, HostInput),
     /// What a stream could not get across is tried again.
     Resend { stream: StreamId, from: Side },
     /// The scenario has planned something.
-    Cue(u64),
+    Scheduled(u64),
 }
 
 /// Something that reaches a host.
 #[derive(Debug)]
-pub(super) enum HostInput {
+pub(crate) enum HostInput {
     /// A datagram, prefix included.
     Packet { from: SocketAddr, to: SocketAddr, bytes: Vec<u8> },
     /// The next part of a stream, at that side of it.
@@ -42,7 +42,7 @@ pub(super) enum HostInput {
 
 /// What a machine gets from its application or the name servers.
 #[derive(Debug)]
-pub(super) enum HostReply {
+pub(crate) enum HostReply {
     /// What the seeds are found to be; some may have no address.
     Seeds {
         targets: Vec<Target>,
@@ -61,29 +61,29 @@ pub(super) enum HostReply {
 
 /// The first attempt to join added seeds.
 #[derive(Debug)]
-pub(super) struct SeedAttempt {
-    pub(super) seeds: Vec<String>,
+pub(crate) struct SeedAttempt {
+    pub(crate) seeds: Vec<String>,
     /// The number of leaves before they were added.
-    pub(super) leaves: usize,
-    pub(super) unresolved: Vec<SeedError>,
+    pub(crate) leaves: usize,
+    pub(crate) unresolved: Vec<SeedError>,
 }
 
 /// The events to come: by time, then in the order of planning.
 #[derive(Debug, Default)]
-pub(super) struct Agenda {
+pub(crate) struct EventQueue {
     events: BTreeMap<(Time, u64), SimEvent>,
     planned: u64,
 }
 
-impl Agenda {
+impl EventQueue {
     /// Lets `event` happen at `at`, after everything already planned for that time.
-    pub(super) fn push(&mut self, at: Time, event: SimEvent) {
+    pub(crate) fn push(&mut self, at: Time, event: SimEvent) {
         self.planned += 1;
         self.events.insert((at, self.planned), event);
     }
 
     /// The next event no later than `limit`.
-    pub(super) fn pop(&mut self, limit: Time) -> Option<(Time, SimEvent)> {
+    pub(crate) fn pop(&mut self, limit: Time) -> Option<(Time, SimEvent)> {
         let next = self.events.first_entry().filter(|next| next.key().0 <= limit)?;
         let ((at, _), event) = next.remove_entry();
         Some((at, event))
@@ -91,7 +91,7 @@ impl Agenda {
 }
 
 impl HostInput {
-    pub(super) fn is_packet(&self) -> bool {
+    pub(crate) fn is_packet(&self) -> bool {
         matches!(self, Self::Packet { .. })
     }
 }
@@ -99,7 +99,7 @@ impl HostInput {
 impl SimEvent {
     /// Adds where this happens, and the bytes that arrive, to a fingerprint. What else tells two runs apart
     /// shows in the bytes that follow.
-    pub(super) fn imprint(&self, fingerprint: &mut Fingerprint) {
+    pub(crate) fn add_to_fingerprint(&self, fingerprint: &mut Fingerprint) {
         match self {
             Self::Input(host, input) => {
                 fingerprint.word(host.index() as u64);
@@ -110,7 +110,7 @@ impl SimEvent {
                 }
             }
             Self::Resend { stream, .. } => fingerprint.word(stream.0),
-            Self::Cue(number) => fingerprint.word(*number),
+            Self::Scheduled(number) => fingerprint.word(*number),
         }
     }
 }
@@ -121,9 +121,9 @@ mod tests {
 
     #[test]
     fn events_happen_at_their_time_and_in_the_order_of_planning() {
-        let mut queue = Agenda::default();
+        let mut queue = EventQueue::default();
         for (at, cue) in [(2, 1), (1, 2), (2, 3), (1, 4)] {
-            queue.push(Time::from_nanos(at), SimEvent::Cue(cue));
+            queue.push(Time::from_nanos(at), SimEvent::Scheduled(cue));
         }
 
         let mut until = |at| {

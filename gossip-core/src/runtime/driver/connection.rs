@@ -1,10 +1,8 @@
-//! The tasks that own exchanges: one for each TCP connection of a pool.
+//! The task of one TCP connection of a pool.
 //!
-//! A task opens a connection or gets an accepted one, moves bytes between it and its `Exchange`, and reports to the
-//! driver. The driver sends it instructions through a channel. Dropping the sender ends the task and the connection.
+//! It opens a connection or gets an accepted one, moves bytes between the socket and its `Exchange`, and reports to the
+//! driver.
 
-use std::collections::BTreeMap;
-use std::future::poll_fn;
 use std::io;
 use std::mem::MaybeUninit;
 use std::net::{Shutdown, SocketAddr};
@@ -19,7 +17,7 @@ use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::{block_in_place, yield_now};
 use tokio::time::sleep;
 use tracing::info;
@@ -34,7 +32,7 @@ use crate::runtime::config::Config;
 use crate::runtime::driver::deadline::Deadline;
 use crate::runtime::driver::first_request::FirstRequest;
 use crate::runtime::driver::input::Input;
-use crate::runtime::node::site::Site;
+use crate::runtime::node::resources::PoolResources;
 
 /// Programs filter by log target, so it does not follow the module path.
 const LOG: &str = "gossip_core::runtime::stream";
@@ -42,136 +40,18 @@ const LOG: &str = "gossip_core::runtime::stream";
 /// After this much work, a task yields to others.
 pub(crate) const LONG_TURN: Duration = Duration::from_micros(500);
 
-/// The limit on inbound connections that a pool serves at once.
-pub(crate) const INBOUND_MAX: usize = 256;
-
 /// The read buffer starts small and grows while reads fill it.
 const CHUNK: usize = 1024;
 const CHUNK_MAX: usize = 64 * 1024;
 
 /// Processing this many bytes at once would delay other tasks.
-const HEAVY: usize = 64 * 1024;
+const BLOCKING_BYTES: usize = 64 * 1024;
 
 /// The bounds of the wait for a reset after a FIN, which is otherwise two round trips.
 const RESET_WITHIN: [Duration; 2] = [Duration::from_millis(2), Duration::from_millis(100)];
 
-/// The driver's handles to the connections of a pool.
-pub(crate) struct Streams {
-    open: BTreeMap<ExchangeId, StreamHandle>,
-    /// How many of them are inbound and outbound, not counting watches.
-    inbound: usize,
-    outbound: usize,
-    /// Each accepted connection holds a clone until its task has had its first turn.
-    unread: Arc<()>,
-    site: Arc<Site>,
-}
-
-#[derive(Debug)]
-struct StreamHandle {
-    instructions: UnboundedSender<Box<ExchangeInput>>,
-    /// `None` for a watch.
-    counted: Option<Opener>,
-}
-
-#[derive(Debug, Clone, Copy)]
-enum Opener {
-    Peer,
-    ThisNode,
-}
-
-impl Streams {
-    pub(crate) fn new(site: Arc<Site>) -> Self {
-        Self { open: BTreeMap::new(), inbound: 0, outbound: 0, unread: Arc::default(), site }
-    }
-
-    /// Whether one more inbound connection may be served.
-    pub(crate) fn has_room(&self) -> bool {
-        self.inbound < INBOUND_MAX
-    }
-
-    /// The number of inbound connections, and of all connections, not counting watches.
-    pub(crate) fn count(&self) -> (usize, usize) {
-        (self.inbound, self.inbound + self.outbound)
-    }
-
-    /// Connects to `to` and runs `exchange` there.
-    pub(crate) fn connect(&mut self, id: ExchangeId, exchange: Exchange, to: SocketAddr) {
-        let mut conversation = self.hold(id, exchange, Opener::ThisNode);
-        tokio::spawn(async move { conversation.connect(to).await });
-    }
-
-    /// Runs `exchange` on an accepted connection.
-    pub(crate) fn serve(&mut self, id: ExchangeId, exchange: Exchange, stream: TcpStream) {
-        let mut conversation = self.hold(id, exchange, Opener::Peer);
-        let mut unread = Some(Arc::clone(&self.unread));
-        tokio::spawn(async move {
-            let mut conversing = pin!(conversation.converse(stream, Duration::ZERO));
-            let poll = poll_fn(|cx| {
-                let _until_polled = unread.take();
-                conversing.as_mut().poll(cx)
-            });
-            poll.await
-        });
-    }
-
-    /// How many accepted connections have not been read yet.
-    pub(crate) fn unread(&self) -> usize {
-        Arc::strong_count(&self.unread) - 1
-    }
-
-    /// Sends an instruction to an exchange.
-    pub(crate) fn give(&self, id: ExchangeId, input: ExchangeInput) {
-        if let Some(held) = self.open.get(&id) {
-            let _ = held.instructions.send(Box::new(input));
-        }
-    }
-
-    pub(crate) fn contains(&self, id: ExchangeId) -> bool {
-        self.open.contains_key(&id)
-    }
-
-    /// A connection is to become a watch. It no longer counts, because the node has a separate limit for watches.
-    pub(crate) fn exempt(&mut self, id: ExchangeId) {
-        let Some(held) = self.open.get_mut(&id) else { return };
-        let counted = held.counted.take();
-        self.uncount(counted);
-    }
-
-    /// Ends an exchange and closes its connection.
-    pub(crate) fn close(&mut self, id: ExchangeId) {
-        let counted = self.open.remove(&id).and_then(|held| held.counted);
-        self.uncount(counted);
-    }
-
-    fn uncount(&mut self, counted: Option<Opener>) {
-        match counted {
-            Some(Opener::Peer) => self.inbound -= 1,
-            Some(Opener::ThisNode) => self.outbound -= 1,
-            None => {}
-        }
-    }
-
-    fn hold(&mut self, id: ExchangeId, exchange: Exchange, opener: Opener) -> Conversation {
-        let (instructions, receiver) = unbounded_channel();
-        self.open.insert(id, StreamHandle { instructions, counted: Some(opener) });
-        let request = match opener {
-            Opener::Peer => {
-                self.inbound += 1;
-                FirstRequest::Settled
-            }
-            Opener::ThisNode => {
-                self.outbound += 1;
-                FirstRequest::Made(Bytes::new())
-            }
-        };
-        let site = Arc::clone(&self.site);
-        let deadline = Deadline::new(site.clock);
-        Conversation { id, exchange, request, deadline, instructions: receiver, is_reported: false, site }
-    }
-}
-
 /// The state of the task that runs one exchange.
-struct Conversation {
+pub(super) struct ConnectionTask {
     id: ExchangeId,
     exchange: Exchange,
     request: FirstRequest,
@@ -180,17 +60,17 @@ struct Conversation {
     instructions: UnboundedReceiver<Box<ExchangeInput>>,
     /// The driver knows that the exchange has ended.
     is_reported: bool,
-    site: Arc<Site>,
+    resources: Arc<PoolResources>,
 }
 
-impl Drop for Conversation {
+impl Drop for ConnectionTask {
     fn drop(&mut self) {
         let traffic = self.exchange.traffic();
         if traffic != Traffic::default() {
-            let _ = self.site.inputs.send(Input::Traffic(traffic));
+            let _ = self.resources.inputs.send(Input::Traffic(traffic));
         }
         if !self.is_reported {
-            self.tell(ExchangeNews::Failed(ExchangeError::Dropped));
+            self.send_news(ExchangeNews::Failed(ExchangeError::Dropped));
         }
     }
 }
@@ -203,7 +83,7 @@ enum SocketEvent {
     Timeout,
 }
 
-/// The socket of a conversation, with what is being read and written.
+/// The socket of a task, with what is being read and written.
 struct OpenSocket {
     stream: TcpStream,
     opened: Time,
@@ -217,40 +97,54 @@ struct OpenSocket {
     is_watch: bool,
     /// Time spent on received bytes since other tasks had a turn.
     worked: Duration,
-    site: Arc<Site>,
+    resources: Arc<PoolResources>,
 }
 
 impl Drop for OpenSocket {
     /// This runs however the task ends, but not if the process does.
     fn drop(&mut self) {
-        if self.is_watch && !self.site.is_abandoned.load(Relaxed) {
+        if self.is_watch && !self.resources.is_abandoned.load(Relaxed) {
             let _ = set_reset_on_close(&self.stream, true);
         }
     }
 }
 
-/// Why a conversation is done with its socket.
+/// Why a task is done with its socket.
 #[derive(PartialEq)]
-enum SocketEnd {
+pub(super) enum SocketEnd {
     Over,
     /// The request must be repeated on a new connection.
     Repeat,
 }
 
-impl Conversation {
-    async fn connect(&mut self, to: SocketAddr) {
-        let mut is_large = self.exchange.weight() >= HEAVY;
-        while let Some((stream, rtt)) = self.connected(to).await {
-            let now = self.site.clock.now();
-            aside(&self.site.heavy, self.exchange.weight(), || self.exchange.handle_connected(now)).await;
+impl ConnectionTask {
+    pub(super) fn new(
+        id: ExchangeId,
+        exchange: Exchange,
+        request: FirstRequest,
+        instructions: UnboundedReceiver<Box<ExchangeInput>>,
+        resources: Arc<PoolResources>,
+    ) -> Self {
+        let deadline = Deadline::new(resources.clock);
+        Self { id, exchange, request, deadline, instructions, is_reported: false, resources }
+    }
+
+    pub(super) async fn connect(&mut self, to: SocketAddr) {
+        let mut is_large = self.exchange.encoded_len() >= BLOCKING_BYTES;
+        while let Some((stream, rtt)) = self.try_connect(to).await {
+            let now = self.resources.clock.now();
+            run_blocking(&self.resources.blocking_permits, self.exchange.encoded_len(), || {
+                self.exchange.handle_connected(now)
+            })
+            .await;
             // Nothing has been written yet, so the encoded request can move to a new connection.
-            if std::mem::take(&mut is_large) && is_stale(&stream, self.site.clock.now().since(now)) {
+            if std::mem::take(&mut is_large) && is_stale(&stream, self.resources.clock.now().since(now)) {
                 continue;
             }
-            if self.converse(stream, rtt).await == SocketEnd::Over {
+            if self.run(stream, rtt).await == SocketEnd::Over {
                 return;
             }
-            self.site.scope.enter(|| {
+            self.resources.scope.enter(|| {
                 info!(
                     target: LOG,
                     %to,
@@ -262,15 +156,15 @@ impl Conversation {
     }
 
     /// A connection to `to`, and the time that it took; `None` once the exchange is over.
-    async fn connected(&mut self, to: SocketAddr) -> Option<(TcpStream, Duration)> {
-        let begun = self.site.clock.now();
+    async fn try_connect(&mut self, to: SocketAddr) -> Option<(TcpStream, Duration)> {
+        let begun = self.resources.clock.now();
         let connected = {
             let mut connecting = pin!(connect(to));
             loop {
                 tokio::select! {
                     connected = &mut connecting => break connected,
                     () = self.deadline.wait(self.exchange.poll_timeout()) => {
-                        self.exchange.handle_timeout(self.site.clock.now());
+                        self.exchange.handle_timeout(self.resources.clock.now());
                         if self.exchange.is_over() {
                             self.report();
                             return None;
@@ -281,7 +175,7 @@ impl Conversation {
                 }
             }
         };
-        let now = self.site.clock.now();
+        let now = self.resources.clock.now();
         match connected {
             Ok(stream) => {
                 // A failure only costs time, and the exchange has a deadline.
@@ -298,10 +192,10 @@ impl Conversation {
     }
 
     /// Runs the exchange on `stream`, which took `rtt` to connect.
-    async fn converse(&mut self, stream: TcpStream, rtt: Duration) -> SocketEnd {
+    pub(super) async fn run(&mut self, stream: TcpStream, rtt: Duration) -> SocketEnd {
         let mut socket = OpenSocket {
             stream,
-            opened: self.site.clock.now(),
+            opened: self.resources.clock.now(),
             rtt,
             chunk: vec![0; CHUNK],
             unwritten: self.request.repeated(),
@@ -309,7 +203,7 @@ impl Conversation {
             resets_on_close: false,
             is_watch: false,
             worked: Duration::ZERO,
-            site: Arc::clone(&self.site),
+            resources: Arc::clone(&self.resources),
         };
         let end = loop {
             socket.is_watch = self.exchange.is_watch();
@@ -349,7 +243,7 @@ impl Conversation {
     }
 
     async fn handle(&mut self, socket: &mut OpenSocket, event: SocketEvent) -> ControlFlow<SocketEnd> {
-        let now = self.site.clock.now();
+        let now = self.resources.clock.now();
         let is_ended = matches!(event, SocketEvent::Read(Ok(0) | Err(_)) | SocketEvent::Written(Err(_)));
         if is_ended && self.exchange.may_ask_again() {
             self.repeat_if_late(socket, now)?;
@@ -357,7 +251,10 @@ impl Conversation {
         match event {
             SocketEvent::Instruction(input) => {
                 let is_verdict = matches!(*input, ExchangeInput::Verdict { .. });
-                aside(&self.site.heavy, input.weight(), || self.exchange.handle_input(now, *input)).await;
+                run_blocking(&self.resources.blocking_permits, input.encoded_len(), || {
+                    self.exchange.handle_input(now, *input)
+                })
+                .await;
                 if is_verdict {
                     self.write_verdict(socket, now);
                 }
@@ -420,12 +317,14 @@ impl Conversation {
             return Continue(());
         }
         self.request = FirstRequest::Settled;
-        aside(&self.site.heavy, self.exchange.unwraps(bytes), || self.exchange.handle_bytes(now, bytes))
-            .await;
+        run_blocking(&self.resources.blocking_permits, self.exchange.decoded_len(bytes), || {
+            self.exchange.handle_bytes(now, bytes)
+        })
+        .await;
         if count == socket.chunk.len() && count < CHUNK_MAX {
             socket.chunk = vec![0; 4 * count];
         }
-        socket.worked += self.site.clock.now().since(now);
+        socket.worked += self.resources.clock.now().since(now);
         if socket.worked >= LONG_TURN {
             // A task that was woken on this thread cannot move to another one.
             socket.worked = Duration::ZERO;
@@ -443,23 +342,23 @@ impl Conversation {
     fn report(&mut self) {
         while let Some(news) = self.exchange.poll_news() {
             self.is_reported |= matches!(news, ExchangeNews::Finished | ExchangeNews::Failed(_));
-            self.tell(news);
+            self.send_news(news);
         }
     }
 
-    fn tell(&self, news: ExchangeNews) {
-        let _ = self.site.inputs.send(Input::News(self.id, news));
+    fn send_news(&self, news: ExchangeNews) {
+        let _ = self.resources.inputs.send(Input::News(self.id, news));
     }
 }
 
 /// Runs a step that handles `bytes` bytes. During a long one, other tasks move to another thread so that acks are not
-/// delayed. `heavy` limits long steps, because each may unpack 40 MB.
-async fn aside(heavy: &Semaphore, bytes: usize, step: impl FnOnce()) {
-    if bytes < HEAVY {
+/// delayed. `blocking_permits` limits long steps, because each may unpack 40 MB.
+async fn run_blocking(blocking_permits: &Semaphore, bytes: usize, step: impl FnOnce()) {
+    if bytes < BLOCKING_BYTES {
         return step();
     }
     // The semaphore is never closed, so this can't fail.
-    let turn = heavy.acquire().await;
+    let turn = blocking_permits.acquire().await;
     block_in_place(step);
     drop(turn);
     // If the node has shut down meanwhile, this task must stop here: the timers of an ended runtime panic.
@@ -492,17 +391,17 @@ mod tests {
     fn at_a_time(bytes: usize, admitted: usize, wanted: usize) -> usize {
         const STEPS: usize = 8;
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(STEPS).build().unwrap();
-        let heavy = Arc::new(Semaphore::new(admitted));
+        let blocking_permits = Arc::new(Semaphore::new(admitted));
         let clock = Clock::start();
         let running = Arc::new(AtomicUsize::new(0));
         let most = Arc::new(AtomicUsize::new(0));
         let tasks: Vec<_> = (0..STEPS)
             .map(|_| {
-                let heavy = Arc::clone(&heavy);
+                let blocking_permits = Arc::clone(&blocking_permits);
                 let running = Arc::clone(&running);
                 let most = Arc::clone(&most);
                 runtime.spawn(async move {
-                    aside(&heavy, bytes, || {
+                    run_blocking(&blocking_permits, bytes, || {
                         most.fetch_max(running.fetch_add(1, SeqCst) + 1, SeqCst);
                         let deadline = clock.now() + Duration::from_secs(10);
                         while most.load(SeqCst) < wanted && clock.now() < deadline {
@@ -535,9 +434,9 @@ mod tests {
 
     #[test]
     fn the_number_of_concurrent_long_steps_is_limited() {
-        assert!(at_a_time(HEAVY - 1, 2, 3) > 2, "short steps need no admission");
+        assert!(at_a_time(BLOCKING_BYTES - 1, 2, 3) > 2, "short steps need no admission");
         for admitted in [1, 2, 3] {
-            assert_eq!(at_a_time(HEAVY, admitted, admitted), admitted);
+            assert_eq!(at_a_time(BLOCKING_BYTES, admitted, admitted), admitted);
         }
     }
 }

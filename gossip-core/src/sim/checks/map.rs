@@ -19,7 +19,7 @@ const TRAVEL: Duration = Duration::from_secs(1);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
 #[derive(Debug, Default)]
-pub(super) struct MapObserver {
+pub(crate) struct MapObserver {
     /// Events since the last look.
     changes: Vec<MapChange>,
     /// The map that the events add up to, from the first one on.
@@ -32,7 +32,7 @@ pub(super) struct MapObserver {
 
 /// The shared entries with a time to live that any host of a pool has had.
 #[derive(Debug, Default)]
-pub(super) struct Expiries(BTreeMap<(MapEntry, EntryVersion), Expiry>);
+pub(crate) struct Expiries(BTreeMap<(MapEntry, EntryVersion), Expiry>);
 
 #[derive(Debug, Clone, Copy)]
 struct Expiry {
@@ -68,12 +68,12 @@ impl Expiries {
 }
 
 impl MapObserver {
-    pub(super) fn hear(&mut self, change: &MapChange) {
+    pub(crate) fn on_notice(&mut self, change: &MapChange) {
         self.changes.push(change.clone());
     }
 
     /// `stalled_until` is when data was last held up in the world.
-    pub(super) fn look(
+    pub(crate) fn check(
         &mut self,
         now: Time,
         machine: &Machine,

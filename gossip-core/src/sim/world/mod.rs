@@ -1,5 +1,12 @@
 //! The world: hosts, what lies between them, and the time in which it happens.
 
+mod calls;
+#[cfg(feature = "net")]
+pub(crate) mod delegate;
+mod faults;
+mod map;
+mod queries;
+
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,51 +30,51 @@ use crate::pool::api::config::PoolConfig;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::labels::Labels;
 use crate::pool::api::migration::Step;
-use crate::pool::hosted::HostedPool;
+use crate::pool::core::PoolCore;
 use crate::pool::machine::{Identity, Machine};
 use crate::sim::app::Script;
 use crate::sim::bounds;
-use crate::sim::checks::Ledger;
-use crate::sim::fabric::{Fabric, Rule, RuleGuard};
+use crate::sim::checks::members::Ledger;
 use crate::sim::host::Host;
-use crate::sim::link::Quality;
-use crate::sim::ports::HostId;
-use crate::sim::queue::SimEvent;
+use crate::sim::network::event_queue::SimEvent;
+use crate::sim::network::fabric::{Fabric, Rule, RuleGuard};
+use crate::sim::network::link::Quality;
+use crate::sim::network::ports::HostId;
 use crate::sim::random::{self, SeedPurpose};
 use crate::sim::report::{Failure, Report};
 use crate::swim::node::State;
 
 /// A virtual world. Everything in it is a function of its seed and of the scenario.
 pub struct World {
-    pub(super) hosts: Vec<Host>,
-    pub(super) fabric: Fabric,
+    pub(crate) hosts: Vec<Host>,
+    pub(crate) fabric: Fabric,
     /// Detections, alarms, and the uptime of processes that have ended.
-    pub(super) report: Report,
+    pub(crate) report: Report,
     /// Whether a failure unwinds as a [`Failure`], without a report.
-    pub(super) quiet: bool,
-    pub(super) seed: u64,
+    pub(crate) quiet: bool,
+    pub(crate) seed: u64,
     rng: Rng,
     names: BTreeMap<NodeName, HostId>,
-    pub(super) ledgers: BTreeMap<PoolId, Ledger>,
-    cues: BTreeMap<u64, Cue>,
+    pub(crate) ledgers: BTreeMap<PoolId, Ledger>,
+    scheduled: BTreeMap<u64, Scheduled>,
     cues_given: u64,
     /// Exists once a host has a delegate.
     #[cfg(feature = "net")]
-    pub(super) deferred: Option<Arc<Mutex<Deferred>>>,
+    pub(crate) deferred: Option<Arc<Mutex<Deferred>>>,
     /// The command that runs this scenario.
-    pub(super) test: Option<String>,
+    pub(crate) test: Option<String>,
     /// Whether a failure has already said how to repeat it.
     failed: Cell<bool>,
 }
 
-type Cue = Box<dyn FnOnce(&mut World) + Send>;
+type Scheduled = Box<dyn FnOnce(&mut World) + Send>;
 
 /// What callbacks share with the world, which they cannot borrow while it calls them.
 #[derive(Default)]
 #[cfg(feature = "net")]
-pub(super) struct Deferred {
-    pub(super) now: Time,
-    pub(super) cues: Vec<Cue>,
+pub(crate) struct Deferred {
+    pub(crate) now: Time,
+    pub(crate) scheduled: Vec<Scheduled>,
 }
 
 impl World {
@@ -82,7 +89,7 @@ impl World {
             rng: Rng::from_seed(random::child(seed, SeedPurpose::Scenario, 0, 0)),
             names: BTreeMap::new(),
             ledgers: BTreeMap::new(),
-            cues: BTreeMap::new(),
+            scheduled: BTreeMap::new(),
             cues_given: 0,
             #[cfg(feature = "net")]
             deferred: None,
@@ -152,8 +159,8 @@ impl World {
     /// Runs `cue` after `delay`.
     pub fn after(&mut self, delay: Duration, cue: impl FnOnce(&mut Self) + Send + 'static) {
         self.cues_given += 1;
-        self.cues.insert(self.cues_given, Box::new(cue));
-        self.fabric.schedule(delay, SimEvent::Cue(self.cues_given));
+        self.scheduled.insert(self.cues_given, Box::new(cue));
+        self.fabric.schedule(delay, SimEvent::Scheduled(self.cues_given));
     }
 
     /// A seeded random number generator for the scenario.
@@ -183,8 +190,8 @@ impl World {
         let machines = hosts.iter().filter_map(|host| self.hosts[host.index()].machine());
         let all: Vec<_> = machines.filter_map(Machine::introduction).collect();
         for &host in hosts {
-            let tells = self.hosts[host.index()].observer.is_some();
-            self.command(host, |machine, now| machine.preload_members(now, &all, tells));
+            let notifies = self.hosts[host.index()].observer.is_some();
+            self.command(host, |machine, now| machine.preload_members(now, &all, notifies));
         }
     }
 
@@ -197,8 +204,8 @@ impl World {
 
     /// Takes one step of a label change on one host, like `accept_label` and its siblings of a real pool.
     pub fn relabel(&mut self, host: HostId, step: Step, label: Bytes) -> Result<(), String> {
-        let Some(hosted) = &self.hosts[host.index()].hosted else { return Err("it is down".to_owned()) };
-        self.set_labels(host, hosted.labels().clone().after(step, label))
+        let Some(core) = &self.hosts[host.index()].core else { return Err("it is down".to_owned()) };
+        self.set_labels(host, core.labels().clone().after(step, label))
     }
 
     /// Announces new metadata.
@@ -229,7 +236,7 @@ impl World {
     pub fn broadcast_named(&mut self, from: HostId, name: &[u8], message: &[u8]) -> Result<(), CommandError> {
         let name = Bytes::copy_from_slice(name);
         let message = Bytes::copy_from_slice(message);
-        self.with_hosted(from, |hosted, now| hosted.broadcast(now, name, message, Duration::ZERO)).map(drop)
+        self.with_core(from, |core, now| core.broadcast(now, name, message, Duration::ZERO)).map(drop)
     }
 
     /// Pings a host as the application would.
@@ -240,12 +247,12 @@ impl World {
 
     /// Runs any command that is complete when it returns.
     pub fn command<T>(&mut self, host: HostId, run: impl FnOnce(&mut Machine, Time) -> T) -> T {
-        self.with_hosted(host, |hosted, now| run(&mut hosted.machine, now))
+        self.with_core(host, |core, now| run(&mut core.machine, now))
     }
 
     /// Runs any call of the host's pool that is complete when it returns.
     #[doc(hidden)]
-    pub fn with_hosted<T>(&mut self, host: HostId, run: impl FnOnce(&mut HostedPool, Time) -> T) -> T {
+    pub fn with_core<T>(&mut self, host: HostId, run: impl FnOnce(&mut PoolCore, Time) -> T) -> T {
         let result = self.hosts[host.index()].command(&mut self.fabric, run);
         self.inspect(host);
         result
@@ -281,7 +288,7 @@ impl World {
             if self.fabric.now.since(start) >= limit {
                 self.fail(&format!("condition not met after {limit:?}; {}", self.describe()));
             }
-            let end = self.fabric.now + LOOK_INTERVAL;
+            let end = self.fabric.now + CHECK_INTERVAL;
             while self.step(end) {}
             self.fabric.now = end;
         }
@@ -309,7 +316,7 @@ impl World {
     // Inside
 
     /// What repeats the scenario.
-    pub(super) fn repeat(&self) -> String {
+    pub(crate) fn repeat(&self) -> String {
         match &self.test {
             Some(test) => format!("GOSSIP_SEED={} {test}", self.seed),
             None => format!("World::new({})", self.seed),
@@ -317,11 +324,11 @@ impl World {
     }
 
     /// Checks what must hold on a host that something has happened to.
-    pub(super) fn inspect(&mut self, id: HostId) {
+    pub(crate) fn inspect(&mut self, id: HostId) {
         let now = self.fabric.now;
         let host = &mut self.hosts[id.index()];
         let ledger = self.ledgers.entry(host.pool_id()).or_default();
-        if let Err(what) = host.look(now, self.fabric.stalled_until, ledger) {
+        if let Err(what) = host.check(now, self.fabric.stalled_until, ledger) {
             let what = format!("{}: {what}", host.identity.name);
             self.fail(&what);
         }
@@ -345,12 +352,12 @@ impl World {
         }
     }
 
-    pub(super) fn checked(&self, config: &PoolConfig) -> CheckedPool {
+    pub(crate) fn checked(&self, config: &PoolConfig) -> CheckedPool {
         config.clone().check().unwrap_or_else(|error| self.fail(&error.to_string()))
     }
 
     /// Starts a host, on a computer of its own or beside another, usually under a name that no other has.
-    pub(super) fn add(
+    pub(crate) fn add(
         &mut self,
         beside: Option<HostId>,
         name: Option<NodeName>,
@@ -362,7 +369,7 @@ impl World {
         id
     }
 
-    pub(super) fn add_stopped(
+    pub(crate) fn add_stopped(
         &mut self,
         beside: Option<HostId>,
         name: Option<NodeName>,
@@ -386,11 +393,11 @@ impl World {
     }
 
     /// Lets the next event happen, if there is one until `end`.
-    pub(super) fn step(&mut self, end: Time) -> bool {
+    pub(crate) fn step(&mut self, end: Time) -> bool {
         #[cfg(feature = "net")]
         if let Some(deferred) = &self.deferred {
-            let cues = std::mem::take(&mut lock(deferred).cues);
-            for cue in cues {
+            let scheduled = std::mem::take(&mut lock(deferred).scheduled);
+            for cue in scheduled {
                 self.after(Duration::ZERO, cue);
             }
         }
@@ -408,8 +415,8 @@ impl World {
                 }
             }
             SimEvent::Resend { stream, from } => self.fabric.resend(stream, from),
-            SimEvent::Cue(number) => {
-                if let Some(cue) = self.cues.remove(&number) {
+            SimEvent::Scheduled(number) => {
+                if let Some(cue) = self.scheduled.remove(&number) {
                     cue(self);
                 }
             }
@@ -418,7 +425,7 @@ impl World {
     }
 
     /// Nothing may be under way for longer than it may take.
-    pub(super) fn check_endings(&mut self) {
+    pub(crate) fn check_endings(&mut self) {
         let now = self.fabric.now;
         let overdue = self.hosts.iter_mut().find_map(|host| Some((host.id, host.overdue(now)?)));
         if let Some((host, what)) = overdue {
@@ -448,4 +455,4 @@ impl Drop for World {
 }
 
 /// How often a condition is looked at.
-const LOOK_INTERVAL: Duration = Duration::from_millis(20);
+const CHECK_INTERVAL: Duration = Duration::from_millis(20);

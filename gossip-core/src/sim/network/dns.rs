@@ -7,13 +7,13 @@ use crate::base::addr::Target;
 use crate::base::endpoint::Endpoint;
 use crate::base::seed::Seed;
 use crate::pool::api::joined::SeedError;
-use crate::sim::fabric::Fabric;
+use crate::sim::network::fabric::Fabric;
 
 /// How long the name servers take to answer.
-pub(super) const LOOKUP: Duration = Duration::from_millis(10);
+pub(crate) const LOOKUP: Duration = Duration::from_millis(10);
 
 /// Returns the addresses of `seeds`, and an error for each seed without any.
-pub(super) fn resolve(fabric: &Fabric, seeds: &[String], default_port: u16) -> (Vec<Target>, Vec<SeedError>) {
+pub(crate) fn resolve(fabric: &Fabric, seeds: &[String], default_port: u16) -> (Vec<Target>, Vec<SeedError>) {
     let mut targets = Vec::new();
     let mut unresolved = Vec::new();
     for seed in seeds {

@@ -11,12 +11,12 @@ use crate::base::time::Time;
 use crate::pool::api::action::Outcome;
 use crate::pool::machine::Machine;
 use crate::sim::app::App;
-use crate::sim::checks;
-use crate::sim::fabric::Traffic;
+use crate::sim::checks::members;
+use crate::sim::checks::summary::Summary;
 use crate::sim::host::Host;
-use crate::sim::ports::HostId;
+use crate::sim::network::fabric::Traffic;
+use crate::sim::network::ports::HostId;
 use crate::sim::report::Report;
-use crate::sim::summary::Summary;
 use crate::sim::world::World;
 use crate::swim::node::{Member, State};
 use crate::swim::tuning::Tuning;
@@ -154,13 +154,13 @@ impl World {
             for truth in &truth {
                 let held = machine.member(truth.name().as_bytes());
                 if held.as_ref() != Some(truth) {
-                    let held = held.as_ref().map_or_else(|| "nothing".to_owned(), checks::show);
-                    lines.push(format!("  {name} holds {held}, true is {}", checks::show(truth)));
+                    let held = held.as_ref().map_or_else(|| "nothing".to_owned(), members::show);
+                    lines.push(format!("  {name} holds {held}, true is {}", members::show(truth)));
                 }
             }
             let is_gone = |held: &Member| !truth.iter().any(|truth| truth.name() == held.name());
             for held in machine.members().filter(|held| held.state.is_live() && is_gone(held)) {
-                lines.push(format!("  {name} holds {}, which is gone", checks::show(&held)));
+                lines.push(format!("  {name} holds {}, which is gone", members::show(&held)));
             }
             if lines.len() >= 10 {
                 break;

@@ -105,18 +105,18 @@ pub struct Bursts {
 
 /// The way out of a computer.
 #[derive(Debug, Clone)]
-pub(super) struct Link {
+pub(crate) struct Link {
     rng: Rng,
     bad: bool,
 }
 
 impl Link {
-    pub(super) fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         Self { rng: Rng::from_seed(seed), bad: false }
     }
 
     /// How long the next packet takes, or `None` if it is lost.
-    pub(super) fn carry(&mut self, quality: &Quality) -> Option<Duration> {
+    pub(crate) fn carry(&mut self, quality: &Quality) -> Option<Duration> {
         let loss = self.loss(quality);
         let lost = self.rng.chance(loss);
         let latency = quality.latency.draw(&mut self.rng);
@@ -124,13 +124,13 @@ impl Link {
     }
 
     /// How long the packet's double takes, if it has one.
-    pub(super) fn double(&mut self, quality: &Quality) -> Option<Duration> {
+    pub(crate) fn double(&mut self, quality: &Quality) -> Option<Duration> {
         let doubled = quality.duplication > 0.0 && self.rng.chance(quality.duplication);
         doubled.then(|| quality.latency.draw(&mut self.rng))
     }
 
     /// Damages a datagram, if it is its turn.
-    pub(super) fn corrupt(&mut self, quality: &Quality, datagram: &mut [u8]) -> bool {
+    pub(crate) fn corrupt(&mut self, quality: &Quality, datagram: &mut [u8]) -> bool {
         let damaged = quality.corruption > 0.0 && self.rng.chance(quality.corruption);
         if damaged && let Some(byte) = datagram.get_mut(self.rng.below(datagram.len())) {
             *byte ^= 1 << self.rng.below(8);
@@ -140,7 +140,7 @@ impl Link {
 
     /// A length for the next piece of a stream, of which `rest` bytes are left. Mostly
     /// up to two segments, now and then a few bytes: readers must not care.
-    pub(super) fn cut(&mut self, rest: usize) -> usize {
+    pub(crate) fn cut(&mut self, rest: usize) -> usize {
         let longest = if self.rng.chance(0.1) { 8 } else { 2 * 1460 };
         (1 + self.rng.below(longest)).min(rest)
     }

@@ -1,30 +1,30 @@
 //! What a host is inspected for: beliefs and gauges after every event, endings now and then.
 
 use crate::base::time::Time;
-use crate::pool::hosted::HostedPool;
+use crate::pool::core::PoolCore;
 use crate::pool::machine::Machine;
 use crate::pool::machine::relay_limits::{MISSING_MAX, OUTBOX_MAX, STORE_MAX, origins_max};
-use crate::sim::checks::Ledger;
+use crate::sim::checks::members::Ledger;
 use crate::sim::host::{Host, LATENESS};
 use crate::swim::node::State;
 
 impl Host {
     /// Checks what must hold after every event, and that no promise was broken.
-    pub(super) fn look(
+    pub(crate) fn check(
         &mut self,
         now: Time,
         stalled_until: Option<Time>,
         ledger: &mut Ledger,
     ) -> Result<(), String> {
-        if let Some(what) = self.broken.take() {
+        if let Some(what) = self.violation.take() {
             return Err(what);
         }
-        let Some(HostedPool { machine, .. }) = &self.hosted else { return Ok(()) };
+        let Some(PoolCore { machine, .. }) = &self.core else { return Ok(()) };
         if self.observer.is_some() {
-            let result = self.map_observer.look(now, machine, stalled_until, &mut ledger.expiries);
+            let result = self.map_observer.check(now, machine, stalled_until, &mut ledger.expiries);
             result.map_err(|what| format!("in its map, {what}"))?;
         }
-        if self.looked_at.replace(machine.version()) == Some(machine.version()) {
+        if self.checked_version.replace(machine.version()) == Some(machine.version()) {
             return Ok(());
         }
         let Some(local) = machine.local() else { return Err("does not know itself".to_owned()) };
@@ -36,7 +36,7 @@ impl Host {
             return Err(format!("holds itself {}, not {believed}", local.state));
         }
         let Some(observer) = &mut self.observer else { return Ok(()) };
-        let counted = observer.look(now, machine.members(), ledger)?;
+        let counted = observer.check(now, machine.members(), ledger)?;
         self.check_stats(machine, counted)
     }
 
@@ -62,7 +62,7 @@ impl Host {
                 return Err(format!("{count} {what}, at most {limit} may be"));
             }
         }
-        let open = self.conversations.len();
+        let open = self.connections.len();
         if open > EXCHANGES_MAX {
             return Err(format!("{open} exchanges are open, at most {EXCHANGES_MAX} may be"));
         }
@@ -70,14 +70,14 @@ impl Host {
     }
 
     /// What should have ended by now and has not, in words.
-    pub(super) fn overdue(&mut self, now: Time) -> Option<String> {
+    pub(crate) fn overdue(&mut self, now: Time) -> Option<String> {
         if self.is_paused() {
             return None;
         }
-        let machine = self.hosted.as_ref()?.machine();
+        let machine = self.core.as_ref()?.machine();
         // An exchange that waits for the application's state is not open yet.
         self.asks.retain(|_, deadline| *deadline + LATENESS >= now);
-        let known = self.tasks.len() + self.conversations.len() + 2 * self.asks.len();
+        let known = self.tasks.len() + self.connections.len() + 2 * self.asks.len();
         if machine.outstanding() > known {
             return Some(format!("{} things are outstanding, {known} at most can be", machine.outstanding()));
         }
@@ -86,11 +86,11 @@ impl Host {
         // A ping over a stream lasts as long as the round of its probe.
         let round = tuning.probe_interval * tuning.awareness_max;
         let patience = (timeout * 3 + self.pool.config().query_timeout * 2).max(round + LATENESS);
-        for (id, talk) in &self.conversations {
+        for (id, connection) in &self.connections {
             // An exchange that rests waits for the next message, and takes no time. A watch has no deadline.
-            let limit = (talk.begun + patience).max(talk.deadline + timeout);
-            if !talk.exchange.rests() && talk.exchange.poll_timeout().is_some() && now > limit {
-                return Some(format!("{id:?} ({:?}) should have ended by {limit:?}", talk.side));
+            let limit = (connection.begun + patience).max(connection.deadline + timeout);
+            if !connection.exchange.is_idle() && connection.exchange.poll_timeout().is_some() && now > limit {
+                return Some(format!("{id:?} ({:?}) should have ended by {limit:?}", connection.side));
             }
         }
         for (id, &begun) in &self.tasks {

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 use crate::base::time::Time;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::map::Put;
-use crate::sim::ports::HostId;
+use crate::sim::network::ports::HostId;
 use crate::sim::world::World;
 
 /// From 1970 to the beginning of every world: 1 January 2026.

@@ -1,0 +1,101 @@
+//! Sends commands to the driver of a pool, and waits for their replies.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+
+use crate::base::time::Time;
+use crate::pool::api::error::CommandError;
+use crate::pool::core::Task;
+use crate::pool::machine::Machine;
+use crate::runtime::call::Response;
+use crate::runtime::driver::input::{CallId, Command, Input, Progress};
+use crate::runtime::error::Error;
+use crate::runtime::node::outcome::OutcomeReader;
+use crate::runtime::node::pool::PoolInner;
+
+impl PoolInner {
+    /// Runs `command` on the machine, in the pool's task.
+    pub(crate) async fn with_machine<T: Send + 'static>(
+        self: &Arc<Self>,
+        command: impl FnOnce(&mut Machine, Time) -> Result<T, CommandError> + Send + 'static,
+    ) -> Result<T, Error> {
+        let pool = Arc::downgrade(self);
+        let command = |reply: oneshot::Sender<_>| -> Command {
+            Command::Machine(Box::new(move |machine, now| {
+                let result = command(machine, now);
+                // Keys reduce the size of broadcasts. The caller must see the new limit when it gets the reply.
+                pool.upgrade().inspect(|pool| pool.publish_limit(machine));
+                let _ = reply.send(result);
+            }))
+        };
+        Ok(self.request(command).await??)
+    }
+
+    /// Sends a command and waits for its reply.
+    pub(crate) async fn request<T>(
+        self: &Arc<Self>,
+        command: impl FnOnce(oneshot::Sender<T>) -> Command,
+    ) -> Result<T, Error> {
+        PendingReply::begin(self, command)?.answer().await
+    }
+
+    /// Sends a command that takes time. It is sent at once, not when the future is polled.
+    pub(crate) fn run(
+        self: &Arc<Self>,
+        task: Task,
+        timeout: Duration,
+    ) -> impl Future<Output = Result<Response, Error>> {
+        self.run_with_progress(task, timeout, None)
+    }
+
+    pub(crate) fn run_with_progress(
+        self: &Arc<Self>,
+        task: Task,
+        timeout: Duration,
+        progress: Option<Progress>,
+    ) -> impl Future<Output = Result<Response, Error>> {
+        let reader = OutcomeReader::new(&task, timeout);
+        let pending = PendingReply::begin(self, |reply| Command::Task { task, timeout, progress, reply });
+        async move { reader.read(&pending?.answer().await??) }
+    }
+}
+
+/// The future reply to a command. If it is dropped early, the driver cancels the command.
+pub(crate) struct PendingReply<T> {
+    shared: Arc<PoolInner>,
+    call: CallId,
+    answer: oneshot::Receiver<T>,
+}
+
+impl<T> PendingReply<T> {
+    /// Sends a command to the driver of a pool.
+    pub(crate) fn begin(
+        shared: &Arc<PoolInner>,
+        command: impl FnOnce(oneshot::Sender<T>) -> Command,
+    ) -> Result<Self, Error> {
+        let (reply, answer) = oneshot::channel();
+        let call = CallId(shared.calls.fetch_add(1, Relaxed));
+        shared.send(Input::Command(call, command(reply)))?;
+        Ok(Self { shared: Arc::clone(shared), call, answer })
+    }
+
+    pub(crate) async fn answer(mut self) -> Result<T, Error> {
+        match (&mut self.answer).await {
+            Ok(answer) => Ok(answer),
+            Err(_) => Err(self.shared.ended().await),
+        }
+    }
+}
+
+impl<T> Drop for PendingReply<T> {
+    fn drop(&mut self) {
+        if !self.answer.is_terminated() {
+            self.answer.close();
+            // A driver that has ended has nothing to abandon.
+            let _ = self.shared.send(Input::Abandon(self.call));
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! How a host runs its exchanges: each is driven like the machine.
+
+use crate::base::addr::Target;
+use crate::base::ids::ExchangeId;
+use crate::base::time::Time;
+use crate::pool::core::PoolCore;
+use crate::pool::exchange::{Exchange, ExchangeError, ExchangeInput, ExchangeNews, Opening};
+use crate::sim::host::{Host, SimConnection};
+use crate::sim::network::event_queue::HostInput;
+use crate::sim::network::fabric::Fabric;
+use crate::sim::network::stream::{Piece, Side, StreamId};
+
+impl Host {
+    /// Dials for the machine.
+    pub(crate) fn dial(
+        &mut self,
+        fabric: &mut Fabric,
+        id: ExchangeId,
+        to: &Target,
+        opening: Opening,
+        deadline: Time,
+    ) {
+        let Some(machine) = self.machine() else { return };
+        let wire = machine.wire_of(id, to.addr).clone();
+        let timeout = self.pool.tuning().stream_timeout;
+        let mut exchange =
+            Exchange::outbound(fabric.now, wire, self.next_nonces(), opening, deadline, timeout);
+        let stream = fabric.dial(self.id, self.life, id, self.addr(), to.addr);
+        exchange.set_source_port(|| fabric.streams.get(&stream).map_or(0, |stream| stream.dialer.port()));
+        self.add_connection(fabric, id, exchange, stream, Side::Dialer, deadline);
+    }
+
+    /// Passes on what the machine has for an exchange.
+    pub(crate) fn instruct(&mut self, fabric: &mut Fabric, id: ExchangeId, input: ExchangeInput) {
+        if let Some(connection) = self.connections.get_mut(&id) {
+            if let ExchangeInput::Message { deadline, .. } = input {
+                connection.deadline = deadline;
+            }
+            connection.exchange.handle_input(fabric.now, input);
+            self.drive_exchange(fabric, id);
+        }
+    }
+
+    pub(crate) fn handle_piece(&mut self, fabric: &mut Fabric, stream: StreamId, at: Side, piece: Piece) {
+        let Some(owner) = fabric.owner_of(stream, at, self.life) else { return };
+        let Some(id) = owner else {
+            // The port has found out that it is for this pool.
+            return if let Piece::Bytes(first) = piece {
+                self.serve_inbound(fabric, stream, &first)
+            };
+        };
+        let Some(connection) = self.connections.get_mut(&id) else { return };
+        let now = fabric.now;
+        match piece {
+            Piece::Open => {}
+            Piece::Opened => connection.exchange.handle_connected(now),
+            Piece::Refused => {
+                connection.exchange.handle_failure(now, ExchangeError::Connect("connection refused".into()));
+            }
+            Piece::Bytes(bytes) => connection.exchange.handle_bytes(now, &bytes),
+            Piece::End => connection.exchange.handle_eof(now),
+            Piece::Reset => {
+                connection
+                    .exchange
+                    .handle_failure(now, ExchangeError::Reset("connection reset by peer".into()));
+            }
+        }
+        self.drive_exchange(fabric, id);
+    }
+
+    pub(crate) fn handle_exchange_timer(&mut self, fabric: &mut Fabric, id: ExchangeId) {
+        let Some(connection) = self.connections.get_mut(&id) else { return };
+        if connection.timer.take_if(|due| *due <= fabric.now).is_some() {
+            connection.exchange.handle_timeout(fabric.now);
+            self.drive_exchange(fabric, id);
+        }
+    }
+
+    /// Does what an exchange wants done, and sets its timer.
+    pub(crate) fn drive_exchange(&mut self, fabric: &mut Fabric, id: ExchangeId) {
+        let Some(PoolCore { machine, .. }) = &mut self.core else { return };
+        let Some(connection) = self.connections.get_mut(&id) else { return };
+        let mut failed = false;
+        loop {
+            let mut wrote = false;
+            while let Some(bytes) = connection.exchange.poll_write() {
+                fabric.write(connection.stream, connection.side, bytes);
+                wrote = true;
+            }
+            if wrote {
+                connection.exchange.handle_written(fabric.now);
+            }
+            match connection.exchange.poll_news() {
+                Some(news) => {
+                    failed |= matches!(news, ExchangeNews::Failed(_));
+                    machine.handle_exchange(fabric.now, id, news);
+                }
+                None if wrote => {}
+                None => break,
+            }
+        }
+        if connection.exchange.is_over() {
+            let resets = failed || connection.exchange.is_watch();
+            let stream = connection.stream;
+            let side = connection.side;
+            machine.handle_traffic(connection.exchange.traffic());
+            self.connections.remove(&id);
+            return if resets { fabric.abort(stream, side) } else { fabric.close(stream, side) };
+        }
+        if connection.exchange.is_idle() {
+            connection.begun = fabric.now;
+        }
+        let due = connection.exchange.poll_timeout();
+        if due != connection.timer {
+            connection.timer = due;
+            if let Some(due) = due {
+                fabric.schedule_at(due, self.id, HostInput::ExchangeTimer(id));
+            }
+        }
+    }
+
+    fn add_connection(
+        &mut self,
+        fabric: &mut Fabric,
+        id: ExchangeId,
+        exchange: Exchange,
+        stream: StreamId,
+        side: Side,
+        deadline: Time,
+    ) {
+        let connection = SimConnection { exchange, stream, side, begun: fabric.now, deadline, timer: None };
+        self.connections.insert(id, connection);
+        self.drive_exchange(fabric, id);
+    }
+
+    /// Runs an inbound exchange on an accepted stream that belongs to the pool.
+    fn serve_inbound(&mut self, fabric: &mut Fabric, stream: StreamId, first: &[u8]) {
+        let Some(PoolCore { machine, .. }) = &mut self.core else { return };
+        let Some(from) = fabric.streams.get(&stream).map(|stream| stream.dialer) else { return };
+        let Some(id) = machine.accept(fabric.now, from) else {
+            return fabric.abort(stream, Side::Acceptor);
+        };
+        let wire = machine.wire().clone();
+        let allows_watch = machine.detects_crashes();
+        let timeout = self.pool.tuning().stream_timeout;
+        let name = self.identity.name.clone();
+        let mut exchange = Exchange::inbound(fabric.now, wire, self.next_nonces(), name, timeout);
+        if allows_watch {
+            exchange.allow_watch();
+        }
+        exchange.handle_bytes(fabric.now, first);
+        fabric.adopt(stream, id);
+        self.add_connection(fabric, id, exchange, stream, Side::Acceptor, fabric.now);
+    }
+}
