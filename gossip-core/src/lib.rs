@@ -93,9 +93,9 @@ pub mod sim;
 pub use base::addr::Target;
 pub use base::config_error::{ConfigError, Problem};
 pub use base::ids::{AskId, ListenerId, PoolId, TaskId};
-pub use base::keys as config_keys;
 pub use base::name::NodeName;
 pub use base::networks::{InvalidNetworks, parse_cidrs};
+pub use base::settings as config_keys;
 pub use base::time::Time;
 pub use mux::listener::ListenerName;
 pub use mux::prefix::Framing;
@@ -106,33 +106,33 @@ pub use pool::api::map::{MapChange, MapView, Put};
 pub use pool::api::map_entry::{MAP_KEY_MAX, MAP_VALUE_MAX, MapEntry};
 pub use pool::api::readiness::Readiness;
 pub use pool::api::rendezvous::owners;
+pub use pool::api::settings::KEYS as POOL_KEYS;
 pub use pool::config::{BroadcastMode, PoolConfig};
 pub use pool::diagnosis::{Check, CheckKind, CheckResult, Diagnosis, Finding};
 pub use pool::error::CommandError;
 pub use pool::exchange::{Broken, ExchangeError, Refusal, Verdict};
-pub use pool::keys::KEYS as POOL_KEYS;
 pub use pool::machine::Machine;
 pub use pool::migration::{
     Migrated, Migration, MigrationKind, MigrationOptions, MigrationProgress, MigrationReport, Missing,
     RemoteMigration, Step, StepRefusal, Trouble,
 };
-pub use swim::evidence::{Death, ProbeEnd, StreamPing};
-pub use swim::explanation::{Acked, Explanation, PathState, Refutations, UnansweredProbe};
+pub use swim::diagnosis::evidence::{Death, ProbeEnd, StreamPing};
+pub use swim::diagnosis::explanation::{Acked, Explanation, PathState, Refutations, UnansweredProbe};
 pub use swim::node::{Member, Node, State, Versions};
 pub use wire::keyring::{Key, Keyring, KeyringError};
 pub use wire::limits::USER_STATE_MAX;
 
 #[cfg(feature = "net")]
 pub use net::{
-    async_listener::AsyncListener,
-    async_packets::AsyncPackets,
     error::{NetError, WaitError},
     inherited::Sockets,
-    listener::{ListenOptions, Listener},
     owners::Datagram,
-    packets::Packets,
-    queue::QueueStats,
     stats::PortStats,
+    tcp::async_listener::AsyncListener,
+    tcp::listener::{ListenOptions, Listener},
+    udp::async_packets::AsyncPackets,
+    udp::packets::Packets,
+    wait::queue::QueueStats,
 };
 #[cfg(feature = "net")]
 pub use runtime::{

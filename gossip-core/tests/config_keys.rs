@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::time::Duration;
 
-use gossip_core::base::keys::{self, Key, Kind, Range};
+use gossip_core::base::settings::{self, Key, Kind, Range};
 use gossip_core::pool::keys::KEYS as POOL_KEYS;
 use gossip_core::runtime::config::KEYS as NODE_KEYS;
 use gossip_core::{Config, ConfigError, PoolConfig};
@@ -34,8 +34,8 @@ fn every_field_has_a_key_but_those_without_a_text_form() {
 fn survives_as_text<C: Clone + PartialEq + Debug>(keys: &'static [Key<C>], config: &C, base: &C) {
     let mut copy = base.clone();
     for key in keys {
-        let text = keys::get(keys, config, key.name).unwrap();
-        keys::set(keys, &mut copy, &key.text_name(), &text).unwrap();
+        let text = settings::get(keys, config, key.name).unwrap();
+        settings::set(keys, &mut copy, &key.text_name(), &text).unwrap();
     }
     assert_eq!(&copy, config);
 }
@@ -72,11 +72,11 @@ fn bounds_hold<C: Clone + PartialEq + Debug>(keys: &'static [Key<C>], base: &C) 
         let (inside, outside) = edges(key.range);
         for text in inside {
             let mut config = base.clone();
-            keys::set(keys, &mut config, key.name, &text).unwrap();
+            settings::set(keys, &mut config, key.name, &text).unwrap();
         }
         for text in outside {
             let mut config = base.clone();
-            let error: ConfigError = keys::set(keys, &mut config, key.name, &text).unwrap_err();
+            let error: ConfigError = settings::set(keys, &mut config, key.name, &text).unwrap_err();
             assert_eq!((error.first().field, &config), (key.name, base), "{text}: {error}");
             refused += 1;
         }
@@ -133,17 +133,20 @@ fn every_row_says_what_it_means() {
 fn seeds_are_written_as_a_list_and_a_flawed_one_is_named() {
     let mut config = PoolConfig::default();
 
-    keys::set(POOL_KEYS, &mut config, "seeds", "10.0.0.1, db.example:7946,ada/[fd00::2]:1").unwrap();
-    let error = keys::set(POOL_KEYS, &mut config, "seeds", "ok,h:x").unwrap_err().to_string();
+    settings::set(POOL_KEYS, &mut config, "seeds", "10.0.0.1, db.example:7946,ada/[fd00::2]:1").unwrap();
+    let error = settings::set(POOL_KEYS, &mut config, "seeds", "ok,h:x").unwrap_err().to_string();
 
     assert_eq!(config.seeds, ["10.0.0.1", "db.example:7946", "ada/[fd00::2]:1"]);
-    assert_eq!(keys::get(POOL_KEYS, &config, "seeds").unwrap(), "10.0.0.1,db.example:7946,ada/[fd00::2]:1");
+    assert_eq!(
+        settings::get(POOL_KEYS, &config, "seeds").unwrap(),
+        "10.0.0.1,db.example:7946,ada/[fd00::2]:1"
+    );
     assert!(error.starts_with("seeds is \"ok,h:x\", must be host"), "{error}");
 }
 
 #[test]
 fn an_unknown_key_is_named() {
-    let error = keys::get(NODE_KEYS, &Config::default(), "port").unwrap_err();
+    let error = settings::get(NODE_KEYS, &Config::default(), "port").unwrap_err();
 
     assert_eq!(error.to_string(), "key is \"port\", must be a configuration key");
 }

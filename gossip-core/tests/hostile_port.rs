@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossip_core::mux::prefix::Framing;
-use gossip_core::net::listener::Listener;
-use gossip_core::net::packets::Packets;
+use gossip_core::net::tcp::listener::Listener;
+use gossip_core::net::udp::packets::Packets;
 use gossip_core::pool::action::UserMessage;
 use gossip_core::pool::config::PoolConfig;
 use gossip_core::runtime::config::Config;

@@ -6,7 +6,7 @@
 
 mod imports;
 
-use imports::{Imports, circles};
+use imports::{Imports, circles, sources};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
@@ -109,6 +109,46 @@ fn no_files_import_each_other_in_a_circle() {
         assert!(within.len() > 4, "only {} files seen in {name}", within.len());
         assert_eq!(circles(&within), [[""; 0]; 0], "files of {name} in circles");
     }
+}
+
+/// Programs filter their logs by these targets. A file that moves keeps its target in a constant `LOG`.
+const LOG_TARGETS: &str = "
+    net::accept_loop net::dns net::port net::sniff net::srv net::udp pool::context pool::context::changes
+    pool::machine::commands pool::machine::exchanges pool::machine::inbound pool::machine::layers
+    pool::machine::leave pool::parts::admission pool::parts::broadcast pool::parts::broadcast::receiving
+    pool::parts::broadcast::repair pool::parts::crashes::accepted pool::parts::crashes::checks
+    pool::parts::crashes::lack pool::parts::crashes::opened pool::parts::map::spreading
+    pool::parts::map::streams pool::parts::messages::receiving pool::parts::messages::sending
+    pool::parts::migration::coordinator pool::parts::migration::participant pool::parts::migration::stage
+    pool::parts::push_pull pool::parts::push_pull::joins pool::parts::rejoin::isolation
+    pool::parts::rejoin::lost pool::parts::rejoin::seeds runtime::address runtime::callbacks runtime::driver
+    runtime::driver::inbound runtime::driver::seeds runtime::launch runtime::node runtime::stream
+    runtime::threads::wait_group swim::alarm swim::alive swim::arrivals::newcomers swim::arrivals::takeover
+    swim::own::announce swim::own::deaths swim::probes::probe swim::suspicions::contact
+    swim::suspicions::crash swim::suspicions::decline swim::suspicions::reports swim::suspicions::roll_call";
+
+/// The target of each log record in the code of `file`.
+fn log_targets(file: &str, code: &str) -> Vec<String> {
+    let constant =
+        code.split_once("const LOG: &str = \"gossip_core::").and_then(|(_, rest)| rest.split('"').next());
+    let mut targets = Vec::new();
+    for call in ["error!(", "warn!(", "warn_limited!(", "info!(", "debug!(", "trace!("] {
+        for arguments in code.split(call).skip(1) {
+            let uses_constant = arguments.trim_start().starts_with("target: LOG");
+            assert_eq!(uses_constant, constant.is_some(), "{file} logs under two targets");
+            targets.push(constant.map_or_else(|| file.replace('/', "::"), str::to_owned));
+        }
+    }
+    targets
+}
+
+#[test]
+fn log_targets_stay_when_files_move() {
+    let targets: BTreeSet<_> = sources().iter().flat_map(|(file, code)| log_targets(file, code)).collect();
+
+    let lost: Vec<_> = LOG_TARGETS.split_whitespace().filter(|target| !targets.contains(*target)).collect();
+
+    assert!(lost.is_empty(), "nothing logs under {lost:?}");
 }
 
 #[test]

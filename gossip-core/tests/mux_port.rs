@@ -15,11 +15,11 @@ use gossip_core::base::ids::PoolId;
 use gossip_core::base::time::Time;
 use gossip_core::mux::listener::ListenerName;
 use gossip_core::mux::prefix::Framing;
-use gossip_core::net::clock::TimeSource;
-use gossip_core::net::dial::dial;
 use gossip_core::net::error::{NetError, WaitError};
-use gossip_core::net::listener::ListenOptions;
 use gossip_core::net::port::{Port, PortConfig};
+use gossip_core::net::tcp::dial::dial;
+use gossip_core::net::tcp::listener::ListenOptions;
+use gossip_core::net::wait::clock::TimeSource;
 use support::{Host, PATIENCE, accept, is_closed, listener_id, muxed, take, ticking, until};
 
 #[test]

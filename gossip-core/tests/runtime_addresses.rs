@@ -9,7 +9,7 @@ use std::io::{Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpStream, UdpSocket};
 use std::time::Duration;
 
-use gossip_core::base::keys;
+use gossip_core::base::settings;
 use gossip_core::runtime::config::{Config, KEYS};
 use gossip_core::runtime::gossip::Gossip;
 use gossip_core::runtime::pool::Pool;
@@ -202,7 +202,7 @@ fn an_ipv4_address_behind_ipv6_is_the_ipv4_address_everywhere() {
 #[test]
 fn a_wildcard_advertises_an_address_of_this_host_or_the_error_says_what_to_set() {
     let mut config = loopback("a");
-    keys::set(KEYS, &mut config, "bind_addr", "0.0.0.0, ::").unwrap();
+    settings::set(KEYS, &mut config, "bind_addr", "0.0.0.0, ::").unwrap();
 
     match Gossip::new(config) {
         Ok(gossip) => {

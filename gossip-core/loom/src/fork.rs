@@ -8,7 +8,7 @@ use loom::thread::{spawn, yield_now};
 
 use gate::Gate;
 
-#[path = "../../../gossip-fork/src/gate.rs"]
+#[path = "../../../gossip-os/src/gate.rs"]
 mod gate;
 
 pub(crate) fn no_thread_forks_during_a_pause() {

@@ -7,7 +7,7 @@ use loom::thread::spawn;
 use monitor::{Monitor, Ready};
 use ready_fd::is_readable;
 
-#[path = "../../src/net/monitor.rs"]
+#[path = "../../src/net/wait/monitor.rs"]
 #[expect(dead_code, reason = "the models need only a part")]
 mod monitor;
 

@@ -5,22 +5,28 @@ pub mod addr;
 pub mod config_error;
 #[doc(hidden)]
 pub mod endpoint;
+pub(crate) mod evict;
 #[doc(hidden)]
 pub mod histogram;
 pub mod ids;
-pub mod keys;
 #[doc(hidden)]
 pub mod limit;
 #[cfg(feature = "net")]
 pub(crate) mod lock;
 #[doc(hidden)]
 pub mod name;
+pub(crate) mod named_enum;
 #[doc(hidden)]
 pub mod networks;
+pub(crate) mod printable;
 #[doc(hidden)]
 pub mod rng;
 pub(crate) mod rows;
 #[doc(hidden)]
 pub mod seed;
+pub mod settings;
 #[doc(hidden)]
 pub mod time;
+
+#[doc(hidden)]
+pub use settings as keys;

@@ -3,9 +3,9 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener, UdpSocket};
 
-use super::error::NetError;
-use gossip_fork::datagrams::{LONGEST, join};
-use gossip_fork::{Own, await_parent};
+use crate::net::error::NetError;
+use gossip_os::datagrams::{LONGEST, join};
+use gossip_os::{Own, await_parent};
 use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
 
 /// Attempts to find a port that is free for both TCP and UDP.

@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, SocketAddr, TcpStream};
 
-use super::buffers::PacketBuf;
 use crate::base::time::Time;
+use crate::net::udp::buffers::PacketBuf;
 
 /// An accepted connection, in blocking mode.
 #[derive(Debug)]

@@ -4,11 +4,11 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 
-use gossip_fork::{Own, Pause};
+use gossip_os::{Own, Pause};
 use socket2::{SockRef, Type};
 
-use super::bind::Bound;
-use super::error::NetError;
+use crate::net::bind::Bound;
+use crate::net::error::NetError;
 
 /// Bound sockets to use instead of bind addresses: a TCP and a UDP socket for each address, all on the same port.
 ///

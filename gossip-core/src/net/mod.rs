@@ -16,38 +16,17 @@
 //! [`port::Port`] connects the parts, and [`scope::Scope`] selects the log of its tasks. This folder routes by first
 //! bytes (`mux/`) and knows nothing about members.
 
-mod accept_loop;
-pub mod advertise;
-pub mod async_listener;
-pub mod async_packets;
+pub mod address;
 mod backoff;
 pub mod bind;
-pub mod buffers;
-pub mod clock;
-mod coalescing;
-mod connection_limit;
-pub mod dial;
-mod dns;
 pub mod error;
 pub(crate) mod forward;
 pub mod inbound;
 pub mod inherited;
-pub mod listener;
-pub(crate) mod monitor;
 pub mod owners;
-pub mod packets;
-mod pktinfo;
-pub mod pool_inbox;
 pub mod port;
-pub mod queue;
-pub(crate) mod readable;
-mod ready_fd;
-pub mod resolve;
 pub mod scope;
-mod sniff;
-pub mod source;
-mod srv;
 pub mod stats;
-mod successor;
-pub(crate) mod timer_fd;
+pub mod tcp;
 pub mod udp;
+pub mod wait;

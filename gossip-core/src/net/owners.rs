@@ -11,18 +11,18 @@ use arc_swap::{ArcSwap, Guard};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
-use super::buffers::Account;
-use super::error::NetError;
-pub use super::inbound::Datagram;
-use super::inbound::{Accepted, InboundStream};
-use super::pool_inbox::InboxSender;
-use super::queue::Queue;
-use super::stats::PoolCounters;
-use super::successor::Successor;
 use crate::base::ids::PoolId;
 use crate::base::limit::Limiter;
 use crate::mux::listener::ListenerName;
 use crate::mux::routes::Routes;
+use crate::net::error::NetError;
+pub use crate::net::inbound::Datagram;
+use crate::net::inbound::{Accepted, InboundStream};
+use crate::net::stats::PoolCounters;
+use crate::net::tcp::handover::Handover;
+use crate::net::udp::buffers::Account;
+use crate::net::udp::pool_inbox::InboxSender;
+use crate::net::wait::queue::Queue;
 
 #[derive(Debug)]
 pub(super) struct Owners {
@@ -32,7 +32,7 @@ pub(super) struct Owners {
     /// Held while a new table is made.
     writing: Mutex<()>,
     /// Keeps the connections that are still pending when the port closes.
-    pub(super) successor: Successor,
+    pub(super) handover: Handover,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -70,7 +70,7 @@ impl Owners {
             addrs,
             table: ArcSwap::default(),
             writing: Mutex::default(),
-            successor: Successor::default(),
+            handover: Handover::default(),
         })
     }
 
@@ -91,7 +91,7 @@ impl Owners {
         let _writing = self.writing.lock();
         let table = self.table.swap(Arc::new(Table { closed: true, ..Table::default() }));
         for (name, queue) in &table.listeners {
-            queue.close_with(|connection| self.successor.keep(connection, Some(name)));
+            queue.close_with(|connection| self.handover.keep(connection, Some(name)));
         }
         if let Some(inbox) = &table.packets {
             inbox.queue.close();

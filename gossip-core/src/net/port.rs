@@ -5,34 +5,34 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
-use gossip_fork::{SocketId, defer_accept, use_linux};
+use gossip_os::{SocketId, defer_accept, use_linux};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tracing::warn;
 
-use super::accept_loop::{AcceptLoop, AcceptSocket, Spare};
-use super::bind::Bound;
-use super::buffers::Buffers;
-use super::clock::TimeSource;
-use super::connection_limit::ConnectionLimit;
-use super::error::NetError;
-use super::inbound::InboundStream;
-use super::inherited::Sockets;
-use super::listener::{ListenOptions, Listener};
-use super::owners::{Owners, PoolInbox};
-use super::packets::Packets;
-use super::pool_inbox::{InboxReceiver, pool_inbox};
-use super::queue::QueueStats;
-use super::scope::Scope;
-use super::sniff::Sniffer;
-use super::stats::{Counters, PoolCounters, PoolPortStats, PortStats};
-use super::udp::{PacketLoop, UdpSender, fixed_destinations, scratch};
 use crate::base::ids::PoolId;
 use crate::mux::foreign;
 use crate::mux::listener::ListenerName;
 use crate::mux::prefix::Framing;
+use crate::net::bind::Bound;
+use crate::net::error::NetError;
+use crate::net::inbound::InboundStream;
+use crate::net::inherited::Sockets;
+use crate::net::owners::{Owners, PoolInbox};
+use crate::net::scope::Scope;
+use crate::net::stats::{Counters, PoolCounters, PoolPortStats, PortStats};
+use crate::net::tcp::accept_loop::{AcceptLoop, AcceptSocket, Spare};
+use crate::net::tcp::connection_limit::ConnectionLimit;
+use crate::net::tcp::listener::{ListenOptions, Listener};
+use crate::net::tcp::sniff::Sniffer;
+use crate::net::udp::buffers::Buffers;
+use crate::net::udp::packets::Packets;
+use crate::net::udp::pool_inbox::{InboxReceiver, pool_inbox};
+use crate::net::udp::{PacketLoop, UdpSender, fixed_destinations, scratch};
+use crate::net::wait::clock::TimeSource;
+use crate::net::wait::queue::QueueStats;
 
 /// The kernel waits this long for the first bytes of a connection, so that most connections cause only one wake-up.
 const DEFERRED: Duration = Duration::from_secs(1);
@@ -353,7 +353,7 @@ impl Port {
         if let PortState::Running { accepts, kept, .. } = &mut *self.state.lock() {
             let kept = if accepts.is_some() { self.kept() } else { kept.take() };
             if let Some(socket) = kept {
-                self.owners.successor.expect(socket);
+                self.owners.handover.expect(socket);
             }
         }
         self.release();

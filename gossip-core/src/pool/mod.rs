@@ -55,5 +55,5 @@ mod parts;
 pub mod samples;
 
 // Released programs use these paths.
-pub use api::{action, config, diagnosis, error, joined, keys, metric_label, migration, stats};
+pub use api::{action, config, diagnosis, error, joined, metric_label, migration, settings as keys, stats};
 pub use exchange::own_state;

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
 use crate::base::config_error::{ConfigError, Problems};
-use crate::base::keys::{self, Key, Kind, Range, parse_list, row, write_list};
+use crate::base::settings::{self, Key, Kind, Range, parse_list, row, write_list};
 
 /// The settings of a node. The names follow memberlist.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,7 +63,7 @@ impl Config {
     /// Checks all settings. The error lists each invalid value with its rule.
     pub fn check(&self) -> Result<(), ConfigError> {
         let mut problems = Problems::default();
-        keys::check(KEYS, self, &mut problems);
+        settings::check(KEYS, self, &mut problems);
         problems.into_result()
     }
 }

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crate::base::histogram::{Histogram, Seconds};
 use crate::base::rows::{duration_rows, rows};
-use crate::net::queue::QueueStats;
 use crate::net::stats::Counter;
+use crate::net::wait::queue::QueueStats;
 use crate::pool::api::stats::Stats;
 
 /// The counters and gauges of a pool.

@@ -29,7 +29,7 @@ impl World {
         if !by.suspicion {
             pool.tuning.suspicion_max_timeout_mult = 1;
         }
-        pool.tuning.guards = Guards { buddy: by.buddy, doubt: by.doubt };
+        pool.tuning.guards = Guards { buddy: by.buddy, verify_reports: by.doubt };
         (0..count).map(|_| self.add(None, None, pool.clone(), Script::default())).collect()
     }
 }

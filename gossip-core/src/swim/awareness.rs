@@ -40,7 +40,7 @@ impl Awareness {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::swim::vectors::load;
+    use crate::swim::tests::vectors::load;
 
     #[test]
     fn the_score_moves_and_scales_as_in_go() {

@@ -279,7 +279,7 @@ pub struct Room {
 mod tests {
     use super::*;
     use crate::swim::scale::retransmit_limit;
-    use crate::swim::vectors::{bytes, load};
+    use crate::swim::tests::vectors::{bytes, load};
     use serde_json::{Value, json};
 
     /// What the recording calls finished entries, by the waiter they were queued with.

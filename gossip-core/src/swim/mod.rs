@@ -16,11 +16,11 @@
 //! Beyond memberlist:
 //! - A node that leaves notifies every member (`leave`).
 //! - A node that gets no answer from any member gossips no suspicions (`contact`).
-//! - A failed probe makes a node ping more members, because they may have failed too (`roll_call`).
+//! - A failed probe makes a node ping more members, because they may have failed too (`sweep`).
 //! - A node confirms the suspicion of a member that it doesn't list (`unlisted`).
 //! - A member that only others report as dead is pinged first (`reports`).
-//! - A node that only others report is pinged before it becomes a member (`newcomers`).
-//! - A name may move to another address once the known one does not answer (`takeover`, `inquiry`).
+//! - A node that only others report is pinged before it becomes a member (`pending`).
+//! - A name may move to another address once the known one does not answer (`takeover`, `check`).
 //! - A node ignores updates that are meant for the former owner of its address (`receivers`).
 //! - A member that restarts before it is missed is reported (`restart`).
 //! - The evidence about each member is stored ([`evidence`]) and explained ([`explanation`]).
@@ -38,10 +38,6 @@
     deny(clippy::expect_used, clippy::indexing_slicing, clippy::panic, clippy::unwrap_used)
 )]
 
-mod acks;
-mod alarm;
-#[doc(hidden)]
-pub mod alive;
 mod arrivals;
 #[doc(hidden)]
 pub mod awareness;
@@ -50,40 +46,30 @@ pub mod broadcast;
 #[doc(hidden)]
 pub mod counters;
 #[doc(hidden)]
+pub mod diagnosis;
+#[doc(hidden)]
 pub mod effect;
-#[doc(hidden)]
-pub mod evidence;
-#[doc(hidden)]
-pub mod explanation;
-pub(crate) mod line;
-pub(crate) mod named;
 pub mod node;
-mod observe;
-pub(crate) mod oldest;
 mod own;
 mod pings;
 #[cfg(feature = "sim")]
 mod preload;
 mod probes;
-mod receivers;
-mod restart;
 #[doc(hidden)]
 pub mod roster;
 #[doc(hidden)]
 pub mod scale;
 #[doc(hidden)]
-pub mod suspicion;
-mod suspicions;
+pub mod suspicions;
 #[allow(clippy::module_inception)]
 #[doc(hidden)]
 pub mod swim;
-mod syncs;
 #[doc(hidden)]
 pub mod timers;
 #[doc(hidden)]
 pub mod tuning;
+#[doc(hidden)]
+pub mod updates;
 
 #[cfg(test)]
-mod scenarios;
-#[cfg(test)]
-mod vectors;
+mod tests;

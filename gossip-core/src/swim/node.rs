@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::base::addr::{NodeAddr, Target};
 use crate::base::name::NodeName;
-use crate::swim::named::named;
+use crate::base::named_enum::named;
 
 named! {
     /// The state of a member, with its number in push/pulls.

@@ -14,9 +14,9 @@ use hashbrown::HashTable;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
-use crate::swim::evidence::{Case, Death, ProbeEnd, Rtt};
+use crate::swim::diagnosis::evidence::{Death, ProbeEnd, Rtt, SuspicionHistory};
 use crate::swim::node::{Member, Node, State};
-use crate::swim::suspicion::Suspicion;
+use crate::swim::suspicions::timeout::Suspicion;
 use crate::wire::message::feature;
 
 /// Removed members that can still be explained.
@@ -41,7 +41,7 @@ pub struct Record {
     pub(super) acked: Time,
     pub(super) rtt: Rtt,
     /// Set if it was ever silent or suspected.
-    pub(super) case: Option<Box<Case>>,
+    pub(super) history: Option<Box<SuspicionHistory>>,
 }
 
 impl Record {
@@ -50,7 +50,7 @@ impl Record {
         let heard = Time::ZERO;
         let acked = Time::ZERO;
         let rtt = Rtt::default();
-        Self { node, incarnation, relay: 0, start: 0, state, since, heard, acked, rtt, case: None }
+        Self { node, incarnation, relay: 0, start: 0, state, since, heard, acked, rtt, history: None }
     }
 
     /// Whether it is known to relay broadcasts.
@@ -75,7 +75,7 @@ impl Record {
 
     /// Its start number, or the last one known while Go nodes pass on its announcement without one.
     pub fn last_start(&self) -> u64 {
-        self.start.max(self.case.as_ref().map_or(0, |case| case.former_start))
+        self.start.max(self.history.as_ref().map_or(0, |history| history.former_start))
     }
 
     /// Whether it runs this library, but its latest announcement came through a Go node.
@@ -89,12 +89,12 @@ impl Record {
     }
 
     pub fn suspicion(&self) -> Option<&Suspicion> {
-        self.case.as_ref()?.suspicion.as_ref()
+        self.history.as_ref()?.suspicion.as_ref()
     }
 
     /// Whether this node's own probes have failed since it is suspected.
     pub(super) fn is_silent(&self) -> bool {
-        let silence = self.case.as_ref().and_then(|case| case.silence.as_ref());
+        let silence = self.history.as_ref().and_then(|history| history.silence.as_ref());
         self.state == State::Suspect
             && silence.is_some_and(|silence| {
                 silence.end == ProbeEnd::Silent && silence.ended >= self.since && silence.sent > self.acked
@@ -103,12 +103,12 @@ impl Record {
 
     /// How its death was established, if it is dead.
     pub(crate) fn death(&self) -> Option<Death> {
-        let death = self.case.as_ref().map(|case| case.death);
+        let death = self.history.as_ref().map(|history| history.death);
         (self.state == State::Dead).then(|| death.unwrap_or_default())
     }
 
-    pub(super) fn case_mut(&mut self) -> &mut Case {
-        self.case.get_or_insert_default()
+    pub(super) fn history_mut(&mut self) -> &mut SuspicionHistory {
+        self.history.get_or_insert_default()
     }
 
     pub fn member(&self) -> Member {

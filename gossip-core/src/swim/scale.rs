@@ -43,7 +43,7 @@ pub fn push_pull_period(interval: Duration, members: usize) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::swim::vectors::load;
+    use crate::swim::tests::vectors::load;
     use serde_json::Value;
 
     fn number(value: &Value, key: &str) -> u64 {

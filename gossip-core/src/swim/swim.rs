@@ -14,11 +14,11 @@ use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
-use crate::swim::alarm::Alarms;
 use crate::swim::arrivals::Arrivals;
 use crate::swim::awareness::Awareness;
 use crate::swim::broadcast::{BroadcastQueue, Room, Subject};
 use crate::swim::counters::Counters;
+use crate::swim::diagnosis::warnings::Alarms;
 use crate::swim::effect::{Body, Effect, OutgoingPacket};
 use crate::swim::node::{Member, Node, State, Versions};
 use crate::swim::own::Presence;
@@ -27,9 +27,9 @@ use crate::swim::probes::Probes;
 use crate::swim::roster::{Record, Roster};
 use crate::swim::scale::{push_pull_period, retransmit_limit};
 use crate::swim::suspicions::Suspicions;
-use crate::swim::syncs::Syncs;
 use crate::swim::timers::Timers;
 use crate::swim::tuning::Tuning;
+use crate::swim::updates::PushPullSchedule;
 use crate::wire::message::Source;
 
 /// The limit for queued datagrams, in addition to those of this node's own rounds.
@@ -43,12 +43,12 @@ pub(super) enum SwimTimer {
     ProbeTick,
     AnswerEnds(NodeName, SocketAddr),
     SuspicionEnd(NodeName),
-    RollCallLate,
-    RollCallEnd,
+    SweepLate,
+    SweepEnd,
     PushPullTick,
     CatchUp,
     Leave,
-    NewcomerEnds(SocketAddr),
+    PendingEnds(SocketAddr),
 }
 
 /// The membership of one node in one pool.
@@ -68,7 +68,7 @@ pub struct Swim {
     /// are none.
     gossip_due: Option<Time>,
     /// Periodic timers that are suspended while there is no other node, and their next or last time.
-    resting: Vec<(Time, SwimTimer)>,
+    suspended: Vec<(Time, SwimTimer)>,
     pub(super) rng: Rng,
     pub(super) pings: Pings,
     packets: VecDeque<OutgoingPacket>,
@@ -81,7 +81,7 @@ pub struct Swim {
     pub(super) own: Presence,
     pub(super) probes: Probes,
     pub(super) suspicions: Suspicions,
-    pub(super) syncs: Syncs,
+    pub(super) push_pulls: PushPullSchedule,
 }
 
 impl Swim {
@@ -104,7 +104,7 @@ impl Swim {
             encoded: Vec::new(),
             timers: Timers::default(),
             gossip_due,
-            resting: probe.into_iter().chain(push_pull).collect(),
+            suspended: probe.into_iter().chain(push_pull).collect(),
             rng,
             pings: Pings::default(),
             packets: VecDeque::new(),
@@ -116,14 +116,14 @@ impl Swim {
             own: Presence::default(),
             probes: Probes::default(),
             suspicions: Suspicions::default(),
-            syncs: Syncs::default(),
+            push_pulls: PushPullSchedule::default(),
         }
     }
 
     /// Gives the periodic timers phases that depend only on their intervals and these seeds. Call it before there are
     /// members.
     pub(crate) fn set_phases(&mut self, probe_seed: u64, push_pull_seed: u64) {
-        for (due, ticker) in &mut self.resting {
+        for (due, ticker) in &mut self.suspended {
             let (seed, period) = match ticker {
                 SwimTimer::PushPullTick => (push_pull_seed, self.tuning.push_pull_interval),
                 _ => (probe_seed, self.tuning.probe_interval),
@@ -148,7 +148,7 @@ impl Swim {
             let Some((due, timer)) = self.timers.pop_due(now) else { return };
             match timer {
                 SwimTimer::ProbeTick | SwimTimer::PushPullTick if self.roster.len() <= 1 => {
-                    self.resting.push((due, timer));
+                    self.suspended.push((due, timer));
                 }
                 SwimTimer::ProbeTick => {
                     let next = next_tick(due, self.tuning.probe_interval, now);
@@ -165,11 +165,11 @@ impl Swim {
                         self.push_pull_tick();
                     }
                 }
-                SwimTimer::RollCallLate => self.roll_call_late(now),
-                SwimTimer::RollCallEnd => self.end_roll_call_round(now),
+                SwimTimer::SweepLate => self.sweep_late(now),
+                SwimTimer::SweepEnd => self.end_sweep_round(now),
                 SwimTimer::CatchUp => self.catch_up(now),
                 SwimTimer::Leave => self.leave_due(now),
-                SwimTimer::NewcomerEnds(addr) => self.forget_newcomer(addr),
+                SwimTimer::PendingEnds(addr) => self.forget_pending(addr),
             }
         }
     }
@@ -194,7 +194,7 @@ impl Swim {
     /// Another node has become known, so the suspended timers run again, in their phase.
     pub(crate) fn wake_tickers(&mut self, now: Time) {
         self.note_membership(now);
-        for (due, ticker) in self.resting.drain(..) {
+        for (due, ticker) in self.suspended.drain(..) {
             let period = match ticker {
                 SwimTimer::PushPullTick => self.tuning.push_pull_interval,
                 _ => self.tuning.probe_interval,
@@ -368,12 +368,12 @@ impl Swim {
 
     /// Ends the suspicion of a node, and remembers which members suspected it.
     pub(crate) fn drop_suspicion(&mut self, name: &[u8]) {
-        let case = self.roster.get_mut(name).and_then(|record| record.case.as_mut());
-        let suspicion = case.and_then(|case| case.suspicion.take());
+        let history = self.roster.get_mut(name).and_then(|record| record.history.as_mut());
+        let suspicion = history.and_then(|history| history.suspicion.take());
         if let Some(suspicion) = suspicion {
             self.timers.cancel(suspicion.timer);
             if let Some(record) = self.roster.get_mut(name) {
-                record.case_mut().accusers = suspicion.accusers;
+                record.history_mut().suspecters = suspicion.suspecters;
             }
         }
     }

@@ -12,7 +12,7 @@ pub struct Guards {
     /// A ping to a suspect tells it of the suspicion: Lifeguard's buddy system.
     pub buddy: bool,
     /// The checks in `suspicions` and `arrivals` that memberlist does not have.
-    pub doubt: bool,
+    pub verify_reports: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::support::{Host, is_closed, muxed, prefix, until};
 use gossip_core::base::ids::PoolId;
 use gossip_core::mux::listener::ListenerName;
-use gossip_core::net::listener::{ListenOptions, Listener};
+use gossip_core::net::tcp::listener::{ListenOptions, Listener};
 
 /// How often each owner comes and goes.
 const ROUNDS: u64 = 50;

@@ -11,8 +11,8 @@ use bytes::Bytes;
 use gossip_core::base::ids::PoolId;
 use gossip_core::mux::prefix::Framing;
 use gossip_core::net::error::WaitError;
-use gossip_core::net::listener::Listener;
 use gossip_core::net::port::PoolPort;
+use gossip_core::net::tcp::listener::Listener;
 
 /// A port with an owner of each kind, which looks at one connection at a time.
 struct Owners {

@@ -8,8 +8,8 @@ use std::thread;
 use crate::support::{Host, NEVER, PATIENCE, SOON, accept, is_closed, muxed, prefix, rest, take, until};
 use gossip_core::mux::listener::ListenerName;
 use gossip_core::net::error::WaitError;
-use gossip_core::net::listener::ListenOptions;
-use gossip_core::net::queue::QueueStats;
+use gossip_core::net::tcp::listener::ListenOptions;
+use gossip_core::net::wait::queue::QueueStats;
 
 #[test]
 fn each_protocol_gets_its_connections_with_all_their_bytes() {

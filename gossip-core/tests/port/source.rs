@@ -5,7 +5,7 @@ use std::io::{Write, stderr};
 use std::net::IpAddr;
 use std::process::Command;
 
-use gossip_core::net::source::{source_towards, stable};
+use gossip_core::net::address::source::{source_towards, stable};
 
 use crate::support::until;
 

@@ -12,10 +12,10 @@ use gossip_core::base::ids::{ListenerId, PoolId};
 use gossip_core::base::time::Time;
 use gossip_core::mux::listener::ListenerName;
 use gossip_core::mux::prefix::Framing;
-use gossip_core::net::clock::TimeSource;
 use gossip_core::net::inbound::{Datagram, InboundStream};
-use gossip_core::net::listener::{ListenOptions, Listener};
 use gossip_core::net::port::{PoolPort, Port, PortConfig};
+use gossip_core::net::tcp::listener::{ListenOptions, Listener};
+use gossip_core::net::wait::clock::TimeSource;
 use tokio::runtime::Runtime;
 
 /// Longer than anything here takes; a test that waits so long has failed.

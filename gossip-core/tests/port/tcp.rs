@@ -10,7 +10,7 @@ use bytes::Bytes;
 use gossip_core::base::ids::PoolId;
 use gossip_core::mux::prefix::Framing;
 use gossip_core::net::error::WaitError;
-use gossip_core::net::listener::ListenOptions;
+use gossip_core::net::tcp::listener::ListenOptions;
 
 #[test]
 fn each_owner_gets_its_connections_without_the_prefix_or_id() {

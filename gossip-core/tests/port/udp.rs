@@ -10,8 +10,8 @@ use bytes::Bytes;
 use gossip_core::base::ids::PoolId;
 use gossip_core::mux::prefix::Framing;
 use gossip_core::net::error::{NetError, WaitError};
-use gossip_core::net::packets::Packets;
 use gossip_core::net::port::PortConfig;
+use gossip_core::net::udp::packets::Packets;
 
 /// The bytes of the next datagram.
 fn next(packets: &Packets) -> Vec<u8> {

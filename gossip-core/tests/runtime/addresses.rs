@@ -84,7 +84,7 @@ fn a_host_name_is_not_a_valid_bind_address() {
     let mut config = Config::default();
 
     for text in ["localhost", "example.com", "*", "1.2.3", "1.2.3.4:5", "[::1"] {
-        let error = gossip_core::base::keys::set(KEYS, &mut config, "bind_addr", text).unwrap_err();
+        let error = gossip_core::base::settings::set(KEYS, &mut config, "bind_addr", text).unwrap_err();
         assert_eq!(error.first().field, "bind_addr");
     }
 

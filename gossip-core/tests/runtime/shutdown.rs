@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use gossip_core::mux::listener::ListenerName;
 use gossip_core::net::error::WaitError;
-use gossip_core::net::queue::QueueStats;
+use gossip_core::net::wait::queue::QueueStats;
 use gossip_core::runtime::delegate::Delegate;
 use gossip_core::runtime::error::Error;
 

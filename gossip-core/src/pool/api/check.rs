@@ -1,12 +1,12 @@
 //! Validates a configuration, and derives the settings of the membership protocol from it.
 
 use crate::base::config_error::{ConfigError, Problems};
-use crate::base::keys;
 use crate::base::networks::Networks;
+use crate::base::settings;
 use crate::mux::prefix::Framing;
 use crate::pool::api::config::{BroadcastMode, PoolConfig};
-use crate::pool::api::keys::KEYS;
 use crate::pool::api::metric_label;
+use crate::pool::api::settings::KEYS;
 use crate::swim::tuning::{Guards, Tuning};
 
 /// A valid configuration, from which a machine can be created.
@@ -39,7 +39,7 @@ impl PoolConfig {
     /// Checks every value, and their combinations. The error lists each invalid value with the rule that it breaks.
     pub fn check(self) -> Result<CheckedPool, ConfigError> {
         let mut problems = Problems::default();
-        keys::check(KEYS, &self, &mut problems);
+        settings::check(KEYS, &self, &mut problems);
         self.check_labels(&mut problems);
         self.check_versions(&mut problems);
         let rule = format!("must be at most probe_interval ({:?})", self.probe_interval);
@@ -109,7 +109,7 @@ impl PoolConfig {
             awareness_max: self.awareness_max_multiplier,
             suspicion_mult: self.suspicion_mult,
             suspicion_max_timeout_mult: self.suspicion_max_timeout_mult,
-            guards: Guards { buddy: true, doubt: true },
+            guards: Guards { buddy: true, verify_reports: true },
             retransmit_mult: self.retransmit_mult,
             gossip_interval: self.gossip_interval,
             gossip_nodes: self.gossip_nodes,

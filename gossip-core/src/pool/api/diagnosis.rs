@@ -4,9 +4,9 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::base::addr::Target;
+use crate::base::named_enum::named;
+use crate::base::printable::Line;
 use crate::base::time::Span;
-use crate::swim::line::Line;
-use crate::swim::named::named;
 use crate::swim::node::Member;
 
 /// The result of [`Machine::doctor`](crate::pool::machine::Machine::doctor). It prints as a line for each

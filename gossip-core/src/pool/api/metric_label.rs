@@ -49,13 +49,13 @@ fn is_name(name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::base::keys;
+    use crate::base::settings;
     use crate::pool::api::config::PoolConfig;
-    use crate::pool::api::keys::KEYS;
+    use crate::pool::api::settings::KEYS;
 
     fn checked(text: &str) -> Result<Vec<(String, String)>, String> {
         let mut config = PoolConfig::lan(1);
-        keys::set(KEYS, &mut config, "metric_labels", text).map_err(|error| error.to_string())?;
+        settings::set(KEYS, &mut config, "metric_labels", text).map_err(|error| error.to_string())?;
         let checked = config.check().map_err(|error| error.to_string())?;
         Ok(checked.config().metric_labels.clone())
     }

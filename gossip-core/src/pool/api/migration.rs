@@ -7,8 +7,8 @@
 use bytes::Bytes;
 
 use crate::base::name::NodeName;
+use crate::base::named_enum::named;
 use crate::pool::exchange::ExchangeError;
-use crate::swim::named::named;
 use crate::wire::keyring::Key;
 pub use crate::wire::step::{MigrationKind, Step, StepRefusal};
 

@@ -6,7 +6,6 @@ pub mod config;
 pub mod diagnosis;
 pub mod error;
 pub mod joined;
-pub mod keys;
 pub mod labels;
 pub mod map;
 pub mod map_entry;
@@ -15,4 +14,5 @@ pub mod migration;
 pub mod readiness;
 #[doc(hidden)]
 pub mod rendezvous;
+pub mod settings;
 pub mod stats;

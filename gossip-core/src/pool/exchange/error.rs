@@ -3,7 +3,7 @@
 use std::io;
 
 use crate::base::name::NodeName;
-use crate::swim::line::Line;
+use crate::base::printable::Line;
 use crate::wire::error::Refused;
 use crate::wire::message::MessageType;
 

@@ -29,6 +29,7 @@
 //! message on it. A Go node ignores the ticket and closes the connection once its delegate has returned; the exchange
 //! is then `Finished` without a verdict.
 
+mod aliases;
 pub mod error;
 #[allow(clippy::module_inception)]
 pub mod exchange;

@@ -19,8 +19,8 @@ use crate::pool::context::TaskKind;
 use crate::pool::machine::Machine;
 use crate::pool::parts::broadcast;
 use crate::pool::parts::migration::coordinator::Coordinator;
+use crate::swim::diagnosis::explanation::Explanation;
 use crate::swim::effect::Body;
-use crate::swim::explanation::Explanation;
 use crate::wire::message::Dead;
 
 /// The longest ack payload. It shares the datagram of every ack with broadcasts.

@@ -17,10 +17,10 @@ use crate::pool::exchange::{ExchangeError, ExchangeNews, Opening, Verdict};
 use crate::pool::machine::Machine;
 use crate::pool::machine::inbound::remedy;
 use crate::pool::parts::push_pull::{PushPullNeed, own_state};
-use crate::swim::alive::alive_from;
 use crate::swim::node::State;
 use crate::swim::roster::GROUP;
 use crate::swim::swim::Swim;
+use crate::swim::updates::alive::alive_from;
 use crate::wire::error::Refused;
 use crate::wire::message::{NodeRecord, blob_bytes};
 use crate::wire::push_pull::RemoteState;
@@ -165,7 +165,7 @@ impl Machine {
         let Some(stream) = self.context.streams.get(&id) else { return };
         let peer = stream.peer;
         let addr = if stream.purpose.is_inbound() {
-            self.addr_of_newcomer(state).filter(|addr| addr.ip() == peer.ip())
+            self.addr_of_joiner(state).filter(|addr| addr.ip() == peer.ip())
         } else {
             Some(peer)
         };
@@ -178,7 +178,7 @@ impl Machine {
     }
 
     /// The address of a node whose state lists only itself.
-    fn addr_of_newcomer(&self, state: &RemoteState) -> Option<SocketAddr> {
+    fn addr_of_joiner(&self, state: &RemoteState) -> Option<SocketAddr> {
         if state.len() != 1 {
             return None;
         }
@@ -214,7 +214,7 @@ impl Machine {
 
     pub(super) fn merge_slice(&mut self) {
         let Some(merge) = self.push_pull.take_merge(&mut self.context) else { return };
-        let known = |swim: &Swim| swim.version() + swim.newcomers_told();
+        let known = |swim: &Swim| swim.version() + swim.pending_reported();
         let before = known(&self.context.swim);
         self.merge_records(merge.slice());
         let news = known(&self.context.swim) - before;

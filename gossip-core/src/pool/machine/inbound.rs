@@ -101,7 +101,7 @@ impl Machine {
             Message::Nack(nack) => context.swim.hear_nack(now, from, nack),
             Message::Suspect(_) | Message::Alive(_) | Message::Dead(_) | Message::Crashed(..)
                 if self.doctor.ignores(now, from) => {}
-            Message::Suspect(suspect) => context.swim.hear_accused(now, from, &suspect),
+            Message::Suspect(suspect) => context.swim.on_suspect_from(now, from, &suspect),
             Message::Alive(alive) => self.admission.on_datagram(context, from, alive),
             Message::Dead(dead) => {
                 self.admission.on_gone(context, &dead.node, dead.incarnation, dead.node == dead.from);

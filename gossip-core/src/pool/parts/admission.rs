@@ -9,8 +9,8 @@ use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::action::Question;
 use crate::pool::context::{Context, Timer};
-use crate::swim::alive::alive_from;
 use crate::swim::node::{Member, State};
+use crate::swim::updates::alive::alive_from;
 use crate::wire::message::{Alive, NodeRecord, blob_bytes};
 
 const WAITING_MAX: usize = 4096;
@@ -55,7 +55,7 @@ impl Admission {
         self.arrivals.push(Arrival {
             task,
             addr,
-            reported: context.swim.newcomers_told(),
+            reported: context.swim.pending_reported(),
             until,
             moves_until,
         });
@@ -75,7 +75,7 @@ impl Admission {
         let now = context.now();
         let is_answered = self.waiting() == 0;
         let is_over = |one: &mut Arrival| {
-            let is_complete = context.swim.are_newcomers_pinged(one.reported)
+            let is_complete = context.swim.are_pending_pinged(one.reported)
                 && (is_answered || now >= one.until)
                 && (now >= one.moves_until || !context.swim.checks_former_member());
             ending == Some(one.task) || is_complete

@@ -8,7 +8,7 @@ use crate::base::time::Time;
 use crate::pool::api::action::Question;
 use crate::pool::context::{Context, Purpose, target};
 use crate::pool::exchange::{ExchangeError, Opening};
-use crate::swim::evidence::StreamPing;
+use crate::swim::diagnosis::evidence::StreamPing;
 use crate::swim::node::Node;
 
 #[derive(Debug, Default)]

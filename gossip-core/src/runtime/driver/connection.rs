@@ -25,7 +25,7 @@ use tracing::info;
 use crate::base::ids::ExchangeId;
 use crate::base::time::Time;
 use crate::net::bind::{set_reset_on_close, set_stream_options};
-use crate::net::dial::connect;
+use crate::net::tcp::dial::connect;
 use crate::pool::exchange::traffic::Traffic;
 use crate::pool::exchange::{Broken, Exchange, ExchangeError, ExchangeInput, ExchangeNews};
 use crate::runtime::config::Config;

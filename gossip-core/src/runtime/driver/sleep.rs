@@ -7,7 +7,7 @@
 //! none left, tokio's does.
 
 use crate::base::time::Time;
-use crate::net::timer_fd::TimerFd;
+use crate::net::wait::timer_fd::TimerFd;
 use crate::runtime::clock::Clock;
 
 /// A timer that is set to one time at a time.

@@ -7,7 +7,7 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::mem;
 
-use crate::net::queue::QueueStats;
+use crate::net::wait::queue::QueueStats;
 use crate::pool::api::action::Notice;
 use crate::pool::api::map::MapChange;
 use crate::runtime::events::event::{Event, Keep, MergeKey};

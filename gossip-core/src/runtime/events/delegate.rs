@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::base::ids::PoolId;
-use crate::net::queue::QueueStats;
+use crate::net::wait::queue::QueueStats;
 use crate::pool::api::action::kinds::EventKinds;
 use crate::pool::api::action::{Asks, Notice, PeerState, Question, Reply, UserMessage};
 use crate::pool::api::joined::Joined;

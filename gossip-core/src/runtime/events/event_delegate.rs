@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::base::ids::{ExchangeId, PoolId};
-use crate::net::queue::QueueStats;
+use crate::net::wait::queue::QueueStats;
 use crate::pool::api::action::kinds::EventKinds;
 use crate::pool::api::action::{Asks, Notice, Question, UserMessage};
 use crate::pool::exchange::{Refusal, Verdict};

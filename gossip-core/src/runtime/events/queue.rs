@@ -13,8 +13,8 @@ use futures_core::Stream;
 use parking_lot::Mutex;
 
 use crate::net::error::WaitError;
-use crate::net::monitor::{Monitor, Ready, Takeable, Taker};
-use crate::net::queue::QueueStats;
+use crate::net::wait::monitor::{Monitor, Ready, Takeable, Taker};
+use crate::net::wait::queue::QueueStats;
 use crate::runtime::call::Call;
 use crate::runtime::events::backlog::Backlog;
 use crate::runtime::events::call_result::{Ended, OpenCalls};

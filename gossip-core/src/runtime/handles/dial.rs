@@ -19,7 +19,7 @@ use crate::runtime::error::Error;
 /// a prefix listener or the native one.
 pub fn dial(to: &str, id: Option<u16>, timeout: Duration) -> Result<TcpStream, Error> {
     let id = id.map(listener_id).transpose().map_err(NetError::from)?;
-    Ok(net::dial::dial(to, id, timeout, &clock())?)
+    Ok(net::tcp::dial::dial(to, id, timeout, &clock())?)
 }
 
 /// Like [`dial`], for a tokio task. Fails with [`NetError::Register`] outside tokio.
@@ -40,10 +40,10 @@ pub(super) async fn dial_with_dns_config(
 ) -> Result<tokio::net::TcpStream, Error> {
     let id = id.map(listener_id).transpose().map_err(NetError::from)?;
     Handle::try_current().map_err(|error| NetError::Register(io::Error::other(error)))?;
-    Ok(net::dial::dial_in_task(to, id, dns_config, timeout, &clock()).await?)
+    Ok(net::tcp::dial::dial_in_task(to, id, dns_config, timeout, &clock()).await?)
 }
 
-fn clock() -> net::clock::TimeSource {
+fn clock() -> net::wait::clock::TimeSource {
     let clock = Clock::start();
-    net::clock::TimeSource::new(move || clock.now())
+    net::wait::clock::TimeSource::new(move || clock.now())
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gossip_fork::Origin;
+use gossip_os::Origin;
 
 use crate::base::ids::PoolId;
 use crate::base::name::NodeName;
@@ -15,10 +15,10 @@ use crate::mux::listener::ListenerName;
 use crate::mux::routes::listener_id;
 use crate::net::error::NetError;
 use crate::net::inherited::Sockets;
-use crate::net::listener::{ListenOptions, Listener};
-use crate::net::packets::Packets;
-use crate::net::queue::QueueStats;
 use crate::net::stats::PortStats;
+use crate::net::tcp::listener::{ListenOptions, Listener};
+use crate::net::udp::packets::Packets;
+use crate::net::wait::queue::QueueStats;
 use crate::pool::api::config::PoolConfig;
 use crate::runtime::config::Config;
 use crate::runtime::error::{Error, from_net};

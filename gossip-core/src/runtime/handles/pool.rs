@@ -28,7 +28,7 @@ use crate::runtime::node::pool::PoolInner;
 pub use crate::runtime::stats::{Level, PoolStats};
 use crate::runtime::threads::callers::{CallbackOwner, ShutdownWait};
 use crate::runtime::view::View;
-use crate::swim::explanation::Explanation;
+use crate::swim::diagnosis::explanation::Explanation;
 use crate::swim::node::Member;
 
 /// One pool of a node. Clones are the same pool.
@@ -249,7 +249,7 @@ pub(super) async fn shut_down_aside(
     // The future may be polled in a callback, which the new thread cannot know.
     let _waiting = ShutdownWait::for_end_of(place)?;
     let (reply, result) = oneshot::channel();
-    gossip_fork::thread("gossip-reap").spawn(move || _ = reply.send(shutdown())).map_err(Error::System)?;
+    gossip_os::thread("gossip-reap").spawn(move || _ = reply.send(shutdown())).map_err(Error::System)?;
     result.await.map_err(|_| Error::Internal("the shutdown panicked".to_owned()))?
 }
 

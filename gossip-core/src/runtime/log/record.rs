@@ -9,7 +9,7 @@ use tracing::{Event, Level};
 
 use crate::base::config_error::ConfigError;
 use crate::base::ids::PoolId;
-use crate::swim::line::is_unfit;
+use crate::base::printable::is_unfit;
 
 /// How much is logged; each level includes those before it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

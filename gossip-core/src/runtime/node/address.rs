@@ -10,11 +10,11 @@ use tracing::{info, warn};
 
 use crate::base::addr::NodeAddr;
 use crate::base::time::Time;
-use crate::net::advertise::{
+use crate::net::address::advertise::{
     addr_for_seeds, addr_towards, advertise_addr, is_family_bound, is_for_guests, is_public, public_ipv6,
 };
+use crate::net::address::source::{AdvertisedSource, is_here};
 use crate::net::error::NetError;
-use crate::net::source::{AdvertisedSource, is_here};
 use crate::pool::api::config::PoolConfig;
 use crate::pool::machine::Machine;
 use crate::runtime::config::Config;

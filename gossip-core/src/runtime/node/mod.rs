@@ -26,7 +26,7 @@ use std::thread;
 use std::time::Duration;
 
 use crossbeam_channel::bounded;
-use gossip_fork::{await_children, with_stack};
+use gossip_os::{await_children, with_stack};
 use rustix::process::{Resource, getrlimit};
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::Semaphore;
@@ -39,7 +39,7 @@ use crate::base::lock::{lock, wait_while};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::net;
-use crate::net::advertise::addr_for_seeds;
+use crate::net::address::advertise::addr_for_seeds;
 use crate::net::inherited::Sockets;
 use crate::net::port::{Port, PortConfig};
 use crate::pool::api::action::Asks;
@@ -184,7 +184,7 @@ impl NodeInner {
         })?;
         let clock = self.clock;
         if let Err(error) =
-            self.port.start(runtime.handle(), net::clock::TimeSource::new(move || clock.now()))
+            self.port.start(runtime.handle(), net::wait::clock::TimeSource::new(move || clock.now()))
         {
             self.workers.end(GRACE);
             runtime.shutdown_background();
@@ -388,7 +388,7 @@ impl NodeInner {
                     node.finish(Time::FAR);
                     drop(finished);
                 };
-                let spawned = gossip_fork::thread("gossip-reap").spawn(reaper).is_ok();
+                let spawned = gossip_os::thread("gossip-reap").spawn(reaper).is_ok();
                 let may_wait = !in_callback() && Handle::try_current().is_err();
                 if spawned {
                     if may_wait {
@@ -491,7 +491,7 @@ fn end(runtime: Runtime, timeout: Duration) {
                 runtime.shutdown_timeout(timeout);
             }
         };
-        let _ = gossip_fork::thread("gossip-reap").spawn_scoped(scope, end);
+        let _ = gossip_os::thread("gossip-reap").spawn_scoped(scope, end);
     });
     // It is still there if the thread could not be started.
     if let Some(runtime) = runtime {

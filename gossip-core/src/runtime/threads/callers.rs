@@ -6,7 +6,7 @@
 
 use std::cell::Cell;
 
-use gossip_fork::PerProcess;
+use gossip_os::PerProcess;
 use parking_lot::Mutex;
 
 use crate::base::ids::PoolId;

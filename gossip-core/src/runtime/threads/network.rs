@@ -14,10 +14,10 @@ use std::thread;
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, bounded};
-use gossip_fork::{open_runtime, stack_size};
+use gossip_os::{open_runtime, stack_size};
 use tokio::runtime::{Builder, Runtime};
 
-use crate::net::readable::readable;
+use crate::net::wait::readable::readable;
 use crate::runtime::clock::Clock;
 
 /// Events per poll. tokio's default of 1024 would cost each node 12 KiB.
@@ -77,7 +77,7 @@ fn probe(count: usize) -> io::Result<()> {
             let _ = held.recv();
             own
         };
-        probes.push(gossip_fork::thread("gossip-probe").spawn(probe)?);
+        probes.push(gossip_os::thread("gossip-probe").spawn(probe)?);
         Ok(())
     });
     drop(release);

@@ -86,7 +86,7 @@ impl Workers {
         state.threads.retain(|thread| !thread.is_finished());
         let workers = Arc::clone(self);
         let name = format!("gossip-cb-{}", state.started);
-        state.threads.push(gossip_fork::thread(name).spawn(move || workers.work())?);
+        state.threads.push(gossip_os::thread(name).spawn(move || workers.work())?);
         state.started += 1;
         state.running += 1;
         Ok(())

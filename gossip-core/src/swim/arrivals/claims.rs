@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::base::addr::NodeAddr;
+use crate::base::evict::make_room;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::swim::effect::Effect;
-use crate::swim::oldest::make_room;
 use crate::wire::message::Alive;
 
 /// How long other members may still have a node at its former address.

@@ -1,8 +1,8 @@
 //! Checks nodes before they become members, and names before they move to another address.
 
+mod address_check;
 mod claims;
-mod inquiry;
-mod newcomers;
+mod pending;
 pub(super) mod takeover;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -17,15 +17,15 @@ use crate::wire::message::Alive;
 #[derive(Debug, Default)]
 pub(super) struct Arrivals {
     claims: Claims,
-    newcomers: Newcomers,
+    pending: PendingMembers,
 }
 
 type Claimed = Box<Alive<'static>>;
 
 /// Nodes that others report, and that are not members. For each address, one name is checked at a time.
 #[derive(Debug, Default)]
-struct Newcomers {
-    at: BTreeMap<SocketAddr, Newcomer>,
+struct PendingMembers {
+    at: BTreeMap<SocketAddr, PendingMember>,
     /// Newcomers whose first ping hasn't timed out, in the order of their reports. The first `asked` were pinged.
     fresh: BTreeMap<u64, SocketAddr>,
     asked: usize,
@@ -42,14 +42,14 @@ struct Newcomers {
 }
 
 #[derive(Debug)]
-struct Newcomer {
-    stage: NewcomerStage,
+struct PendingMember {
+    stage: PendingStage,
     /// The latest message about another node at this address, or since a silence. It is handled after this stage.
     next: Option<Claimed>,
 }
 
 #[derive(Debug)]
-enum NewcomerStage {
+enum PendingStage {
     /// Its encoded announcement. Thousands wait after a join, and a decoded one takes three times the memory.
     Waits(Box<[u8]>),
     /// The inquiry of this number runs.

@@ -2,7 +2,7 @@
 //!
 //! memberlist accepts the new address only after the known node has left, has been dead for
 //! `dead_node_reclaim_time`, or is forgotten. Before that it reports a conflict (Go: `aliveNode`). This
-//! node pings the known address ([`inquiry`](super::inquiry)), and then the one that claims the name. If both answer to
+//! node pings the known address (`address_check`), and then the one that claims the name. If both answer to
 //! the name, it reports a conflict. If only the new one does, the node has moved, and the claim is accepted with any
 //! incarnation, because a new process begins with 1. Otherwise the claim may be outdated, and nothing changes.
 //!
@@ -25,7 +25,7 @@ use crate::base::time::Time;
 use crate::swim::arrivals::claims::{Claimant, Contest, OLD_NEWS_FOR};
 use crate::swim::effect::Effect;
 use crate::swim::node::{Node, State, Versions};
-use crate::swim::pings::{About, Inquiry};
+use crate::swim::pings::{About, AddressCheck};
 use crate::swim::roster::Record;
 use crate::swim::swim::{Swim, SwimTimer};
 use crate::wire::message::{Alive, Dead};
@@ -94,7 +94,7 @@ impl Swim {
         let asked = if name == self.name { self.described(alive).map(Arc::new) } else { Some(known) };
         let Some(asked) = asked else { return };
         debug!(%name, addr = %asked.addr, "name announced from another address; pinging the known one");
-        let seq = self.inquire(now, asked, About::Claim(Box::new(alive.clone().into_owned())));
+        let seq = self.check_address(now, asked, About::Claim(Box::new(alive.clone().into_owned())));
         self.arrivals.claims.contested.insert(claimant, Contest::Asked(seq));
     }
 
@@ -114,15 +114,15 @@ impl Swim {
 
     /// The claim that inquiry `seq` is about was repeated, perhaps with a higher incarnation.
     fn claim_again(&mut self, seq: u32, alive: &Alive<'_>) {
-        if let Some(inquiry) = self.pings.inquiry(seq)
-            && matches!(inquiry.about, About::Withdrawn(_, left) if left < alive.incarnation)
+        if let Some(check) = self.pings.check(seq)
+            && matches!(check.about, About::Withdrawn(_, left) if left < alive.incarnation)
         {
             // The node has joined again.
-            inquiry.about = About::Claim(Box::new(alive.clone().into_owned()));
+            check.about = About::Claim(Box::new(alive.clone().into_owned()));
             return;
         }
-        if let Some(Inquiry { about: About::Claim(claim) | About::Move(_, claim), .. }) =
-            self.pings.inquiry(seq)
+        if let Some(AddressCheck { about: About::Claim(claim) | About::Move(_, claim), .. }) =
+            self.pings.check(seq)
             && claim.incarnation < alive.incarnation
         {
             **claim = alive.clone().into_owned();
@@ -131,7 +131,7 @@ impl Swim {
 
     /// The inquiry `seq` of this node about its own name has reached this node: its former address still leads here.
     pub(in crate::swim) fn own_address_asked(&mut self, now: Time, seq: u32) -> bool {
-        let Some(Inquiry { node, about, .. }) = self.pings.remove_inquiry(seq) else { return false };
+        let Some(AddressCheck { node, about, .. }) = self.pings.remove_check(seq) else { return false };
 
         if let About::Claim(claim) = about {
             self.claim_unopposed(now, node, claim);
@@ -157,10 +157,10 @@ impl Swim {
         let Some((name, addr)) = self.claimant(&claim) else { return };
         self.timers.set(now + ANSWER_HOLDS, SwimTimer::AnswerEnds(name.clone(), addr));
         // For this node's own name, it is the other address that has answered.
-        if name == self.name || !self.tuning.guards.doubt {
+        if name == self.name || !self.tuning.guards.verify_reports {
             self.conflict(now, &claim);
         } else if let Some(rival) = self.described(&claim) {
-            self.inquire(now, Arc::new(rival), About::Rival(claim));
+            self.check_address(now, Arc::new(rival), About::Rival(claim));
         }
         self.arrivals.claims.contested.insert((name, addr), Contest::Answered(None));
     }
@@ -196,20 +196,20 @@ impl Swim {
         }
         // Gossip repeats the message, and a later process has the same incarnation.
         let is_repeated = running.iter().any(|&seq| {
-            matches!(self.pings.inquiry(seq), Some(Inquiry { about: About::Withdrawn(_, left), .. }) if *left >= leave.incarnation)
+            matches!(self.pings.check(seq), Some(AddressCheck { about: About::Withdrawn(_, left), .. }) if *left >= leave.incarnation)
         });
         if is_repeated {
             return;
         }
         for seq in running {
-            let Some(inquiry) = self.pings.inquiry(seq) else { continue };
-            match &mut inquiry.about {
+            let Some(check) = self.pings.check(seq) else { continue };
+            match &mut check.about {
                 About::Claim(claim) if is_over(claim) => {
-                    inquiry.about = About::Withdrawn(std::mem::take(claim), leave.incarnation);
+                    check.about = About::Withdrawn(std::mem::take(claim), leave.incarnation);
                 }
                 About::Move(known, claim) if is_over(claim) => {
                     let (known, claim) = (Arc::clone(known), std::mem::take(claim));
-                    self.pings.remove_inquiry(seq);
+                    self.pings.remove_check(seq);
                     self.claimant_left(now, &known, &claim);
                 }
                 _ => {}
@@ -248,7 +248,7 @@ impl Swim {
         }
         let Some(claimant) = self.described(&claim).map(Arc::new) else { return };
         let key = (asked.name.clone(), claimant.addr.socket_addr());
-        let seq = self.inquire(now, claimant, About::Move(asked, claim));
+        let seq = self.check_address(now, claimant, About::Move(asked, claim));
         self.arrivals.claims.contested.insert(key, Contest::Asked(seq));
     }
 

@@ -4,11 +4,11 @@ use tracing::debug;
 
 use crate::base::ids::TaskId;
 use crate::base::time::Time;
-use crate::swim::alive::alive_of;
 use crate::swim::effect::Body;
 use crate::swim::node::Node;
 use crate::swim::pings::PingFor;
 use crate::swim::swim::Swim;
+use crate::swim::updates::alive::alive_of;
 use crate::wire::encode::encode_alive;
 use crate::wire::message::{Alive, blob_bytes};
 

@@ -6,8 +6,8 @@
 use tracing::info;
 
 use crate::base::time::Time;
+use crate::swim::diagnosis::evidence::Death;
 use crate::swim::effect::{Body, Effect};
-use crate::swim::evidence::Death;
 use crate::swim::pings::{DeathNotice, PingFor};
 use crate::swim::swim::Swim;
 use crate::wire::message::Alive;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::swim::evidence::Helpers;
+use crate::swim::diagnosis::evidence::Helpers;
 use crate::swim::node::Node;
 
 #[derive(Debug, Default)]

@@ -16,8 +16,8 @@ use tracing::{debug, trace};
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
+use crate::swim::diagnosis::evidence::{Helpers, ProbeEnd, Silence, StreamPing};
 use crate::swim::effect::{Body, Effect};
-use crate::swim::evidence::{Helpers, ProbeEnd, Silence, StreamPing};
 use crate::swim::node::{Node, State};
 use crate::swim::pings::PingFor;
 use crate::swim::probes::{Indirect, Probe};
@@ -236,8 +236,8 @@ impl Swim {
     pub fn stream_ping_answered(&mut self, now: Time, seq: u32) {
         self.stream_ping_ended(seq, StreamPing::Answered);
         self.answered(now);
-        self.roll_call_answered(seq);
-        self.inquiry_answered(now, seq, None);
+        self.sweep_answered(seq);
+        self.check_answered(now, seq, None);
     }
 
     /// Notes the result of a stream ping, if it is that of the running probe.
@@ -268,11 +268,11 @@ impl Swim {
         let Some(silence) = self.silence_of(now, probe, end) else { return };
         if let Some(record) = self.roster.get_mut(probe.node.name.as_bytes()) {
             let acked = record.acked;
-            let case = record.case_mut();
-            if case.silent_since <= acked {
-                case.silent_since = silence.sent;
+            let history = record.history_mut();
+            if history.silent_since <= acked {
+                history.silent_since = silence.sent;
             }
-            case.silence = Some(silence);
+            history.silence = Some(silence);
             if let Some(older) = self.probes.filed.replace(probe.seq) {
                 self.pings.remove(older);
             }
@@ -292,7 +292,9 @@ impl Swim {
     ) {
         self.counters.acks_unmatched += 1;
         let Some(record) = self.roster.get_mut(name.as_bytes()) else { return };
-        let Some(silence) = record.case.as_mut().and_then(|case| case.silence.as_mut()) else { return };
+        let Some(silence) = record.history.as_mut().and_then(|history| history.silence.as_mut()) else {
+            return;
+        };
         let helpers = &mut silence.helpers;
         let rtt = received.since(silence.sent);
         match (helpers.at(from), is_ack) {

@@ -11,11 +11,11 @@ use crate::base::addr::{NodeAddr, WireIp};
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::swim::alive::NAME_ACCEPTED;
 use crate::swim::effect::Body;
 use crate::swim::node::State;
 use crate::swim::pings::PingFor;
 use crate::swim::swim::Swim;
+use crate::swim::updates::alive::NAME_ACCEPTED;
 use crate::wire::message::{IndirectPing, Ping, Source, blob_bytes};
 
 /// Pings for other members at a time.

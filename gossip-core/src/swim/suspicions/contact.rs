@@ -21,12 +21,12 @@ use tracing::{debug, info};
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
+use crate::swim::diagnosis::evidence::Death;
 use crate::swim::effect::{Body, Effect};
-use crate::swim::evidence::Death;
 use crate::swim::node::State;
 use crate::swim::pings::PingFor;
 use crate::swim::roster::Record;
-use crate::swim::suspicion::Suspicion;
+use crate::swim::suspicions::timeout::Suspicion;
 use crate::swim::suspicions::{Contact, Suspicions};
 use crate::swim::swim::{Swim, SwimTimer};
 use crate::wire::message::Suspect;
@@ -51,7 +51,7 @@ impl Contact {
 impl Swim {
     /// Pings some members other than `probed`; false if there is none.
     pub(in crate::swim) fn ask_for_contact(&mut self, now: Time, probed: &[u8]) -> bool {
-        if !self.tuning.guards.doubt {
+        if !self.tuning.guards.verify_reports {
             return false;
         }
         let Self { roster, rng, name, suspicions: Suspicions { contact, .. }, .. } = self;
@@ -121,10 +121,10 @@ impl Swim {
     pub fn stream_ping_refused(&mut self, now: Time, seq: u32) {
         match self.pings.get(seq) {
             Some(PingFor::Probe) => self.answered(now),
-            Some(PingFor::RollCall(name)) => {
+            Some(PingFor::Sweep(name)) => {
                 let name = name.clone();
                 self.answered(now);
-                self.roll_call_refused(now, &name);
+                self.sweep_refused(now, &name);
             }
             _ => {}
         }
@@ -161,10 +161,10 @@ impl Swim {
         };
         debug!(member = %name, "no member responds; this node may be isolated");
         record.state = State::Suspect;
-        record.case_mut().suspected = now;
+        record.history_mut().suspected = now;
         record.since = now;
         let timer = self.timers.set(until.max(now + terms.min), SwimTimer::SuspicionEnd(name.clone()));
-        record.case_mut().suspicion = Some(Suspicion::new(now, terms, own, timer));
+        record.history_mut().suspicion = Some(Suspicion::new(now, terms, own, timer));
         self.suspicions.contact.silent.insert(name.clone());
         self.counters.suspicions += 1;
         self.version += 1;
@@ -198,8 +198,8 @@ impl Swim {
 
     /// Lets the suspicion of a member end at `due`.
     pub(super) fn postpone(&mut self, name: &NodeName, due: Time) {
-        let case = self.roster.get_mut(name.as_bytes()).and_then(|record| record.case.as_mut());
-        if let Some(suspicion) = case.and_then(|case| case.suspicion.as_mut()) {
+        let history = self.roster.get_mut(name.as_bytes()).and_then(|record| record.history.as_mut());
+        if let Some(suspicion) = history.and_then(|history| history.suspicion.as_mut()) {
             self.timers.cancel(suspicion.timer);
             suspicion.timer = self.timers.set(due, SwimTimer::SuspicionEnd(name.clone()));
         }
@@ -241,8 +241,8 @@ impl Swim {
         let Some(record) = self.roster.get_mut(name.as_bytes()) else { return };
         record.state = State::Dead;
         record.since = now;
-        record.case_mut().buried_by = Some(own);
-        record.case_mut().death = death;
+        record.history_mut().declared_dead_by = Some(own);
+        record.history_mut().death = death;
         self.suspicions.contact.silent.insert(name.clone());
         self.counters.deaths += 1;
         self.version += 1;

@@ -7,7 +7,7 @@ use tracing::debug;
 use crate::base::addr::NodeAddr;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::swim::evidence::Death;
+use crate::swim::diagnosis::evidence::Death;
 use crate::swim::roster::Record;
 use crate::swim::swim::Swim;
 use crate::wire::encode::encode_crashed;
@@ -43,7 +43,7 @@ impl Swim {
         self.drop_suspicion(name.as_bytes());
         self.decline(now, &dead, None);
         let Some(record) = self.roster.get_mut(name.as_bytes()) else { return };
-        record.case_mut().death = Death::Crash;
+        record.history_mut().death = Death::Crash;
         // This replaces the ordinary message, so that a member that missed the report checks at once too.
         let start = record.last_start();
         self.broadcast(name.as_bytes(), None, |out| encode_crashed(&dead, start, out));

@@ -2,10 +2,11 @@
 
 mod contact;
 mod crash;
-mod decline;
 mod forget;
 mod reports;
-mod roll_call;
+mod sweep;
+pub mod timeout;
+mod transitions;
 mod unlisted;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -22,7 +23,7 @@ use crate::wire::message::Dead;
 pub(super) struct Suspicions {
     contact: Contact,
     reports: BTreeMap<NodeName, DeathReport>,
-    roll_call: RollCall,
+    sweep: Sweep,
     forgetting: Forgetting,
     /// The unlisted nodes whose suspicion this node has confirmed lately, and when.
     confirmed: BTreeMap<NodeName, Time>,
@@ -56,11 +57,11 @@ struct Contact {
 
 /// The search for members that have failed together.
 #[derive(Debug, Default)]
-struct RollCall {
+struct Sweep {
     /// When the current round began. `None` if there is no roll call.
     round_began: Option<Time>,
     /// Members that haven't responded so far.
-    called: BTreeMap<NodeName, Called>,
+    targets: BTreeMap<NodeName, SweepTarget>,
     /// How many more members are called in the next round.
     wanted: usize,
     /// A member was silent in addition to the one whose failure began the roll call.
@@ -68,7 +69,7 @@ struct RollCall {
 }
 
 #[derive(Debug)]
-struct Called {
+struct SweepTarget {
     /// The number of all its pings, so that a late ack counts too.
     seq: u32,
     node: Arc<Node>,

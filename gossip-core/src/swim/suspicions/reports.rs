@@ -16,12 +16,12 @@ use tracing::debug;
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::swim::alive::alive_from;
 use crate::swim::effect::{Body, OutgoingPacket};
 use crate::swim::node::State;
 use crate::swim::pings::PingFor;
 use crate::swim::suspicions::DeathReport;
 use crate::swim::swim::Swim;
+use crate::swim::updates::alive::alive_from;
 use crate::wire::message::{Dead, NodeRecord, Suspect};
 
 /// Members that are checked at a time. Beyond that, leave messages are accepted, and deaths become suspicions.
@@ -39,7 +39,7 @@ impl Swim {
         let is_leave = dead.node == dead.from;
         if is_leave {
             self.withdraw_claim(now, dead);
-            self.newcomer_left(now, dead);
+            self.pending_left(now, dead);
         } else if *dead.node == *self.name.as_bytes() {
             self.hear_own_death(now, dead.incarnation);
         }
@@ -78,7 +78,7 @@ impl Swim {
         else {
             return false;
         };
-        if !self.tuning.guards.doubt || dead.incarnation < record.incarnation {
+        if !self.tuning.guards.verify_reports || dead.incarnation < record.incarnation {
             return false;
         }
         let is_leave = dead.node == dead.from;
@@ -119,8 +119,8 @@ impl Swim {
     }
 
     /// A datagram of `from` says that a node is suspected.
-    pub fn hear_accused(&mut self, now: Time, from: SocketAddr, suspect: &Suspect<'_>) {
-        let is_refuted = self.tuning.guards.doubt
+    pub fn on_suspect_from(&mut self, now: Time, from: SocketAddr, suspect: &Suspect<'_>) {
+        let is_refuted = self.tuning.guards.verify_reports
             && self.name.as_bytes() == &*suspect.node
             && !self.has_announced_leave()
             && suspect.incarnation < self.local().map_or(0, |record| record.incarnation);
@@ -161,7 +161,7 @@ impl Swim {
     fn is_of_namesake(&self, record: &NodeRecord<'_>) -> bool {
         let known = self.roster.get(&record.name).filter(|known| known.node.name != self.name);
         let listed = self.described(&alive_from(record));
-        self.tuning.guards.doubt
+        self.tuning.guards.verify_reports
             && known
                 .zip(listed)
                 .is_some_and(|(known, listed)| known.node.addr.socket_addr() != listed.addr.socket_addr())

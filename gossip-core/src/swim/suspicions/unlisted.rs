@@ -7,9 +7,9 @@ use std::net::SocketAddr;
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::swim::alive::NAME_ACCEPTED;
 use crate::swim::effect::Body;
 use crate::swim::swim::Swim;
+use crate::swim::updates::alive::NAME_ACCEPTED;
 use crate::wire::encode::encode_suspect;
 use crate::wire::message::Suspect;
 
@@ -29,7 +29,7 @@ impl Swim {
         let Some(suspicion) = record.suspicion() else { return };
         let is_confirmed = suspicion.confirmations() > 0 || !suspicion.is_degraded();
         let since = record.since.max(self.suspicions.contact.back);
-        if !self.tuning.guards.doubt || is_confirmed || now.since(since) < suspicion.terms.min {
+        if !self.tuning.guards.verify_reports || is_confirmed || now.since(since) < suspicion.terms.min {
             return;
         }
         if self.suspicion_terms().expected == 0 {
@@ -49,7 +49,11 @@ impl Swim {
             None => self.newcomers_pending() == 0 && self.has_room(),
         };
         let is_informed = self.suspicions.contact.lost_until.is_none() && !self.has_left();
-        if !self.tuning.guards.doubt || !is_unlisted || !is_informed || suspect.node.len() > NAME_ACCEPTED {
+        if !self.tuning.guards.verify_reports
+            || !is_unlisted
+            || !is_informed
+            || suspect.node.len() > NAME_ACCEPTED
+        {
             return;
         }
         let Some(sender) = self.roster.live_at(from) else { return };

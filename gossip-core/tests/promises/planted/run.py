@@ -17,7 +17,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[3]
 COPY = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve() / "planted"
-COPIED = ["gossip-core/src", "gossip-core/tests/promises", "gossip-core/README.md", "gossip-fork"]
+COPIED = ["gossip-core/src", "gossip-core/tests/promises", "gossip-core/README.md", "gossip-os"]
 PAGE = ROOT / "bench/reliability.md"
 MARK = "<!-- written by make planted PUBLISH=1 -->"
 

@@ -7,7 +7,7 @@ use super::progress::Absence;
 use super::{Broadcast, stored_for};
 use crate::base::name::NodeName;
 use crate::pool::context::Context;
-use crate::swim::evidence::Death;
+use crate::swim::diagnosis::evidence::Death;
 use crate::swim::node::{Member, State};
 
 /// As many as the lost members to which a pool reconnects, and as long by default.

@@ -30,7 +30,7 @@ use crate::pool::api::diagnosis::Check;
 use crate::pool::api::stats::Stats;
 use crate::pool::context::{Context, Timer};
 use crate::pool::exchange::ExchangeNews;
-use crate::swim::alive::NAME_ACCEPTED;
+use crate::swim::updates::alive::NAME_ACCEPTED;
 use crate::wire::message::Dead;
 use crate::wire::watch::WatchRequest;
 use accepted::AcceptedWatches;

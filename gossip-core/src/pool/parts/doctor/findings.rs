@@ -10,7 +10,7 @@ use crate::base::ids::ExchangeId;
 use crate::base::time::{Span, Time};
 use crate::pool::api::diagnosis::{Check, CheckKind, CheckResult, Diagnosis, Finding};
 use crate::pool::exchange::{Broken, ExchangeError};
-use crate::swim::explanation::PathState;
+use crate::swim::diagnosis::explanation::PathState;
 use crate::swim::node::{Member, Node, State, Versions};
 use crate::wire::error::Refused;
 use CheckResult::{Failed, Passed, Unknown};

@@ -26,6 +26,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::base::addr::Target;
+use crate::base::evict::make_room;
 use crate::base::ids::{ExchangeId, TaskId};
 use crate::base::time::Time;
 use crate::pool::api::action::Outcome;
@@ -36,7 +37,6 @@ use crate::pool::exchange::own_state::OwnState;
 use crate::pool::exchange::{Broken, ExchangeError, Opening};
 use crate::swim::effect::Body;
 use crate::swim::node::{Member, Node, State};
-use crate::swim::oldest::make_room;
 use crate::swim::roster::Record;
 use crate::wire::error::Refused;
 use crate::wire::layers::Wire;

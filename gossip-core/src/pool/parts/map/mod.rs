@@ -37,7 +37,7 @@ use crate::pool::api::map_entry::{EntryFields, EntryVersion, MapEntry};
 use crate::pool::api::stats::Stats;
 use crate::pool::context::{Context, Timer};
 use crate::pool::exchange::ExchangeError;
-use crate::swim::evidence::Death;
+use crate::swim::diagnosis::evidence::Death;
 use crate::swim::node::{Member, Node, State};
 use crate::swim::roster::Record;
 use comparison::Comparison;

@@ -94,7 +94,7 @@ struct PendingMessage {
 
 impl PendingMessage {
     /// The error of an earlier attempt, if the receiver may have accepted the message then.
-    fn doubt(&self) -> Option<ExchangeError> {
+    fn uncertain_error(&self) -> Option<ExchangeError> {
         // No receiver accepts a message without its epoch.
         let has_epoch = self.ticket.to.as_ref().is_some_and(|to| to.epoch != 0);
         self.closed.1.clone().filter(|_| has_epoch)
@@ -259,7 +259,7 @@ impl Sending {
             }
             self.epochs.insert(pending.to.addr, epoch);
         }
-        let outcome = match (verdict, pending.doubt()) {
+        let outcome = match (verdict, pending.uncertain_error()) {
             (Err(Refusal::Outdated(_) | Refusal::OtherName), Some(error)) => {
                 context.stats.sends_failed += 1;
                 Outcome::Failed(error)
@@ -353,7 +353,7 @@ impl Sending {
     ) {
         let start = start_at(context, pending.to.addr);
         let has_restarted = pending.start != 0 && start != 0 && start != pending.start;
-        let Some(error) = pending.doubt().filter(|_| has_restarted) else {
+        let Some(error) = pending.uncertain_error().filter(|_| has_restarted) else {
             return way(self, context, pending);
         };
         context.stats.sends_failed += 1;

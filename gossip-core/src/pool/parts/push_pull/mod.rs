@@ -295,7 +295,7 @@ impl PushPull {
     /// Takes the next state, of which a slice is to be merged.
     pub(crate) fn take_merge(&mut self, context: &mut Context) -> Option<Merge> {
         let mut merge = self.merges.pop_front()?;
-        if merge.next > 0 && merge.pauses < PAUSES_MAX && context.swim.has_unpinged_newcomers() {
+        if merge.next > 0 && merge.pauses < PAUSES_MAX && context.swim.has_unpinged_pending() {
             merge.pauses += 1;
             self.merges.push_back(merge);
             context.timers.set(context.now() + SLICE_PAUSE, Timer::MergeSlice);

@@ -1,7 +1,7 @@
 //! Whether the nodes of two states understand each other's protocol versions (Go: `verifyProtocol`).
 
 use crate::base::name::NodeName;
-use crate::swim::line::Line;
+use crate::base::printable::Line;
 use crate::swim::node::{State, Versions};
 use crate::swim::roster::Record;
 use crate::swim::swim::Swim;

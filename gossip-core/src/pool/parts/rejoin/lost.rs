@@ -11,13 +11,13 @@ use std::time::Duration;
 
 use tracing::{debug, info};
 
+use crate::base::evict::make_room;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::context::{Context, Timer};
 use crate::pool::parts::rejoin::duty::Duty;
 use crate::swim::node::{Member, Node, State};
-use crate::swim::oldest::make_room;
 
 /// The most lost members that are remembered. The oldest is dropped first.
 const LOST_MAX: usize = 1024;

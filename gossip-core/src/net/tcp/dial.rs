@@ -1,0 +1,161 @@
+//! Opens connections to the ports of other nodes.
+
+use std::io::{self, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::time::Duration;
+use std::vec;
+
+use gossip_os::{open, release};
+use rustix::io::Errno;
+use socket2::{Domain, Protocol, SockRef, Socket, Type};
+use tokio::io::AsyncWriteExt;
+
+use crate::base::endpoint::Endpoint;
+use crate::base::ids::ListenerId;
+use crate::base::time::Time;
+use crate::net::bind::{set_reset_on_close, set_stream_options};
+use crate::net::error::{NetError, timed_out};
+use crate::net::wait::clock::TimeSource;
+
+/// An address gets its share of the time that is left, but not less than this.
+const LEAST_SHARE: Duration = Duration::from_secs(2);
+
+/// Connects to `to`, `host:port`, trying each of its addresses in turn, and announces the
+/// listener `id`, if one is given; all within `timeout`. The connection is blocking,
+/// close-on-exec, with `TCP_NODELAY` and keep-alive set.
+pub fn dial(
+    to: &str,
+    id: Option<ListenerId>,
+    timeout: Duration,
+    clock: &TimeSource,
+) -> Result<TcpStream, NetError> {
+    let deadline = clock.now() + timeout;
+    let addrs = endpoint(to)?.lookup_blocking(timeout)?;
+    let mut attempts = Attempts::new(to, addrs, deadline);
+    while let Some((addr, share)) = attempts.next(clock.now()) {
+        match dial_addr(addr, id, share) {
+            Ok(stream) => {
+                release(&stream);
+                return Ok(stream);
+            }
+            Err(error) => attempts.failed = Some((addr, error)),
+        }
+    }
+    Err(attempts.failure(timeout))
+}
+
+/// The same in a task of tokio, whose runtime drives the connection. The name servers in the file `dns_config` are
+/// asked first.
+pub(crate) async fn dial_in_task(
+    to: &str,
+    id: Option<ListenerId>,
+    dns_config: Option<&str>,
+    timeout: Duration,
+    clock: &TimeSource,
+) -> Result<tokio::net::TcpStream, NetError> {
+    let deadline = clock.now() + timeout;
+    let addrs = endpoint(to)?.lookup(dns_config, timeout).await?;
+    let mut attempts = Attempts::new(to, addrs, deadline);
+    while let Some((addr, share)) = attempts.next(clock.now()) {
+        let attempt = async {
+            let mut stream = connect(addr).await?;
+            set_stream_options(&stream)?;
+            if let Some(id) = id {
+                stream.write_all(&id.prefix()).await?;
+            }
+            Ok(stream)
+        };
+        match tokio::time::timeout(share, attempt).await.unwrap_or_else(|_| Err(timed_out(share))) {
+            Ok(stream) => {
+                release(&stream);
+                return Ok(stream);
+            }
+            Err(error) => attempts.failed = Some((addr, error)),
+        }
+    }
+    Err(attempts.failure(timeout))
+}
+
+fn endpoint(to: &str) -> Result<Endpoint, NetError> {
+    let endpoint = Endpoint::parse(to, 0)?;
+    if endpoint.port == 0 {
+        return Err(NetError::Address { text: to.into(), flaw: "has no port to connect to" });
+    }
+    Ok(endpoint)
+}
+
+/// The addresses of a host, which are tried in turn.
+struct Attempts<'t> {
+    to: &'t str,
+    left: vec::IntoIter<SocketAddr>,
+    deadline: Time,
+    /// The latest address, and why it failed.
+    failed: Option<(SocketAddr, io::Error)>,
+}
+
+impl<'t> Attempts<'t> {
+    fn new(to: &'t str, addrs: Vec<SocketAddr>, deadline: Time) -> Self {
+        Self { to, left: addrs.into_iter(), deadline, failed: None }
+    }
+
+    /// The next address, and how long it may take.
+    fn next(&mut self, now: Time) -> Option<(SocketAddr, Duration)> {
+        let left = self.deadline.since(now);
+        if left.is_zero() {
+            return None;
+        }
+        let waiting = u32::try_from(self.left.len()).unwrap_or(u32::MAX).max(1);
+        Some((self.left.next()?, (left / waiting).max(LEAST_SHARE).min(left)))
+    }
+
+    fn failure(self, timeout: Duration) -> NetError {
+        match self.failed {
+            Some((tried, reason)) if tried.to_string() != self.to => {
+                NetError::Dial { to: format!("{} ({tried})", self.to), reason }
+            }
+            Some((_, reason)) => NetError::Dial { to: self.to.to_owned(), reason },
+            None => NetError::Dial { to: self.to.to_owned(), reason: timed_out(timeout) },
+        }
+    }
+}
+
+/// Connects to `to` in the runtime that this is called in.
+pub(crate) async fn connect(to: SocketAddr) -> io::Result<tokio::net::TcpStream> {
+    let socket = new_socket(to)?;
+    socket.set_nonblocking(true)?;
+    let stream = tokio::net::TcpSocket::from_std_stream(socket.into()).connect(to).await?;
+    refuse_self_connection(&stream)?;
+    gossip_os::connected(&stream);
+    Ok(stream)
+}
+
+/// While no program listens on a port of this host, the system may choose that very port as the source of a connection
+/// to it. The socket is then connected with itself, and keeps the service from starting.
+fn refuse_self_connection<'s>(stream: impl Into<SockRef<'s>>) -> io::Result<()> {
+    let socket = stream.into();
+    // A socket that has already been reset has no peer.
+    if socket.peer_addr().ok() != socket.local_addr().ok() {
+        return Ok(());
+    }
+    // A normal close would keep the port in use for a minute.
+    set_reset_on_close(socket, true)?;
+    Err(Errno::CONNREFUSED.into())
+}
+
+fn new_socket(to: SocketAddr) -> io::Result<Socket> {
+    open(|| Socket::new(Domain::for_address(to), Type::STREAM, Some(Protocol::TCP)))
+}
+
+fn dial_addr(addr: SocketAddr, id: Option<ListenerId>, timeout: Duration) -> io::Result<TcpStream> {
+    let socket = new_socket(addr)?;
+    socket.connect_timeout(&addr.into(), timeout)?;
+    refuse_self_connection(&socket)?;
+    gossip_os::connected(&socket);
+    let mut stream = TcpStream::from(socket);
+    set_stream_options(&stream)?;
+    if let Some(id) = id {
+        // The send buffer is empty, so this doesn't block.
+        stream.write_all(&id.prefix())?;
+    }
+    Ok(stream)
+}

@@ -1,0 +1,9 @@
+//! TCP: accepts connections, routes them by their first bytes, and opens connections to other nodes.
+
+pub(super) mod accept_loop;
+pub mod async_listener;
+pub(super) mod connection_limit;
+pub mod dial;
+pub(super) mod handover;
+pub mod listener;
+pub(super) mod sniff;

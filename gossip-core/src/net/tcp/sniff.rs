@@ -1,0 +1,432 @@
+//! Peeks at the first bytes of a connection, and passes it to its pool or listener.
+
+use std::collections::VecDeque;
+use std::io::{self, Read};
+use std::net::{IpAddr, SocketAddr};
+use std::os::fd::AsFd;
+use std::sync::Arc;
+use std::time::Duration;
+
+use gossip_os::{use_linux, was_deferred};
+use parking_lot::Mutex;
+use rustix::io::{Errno, retry_on_intr};
+use rustix::net::{RecvFlags, recv};
+use tokio::io::Interest;
+use tokio::net::TcpStream;
+use tokio::sync::mpsc::error::TrySendError;
+use tokio::task::coop::consume_budget;
+use tokio::time::timeout;
+use tracing::{debug, trace};
+
+use crate::base::ids::PoolId;
+use crate::base::limit::{Limiter, warn_limited};
+use crate::base::time::Time;
+use crate::mux::listener::ListenerName;
+use crate::mux::prefix::MAX_LABEL;
+use crate::mux::proxy_protocol::after_header;
+use crate::mux::routes::{Owner, Rest, Routing, Stray};
+use crate::net::inbound::{Accepted, InboundStream};
+use crate::net::owners::{Owners, PoolInbox};
+use crate::net::stats::Counters;
+use crate::net::wait::clock::TimeSource;
+use crate::net::wait::queue::{Queue, Refused};
+
+/// Programs filter by log target, so it does not follow the module path.
+const LOG: &str = "gossip_core::net::sniff";
+
+/// The most that is ever needed to decide: a label header.
+const PEEK_MAX: usize = 2 + MAX_LABEL;
+
+/// A peer whose first bytes were late tries again within this time. TCP retransmits after 0.2, 0.4, 0.8 s and so on.
+const REPEATED_WITHIN: Duration = Duration::from_secs(10);
+
+/// More silent connections than this suggest a protocol in which the server speaks first.
+const SILENT_MAX: usize = 4;
+const SILENT_WITHIN: Duration = Duration::from_secs(600);
+
+/// A load balancer may send its PROXY header before the client's bytes. To see whether those are gossip, the port waits
+/// this long for them. It does so for at most one connection in each pause, so that a burst doesn't reach
+/// `max_sniffing_per_source`.
+const PROXIED_WITHIN: Duration = Duration::from_millis(100);
+const PROXIED_PAUSE: Duration = Duration::from_millis(20);
+
+/// Routes new connections. Shared by the accept loops of a port, and dropped with the last of them.
+#[derive(Debug)]
+pub(in crate::net) struct Sniffer {
+    pub(in crate::net) owners: Arc<Owners>,
+    pub(in crate::net) counters: Arc<Counters>,
+    pub(in crate::net) sniff_timeout: Duration,
+    /// How much of it silent connections spend in the kernel (`TCP_DEFER_ACCEPT`).
+    pub(in crate::net) deferred: Duration,
+    pub(in crate::net) clock: TimeSource,
+    pub(in crate::net) limiter: Mutex<Limiter>,
+    /// The recent silent connections that went to the native listener.
+    pub(in crate::net) silent: Mutex<VecDeque<(IpAddr, Time)>>,
+    /// When the port may next wait for the bytes after a PROXY header.
+    pub(in crate::net) next_proxied: Mutex<Time>,
+}
+
+impl Drop for Sniffer {
+    /// Notifies the listeners that no further connections will arrive.
+    fn drop(&mut self) {
+        self.owners.forget(|table| {
+            table.has_stopped_accepting = true;
+            table.listeners.values().for_each(|queue| queue.end());
+        });
+    }
+}
+
+impl Sniffer {
+    /// The fast path, without a task or timer. If more bytes are needed, returns the connection and its remaining time.
+    pub(in crate::net) fn admit_at_once(&self, connection: Accepted) -> Option<(Accepted, Duration)> {
+        let mut first = [0; PEEK_MAX];
+        let peer = connection.peer;
+        let settled = match peek(&connection.stream, &mut first) {
+            // A port scan, or a health check.
+            Ok(Some([])) => Err(io::ErrorKind::UnexpectedEof.into()),
+            Ok(Some(seen)) if self.check_proxied(seen, peer) && self.may_wait_for_proxied() => {
+                return Some((connection, self.sniff_timeout));
+            }
+            Ok(Some(seen)) => match self.judge(seen, Rest::Coming) {
+                None => return Some((connection, self.sniff_timeout)),
+                Some(decided) => match connection.stream.take_error() {
+                    Ok(None) => self.settle(connection, decided),
+                    Ok(Some(broken)) | Err(broken) => Err(broken),
+                },
+            },
+            Ok(None) => {
+                let waited = if was_deferred(&connection.stream) { self.deferred } else { Duration::ZERO };
+                return Some((connection, self.sniff_timeout.saturating_sub(waited)));
+            }
+            Err(error) => Err(error),
+        };
+        self.note_broken(settled, peer);
+        None
+    }
+
+    /// Must be called inside the runtime.
+    pub(in crate::net) fn hold(&self, Accepted { stream, peer, .. }: Accepted) -> Option<Unrouted> {
+        let stream = stream.set_nonblocking(true).and_then(|()| TcpStream::from_std(stream));
+        let unrouted =
+            stream.map(|stream| Unrouted { stream: Some(stream), peer, owners: Arc::clone(&self.owners) });
+        unrouted.map_err(|error| self.note_broken(Err(error), peer)).ok()
+    }
+
+    /// Watches a connection until its route is known, and hands it over.
+    pub(in crate::net) async fn admit(&self, unrouted: Unrouted, time_left: Duration) {
+        let peer = unrouted.peer;
+        let settled = self.watch_and_settle(unrouted, time_left).await;
+        self.note_broken(settled, peer);
+    }
+
+    async fn watch_and_settle(&self, unrouted: Unrouted, time_left: Duration) -> io::Result<()> {
+        let (Some(stream), peer) = (&unrouted.stream, unrouted.peer) else { return Ok(()) };
+        let mut is_bare_header = false;
+        let judge = |seen: &[u8], rest| {
+            is_bare_header = self.check_proxied(seen, peer);
+            self.judge(seen, rest)
+        };
+        let watched = timeout(time_left, watch(stream, judge)).await;
+        if is_bare_header {
+            let has_more =
+                |seen: &[u8], rest| (!self.check_proxied(seen, peer) || rest == Rest::Ended).then_some(());
+            // The route is settled, whatever follows.
+            let _ = timeout(PROXIED_WITHIN.min(time_left), watch(stream, has_more)).await;
+        }
+        let stream = unrouted.release()?;
+        match watched {
+            Ok(Ok((_, 0))) => Err(io::ErrorKind::UnexpectedEof.into()),
+            Ok(decided) => self.settle(Accepted { stream, peer, is_silent: false }, decided?),
+            Err(_) => {
+                let mut first = [0; PEEK_MAX];
+                let bytes = peek(&stream, &mut first)?.unwrap_or_default();
+                let routing = self.owners.table().routes.judge_stream(bytes, Rest::Ended);
+                self.settle(Accepted { stream, peer, is_silent: bytes.is_empty() }, (routing, bytes.len()))
+            }
+        }
+    }
+
+    /// The routing and the length of `seen`; `None` if more bytes are needed.
+    fn judge(&self, seen: &[u8], rest: Rest) -> Option<(Routing, usize)> {
+        match self.owners.table().routes.judge_stream(seen, rest) {
+            Routing::Undecided => None,
+            routing => Some((routing, seen.len())),
+        }
+    }
+
+    /// Warns if `seen` is gossip behind a PROXY header. Returns whether the header is all that has arrived.
+    fn check_proxied(&self, seen: &[u8], peer: SocketAddr) -> bool {
+        let Some(rest) = after_header(seen) else { return false };
+        let routing = self.owners.table().routes.judge_stream(rest, Rest::Coming);
+        if let Routing::Owned { owner: Owner::Pool(_), .. } | Routing::Stray(Stray::UnknownPool(_)) = routing
+        {
+            warn_limited!(
+                target: LOG,
+                self.limiter.lock(), self.clock.now(), "a gossip connection begins with a PROXY protocol header, so it does not reach its pool",
+                hint: "use the nodes' own addresses as seeds, or a load balancer port without the PROXY protocol", %peer
+            );
+        }
+        rest.is_empty()
+    }
+
+    fn may_wait_for_proxied(&self) -> bool {
+        let now = self.clock.now();
+        let mut next = self.next_proxied.lock();
+        let may = now >= *next;
+        if may {
+            *next = now + PROXIED_PAUSE;
+        }
+        may
+    }
+
+    fn note_broken(&self, settled: io::Result<()>, peer: SocketAddr) {
+        if let Err(error) = settled {
+            trace!(target: LOG, %peer, %error, "connection ended before it was routed");
+            self.counters.connections_ended_early.raise();
+        }
+    }
+
+    /// Remembers a silent connection, which may be gossip whose first bytes are late.
+    fn note_silent(&self, peer: SocketAddr) {
+        debug!(target: LOG, %peer, after = ?self.sniff_timeout, "silent connection goes to the native listener");
+        let (mut silent, now) = (self.silent.lock(), self.clock.now());
+        silent.retain(|(_, at)| now.since(*at) < SILENT_WITHIN);
+        if silent.len() > SILENT_MAX {
+            silent.pop_front();
+        }
+        silent.push_back((peer.ip(), now));
+    }
+
+    /// A gossip connection right after one of the rare silent ones is probably a retry.
+    fn explain_silent(&self, peer: SocketAddr) {
+        let (mut silent, now) = (self.silent.lock(), self.clock.now());
+        let is_of_peer = |(ip, at): &(IpAddr, Time)| *ip == peer.ip() && now.since(*at) < REPEATED_WITHIN;
+        if silent.len() <= SILENT_MAX
+            && let Some(place) = silent.iter().position(is_of_peer)
+        {
+            silent.remove(place);
+            warn_limited!(
+                target: LOG,
+                self.limiter.lock(), now, "a gossip connection may have been passed to the application, because its first bytes arrived late",
+                hint: "look for packet loss; raise sniff_timeout if no protocol on the port lets the server speak first",
+                %peer, sniff_timeout = ?self.sniff_timeout
+            );
+        }
+    }
+
+    /// Queues a connection from the previous port for the same listener. If that listener doesn't exist and no bytes
+    /// were consumed, returns the connection to be routed again.
+    pub(in crate::net) fn return_to(
+        &self,
+        listener: Option<&ListenerName>,
+        connection: Accepted,
+    ) -> Option<Accepted> {
+        let Some(name) = listener else { return Some(connection) };
+        let queue = self.owners.table().listeners.get(name).cloned();
+        if queue.is_none() && !matches!(name, ListenerName::Id(_)) {
+            return Some(connection);
+        }
+        self.hand_to_application(connection, name, queue.as_ref());
+        None
+    }
+
+    /// `seen` is the number of bytes that have arrived.
+    fn settle(&self, connection: Accepted, (routing, seen): (Routing, usize)) -> io::Result<()> {
+        if let Routing::Owned { owner, skip } = routing {
+            if connection.is_silent {
+                self.note_silent(connection.peer);
+            }
+            return self.hand_over(connection, owner, skip);
+        }
+        // The port may have been closed meanwhile.
+        let Some(connection) = self.owners.handover.keep(connection, None) else { return Ok(()) };
+        match routing {
+            Routing::Stray(Stray::UnknownPool(id)) => {
+                debug!(target: LOG, peer = %connection.peer, pool = %id, "connection for an unknown pool");
+                self.counters.connections_unknown_pool.raise();
+            }
+            _ if seen == 0 => self.counters.connections_silent.raise(),
+            _ => self.counters.connections_no_listener.raise(),
+        }
+        Ok(())
+    }
+
+    fn hand_over(&self, mut connection: Accepted, owner: Owner, skip: usize) -> io::Result<()> {
+        // These bytes have arrived, so this doesn't block.
+        connection.stream.read_exact([0; 2].get_mut(..skip).unwrap_or_default())?;
+        // On Linux a connection starts blocking, with the options of the listening socket.
+        if !use_linux() {
+            connection.stream.set_nonblocking(false)?;
+            crate::net::bind::set_stream_options(&connection.stream)?;
+        }
+        let table = self.owners.table();
+        match owner {
+            Owner::Pool(id) => self.hand_to_pool(id, connection, table.pools.get(&id))?,
+            Owner::Listener(name) => self.hand_to_application(connection, &name, table.listeners.get(&name)),
+            Owner::Packets => self.counters.connections_no_listener.raise(),
+        }
+        Ok(())
+    }
+
+    fn hand_to_pool(
+        &self,
+        id: PoolId,
+        Accepted { stream, peer, .. }: Accepted,
+        inbox: Option<&Arc<PoolInbox>>,
+    ) -> io::Result<()> {
+        let Some(inbox) = inbox else {
+            self.counters.connections_unknown_pool.raise();
+            return Ok(());
+        };
+        stream.set_nonblocking(true)?;
+        // A new registration reports the peeked bytes as readable again.
+        let stream = TcpStream::from_std(stream)?;
+        match inbox.streams.try_send(InboundStream { stream, peer }) {
+            Ok(()) => {
+                inbox.counters.streams_received.raise();
+                self.explain_silent(peer);
+            }
+            Err(TrySendError::Full(_)) => {
+                inbox.counters.streams_dropped.raise();
+                self.counters.connections_pool_full.raise();
+                warn_limited!(
+                    target: LOG,
+                    inbox.limiter.lock(), self.clock.now(), "too many connections wait for the pool, new ones are closed",
+                    hint: "give the process more cpu time, or find out who opens them", pool = %id, %peer
+                );
+            }
+            Err(TrySendError::Closed(_)) => self.counters.connections_unknown_pool.raise(),
+        }
+        Ok(())
+    }
+
+    fn hand_to_application(
+        &self,
+        connection: Accepted,
+        name: &ListenerName,
+        queue: Option<&Arc<Queue<Accepted>>>,
+    ) {
+        let peer = connection.peer;
+        let is_silent = connection.is_silent;
+        let mut connection = Some(connection);
+        // In a full queue, a client that has sent something replaces a silent one.
+        let makes_room = (!is_silent).then_some((|waiting| waiting.is_silent) as fn(&Accepted) -> bool);
+        match queue.map_or(Err(Refused::Closed), |queue| queue.offer(&mut connection, makes_room)) {
+            Ok(None) => {}
+            Ok(Some(_)) | Err(Refused::Full) => {
+                self.counters.connections_listener_full.raise();
+                warn_limited!(
+                    target: LOG,
+                    self.limiter.lock(), self.clock.now(), "listener backlog full, connections are closed",
+                    hint: "accept faster or raise listener_backlog", %peer
+                );
+            }
+            Err(Refused::Closed) => {
+                let left = connection.and_then(|left| self.owners.handover.keep(left, Some(name)));
+                if left.is_some() {
+                    self.counters.connections_no_listener.raise();
+                }
+            }
+        }
+    }
+}
+
+/// A connection that is waiting for its first bytes. If the port closes, it is kept for the next port.
+#[derive(Debug)]
+pub(in crate::net) struct Unrouted {
+    stream: Option<TcpStream>,
+    peer: SocketAddr,
+    owners: Arc<Owners>,
+}
+
+impl Unrouted {
+    fn release(mut self) -> io::Result<std::net::TcpStream> {
+        let stream = self.stream.take().ok_or(io::ErrorKind::NotConnected)?.into_std()?;
+        stream.set_nonblocking(false)?;
+        Ok(stream)
+    }
+}
+
+impl Drop for Unrouted {
+    fn drop(&mut self) {
+        let handover = &self.owners.handover;
+        if let Some(stream) = self.stream.take().filter(|_| handover.is_expected())
+            && let Ok(stream) = stream.into_std()
+            && stream.set_nonblocking(false).is_ok()
+        {
+            handover.keep(Accepted { stream, peer: self.peer, is_silent: false }, None);
+        }
+    }
+}
+
+/// Shows `judge` the first bytes of `stream` whenever there are more of them, until it decides.
+///
+/// Bytes that stay in the socket keep it readable, so readiness is cleared by hand: the
+/// next wake-up is the next segment, or the end.
+async fn watch<T>(stream: &TcpStream, mut judge: impl FnMut(&[u8], Rest) -> Option<T>) -> io::Result<T> {
+    loop {
+        // Lets other tasks and the timeout run, even if the socket is always ready.
+        consume_budget().await;
+        // Checked before peeking, so that all bytes sent before the end are included.
+        let ended = stream.ready(Interest::READABLE).await?.is_read_closed();
+        if ended && let Some(broken) = stream.take_error()? {
+            // Bytes sent before a reset are still readable, but the peer is gone.
+            return Err(broken);
+        }
+        let look = || {
+            let mut first = [0; PEEK_MAX];
+            let seen = peek(stream, &mut first)?.ok_or(io::ErrorKind::WouldBlock)?;
+            let rest = if ended || seen.is_empty() { Rest::Ended } else { Rest::Coming };
+            judge(seen, rest).ok_or_else(|| io::ErrorKind::WouldBlock.into())
+        };
+        match stream.try_io(Interest::READABLE, look) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+            decided => return decided,
+        }
+    }
+}
+
+/// The first bytes of `stream`, which stay in the socket. Empty if it ended without any, `None` if none have arrived yet.
+fn peek(stream: impl AsFd, first: &mut [u8; PEEK_MAX]) -> io::Result<Option<&[u8]>> {
+    match retry_on_intr(|| recv(&stream, &mut *first, RecvFlags::PEEK | RecvFlags::DONTWAIT)) {
+        Err(Errno::AGAIN) => Ok(None),
+        result => Ok(first.get(..result?.0)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::io::Write;
+    use std::pin::pin;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn waiting_for_a_second_byte_keeps_no_thread_busy() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        let (server, _) = listener.accept().await.unwrap();
+        let looks = Cell::new(Vec::new());
+        let judge = |seen: &[u8], _| {
+            let mut so_far = looks.take();
+            so_far.push(seen.len());
+            looks.set(so_far);
+            (seen.len() == 2).then_some(())
+        };
+
+        client.write_all(b"1").unwrap();
+        {
+            let mut watching = pin!(watch(&server, judge));
+            assert!(timeout(Duration::from_millis(50), &mut watching).await.is_err());
+            client.write_all(b"2").unwrap();
+            timeout(Duration::from_secs(20), watching).await.expect("the second byte is seen").unwrap();
+        }
+
+        // A spinning watch would look thousands of times in between.
+        let mut looks = looks.take();
+        assert!(looks.len() < 10, "{looks:?}");
+        looks.dedup();
+        assert_eq!(looks, [1, 2]);
+    }
+}

@@ -1,0 +1,338 @@
+//! A bounded queue from the network threads to the application. Adding never waits.
+
+use std::collections::VecDeque;
+use std::convert::Infallible;
+use std::io;
+use std::mem;
+use std::os::fd::BorrowedFd;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
+
+use crate::net::error::WaitError;
+use crate::net::wait::monitor::{Monitor, Ready, Takeable};
+
+/// A queue between the runtime, which offers, and the application, which takes.
+#[derive(Debug)]
+pub(in crate::net) struct Queue<T> {
+    state: Monitor<QueueState<T>>,
+    limit: AtomicUsize,
+    offered: AtomicU64,
+    dropped: AtomicU64,
+}
+
+#[derive(Debug)]
+pub(in crate::net) struct QueueState<T> {
+    items: VecDeque<T>,
+    /// This many items at the front are known not to be replaceable.
+    irreplaceable: usize,
+    closed: bool,
+    /// No more items will be added. Queued items can still be taken.
+    ended: bool,
+}
+
+/// Why an item was not queued.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::net) enum Refused {
+    Full,
+    Closed,
+}
+
+impl<T> Queue<T> {
+    /// A queue of at most `limit` items, at least one.
+    pub(in crate::net) fn new(limit: usize) -> Self {
+        Self {
+            state: Monitor::new(QueueState {
+                items: VecDeque::new(),
+                irreplaceable: 0,
+                closed: false,
+                ended: false,
+            }),
+            limit: AtomicUsize::new(limit.max(1)),
+            offered: AtomicU64::new(0),
+            dropped: AtomicU64::new(0),
+        }
+    }
+
+    /// Sets the limit, to at least one. Queued items stay.
+    pub(in crate::net) fn set_limit(&self, limit: usize) {
+        self.limit.store(limit.max(1), Relaxed);
+    }
+
+    /// Adds an item. In a full queue it replaces and returns the oldest item for which `makes_room` holds, whose answer
+    /// for an item must never change. A refused item stays in `item`.
+    pub(in crate::net) fn offer(
+        &self,
+        item: &mut Option<T>,
+        makes_room: Option<fn(&T) -> bool>,
+    ) -> Result<Option<T>, Refused> {
+        let offered = self.state.put(|state| {
+            if state.closed {
+                return Err(Refused::Closed);
+            }
+            let mut ended = None;
+            if state.items.len() >= self.limit.load(Relaxed) {
+                let makes_room = makes_room.ok_or(Refused::Full)?;
+                let oldest = state.items.iter().skip(state.irreplaceable).position(makes_room);
+                state.irreplaceable = oldest.map_or(state.items.len(), |oldest| state.irreplaceable + oldest);
+                ended = Some(state.items.remove(state.irreplaceable).ok_or(Refused::Full)?);
+            }
+            state.items.extend(item.take());
+            // Under the lock, so that the item is counted before a thread can take it.
+            self.offered.fetch_add(1, Relaxed);
+            Ok(ended)
+        });
+        if matches!(offered, Ok(Some(_)) | Err(Refused::Full)) {
+            self.dropped.fetch_add(1, Relaxed);
+        }
+        offered
+    }
+
+    /// Queues the first items, as many as fit, and leaves the rest in `items`.
+    pub(in crate::net) fn offer_all(&self, items: &mut Vec<T>) -> Result<(), Refused> {
+        let offered = self.state.put(|state| {
+            if state.closed {
+                return Err(Refused::Closed);
+            }
+            let room = self.limit.load(Relaxed).saturating_sub(state.items.len());
+            let taken = room.min(items.len());
+            state.items.extend(items.drain(..taken));
+            self.offered.fetch_add(taken as u64, Relaxed);
+            Ok(())
+        });
+        offered?;
+        self.dropped.fetch_add(items.len() as u64, Relaxed);
+        if items.is_empty() { Ok(()) } else { Err(Refused::Full) }
+    }
+
+    /// Counts an item that could not even be offered, for lack of memory.
+    pub(in crate::net) fn count_drop(&self) {
+        self.dropped.fetch_add(1, Relaxed);
+    }
+
+    /// Takes the oldest item, waiting for one as long as `timeout` says; `None` is for ever.
+    pub(in crate::net) fn take(&self, timeout: Option<Duration>) -> Result<T, WaitError> {
+        self.take_if(timeout, |_| Ok(())).map(|Ok::<_, Infallible>(item)| item)
+    }
+
+    /// Like `take`, but leaves the item queued if `suits` rejects it.
+    pub(in crate::net) fn take_if<E>(
+        &self,
+        timeout: Option<Duration>,
+        suits: impl FnOnce(&T) -> Result<(), E>,
+    ) -> Result<Result<T, E>, WaitError> {
+        self.state.take(timeout, |state| state.take_if(suits))
+    }
+
+    /// A descriptor that is readable while there is something to take, and once closed.
+    pub(in crate::net) fn readiness(&self) -> io::Result<BorrowedFd<'_>> {
+        self.state.readiness()
+    }
+
+    /// The same as a socket.
+    pub(in crate::net) fn readiness_socket(&self) -> io::Result<BorrowedFd<'_>> {
+        self.state.readiness_socket()
+    }
+
+    /// Wakes all waiting threads and tasks, and drops the queued items.
+    pub(in crate::net) fn close(&self) {
+        self.close_with(Some);
+    }
+
+    /// The same, but first offers `keep` each item, and drops what it gives back.
+    pub(in crate::net) fn close_with(&self, keep: impl FnMut(T) -> Option<T>) {
+        let queued = self.state.end(|state| {
+            state.closed = true;
+            mem::take(&mut state.items)
+        });
+        let dropped: Vec<_> = queued.into_iter().filter_map(keep).collect();
+        self.dropped.fetch_add(dropped.len() as u64, Relaxed);
+    }
+
+    /// No more items will be added. Once the queue is empty, it reports that it is closed.
+    pub(in crate::net) fn end(&self) {
+        self.state.end(|state| state.ended = true);
+    }
+
+    pub(in crate::net) fn is_closed(&self) -> bool {
+        self.state.look(|state| state.closed)
+    }
+
+    pub(in crate::net) fn stats(&self) -> QueueStats {
+        QueueStats {
+            accepted: self.offered.load(Relaxed),
+            dropped: self.dropped.load(Relaxed),
+            pending: self.state.look(|state| state.items.len()),
+            limit: self.limit.load(Relaxed),
+        }
+    }
+}
+
+impl<T> QueueState<T> {
+    fn take_if<E>(&mut self, suits: impl FnOnce(&T) -> Result<(), E>) -> Result<Result<T, E>, WaitError> {
+        let Some(oldest) = self.items.front() else {
+            let over = self.closed || self.ended;
+            return Err(if over { WaitError::Closed } else { WaitError::Timeout });
+        };
+        match suits(oldest) {
+            Ok(()) => {
+                self.irreplaceable = self.irreplaceable.saturating_sub(1);
+                self.items.pop_front().map(Ok).ok_or(WaitError::Timeout)
+            }
+            Err(why) => Ok(Err(why)),
+        }
+    }
+}
+
+impl<T> Takeable for Queue<T> {
+    type State = QueueState<T>;
+    type Item = Result<T, WaitError>;
+
+    fn monitor(&self) -> &Monitor<QueueState<T>> {
+        &self.state
+    }
+
+    fn take_next(state: &mut QueueState<T>) -> Self::Item {
+        state.take_if(|_| Ok(())).map(|Ok::<_, Infallible>(item)| item)
+    }
+}
+
+impl<T> Ready for QueueState<T> {
+    fn is_ready(&self) -> bool {
+        self.closed || self.ended || !self.items.is_empty()
+    }
+}
+
+/// The counters of a listener, packet receiver or event queue.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct QueueStats {
+    /// How many were queued for the application.
+    pub accepted: u64,
+    /// How many were dropped because the queue was full, had reached its memory limit, or was
+    /// closed before they were taken.
+    pub dropped: u64,
+    /// How many are queued now.
+    pub pending: usize,
+    /// The capacity.
+    pub limit: usize,
+}
+
+impl QueueStats {
+    /// Every number with its name.
+    pub fn rows(&self) -> Vec<(&'static str, u64)> {
+        vec![
+            ("accepted", self.accepted),
+            ("dropped", self.dropped),
+            ("pending", self.pending as u64),
+            ("limit", self.limit as u64),
+        ]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::thread;
+
+    use super::*;
+
+    impl<T> Queue<T> {
+        fn put(&self, item: T) -> Result<(), Refused> {
+            self.offer(&mut Some(item), None).map(drop)
+        }
+    }
+
+    #[test]
+    fn a_full_queue_drops_the_newest_and_counts_it() {
+        let queue = Queue::new(2);
+
+        assert_eq!([1, 2, 3].map(|n| queue.put(n)), [Ok(()), Ok(()), Err(Refused::Full)]);
+
+        assert_eq!(queue.stats(), QueueStats { accepted: 2, dropped: 1, pending: 2, limit: 2 });
+        assert_eq!(queue.take(None), Ok(1));
+        queue.close();
+        let stats = QueueStats { accepted: 2, dropped: 2, pending: 0, limit: 2 };
+        assert_eq!(queue.stats(), stats, "items that were queued at the close count, too");
+    }
+
+    #[test]
+    fn the_oldest_replaceable_item_is_replaced() {
+        let queue = Queue::new(3);
+        assert_eq!([1, 2, 3].map(|n| queue.put(n)), [Ok(()); 3]);
+        let offer = |n: i32| queue.offer(&mut Some(n), Some(|waiting| waiting % 2 == 0));
+
+        assert_eq!([4, 5].map(offer), [Ok(Some(2)), Ok(Some(4))], "1 and 3 stay");
+        assert_eq!([6, 7].map(offer), [Err(Refused::Full); 2]);
+        assert_eq!([(); 2].map(|()| queue.take(None)), [Ok(1), Ok(3)]);
+        assert_eq!([8, 9, 10].map(offer), [Ok(None), Ok(None), Ok(Some(8))]);
+
+        assert_eq!([(); 3].map(|()| queue.take(None)), [Ok(5), Ok(9), Ok(10)]);
+    }
+
+    #[test]
+    fn a_batch_is_queued_up_to_the_limit_and_wakes_enough_threads() {
+        let queue = Arc::new(Queue::new(3));
+        let waiting = [(); 2].map(|()| {
+            let queue = Arc::clone(&queue);
+            thread::spawn(move || queue.take(None))
+        });
+        let mut items = vec![1, 2];
+        queue.offer_all(&mut items).unwrap();
+        let mut taken = waiting.map(|waiting| waiting.join().unwrap().unwrap());
+        taken.sort_unstable();
+        assert_eq!(taken, [1, 2]);
+
+        items.extend(3..8);
+        assert_eq!(queue.offer_all(&mut items), Err(Refused::Full));
+
+        assert_eq!(items, [6, 7]);
+        assert_eq!(queue.stats(), QueueStats { accepted: 5, dropped: 2, pending: 3, limit: 3 });
+        queue.close();
+        assert_eq!(queue.offer_all(&mut items), Err(Refused::Closed));
+        assert_eq!(items, [6, 7]);
+    }
+
+    #[test]
+    fn an_item_that_does_not_suit_stays() {
+        let queue = Queue::new(2);
+        queue.put(1).unwrap();
+
+        assert_eq!(queue.take_if(None, |_| Err("too long")), Ok(Err("too long")));
+
+        assert_eq!(queue.stats().pending, 1);
+        assert_eq!(queue.take_if(None, |_| Ok::<_, ()>(())), Ok(Ok(1)));
+        assert_eq!(queue.take(Some(Duration::from_millis(1))), Err(WaitError::Timeout));
+    }
+
+    #[test]
+    fn an_item_that_one_thread_rejects_goes_to_another() {
+        let queue = Arc::new(Queue::new(2));
+        let wait = |suits: fn(&i32) -> Result<(), ()>| {
+            let queue = Arc::clone(&queue);
+            thread::spawn(move || queue.take_if(None, suits))
+        };
+        let picky: Vec<_> = (0..8).map(|_| wait(|_| Err(()))).collect();
+        let content = wait(|_| Ok(()));
+
+        queue.put(1).unwrap();
+
+        assert_eq!(content.join().unwrap(), Ok(Ok(1)));
+        // Each of these threads ends only after it has seen an item.
+        while picky.iter().any(|picky| !picky.is_finished()) {
+            let _ = queue.put(2);
+            thread::yield_now();
+        }
+    }
+
+    #[test]
+    fn a_new_limit_applies_at_once_and_drops_nothing() {
+        let queue = Queue::new(1);
+        queue.set_limit(3);
+        assert_eq!([1, 2, 3].map(|n| queue.put(n)), [Ok(()); 3]);
+
+        queue.set_limit(2);
+
+        assert_eq!(queue.stats(), QueueStats { accepted: 3, dropped: 0, pending: 3, limit: 2 });
+        queue.take(None).unwrap();
+        assert_eq!(queue.put(4), Err(Refused::Full));
+    }
+}

@@ -1,0 +1,121 @@
+//! Checks whether an address answers to a name: before the name moves, before this node reconnects to a lost member,
+//! and before a node that only others report becomes a member.
+//!
+//! ```text
+//!  0          probe_timeout      2 ·            3 ·            4 ·
+//!  |-- ping ------|-- ping ------|-- ping ------|-- ping ------|-- no answer
+//!                 |-- stream ping, and others asked to ping it --|
+//! ```
+//!
+//! A node answers a ping only if it carries the node's name, so another node at that address does not.
+//! Pings are repeated, because a single one may be lost.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use crate::base::time::Time;
+use crate::swim::effect::{Body, Effect};
+use crate::swim::node::Node;
+use crate::swim::pings::{About, AddressCheck, PingFor};
+use crate::swim::swim::Swim;
+
+/// Pings before an address counts as silent. Lost members and newcomers are pinged again later, so they need fewer.
+const LOST_PINGS: u32 = 2;
+pub(super) const PENDING_PINGS: u32 = 3;
+const CLAIM_PINGS: u32 = 4;
+
+impl Swim {
+    /// Pings the address of a lost member. `Effect::Found` follows if it answers. Unless the attempt `is_thorough`, it
+    /// ends after the first ping.
+    pub fn look_for(&mut self, now: Time, node: Arc<Node>, is_thorough: bool) {
+        let seq = self.check_address(now, node, About::Lost);
+        if !is_thorough && let Some(check) = self.pings.check(seq) {
+            check.pings = LOST_PINGS;
+        }
+    }
+
+    /// Checks whether `node` is at its address. Returns the number of the inquiry.
+    pub(super) fn check_address(&mut self, now: Time, node: Arc<Node>, about: About) -> u32 {
+        self.counters.inquiries += u64::from(!matches!(about, About::PendingMember(..)));
+        let greets = matches!(&about, About::PendingMember(claim, _) if claim.start != 0 || claim.relay != 0);
+        let check = AddressCheck { node: Arc::clone(&node), about, pings: 1, helpers: Vec::new() };
+        let seq = self.expect_ack(PingFor::AddressCheck(check), Some(now + self.tuning.probe_timeout));
+        let name = node.name.clone();
+        self.post_to(
+            &node,
+            if greets { Body::Greeting { seq, node: name } } else { Body::Ping { seq, node: name } },
+        );
+        seq
+    }
+
+    /// A ping was not answered in time.
+    pub(in crate::swim) fn check_timed_out(&mut self, now: Time, seq: u32, check: AddressCheck) {
+        match check.about {
+            About::PendingMember(_, number) => self.pending_late(now, seq, check, number),
+            About::Lost if check.pings < LOST_PINGS => self.ping_again(now, seq, check, LOST_PINGS),
+            About::Lost => {}
+            _ if check.pings < CLAIM_PINGS => self.ping_again(now, seq, check, CLAIM_PINGS),
+            About::Claim(claim) => {
+                // Members have checked this node's former address too, and have sent it no gossip meanwhile.
+                if check.node.name == self.name {
+                    self.catch_up_if_new(now);
+                }
+                self.claim_unopposed(now, check.node, claim);
+            }
+            About::Rival(_) => {}
+            About::Move(_, claim) => self.claim_outdated(&claim),
+            About::Withdrawn(claim, _) => self.claimant_left(now, &check.node, &claim),
+        }
+    }
+
+    /// Sends the next of `pings`, also over TCP and through other members.
+    pub(super) fn ping_again(&mut self, now: Time, seq: u32, mut check: AddressCheck, pings: u32) {
+        let node = &check.node;
+        let timeout = self.tuning.probe_timeout;
+        self.post_to(node, Body::Ping { seq, node: node.name.clone() });
+        // This node has to reach a lost member itself, so the answers of others do not help.
+        if !matches!(check.about, About::Lost) {
+            (check.helpers, _) = self.ask_helpers(seq, node, false);
+        }
+        if check.pings == 1 && self.tuning.stream_pings && node.understands(3) {
+            let deadline = now + timeout * (pings - 1);
+            self.effects.push_back(Effect::StreamPing { seq, node: Arc::clone(node), deadline });
+        }
+        check.pings += 1;
+        self.pings.insert(seq, PingFor::AddressCheck(check), Some(now + timeout));
+    }
+
+    /// Whether a newcomer has answered only some of the helpers. A member that this node reaches through some of
+    /// the others only would come and go.
+    fn is_partly_reachable(&mut self, seq: u32, from: Option<SocketAddr>) -> bool {
+        let Some(check) = self.pings.check(seq) else { return false };
+        let is_helper = |helper: &Arc<Node>| Some(helper.addr.socket_addr()) == from;
+        let Some(place) = check.helpers.iter().position(is_helper) else { return false };
+        check.helpers.swap_remove(place);
+        matches!(check.about, About::PendingMember(..)) && !check.helpers.is_empty()
+    }
+
+    /// The address answers to the name, with a datagram of `from`.
+    pub(in crate::swim) fn check_answered(&mut self, now: Time, seq: u32, from: Option<SocketAddr>) {
+        if self.is_partly_reachable(seq, from) {
+            return;
+        }
+        let Some(check) = self.pings.remove_check(seq) else { return };
+        match check.about {
+            About::PendingMember(claim, number) => {
+                self.pending_answered(now, &check.node, claim, number);
+            }
+            // Only the known address was asked, so it leads to the node that claims the name.
+            About::Claim(claim)
+                if from == self.addr_of(&claim) && from != Some(check.node.addr.socket_addr()) =>
+            {
+                self.has_moved(now, &check.node, claim);
+            }
+            About::Claim(claim) => self.claim_refuted(now, claim),
+            About::Rival(claim) => self.rival_answered(now, from, &claim),
+            About::Move(from, claim) => self.has_moved(now, &from, claim),
+            About::Withdrawn(claim, _) => self.end_contest(&claim),
+            About::Lost => self.effects.push_back(Effect::Found(check.node)),
+        }
+    }
+}

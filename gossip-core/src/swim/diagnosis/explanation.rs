@@ -1,0 +1,320 @@
+//! Why a member is in its state, as data and as text.
+
+use std::fmt;
+use std::time::Duration;
+
+use crate::base::name::NodeName;
+use crate::base::named_enum::named;
+use crate::base::printable::Line;
+use crate::base::time::{Span, Time};
+use crate::swim::diagnosis::evidence::{Death, ProbeEnd, Silence, StreamPing};
+use crate::swim::node::{Member, State};
+use crate::swim::roster::Record;
+
+/// Why this node has a member in its state, at one moment. Ages are counted back from then.
+///
+/// As text it has a few lines, with a conclusion at the end.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Explanation {
+    pub member: Member,
+    pub is_self: bool,
+    /// How long it has been in its state.
+    pub since: Duration,
+    /// Since the last ping or ack that came in a datagram from its own address.
+    pub heard: Option<Duration>,
+    /// The last probe that it acknowledged itself.
+    pub acked: Option<Acked>,
+    /// The last probe, perhaps still running, that it did not acknowledge itself within `probe_timeout`.
+    pub silence: Option<UnansweredProbe>,
+    /// The members that share the running or last suspicion, the one that began it first. For this node
+    /// itself: the members that suspected it, the latest first.
+    pub accusers: Vec<NodeName>,
+    /// While suspect: time until it is declared dead, if it does not refute.
+    pub dead_in: Option<Duration>,
+    /// While suspect: how many more confirmations would each shorten that time.
+    pub more_accusers: u32,
+    /// Once dead: the member that said so.
+    pub buried_by: Option<NodeName>,
+    /// Once dead: how that was established.
+    pub death: Option<Death>,
+    pub refutations: Refutations,
+    /// What the probes show of the network between this node and the member.
+    pub path: PathState,
+    /// The health score of this node; 0 is healthy. With a higher score it probes more slowly.
+    pub health: u32,
+    /// Several members in a row did not answer: this node may be cut off.
+    pub is_isolated: bool,
+    pub observer: NodeName,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Acked {
+    /// Since the ack came.
+    pub ago: Duration,
+    /// From ping to ack.
+    pub rtt: Duration,
+}
+
+/// How often a member has refuted suspicions, as far as this node knows.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Refutations {
+    pub count: u32,
+    /// Since it last did.
+    pub ago: Option<Duration>,
+}
+
+/// A probe without a direct ack in time, and what was tried next.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnansweredProbe {
+    /// Since the ping was sent.
+    pub ago: Duration,
+    /// How long this node waited for the ack: `probe_timeout`, or less in a short round.
+    pub patience: Duration,
+    /// Members that were asked to ping it.
+    pub asked: Vec<NodeName>,
+    /// Those of them that reported no answer. The others did not report.
+    pub nacked: Vec<NodeName>,
+    pub stream: StreamPing,
+    pub end: ProbeEnd,
+}
+
+/// How long an answer counts as evidence of a good path.
+pub const FRESH: Duration = Duration::from_secs(45);
+
+named! {
+    /// The path between this node and a member, as the probes show it.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub enum PathState {
+        /// It has not been probed yet, or its last answer is older than [`FRESH`].
+        Unknown => "unknown",
+        /// Datagrams go both ways.
+        Direct => "direct",
+        /// Datagrams go both ways, but the answer comes later than `probe_timeout`.
+        Slow => "slow",
+        /// Its datagrams arrive, but it does not answer pings: datagrams to it are lost.
+        OneWay => "one_way",
+        /// Other members reach it, this node does not.
+        Relayed => "relayed",
+        /// TCP works, datagrams are lost.
+        StreamOnly => "stream_only",
+        /// Nothing reaches it.
+        Cut => "cut",
+    }
+}
+
+impl PathState {
+    pub(in crate::swim) fn to(now: Time, record: &Record) -> Self {
+        match Self::shown(record) {
+            Self::Direct | Self::Slow if now.since(record.acked) > FRESH => Self::Unknown,
+            path => path,
+        }
+    }
+
+    /// Without regard to the age of the last answer.
+    fn shown(&Record { heard, acked, ref history, .. }: &Record) -> Self {
+        let (silence, since) = history
+            .as_ref()
+            .map_or((None, Time::ZERO), |history| (history.silence.as_ref(), history.silent_since));
+        let never = acked == Time::ZERO;
+        let Some(silence) = silence
+            .filter(|silence| never || silence.sent > acked || matches!(silence.end, ProbeEnd::Late(_)))
+        else {
+            return if never { Self::Unknown } else { Self::Direct };
+        };
+        match silence.end {
+            ProbeEnd::Late(_) if acked > silence.ended => Self::Direct,
+            ProbeEnd::Late(_) => Self::Slow,
+            _ if heard > silence.sent => Self::OneWay,
+            // It answered others or a stream, so its datagrams since the first silence show the fault.
+            ProbeEnd::Relayed(_) | ProbeEnd::Stream if heard > since => Self::OneWay,
+            ProbeEnd::Relayed(_) => Self::Relayed,
+            ProbeEnd::Stream => Self::StreamOnly,
+            ProbeEnd::Running => Self::Unknown,
+            ProbeEnd::Silent => Self::Cut,
+        }
+    }
+}
+
+impl Silence {
+    pub(in crate::swim) fn report(&self, now: Time) -> UnansweredProbe {
+        let nacked = self.helpers.nacks.iter().filter_map(|&from| self.helpers.at(from));
+        UnansweredProbe {
+            ago: now.since(self.sent),
+            patience: self.patience,
+            asked: self.helpers.asked.iter().map(|node| node.name.clone()).collect(),
+            nacked: nacked.map(|node| node.name.clone()).collect(),
+            stream: self.helpers.stream.clone(),
+            end: self.end.clone(),
+        }
+    }
+}
+
+impl fmt::Display for Explanation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { member, since, .. } = self;
+        let since = Span(*since);
+        write!(f, "{} is {} for {since}, incarnation {}", Line(member), member.state, member.incarnation)?;
+        if let Some(dead_in) = self.dead_in {
+            write!(f, "; dead in {} unless it refutes", Span(dead_in))?;
+            if self.more_accusers > 0 {
+                write!(f, ", sooner if others suspect it too, up to {} more", self.more_accusers)?;
+            }
+        }
+        writeln!(f)?;
+        self.write_suspicions(f)?;
+        if !self.is_self {
+            self.write_contact(f)?;
+        }
+        if self.health > 0 {
+            let health = self.health;
+            writeln!(f, "this node's own probes fail, too (health score {health})")?;
+        }
+        write!(f, "conclusion: {}", self.conclusion())
+    }
+}
+
+impl Explanation {
+    fn write_suspicions(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(by) = &self.buried_by {
+            match (self.death, *by == self.observer) {
+                (Some(Death::Crash), true) => writeln!(
+                    f,
+                    "declared dead by this node: its kernel closed a connection, and accepted no new one"
+                )?,
+                (Some(Death::Crash), false) => writeln!(
+                    f,
+                    "declared dead by {}: its kernel closed a connection, and this node could not connect either",
+                    Line(by)
+                )?,
+                (Some(Death::Isolation), _) => {
+                    writeln!(f, "declared dead by this node: no member responded for a long time")?
+                }
+                (_, true) => {
+                    writeln!(f, "declared dead by this node: it did not refute the suspicion in time")?
+                }
+                (_, false) => writeln!(f, "declared dead by {}", Line(by))?,
+            }
+        }
+        if !self.accusers.is_empty() {
+            let when = if self.dead_in.is_some() || self.is_self { "" } else { ", the last time" };
+            let names = Names(&self.accusers, &self.observer);
+            writeln!(f, "suspected by {names}{when}")?;
+        }
+        let Refutations { count, ago } = self.refutations;
+        if let Some(ago) = ago {
+            let verb = if self.is_self { "this node refuted suspicions" } else { "it refuted suspicions" };
+            writeln!(f, "{verb} {count} times, most recently {} ago", Span(ago))?;
+        }
+        Ok(())
+    }
+
+    fn write_contact(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.acked {
+            Some(Acked { ago, rtt }) => {
+                write!(f, "it last answered our ping {} ago, in {}", Span(ago), Span(rtt))?;
+            }
+            None => write!(f, "it has never answered our pings itself")?,
+        }
+        match self.heard {
+            Some(heard) => writeln!(f, "; its last datagram arrived {} ago", Span(heard))?,
+            None => writeln!(f, "; no datagram has ever arrived from it")?,
+        }
+        let Some(silence) = &self.silence else { return Ok(()) };
+        let UnansweredProbe { ago, patience, asked, nacked, stream, end } = silence;
+        write!(f, "our ping of {} ago had no answer in {}", Span(*ago), Span(*patience))?;
+        if asked.is_empty() {
+            write!(f, "; there was no other member to ask")?;
+        } else {
+            let observer = &self.observer;
+            write!(f, "; asked to ping it: {}", Names(asked, observer))?;
+            match (end, nacked.is_empty()) {
+                (ProbeEnd::Relayed(by), _) => write!(f, "; {} got an answer", Line(by))?,
+                (_, true) => write!(f, "; none of them responded")?,
+                (_, false) => write!(f, "; {} got no answer either", Names(nacked, observer))?,
+            }
+        }
+        match stream {
+            StreamPing::NotTried => write!(f, "; no ping over tcp was sent")?,
+            StreamPing::Unanswered => write!(f, "; a ping over tcp got no answer in time")?,
+            StreamPing::Answered => write!(f, "; a ping over tcp was answered")?,
+            StreamPing::Failed(why) => write!(f, "; a ping over tcp failed: {}", Line(why))?,
+        }
+        match end {
+            ProbeEnd::Late(after) => writeln!(f, "; the ack came after {}", Span(*after)),
+            ProbeEnd::Running => writeln!(f, "; still waiting"),
+            _ => writeln!(f),
+        }
+    }
+
+    fn conclusion(&self) -> &'static str {
+        if self.is_self {
+            return match self.accusers.first() {
+                _ if self.is_isolated => "no member answers this node: it looks cut off",
+                Some(_) => {
+                    "others get no answer from this node in time: it is slow, or datagrams to it, or its \
+                     acks, are lost"
+                }
+                None => "no member has suspected this node",
+            };
+        }
+        if self.member.state == State::Left {
+            return "it left the pool";
+        }
+        if self.death == Some(Death::Crash) {
+            return "its process has ended: it crashed, was killed, or exited without a shutdown";
+        }
+        let silence = self.silence.as_ref();
+        // Helpers wait as long as this node before they report.
+        let all_silent = silence.is_some_and(|silence| {
+            silence.nacked.is_empty()
+                && !silence.asked.is_empty()
+                && silence.ago > silence.patience.saturating_mul(3)
+        });
+        let is_suspected = self.dead_in.is_some() || self.member.state == State::Dead;
+        match self.path {
+            PathState::Unknown if self.acked.is_some() => {
+                "its last answer is too old to judge the network path: run the doctor"
+            }
+            PathState::Unknown if is_suspected => {
+                "this node has not probed it; its state was reported by other members"
+            }
+            PathState::Unknown => "nothing is known about the network path yet",
+            PathState::Direct if is_suspected => {
+                "it answered our last ping: the members that suspect it cannot reach it, or it went down since"
+            }
+            PathState::Direct => "datagrams go both ways",
+            PathState::Slow => "it answers later than probe_timeout: it, this node or the network is slow",
+            PathState::OneWay => {
+                "its datagrams reach us, and our pings get no answer: udp from here to there is blocked or lossy"
+            }
+            PathState::Relayed => {
+                "others reach it and we do not: udp between it and this node is blocked or lossy, one way or both"
+            }
+            PathState::StreamOnly => {
+                "tcp reaches it and datagrams do not: udp to it is blocked or lossy, from other members too"
+            }
+            PathState::Cut if self.is_isolated || all_silent => {
+                "nothing reached it, and the members asked to ping it did not respond either: perhaps this node is cut off"
+            }
+            PathState::Cut => "nothing reached it: it is down, or cut off",
+        }
+    }
+}
+
+/// Names in a sentence, this node marked as such.
+struct Names<'a>(&'a [NodeName], &'a NodeName);
+
+impl fmt::Display for Names<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (index, name) in self.0.iter().enumerate() {
+            let comma = if index > 0 { ", " } else { "" };
+            match name == self.1 {
+                true => write!(f, "{comma}this node")?,
+                false => write!(f, "{comma}{}", Line(name))?,
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,6 @@
+//! Evidence about members, explanations of their states, and warnings for operators.
+
+pub mod evidence;
+pub mod explanation;
+pub(super) mod observe;
+pub(super) mod warnings;

@@ -1,0 +1,73 @@
+//! Passes each ack, nack and timeout to the part that sent the ping.
+
+use std::net::SocketAddr;
+
+use crate::base::time::Time;
+use crate::swim::effect::{Body, Effect};
+use crate::swim::pings::PingFor;
+use crate::swim::swim::Swim;
+use crate::wire::message::{Ack, Nack};
+
+impl Swim {
+    pub fn hear_ack(&mut self, now: Time, received: Time, from: SocketAddr, ack: &Ack<'_>) {
+        // The application and other members can make this node ping any address, even its own.
+        if !matches!(
+            self.pings.get(ack.seq),
+            None | Some(PingFor::Member { .. } | PingFor::Application { .. })
+        ) {
+            self.answered_by(now, from);
+        }
+        match self.pings.get(ack.seq) {
+            None => self.counters.acks_unmatched += 1,
+            Some(PingFor::Probe) => self.probe_answered(now, received, from, ack),
+            Some(PingFor::EndedProbe(name)) => self.late_response(now, received, from, &name.clone(), true),
+            Some(PingFor::Contact) => {}
+            Some(PingFor::Report(name)) => self.report_answered(now, &name.clone()),
+            Some(PingFor::Sweep(_)) => self.sweep_answered(ack.seq),
+            Some(PingFor::AddressCheck(_)) => {
+                if ack.start != 0 {
+                    self.announce_to_new_member(ack.seq);
+                }
+                self.check_answered(now, ack.seq, Some(from));
+            }
+            Some(PingFor::DeathNotice(_)) => self.end_death_notice(ack.seq),
+            Some(PingFor::Forget(_)) => self.forget_acked(now, ack.seq),
+            Some(PingFor::Leave { .. }) => self.leave_acked(now, ack.seq),
+            Some(&PingFor::Member { requester, seq, .. }) => {
+                self.pings.remove(ack.seq);
+                self.post(requester, false, Body::Ack { seq, payload: None, start: 0 });
+            }
+            Some(&PingFor::Application { task, sent }) => {
+                self.pings.remove(ack.seq);
+                self.effects.push_back(Effect::PingDone { task, rtt: Some(received.since(sent)) });
+            }
+        }
+    }
+
+    pub fn hear_nack(&mut self, now: Time, from: SocketAddr, nack: Nack) {
+        match self.pings.get(nack.seq) {
+            Some(PingFor::Probe) => self.probe_nacked(from),
+            Some(PingFor::EndedProbe(name)) => self.late_response(now, now, from, &name.clone(), false),
+            _ => return self.counters.acks_unmatched += 1,
+        }
+        self.answered_by(now, from);
+    }
+
+    /// The ping has been removed from the table. A part that keeps waiting inserts it again.
+    pub(in crate::swim) fn ping_timed_out(&mut self, now: Time, seq: u32, purpose: PingFor) {
+        match purpose {
+            PingFor::Probe => self.probe_due(now),
+            PingFor::DeathNotice(notice) => self.send_death_notice(now, seq, notice),
+            PingFor::Report(name) => self.report_due(now, &name),
+            PingFor::AddressCheck(check) => self.check_timed_out(now, seq, check),
+            PingFor::Forget(ping) => self.forget_due(now, ping),
+            PingFor::Member { requester, seq, nack: true } => self.post(requester, false, Body::Nack { seq }),
+            PingFor::Application { task, .. } => self.effects.push_back(Effect::PingDone { task, rtt: None }),
+            PingFor::Member { .. }
+            | PingFor::EndedProbe(_)
+            | PingFor::Contact
+            | PingFor::Sweep(_)
+            | PingFor::Leave { .. } => {}
+        }
+    }
+}

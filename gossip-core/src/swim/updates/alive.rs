@@ -1,0 +1,263 @@
+//! The rules for alive messages, in the order of Go's `aliveNode` and `refute`.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tracing::debug;
+
+use crate::base::addr::{NodeAddr, WireIp};
+use crate::base::ids::TaskId;
+use crate::base::time::Time;
+use crate::swim::arrivals::takeover::Claim;
+use crate::swim::effect::Effect;
+use crate::swim::node::{Meta, Node, State, Versions};
+use crate::swim::roster::Record;
+use crate::swim::swim::Swim;
+use crate::wire::encode::encode_alive;
+use crate::wire::message::{Alive, NodeRecord, blob_bytes};
+
+/// Programs filter by log target, so it does not follow the module path.
+const LOG: &str = "gossip_core::swim::alive";
+
+/// Longest metadata accepted, in bytes. Go sends at most 512 but accepts any length; longer metadata fits
+/// in no datagram.
+const META_ACCEPTED: usize = 4096;
+
+/// Longest name accepted, in bytes.
+pub(crate) const NAME_ACCEPTED: usize = 1024;
+
+/// No node gives itself so high an incarnation, not even if it announces something in each second of thirty years.
+/// A higher one is made up. If members accepted it, they would ignore the node's real announcements.
+const INCARNATION_PLAUSIBLE: u32 = 1 << 30;
+
+/// The limit for alive messages. It is higher, so that a node can refute a suspicion at [`INCARNATION_PLAUSIBLE`].
+const INCARNATION_MAX: u32 = INCARNATION_PLAUSIBLE + (1 << 24);
+
+/// Beyond that, incarnations rise only in small steps. A fixed limit would leave a member no way to refute a forged
+/// announcement at the limit.
+const INCARNATION_STEP: u32 = 256;
+
+impl Swim {
+    /// Whether an alive message could have come from a working node.
+    pub(in crate::swim) fn is_possible(&self, alive: &Alive<'_>) -> bool {
+        let versions = match *blob_bytes(&alive.versions) {
+            [pmin, pmax, _, ..] => pmin != 0 && pmax != 0 && pmin <= pmax,
+            _ => true,
+        };
+        let next = |record: &Record| record.incarnation.saturating_add(INCARNATION_STEP);
+        versions
+            && blob_bytes(&alive.meta).len() <= META_ACCEPTED
+            && alive.node.len() <= NAME_ACCEPTED
+            && (alive.incarnation <= INCARNATION_MAX
+                || alive.incarnation
+                    <= self.roster.get(&alive.node).map_or(INCARNATION_MAX + (1 << 24), next))
+    }
+
+    /// Whether a working node could say, as `from`, that `name` is silent or gone under this incarnation.
+    pub(crate) fn is_possible_report(&mut self, name: &[u8], incarnation: u32, from: &[u8]) -> bool {
+        let own = self.roster.get(name).map_or(0, |record| record.incarnation);
+        let is_plausible =
+            !self.tuning.guards.verify_reports || incarnation <= INCARNATION_PLAUSIBLE.max(own);
+        let is_possible = is_plausible && from.len() <= NAME_ACCEPTED;
+        self.counters.facts_invalid += u64::from(!is_possible);
+        is_possible
+    }
+
+    /// Whether an alive message would add a member or change a member's data, so that the application
+    /// may have to admit it. Repetitions and refutations do not.
+    pub fn would_change_facts(&self, now: Time, alive: &Alive<'_>) -> bool {
+        if *alive.node == *self.name.as_bytes() || !self.is_possible(alive) {
+            return false;
+        }
+        let Some(record) = self.roster.get(&alive.node) else {
+            return alive.incarnation > 0 && self.has_room();
+        };
+        let Some(node) = self.described(alive) else { return false };
+        match self.claim(now, record, node.addr) {
+            Claim::Same => node != *record.node && alive.incarnation > record.incarnation,
+            Claim::Takeover => true,
+            Claim::Contested | Claim::NotAllowed => false,
+        }
+    }
+
+    /// Whether an alive message only repeats what is known of another node, as most do.
+    pub(crate) fn is_repetition(&self, alive: &Alive<'_>) -> bool {
+        self.roster.get(&alive.node).is_some_and(|record| {
+            record.incarnation == alive.incarnation
+                && record.relay == alive.relay
+                && [0, record.start].contains(&alive.start)
+                && record.node.addr.port == self.port_or_own(alive.port)
+                && record.node.addr.ip.as_bytes() == blob_bytes(&alive.addr)
+                && record.node.name != self.name
+        })
+    }
+
+    /// The node that an alive message describes, if its address is valid.
+    pub fn described(&self, alive: &Alive<'_>) -> Option<Node> {
+        let ip = WireIp::from_bytes(blob_bytes(&alive.addr))?;
+        let addr = NodeAddr { ip, port: self.port_or_own(alive.port) };
+        let versions = Versions::from_bytes(blob_bytes(&alive.versions)).unwrap_or_default();
+        let meta = Meta::from(alive.meta.as_deref());
+        Some(Node { name: self.roster.name(&alive.node), addr, meta, versions })
+    }
+
+    pub fn hear_alive(&mut self, now: Time, mut alive: Alive<'_>) {
+        alive.port = self.port_or_own(alive.port);
+        let is_self = *alive.node == *self.name.as_bytes();
+        if is_self && self.has_announced_leave() {
+            return;
+        }
+        let ip = WireIp::from_bytes(blob_bytes(&alive.addr));
+        let Some(ip) = ip.filter(|_| self.is_possible(&alive)) else {
+            self.counters.facts_invalid += 1;
+            debug!(target: LOG, member = %String::from_utf8_lossy(&alive.node), "invalid announcement ignored");
+            return;
+        };
+        let addr = NodeAddr { ip, port: alive.port };
+        let Some(record) = self.roster.get(&alive.node) else {
+            // Incarnations begin at 1.
+            if !self.allows(ip) {
+                self.refuse_address(addr);
+            } else if !self.has_room() {
+                self.counters.members_overflowed += 1;
+                self.alarms.on_overflow(now, addr, self.tuning.max_members);
+            } else if alive.incarnation > 0 {
+                self.accept(now, &alive, addr, None);
+            }
+            return;
+        };
+        let stored = record.incarnation;
+        let completes = record.start == 0 && (alive.start != 0 || alive.relay > record.relay);
+        let takeover = match self.claim(now, record, addr) {
+            Claim::Same => false,
+            Claim::Takeover => true,
+            Claim::Contested => return self.contest(now, &alive),
+            Claim::NotAllowed => return self.refuse_address(addr),
+        };
+        if is_self {
+            self.hear_own_alive(now, &alive);
+        } else if takeover {
+            self.mark_moved(now, &alive);
+            self.accept(now, &alive, addr, None);
+        } else if alive.incarnation > stored {
+            self.accept(now, &alive, addr, None);
+        } else if alive.incarnation == stored && completes {
+            self.complete_record(&alive);
+        } else if alive.incarnation == stored {
+            self.check_reported_start(&alive.node, alive.start);
+        }
+    }
+
+    fn refuse_address(&mut self, addr: NodeAddr) {
+        self.counters.not_allowed += 1;
+        debug!(target: LOG, %addr, "member outside cidrs_allowed ignored");
+    }
+
+    /// The table is bounded because an attacker can invent names.
+    pub(in crate::swim) fn has_room(&self) -> bool {
+        self.roster.len() < self.tuning.max_members
+    }
+
+    /// Stores the announcement, gossips it and notifies the application.
+    pub(in crate::swim) fn accept(
+        &mut self,
+        now: Time,
+        alive: &Alive<'_>,
+        addr: NodeAddr,
+        waiter: Option<TaskId>,
+    ) {
+        self.notify_if_returned(now, alive);
+        let is_quick_restart = self.is_quick_restart(now, alive, addr);
+        self.drop_suspicion(&alive.node);
+        self.settle_silence(&alive.node);
+        self.pending_accepted(addr.socket_addr());
+        self.broadcast(&alive.node, waiter, |out| encode_alive(alive, out));
+        self.counters.alives += 1;
+        self.version += 1;
+        let announced = Versions::from_bytes(blob_bytes(&alive.versions));
+        let meta = Meta::from(alive.meta.as_deref());
+        let incarnation = alive.incarnation;
+        let relay = alive.relay;
+        let Some(record) = self.roster.get_mut(&alive.node) else {
+            let name = alive.node.as_ref().into();
+            let node = Node { name, addr, meta, versions: announced.unwrap_or_default() };
+            let record = Record { relay, start: alive.start, ..Record::alive(node.into(), incarnation, now) };
+            self.roster.insert(record, &mut self.rng);
+            if self.roster.len() > 1 {
+                self.wake_tickers(now);
+            }
+            return self.emit(Effect::Joined, &alive.node);
+        };
+        let versions = announced.unwrap_or(record.node.versions);
+        let new = Node { name: record.node.name.clone(), addr, meta, versions };
+        let new_meta = new.meta != record.node.meta;
+        let has_moved = addr != record.node.addr;
+        let node = if new == *record.node { Arc::clone(&record.node) } else { new.into() };
+        record.incarnation = incarnation;
+        record.relay = relay;
+        let is_stripped = record.start != 0 && alive.start == 0;
+        let has_restarted = record.set_start(alive.start);
+        let was_live = record.state.is_live();
+        let was_suspect = record.state == State::Suspect;
+        if record.state != State::Alive {
+            record.state = State::Alive;
+            record.since = now;
+        }
+        if has_moved || has_restarted || !was_live {
+            self.roster.relocate(Arc::clone(&node));
+        } else {
+            record.node = Arc::clone(&node);
+        }
+        if is_stripped {
+            self.request_announcement(&node);
+        }
+        if has_restarted {
+            self.emit(Effect::Restarted, &alive.node);
+        } else if was_suspect {
+            self.refuted_by(now, &alive.node);
+        }
+        if !was_live {
+            self.emit(Effect::Joined, &alive.node);
+            if is_quick_restart {
+                self.emit(Effect::Restarted, &alive.node);
+            }
+        } else if new_meta {
+            self.emit(Effect::Updated, &alive.node);
+        }
+    }
+
+    pub fn meta(&self) -> Bytes {
+        self.local().map(|record| Bytes::copy_from_slice(record.node.meta.as_bytes())).unwrap_or_default()
+    }
+}
+
+pub fn announcement(record: &Record) -> Alive<'_> {
+    alive_of(&record.node, record.incarnation, record.relay, record.start)
+}
+
+pub(in crate::swim) fn alive_of(node: &Node, incarnation: u32, relay: u8, start: u64) -> Alive<'_> {
+    Alive {
+        incarnation,
+        node: Cow::Borrowed(node.name.as_bytes()),
+        addr: Some(Cow::Borrowed(node.addr.ip.as_bytes())),
+        port: node.addr.port,
+        meta: node.meta.as_blob().map(Cow::Borrowed),
+        relay,
+        start,
+        versions: Some(Cow::Owned(node.versions.to_bytes().to_vec())),
+    }
+}
+
+pub fn alive_from<'r>(record: &'r NodeRecord<'_>) -> Alive<'r> {
+    Alive {
+        incarnation: record.incarnation,
+        node: Cow::Borrowed(&record.name),
+        addr: record.addr.as_deref().map(Cow::Borrowed),
+        port: record.port,
+        meta: record.meta.as_deref().map(Cow::Borrowed),
+        relay: record.relay,
+        start: record.start,
+        versions: record.versions.as_deref().map(Cow::Borrowed),
+    }
+}

@@ -1,0 +1,182 @@
+//! Detects that a new process has replaced a member, under the same name and address.
+//!
+//! Each start of a node has a random number, which is part of its announcements. Random numbers have no order, so
+//! incarnations decide which is the latest: a node that is listed with another number raises its incarnation.
+//! memberlist and older releases drop the number when they pass an announcement on. A copy that still has it
+//! completes the record later.
+//!
+//! Gossip can miss a member, so a new process announces itself to each. If the member's record of the former process
+//! outranks that announcement, the member sends the record back, and the process responds with a higher incarnation.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use crate::swim::effect::{Body, Effect, OutgoingPacket};
+use crate::swim::node::{Node, State};
+use crate::swim::roster::Record;
+use crate::swim::swim::Swim;
+use crate::swim::updates::alive::announcement;
+use crate::wire::encode::encode_alive;
+use crate::wire::message::{Alive, feature};
+
+/// Requests that a responsive member may ignore before it is assumed to run memberlist.
+const REQUESTS_MAX: u8 = 4;
+
+impl Record {
+    /// Whether the announcement is of another process than this record.
+    pub(in crate::swim) fn is_replaced_by(&self, alive: &Alive<'_>) -> bool {
+        // A live member without a start number may just have been announced through a Go node.
+        let is_comparable = self.last_start() != 0 || !self.state.is_live();
+        is_comparable && alive.start != 0 && alive.start != self.last_start()
+    }
+
+    /// Stores an announced start number. Returns whether it differs from the last one known of a live member.
+    pub(in crate::swim) fn set_start(&mut self, start: u64) -> bool {
+        let former = self.history.as_mut().map_or(0, |history| std::mem::take(&mut history.former_start));
+        let known = std::mem::replace(&mut self.start, start).max(former);
+        if known == 0 || !self.state.is_live() {
+            return false;
+        }
+        if start == 0 {
+            self.history_mut().former_start = known;
+            self.history_mut().acks_without_start = 0;
+        }
+        start != 0 && start != known
+    }
+}
+
+impl Swim {
+    /// This node's start number.
+    pub fn start(&self) -> u64 {
+        self.start
+    }
+
+    /// The start number of a node; 0 if unknown.
+    pub fn start_of(&self, name: &[u8]) -> u64 {
+        self.roster.get(name).map_or(0, |record| record.start)
+    }
+
+    /// Adds the features and the start number that an earlier copy of this announcement lacked, and passes them on.
+    pub(in crate::swim) fn complete_record(&mut self, alive: &Alive<'_>) {
+        let Some(record) = self.roster.get_mut(&alive.node) else { return };
+        record.relay = alive.relay;
+        let has_restarted = record.set_start(alive.start);
+        self.version += 1;
+        // The announcement must not replace a queued suspicion or death.
+        if record.state == State::Alive {
+            let complete = announcement(record).into_owned();
+            self.broadcast(&alive.node, None, |out| encode_alive(&complete, out));
+        }
+        if has_restarted {
+            self.emit(Effect::Restarted, &alive.node);
+        }
+    }
+
+    /// Asks a node for its complete announcement. It sends that in response to an outdated suspicion, which
+    /// memberlist ignores.
+    pub(in crate::swim) fn request_announcement(&mut self, node: &Node) {
+        self.post_to(node, Body::Suspect { node: node.name.clone(), incarnation: 0 });
+    }
+
+    /// If a new process has announced itself from `from`, and the record of its predecessor outranks that, sends it the
+    /// record and returns true.
+    pub(crate) fn show_former_record(&mut self, from: SocketAddr, alive: &Alive<'_>) -> bool {
+        let Some(record) = self.roster.get(&alive.node) else { return false };
+        let is_outranked = record.node.addr.socket_addr() == from
+            && record.is_replaced_by(alive)
+            && record.incarnation >= alive.incarnation
+            // The announcement completes a record that a Go node has stripped.
+            && !(record.is_stripped() && record.state.is_live() && record.incarnation == alive.incarnation)
+            && record.node.name != self.name
+            && self.addr_of(alive) == Some(from);
+        if !is_outranked {
+            return false;
+        }
+        let node = Arc::clone(&record.node);
+        // Only a suspicion makes it raise its incarnation above that of a record without a start number.
+        let incarnation = if record.start == 0 { record.incarnation } else { 0 };
+        if !self.is_posted(|packet| matches!(&packet.body, Body::Listed(name) if *name == node.name)) {
+            self.post_to(&node, Body::Listed(node.name.clone()));
+            self.post_to(&node, Body::Suspect { node: node.name.clone(), incarnation });
+        }
+        true
+    }
+
+    /// This node has merged the state of a seed. If that has raised its incarnation, the seed has yet to learn of it.
+    pub(crate) fn announce_to_seed(&mut self, seed: SocketAddr) {
+        if self.incarnation() > 1 && !self.has_left() {
+            self.post(seed, false, Body::Alive);
+        }
+    }
+
+    /// A member has announced itself. If it is a new process with the incarnation of the old one, it has joined
+    /// through memberlist, or has no start number. A suspicion makes any implementation raise its incarnation.
+    pub(crate) fn check_announced_start(&mut self, alive: &Alive<'_>) {
+        let Some(record) = self.roster.get(&alive.node) else { return };
+        if record.last_start() == 0
+            || record.last_start() == alive.start
+            || record.incarnation != alive.incarnation
+            || self.addr_of(alive) != Some(record.node.addr.socket_addr())
+        {
+            return;
+        }
+        if record.start == 0 && alive.start == 0 {
+            self.forget_start(&alive.node);
+        } else if record.start != 0 && !self.is_posted(|packet| matches!(packet.body, Body::Suspect { .. })) {
+            let node = Arc::clone(&record.node);
+            self.post_to(&node, Body::Suspect { node: node.name.clone(), incarnation: alive.incarnation });
+        }
+    }
+
+    /// Another node knows the member `name` by this start number. This node may lack the number, or two processes may
+    /// have reached the same incarnation. Only the member can say which number is current.
+    pub(crate) fn check_reported_start(&mut self, name: &[u8], start: u64) {
+        let differs = |record: &&Record| {
+            record.state.is_live() && record.node.name != self.name && ![0, record.start].contains(&start)
+        };
+        let Some(record) = self.roster.get(name).filter(differs) else { return };
+        let node = Arc::clone(&record.node);
+        let is_missing = record.start == 0;
+        let asks_it = |packet: &OutgoingPacket| match &packet.body {
+            Body::Listed(asked) | Body::Suspect { node: asked, .. } => *asked == node.name,
+            _ => false,
+        };
+        if self.is_posted(asks_it) {
+            return;
+        }
+        if is_missing {
+            self.request_announcement(&node);
+        } else {
+            self.post_to(&node, Body::Listed(node.name.clone()));
+        }
+    }
+
+    /// A program without start numbers has replaced the member.
+    fn forget_start(&mut self, name: &[u8]) {
+        if let Some(record) = self.roster.get_mut(name).filter(|record| record.state.is_live()) {
+            record.history_mut().former_start = 0;
+            self.version += 1;
+            self.emit(Effect::Restarted, name);
+        }
+    }
+
+    /// The ack of the running probe has this start number. A process that restarted without seeds knows no member
+    /// that it could notify, so it gets the member list.
+    pub(in crate::swim) fn check_probed_start(&mut self, node: &Arc<Node>, start: u64) {
+        let Some(record) = self.roster.get_mut(node.name.as_bytes()) else { return };
+        if record.start != 0 {
+            if start != 0 && start != record.start && self.begin_push_pull() {
+                self.effects.push_back(Effect::PushPull(Arc::clone(node)));
+            }
+        } else if let Some(history) = record.history.as_mut().filter(|history| history.former_start != 0) {
+            history.acks_without_start = history.acks_without_start.saturating_add(1);
+            if history.acks_without_start > REQUESTS_MAX {
+                self.forget_start(node.name.as_bytes());
+            } else {
+                self.request_announcement(node);
+            }
+        } else if record.relay & feature::MAP != 0 {
+            self.request_announcement(node);
+        }
+    }
+}
