@@ -1,6 +1,6 @@
 # make demo · make test · make bench · make install PREFIX=/usr/local DESTDIR=
 #
-# Thin on purpose: every line is a command that one can also type.
+# Each recipe consists of commands that you can also run by hand.
 
 PYTHON ?= python3
 CC     ?= cc
@@ -16,14 +16,14 @@ C99     = $(CC) -std=c99 -Wall -Wextra -pedantic -Iinclude
 CXX17   = $(CXX) -std=c++17 -Wall -Wextra -pedantic -Iinclude
 LINK    = -L$(BUILD)/debug -lgossip -Wl,-rpath,$(abspath $(BUILD)/debug)
 
-# Cargo chooses the features of a crate by all packages that one command names. These are named together wherever one of
-# them is built for a test or the demo, so that the library is built once for all.
+# Cargo unifies the features of all packages in one command. The tests and the demo always build these packages together,
+# so that the library is compiled only once.
 TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 
 .PHONY: demo readme library install check test test-core test-rust test-c test-install test-ffi test-python test-interop \
         test-demo test-bench test-hosts test-platforms test-extra
 .PHONY: wheel dist test-dist version former seeds promises planted soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
-.PHONY: header abi lifeguard crowd capacity licences docs lint clean
+.PHONY: header abi lifeguard test-compat test-scale crowd capacity licences docs lint clean
 
 demo: $(OUT)/demo_node
 	@$(PYPATH) $(PYTHON) tests/demo/demo.py $(OUT)/demo_node examples/python/demo_node.py \
@@ -42,7 +42,7 @@ built:
 	@$(PYTHON) bindings/python/dev_build.py --quiet --locked >/dev/null
 
 # libgossip for C and C++. CMAKE_FLAGS are options of CMakeLists.txt, such as -DGOSSIP_STATIC=OFF. To install into a
-# folder of root's, build first: make library PREFIX=/usr/local && sudo cmake --install target/cmake-release
+# folder that belongs to root, build first: make library PREFIX=/usr/local && sudo cmake --install target/cmake-release
 PREFIX        ?= /usr/local
 INSTALL_BUILD ?= $(BUILD)/cmake-release
 library:
@@ -52,7 +52,7 @@ library:
 install: library
 	DESTDIR=$(DESTDIR) cmake --install $(INSTALL_BUILD)
 
-# tests/run.py builds everything once and runs the parts side by side; tests/parts.py says what they are.
+# tests/run.py builds everything once and runs the parts in parallel. tests/parts.py lists them.
 test:
 	@$(TESTS)
 
@@ -61,7 +61,7 @@ test-core test-rust test-c test-install test-ffi test-python test-interop test-d
 
 TESTS = PYTHON=$(PYTHON) CARGO=$(CARGO) $(PYTHON) tests/run.py
 
-# For the moment after an edit: the linters, and the tests that need no network and no other language.
+# A quick check after an edit: the linters, and the tests that need no network and no other language.
 check:
 	@$(TESTS) --quick
 
@@ -90,14 +90,14 @@ test-extra:
 	$(CARGO) test --quiet --locked -p gossip-python -p gossip-examples --features grpc --test grpc
 	sh tests/install/release.sh
 
-# Ten thousand nodes, one after the other: make soak SOAK_CYCLES=100000
+# Starts and frees 10,000 nodes in a row, and checks that nothing leaks. More: make soak SOAK_CYCLES=100000
 SOAK_CYCLES ?= 10000
 soak:
 	GOSSIP_SOAK_CYCLES=$(SOAK_CYCLES) $(CARGO) test --locked -p gossip-ffi --test c_programs \
 		many_nodes_leave_nothing_behind -- --nocapture
 
-# For Python: one wheel for 3.11 and all later versions, and the source distribution, in target/wheels, tested in an
-# environment of its own. It runs where glibc is as new as here; the wheel of make dist runs with older ones, too.
+# Builds the wheel for Python 3.11 and later, and the source distribution, in target/wheels, and tests the wheel in a new
+# environment. It needs a glibc at least as new as this machine's. The wheel of make dist also runs with older versions.
 # WHEEL_FLAGS are options of maturin build.
 MATURIN ?= $(firstword $(wildcard $(abspath $(BUILD))/venv/bin/maturin) maturin)
 wheel:
@@ -119,20 +119,21 @@ test-dist:
 	$(PYTHON) packaging/installed.py $(BUILD)/dist $(CHECKS)
 	$(if $(CHECKS)$(TARGET),,$(PYTHON) packaging/service.py $(BUILD)/dist)
 
-# The next release: make version VERSION=0.2.0. Cargo.toml has the number; Python and the header repeat it, to notice parts that
-# do not belong together.
+# Sets the version: make version VERSION=0.2.0. Python and the header repeat the number of Cargo.toml, so that a mismatch
+# between them and the library is detected.
 version:
 	sed -i 's/^version = ".*"/version = "$(or $(VERSION),$(error VERSION is missing))"/' Cargo.toml
 	sed -i 's/^__version__ = ".*"/__version__ = "$(VERSION)"/' bindings/python/src/gossip/__init__.py
 	$(CARGO) update --quiet --offline --workspace
 	$(MAKE) header
 
-# Whether programs of a former release run with the library of today: make former RELEASE=v0.1.0
-former: built
+# Checks that programs and nodes of a release work with the current library: make test-compat RELEASE=v0.1.0
+test-compat former: built
 	sh tests/abi/former.sh $(RELEASE)
 	sh tests/interop/former/run.sh $(RELEASE)
 
-# The manual's promises in simulated deployments. A rate counts only on fresh seeds: make promises SEEDS=10000 FIRST=random
+# Checks the manual's guarantees in simulated deployments. Measure a failure rate on fresh seeds:
+# make promises SEEDS=10000 FIRST=random
 ifeq ($(FIRST),random)
 override FIRST := $(strip $(shell od -An -N4 -tu4 /dev/urandom))
 endif
@@ -142,11 +143,11 @@ promises:
 		deployments -- --nocapture > $(BUILD)/promises.txt 2>&1; status=$$?; \
 		cat $(BUILD)/promises.txt; grep -E '^seeds |seeds failed' $(BUILD)/promises.txt; exit $$status
 
-# Plants one bug at a time in a copy of the sources, and expects the campaign to fail. Some of them: make planted BUG=map
+# Adds one bug at a time to a copy of the sources, and expects make promises to find it. Only some: make planted BUG=map
 planted:
 	CARGO=$(CARGO) $(PYTHON) gossip-core/tests/promises/planted/run.py $(if $(PUBLISH),--publish) $(BUG)
 
-# The promises, and then all faults at once: make seeds SEEDS=20000 FIRST=5000. Every scenario: make seeds SCENARIO=
+# Runs make promises, and then the scenarios with many faults: make seeds SEEDS=20000 FIRST=5000. Every scenario: make seeds SCENARIO=
 SEEDS    ?= 200
 FIRST    ?= 0
 SCENARIO ?= survives_everything_at_once a_host_that_was_away members_that_reach_each_other a_quick_restart little_cpu_time
@@ -156,13 +157,13 @@ seeds: promises
 		xargs -P "$$(nproc)" -n 2 sh -c 'GOSSIP_SIM_FIRST=$$0 GOSSIP_SIM_SEEDS=$$1 \
 		$(CARGO) test --quiet --release --locked -p gossip-core --test sim -- $(SCENARIO)'
 
-# A pool of thousands in the simulator: members join, crash and come back. 3000 take some minutes and 1.1 GB, 10,000 half an hour
-# and 13 GB. The setting of glibc keeps it from holding on to what is free.
+# Simulates a pool of thousands, whose members join, crash and restart. 3000 members take some minutes and 1.1 GB, and 10,000
+# take half an hour and 13 GB. The glibc setting returns freed memory to the system.
 MEMBERS ?= 3000
-crowd:
+test-scale crowd:
 	GLIBC_TUNABLES=glibc.malloc.mmap_threshold=65536 GOSSIP_CROWD=$(MEMBERS) $(CARGO) test --release --locked -p gossip-core --test sim -- crowd::thousands crashes::thousands map::scale --include-ignored --nocapture
 
-# Writes the table of what a node needs, in docs/operations.md. The pool of 10,000 takes about 7 GB.
+# Writes the table of a node's resource use in docs/operations.md. The pool of 10,000 takes about 7 GB.
 capacity:
 	CARGO=$(CARGO) $(PYTHON) bench/capacity.py $(if $(SHORT),--short)
 
@@ -177,12 +178,12 @@ relay-table:
 	CARGO=$(CARGO) $(PYTHON) bench/relay.py $(RELAY_NODES) $(RELAY_LOSS)
 
 # Compares the library with others, in about 25 minutes, and writes bench/results.md, docs/performance.md and the README's table.
-# One case only prints, unless it is to replace its published figures: make bench CASE=codec ROUNDS=9 PUBLISH=1
+# A single case only prints its figures, unless PUBLISH is set: make bench CASE=codec ROUNDS=9 PUBLISH=1
 MODE = $(if $(SHORT),--short) $(if $(PUBLISH),--publish)
 bench:
 	CARGO=$(CARGO) CC=$(CC) $(PYTHON) bench/bench.py $(if $(ROUNDS),--rounds $(ROUNDS)) $(MODE) $(CASE)
 
-# Only builds the library and the peers for that.
+# Builds the library and the peers for make bench.
 bench-build:
 	CARGO=$(CARGO) CC=$(CC) $(PYTHON) bench/bench.py --build
 
@@ -191,21 +192,21 @@ bench-pages:
 	$(PYTHON) bench/bench.py --pages
 	PYTHONPATH=bench $(PYTHON) -m faults --pages
 
-# Real processes on hosts that lose packets, stand still or end, beside Go's memberlist: as root, about 6 minutes. It writes the
-# table in bench/faults.md. One row: make faults FAULT=cut-35 PUBLISH=1
+# Compares the library with Go memberlist on hosts that lose packets, pause or crash. It needs root, takes about 6 minutes,
+# and writes the table in bench/faults.md. One row: make faults FAULT=cut-35 PUBLISH=1
 faults:
 	CARGO=$(CARGO) PYTHONPATH=bench $(PYTHON) -m faults $(MODE) $(FAULT)
 
-# Parts of the core alone, to see what a change does: codec, machine, port.
+# Microbenchmarks of the core, to measure a change: codec, machine, port.
 bench-core:
 	$(CARGO) bench --locked -p gossip-bench-core
 
-# What `import gossip` costs.
+# Measures the Python package alone: import, member lists, messages and connections.
 bench-python:
 	$(PYTHON) bindings/python/dev_build.py --quiet --locked --release >/dev/null
 	$(PYTHON) bindings/python/bench.py
 
-# Needs a nightly toolchain, cargo-fuzz, and atheris for Python. Each target has its time: make fuzz FUZZ_SECONDS=3600
+# Needs a nightly toolchain, cargo-fuzz, and atheris for Python. The time is for each target: make fuzz FUZZ_SECONDS=3600
 FUZZ_SECONDS ?= 60
 FUZZ_OPTIONS  = -max_total_time=$(FUZZ_SECONDS) -max_len=4096
 fuzz: built
@@ -215,13 +216,13 @@ fuzz: built
 	printf '%s\n' http config keys | $(PYPATH) xargs -P "$$(nproc)" -I TARGET \
 		$(PYTHON) bindings/python/tests/fuzz_agent.py TARGET $(BUILD)/fuzz/TARGET $(FUZZ_OPTIONS)
 
-# The unsafe code of the C interface in an interpreter that finds wrong uses of memory: some minutes. Needs a nightly toolchain
+# Runs the unsafe code of the C interface under Miri, which takes some minutes. Needs a nightly toolchain
 # with miri and rust-src.
 miri:
 	MIRIFLAGS=-Zmiri-disable-isolation PROPTEST_CASES=1 CARGO_TARGET_DIR=$(abspath $(BUILD))/miri \
 		$(CARGO) +nightly miri test --locked -p gossip-ffi --lib --test fuzz -- --skip any_size_of_a_delegate
 
-# Small models of what threads share, in every order that the memory model allows.
+# Runs small models of the state that threads share, in every interleaving that the memory model allows.
 loom:
 	$(CARGO) run --locked --quiet --target-dir=$(BUILD)/loom --manifest-path gossip-core/loom/Cargo.toml
 
@@ -230,8 +231,8 @@ loom:
 header:
 	UPDATE_HEADER=1 $(CARGO) test --locked --config=profile.dev.opt-level=0 --config=profile.dev.debug=0 -p gossip-header
 
-# Makes today's binary interface the one that later changes are compared with. At a release, and when the version
-# that the linker knows (libgossip.so.0.1) is raised because programs must be compiled again.
+# Records the current ABI as the baseline for later changes. Run it for a release, and after raising the soname
+# (libgossip.so.0.1).
 abi:
 	UPDATE_ABI=1 $(CARGO) test --locked -p gossip-ffi --test abi
 

@@ -23,7 +23,7 @@ from harness import document, store
 from harness.case import Options
 from harness.machine import Machine
 from harness.peers import FORMER_COMMIT
-from harness.programs import PROFILE, Broken, former, ours, peers
+from harness.programs import PROFILE, Broken, former, gossip_bench, peers
 from harness.runs import Overdue
 from harness.tables import Row, Table
 from harness.units import cost
@@ -105,7 +105,7 @@ def main(options: argparse.Namespace) -> int:
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     print("building; the first time takes several minutes", flush=True)
-    ours()
+    gossip_bench()
     if FORMER_COMMIT:
         former(FORMER_COMMIT)
     if is_published or options.build:

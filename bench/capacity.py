@@ -11,7 +11,7 @@ from cases.memory import REST, settled
 from cases.process import SETTLE, measure
 from harness import pages
 from harness.machine import Machine
-from harness.programs import PROFILE, ours
+from harness.programs import PROFILE, gossip_bench
 from harness.runs import Figures, lines
 from harness.tables import markdown
 
@@ -20,7 +20,7 @@ SIZES = (10, 100, 1000, 10_000)
 
 def simulated(members: int, preset: str, keys: str) -> Figures:
     """The CPU time and traffic of a node per second, without its sockets and threads."""
-    told = lines([ours(), "simulated", str(members), preset, keys], seconds=900)[0]
+    told = lines([gossip_bench(), "simulated", str(members), preset, keys], seconds=900)[0]
     # A node begins one push/pull in this time, and answers one.
     seconds = told["interval"] * scale(members)
     return {
@@ -47,8 +47,8 @@ def report(short: bool) -> str:
             growth = [f"{max(0, each['cpu_ms'] - found[0]['cpu_ms']):.2f}" for each in found[1:]]
             work.append([f"{kind}: additional CPU time per second, ms", "", *growth])
             print(traffic[-1], work[-1], flush=True)
-    resident = measure("ours", count=sizes[0], settle=0 if short else SETTLE, window=0.3, samples=1)[0]["resident"]
-    nodes = settled("ours", [size - 1 for size in sizes], 0 if short else REST)
+    resident = measure("gossip", count=sizes[0], settle=0 if short else SETTLE, window=0.3, samples=1)[0]["resident"]
+    nodes = settled("gossip", [size - 1 for size in sizes], 0 if short else REST)
     grown = [resident + max(0, node["resident"] - nodes[0]["resident"]) for node in nodes]
     rows = [*traffic, *work, ["resident memory, MiB", *(f"{each / 2**20:.1f}" for each in grown)]]
     return (
@@ -62,7 +62,7 @@ def main() -> None:
     parser.add_argument("--short", action="store_true", help="use tiny sizes and only print, as a quick check")
     short = parser.parse_args().short
     PROFILE.release = not short
-    ours()
+    gossip_bench()
     text = report(short)
     print(text)
     if not short:

@@ -75,10 +75,10 @@ class Rounds(unittest.TestCase):
             samples.of("a", "rate")
 
     def test_a_peer_that_does_not_build_fails_its_rows_and_spares_the_others(self) -> None:
-        samples = interleaved({"a": Mock(side_effect=Broken("no build")), "ours": lambda: {"rate": 1.0}}, 2)
+        samples = interleaved({"a": Mock(side_effect=Broken("no build")), "gossip": lambda: {"rate": 1.0}}, 2)
         table = Table("case", "about")
         table.add("rate", rate(), samples, "rate", "a")
-        self.assertEqual((table.rows[0].ours, table.rows[0].why, table.rows[0].failed), ([1, 1], "a: no build", True))
+        self.assertEqual((table.rows[0].own, table.rows[0].why, table.rows[0].failed), ([1, 1], "a: no build", True))
 
     def test_the_search_for_a_limit_goes_on_until_a_rate_fails(self) -> None:
         self.assertEqual(limit(lambda tried: tried < 400, 100, 10_000), 338)
@@ -92,8 +92,8 @@ class Rounds(unittest.TestCase):
     def test_the_trial_that_chooses_a_peer_is_not_a_sample(self) -> None:
         lucky = iter([9.0, 2.0, 3.0])
         candidates = {"absent": absent, "slow": lambda: {"x": 1.0}, "fast": lambda: {"x": next(lucky)}}
-        samples, best = with_best({"ours": lambda: {"x": 5.0}}, candidates, "x", 2)
-        self.assertEqual((best, samples.of(best, "x"), samples.of("ours", "x")), ("fast", [2, 3], [5, 5]))
+        samples, best = with_best({"gossip": lambda: {"x": 5.0}}, candidates, "x", 2)
+        self.assertEqual((best, samples.of(best, "x"), samples.of("gossip", "x")), ("fast", [2, 3], [5, 5]))
 
     def test_a_broadcast_ends_with_its_last_receiver(self) -> None:
         heard = [{"1": 22.0}, {"0": 13.0}, {"0": 11.0}]
@@ -174,11 +174,11 @@ class Namespaces(unittest.TestCase):
 
 
 class Differences(unittest.TestCase):
-    def row(self, ours: Sequence[float], theirs: Sequence[float]) -> Row:
-        return Row("time", duration(), list(ours), "peer", list(theirs), ratio(1), limit=20)
+    def row(self, own: Sequence[float], theirs: Sequence[float]) -> Row:
+        return Row("time", duration(), list(own), "peer", list(theirs), ratio(1), limit=20)
 
     def test_a_difference_needs_samples_that_show_it(self) -> None:
-        for ours, theirs, expected in (
+        for own, theirs, expected in (
             ([5.9, 6.7, 7.7], [6.8, 7.6, 8.9], "the same"),
             ([1, 2, 3], [3, 3, 4], "the same"),
             ([4, 14, 17], [1.2, 1.6, 6], "the samples overlap"),
@@ -190,11 +190,11 @@ class Differences(unittest.TestCase):
             ([0, 0, 0], [0, 0, 0], "the same"),
             ([1, 1, 1], [2, 3, 20], "3 × faster"),
         ):
-            self.assertEqual(self.row(ours, theirs).comparison(), expected, (ours, theirs))
+            self.assertEqual(self.row(own, theirs).comparison(), expected, (own, theirs))
 
     def test_one_step_of_a_search_is_no_difference(self) -> None:
         words = [
-            Row("rate", rate(), [ours] * 3, "peer", [1200] * 3, resolution=1.55).comparison() for ours in (1800, 2700)
+            Row("rate", rate(), [own] * 3, "peer", [1200] * 3, resolution=1.55).comparison() for own in (1800, 2700)
         ]
         self.assertEqual(words, ["the same", "2.25 × faster"])
 
@@ -206,19 +206,19 @@ class Differences(unittest.TestCase):
         self.assertEqual(self.row([20] * 3, [20] * 3).verdict(), "missed")
 
     def test_too_few_samples_can_miss_a_goal_but_not_meet_it(self) -> None:
-        self.assertEqual([self.row([ours], [2]).verdict() for ours in (1, 3)], ["not shown", "missed"])
+        self.assertEqual([self.row([own], [2]).verdict() for own in (1, 3)], ["not shown", "missed"])
 
 
 class Tables(unittest.TestCase):
     def setUp(self) -> None:
-        ours, theirs = iter([16.0, 30.0, 20.0]), iter([15.0, 5.0, 10.0])
+        own, theirs = iter([16.0, 30.0, 20.0]), iter([15.0, 5.0, 10.0])
         self.samples = interleaved(
-            {"ours": lambda: {"x": next(ours)}, "Go": lambda: {"x": next(theirs)}, "foca": absent}, 3
+            {"gossip": lambda: {"x": next(own)}, "Go": lambda: {"x": next(theirs)}, "foca": absent}, 3
         )
         self.table = Table("case", "about")
 
-    def verdict(self, peer: str, goal: Goal | None, ours: str = "ours") -> str:
-        self.table.add("rate", rate(), self.samples, "x", peer, goal, ours)
+    def verdict(self, peer: str, goal: Goal | None, own: str = "gossip") -> str:
+        self.table.add("rate", rate(), self.samples, "x", peer, goal, own)
         return self.table.rows[-1].verdict()
 
     def test_the_difference_is_that_of_the_medians(self) -> None:
@@ -246,8 +246,8 @@ class Tables(unittest.TestCase):
         self.assertIn("| not run: foca: no Go toolchain |", self.table.markdown())
         self.assertFalse(self.table.rows[-1].failed)
 
-    def test_ours_missing_is_a_failure(self) -> None:
-        self.assertEqual(self.verdict("Go", ratio(2), ours="foca"), "not run")
+    def test_a_missing_result_of_this_library_is_a_failure(self) -> None:
+        self.assertEqual(self.verdict("Go", ratio(2), own="foca"), "not run")
         self.assertTrue(self.table.rows[-1].failed)
 
     def test_a_goal_that_needs_no_peer_is_judged_without(self) -> None:
@@ -261,7 +261,7 @@ class Tables(unittest.TestCase):
 
 class Documents(unittest.TestCase):
     def setUp(self) -> None:
-        figures = {"ours": {"a": 1.0, "b": 3.0}, GO: {"a": 4.0, "b": 1.0}, FORMER: {"a": 2.0, "b": 3.0}}
+        figures = {"gossip": {"a": 1.0, "b": 3.0}, GO: {"a": 4.0, "b": 1.0}, FORMER: {"a": 2.0, "b": 3.0}}
         table = Table("case", "about", notes=["a note"])
         for figure, key, rounds in (("win", "a", 5), ("loss", "b", 5), ("hasty", "a", 4)):
             samples = interleaved({name: figures[name].copy for name in figures}, rounds)
@@ -331,7 +331,7 @@ class Documents(unittest.TestCase):
 
     def test_pictures_are_well_formed(self) -> None:
         for picture in (
-            plot.lines("a & b", "members", {"<ours>": [(100, 1.0), (1000, 2.0)], "none": [(100, 0.0)]}),
+            plot.lines("a & b", "members", {"<own>": [(100, 1.0), (1000, 2.0)], "none": [(100, 0.0)]}),
             plot.lines("nothing", "members", {}),
             plot.amounts("a & b", "ms", {"<a>": 1.0, "b": 0.0}),
             plot.amounts("nothing", "ms", {}),

@@ -5,7 +5,7 @@ from contextlib import ExitStack
 from statistics import median
 
 from harness.case import Options
-from harness.peers import CMUX, SEED
+from harness.peers import CMUX, EUFORIA
 from harness.programs import Missing
 from harness.runs import SERVER, Command, Figures, Samples, Server, note, serving
 from harness.tables import HEADLINE_SAMPLES, Table, ratio
@@ -22,10 +22,10 @@ TURN, TURNS = 0.2, 5
 def accept(table: Table, options: Options) -> None:
     """connect → accept → first answer, 16 clients at once, server and clients on one CPU each"""
     commands: dict[str, Callable[[], Command]] = {
-        "ours": port,
+        "gossip": port,
         TOKIO: lambda: tokio("tcp"),
         CMUX: lambda: go("cmux"),
-        SEED: lambda: go("seed"),
+        EUFORIA: lambda: go("euforia"),
         EPOLL: lambda: bare("tcp"),
     }
     samples = Samples()
@@ -40,15 +40,15 @@ def accept(table: Table, options: Options) -> None:
                     samples.missing.update({name: str(why), name + WITH_ID: str(why)})
                     continue
                 asked[name] = (server, HELLO)
-                if name in ("ours", CMUX):
+                if name in ("gossip", CMUX):
                     asked[name + WITH_ID] = (server, MUXED + "78")
             take_turns(samples, asked, options)
     for kind in ("", WITH_ID):
-        where, ours, cmux = f"accepted connection{kind}", "ours" + kind, CMUX + kind
-        table.add(f"{where}: CPU time", cost("µs"), samples, "cpu_us", cmux, ours=ours)
-        for peer, goal in ((TOKIO, ratio(1.05)), (EPOLL, None), (SEED, None)):
-            table.add(f"{where}: CPU time", cost("µs"), samples, "cpu_us", peer, goal, ours)
-        table.add(f"{where}: 99 % answered within", duration("µs"), samples, "p99", TOKIO, ratio(1.1), ours)
+        where, own, cmux = f"accepted connection{kind}", "gossip" + kind, CMUX + kind
+        table.add(f"{where}: CPU time", cost("µs"), samples, "cpu_us", cmux, own=own)
+        for peer, goal in ((TOKIO, ratio(1.05)), (EPOLL, None), (EUFORIA, None)):
+            table.add(f"{where}: CPU time", cost("µs"), samples, "cpu_us", peer, goal, own)
+        table.add(f"{where}: 99 % answered within", duration("µs"), samples, "p99", TOKIO, ratio(1.1), own)
     table.note(
         "With this library, two threads call `accept` and answer. tokio has a task and Go a goroutine for each "
         "connection; tokio has as many threads as a node. All servers run at once and get the load in turns of 0.2 "

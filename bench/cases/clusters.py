@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from harness.peers import AL8N, FOCA, FORMER, FORMER_COMMIT, GO
-from harness.programs import Peer, c, former, ours
+from harness.programs import Peer, c, former, gossip_bench
 from harness.runs import Command, Figures, lines
 
 PINGS = "bare pings (C)"
@@ -12,8 +12,8 @@ PINGS = "bare pings (C)"
 
 def program(name: str) -> Command:
     """The program of a contender, without its arguments."""
-    if name == "ours":
-        return [ours()]
+    if name == "gossip":
+        return [gossip_bench()]
     if name == FORMER:
         return [former(FORMER_COMMIT)]
     if name == PINGS:

@@ -2,7 +2,7 @@
 
 from harness.case import Options
 from harness.peers import GO
-from harness.programs import Broken, Peer, ours
+from harness.programs import Broken, Peer, gossip_bench
 from harness.runs import Command, Figures, interleaved, lines
 from harness.tables import HEADLINE_SAMPLES, Table, ratio
 from harness.units import rate
@@ -31,7 +31,7 @@ def codec(table: Table, options: Options) -> None:
         return {str(line["figure"]): 1e9 / line["ns"] for line in told}
 
     samples = interleaved(
-        {"ours": lambda: rates([ours(), "codec"]), GO: lambda: rates([peer.path(), "codec"])},
+        {"gossip": lambda: rates([gossip_bench(), "codec"]), GO: lambda: rates([peer.path(), "codec"])},
         options.rounds(HEADLINE_SAMPLES),
     )
     for figure, goal in FIGURES.items():

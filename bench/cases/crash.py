@@ -41,9 +41,9 @@ def crash(table: Table, options: Options) -> None:
     """a process is killed or goes silent, until all other members know; default settings"""
     members, times = options.count(MEMBERS, 3), options.rounds(HEADLINE_SAMPLES)
     samples = Samples()
-    for name in ("ours", erlang()):
+    for name in ("gossip", erlang()):
         attempt(samples, name, partial(kill_in_turn, name, members, times, options))
-    slow = [(GO, "killed"), (GO, "silent"), ("ours", "silent")]
+    slow = [(GO, "killed"), (GO, "silent"), ("gossip", "silent")]
     side_by_side([Failure(samples, name, how, members, 1) for name, how in slow] * times, options)
 
     figure = f"1 of {members} processes is killed: until all know"
@@ -68,11 +68,11 @@ def outage(table: Table, options: Options) -> None:
     members, times = options.count(MEMBERS, 3), options.rounds(SAMPLES)
     many, survivors = options.count(MANY, 4), options.count(SURVIVORS, 2)
     one, most = Samples(), Samples()
-    for name in ("ours", JGROUPS):
+    for name in ("gossip", JGROUPS):
         attempt(one, name, partial(kill_in_turn, name, members, times, options))
     timeouts = {} if options.short else {JGROUPS: JGROUPS_TIMEOUTS, erlang(): ERLANG_TIMEOUT}
-    failures = [Failure(one, name, "silent", members, 1) for name in ("ours", *timeouts)]
-    failures += [Failure(most, name, how, many, many - survivors) for name in (GO, "ours") for how in HOW]
+    failures = [Failure(one, name, "silent", members, 1) for name in ("gossip", *timeouts)]
+    failures += [Failure(most, name, how, many, many - survivors) for name in (GO, "gossip") for how in HOW]
     side_by_side(failures * times, options)
 
     add = partial(table.add, limit=PATIENCE)

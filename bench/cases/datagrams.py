@@ -9,7 +9,7 @@ from statistics import median
 from time import monotonic, sleep
 
 from harness.case import Options
-from harness.peers import SEED
+from harness.peers import EUFORIA
 from harness.programs import c
 from harness.runs import LOAD, SERVER, Command, Figures, interleaved, lines, serving
 from harness.tables import HEADLINE_SAMPLES, Table, ratio, value
@@ -29,11 +29,11 @@ def datagrams(table: Table, options: Options) -> None:
     """datagrams delivered to the program, sender and receiver on one CPU each"""
     seconds, rounds = options.of(0.3, 0.2), options.rounds(HEADLINE_SAMPLES)
     servers: dict[str, Callable[[], Command]] = {
-        "ours": port,
+        "gossip": port,
         BARE: partial(bare, "udp"),
         BATCHES: partial(bare, "batches"),
         TOKIO: partial(tokio, "udp"),
-        SEED: partial(go, "seed"),
+        EUFORIA: partial(go, "euforia"),
     }
 
     def measure(name: str, size: int, rate: int) -> Figures:
@@ -43,12 +43,12 @@ def datagrams(table: Table, options: Options) -> None:
         samples = interleaved({name: partial(measure, name, size, rate) for name in servers}, rounds)
         where = f"datagram of {size} bytes, {f'{rate:,} per second' if rate else 'in a flood'}"
         table.add(f"{where}: CPU time", cost("µs"), samples, "cpu_us", BARE, None if rate else ratio(0.9))
-        for peer in (BATCHES, TOKIO, SEED):
+        for peer in (BATCHES, TOKIO, EUFORIA):
             table.add(f"{where}: CPU time", cost("µs"), samples, "cpu_us", peer)
         if not rate:
             # Threads start and buffers are made at first; what is allowed is less than one in a thousand.
             table.add(f"{where}: allocations", cost(), samples, "allocations", goal=value(0.001))
-    samples = interleaved({"ours": partial(pings_meanwhile, seconds)}, rounds)
+    samples = interleaved({"gossip": partial(pings_meanwhile, seconds)}, rounds)
     table.add("ping of a pool in a flood: median", duration(), samples, "seconds")
     table.note(
         "In a flood, the sender uses `sendmmsg` as fast as it can. Above 200,000 datagrams per second, this library lets "

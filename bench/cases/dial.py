@@ -3,7 +3,7 @@
 from functools import partial
 
 from harness.case import Options
-from harness.programs import ours
+from harness.programs import gossip_bench
 from harness.runs import Figures, interleaved, lines
 from harness.tables import HEADLINE_SAMPLES, Table
 from harness.units import duration
@@ -15,9 +15,9 @@ def dial(table: Table, options: Options) -> None:
     """a new connection to a listener on the shared port"""
 
     def measure(way: str) -> Figures:
-        return lines([ours(), "dial", way, str(options.count(500, 10))])[0]
+        return lines([gossip_bench(), "dial", way, str(options.count(500, 10))])[0]
 
-    contenders = {"ours": partial(measure, "shared"), PLAIN: partial(measure, "plain")}
+    contenders = {"gossip": partial(measure, "shared"), PLAIN: partial(measure, "plain")}
     samples = interleaved(contenders, options.rounds(HEADLINE_SAMPLES))
     table.add("from `dial` to the first response", duration(), samples, "seconds", PLAIN)
     table.headline()

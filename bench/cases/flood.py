@@ -6,7 +6,7 @@ from functools import partial
 from time import sleep
 
 from harness.case import Options
-from harness.peers import SEED
+from harness.peers import EUFORIA
 from harness.programs import c
 from harness.runs import LOAD, SERVER, Command, Figures, interleaved, lines, pinning, serving
 from harness.tables import SAMPLES, Table, label, value
@@ -28,11 +28,11 @@ def flood(table: Table, options: Options) -> None:
     for flooding, goal in FLOODS.items():
         contenders = {
             name: partial(lambda command, flooding: measure(command(), flooding, seconds), command, flooding)
-            for name, command in {"ours": port, SEED: lambda: go("seed")}.items()
+            for name, command in {"gossip": port, EUFORIA: lambda: go("euforia")}.items()
         }
         samples = interleaved(contenders, options.rounds(SAMPLES))
         where = f"flood of {flooding:,} per second"
-        table.add(f"{where}: delivered in the other pool", share(), samples, "beside", SEED, value(goal))
+        table.add(f"{where}: delivered in the other pool", share(), samples, "beside", EUFORIA, value(goal))
         for name, rounds in samples.rounds.items():
             offered = min((round_["offered"] for round_ in rounds), default=flooding)
             if offered < 0.9 * flooding:

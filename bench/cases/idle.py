@@ -16,7 +16,7 @@ def idle(table: Table, options: Options) -> None:
     pools, span = options.count(POOLS, 4), options.of(5, 0.5)
     rest = options.of(3, 0)
     samples = interleaved(
-        {name: once(name, "idle", pools, rest, span) for name in ("ours", GO)}, options.rounds(SAMPLES)
+        {name: once(name, "idle", pools, rest, span) for name in ("gossip", GO)}, options.rounds(SAMPLES)
     )
     table.add(f"{pools} idle pools: CPU time per second", cost("ms"), samples, "cpu_ms", GO, ratio(0.1))
     table.add("idle pool: resident memory", cost("KiB", 1 / 1024), samples, "memory", GO, value(64))

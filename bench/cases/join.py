@@ -29,7 +29,7 @@ def big_join(table: Table, options: Options) -> None:
 
 def storms(table: Table, count: int, span: float, rounds: int) -> None:
     """Compares the joins of `count` nodes. The CPU time in `span` seconds includes the gossip that follows."""
-    samples = interleaved({name: partial(storm, name, count, span) for name in ("ours", GO, AL8N)}, rounds)
+    samples = interleaved({name: partial(storm, name, count, span) for name in ("gossip", GO, AL8N)}, rounds)
     where = f"{count} nodes join at once"
     for peer, goal in ((GO, ratio(1 / 4)), (AL8N, None)):
         table.add(where, duration(), samples, "seconds", peer, goal, limit=JOIN_LIMIT)

@@ -6,7 +6,7 @@ from time import monotonic, sleep
 
 from harness.case import Options
 from harness.peers import GO
-from harness.programs import Missing, ours
+from harness.programs import Missing, gossip_bench
 from harness.runs import Figures, Server, interleaved, serving
 from harness.tables import SAMPLES, Table, ratio, value
 from harness.units import cost
@@ -29,7 +29,7 @@ def memory(table: Table, options: Options) -> None:
         small, large = settled(name, (few, many), rest)
         return {kind: (large[kind] - small[kind]) / (many - few) for kind in ("held", "resident")}
 
-    contenders = {"ours": lambda: measure("ours", options.of(REST, 0)), GO: lambda: measure(GO, 0)}
+    contenders = {"gossip": lambda: measure("gossip", options.of(REST, 0)), GO: lambda: measure(GO, 0)}
     samples = interleaved(contenders, options.rounds(SAMPLES))
     table.add("memory per member: allocated", cost("bytes"), samples, "held", GO, value(200))
     table.add("memory per member: resident", cost("bytes"), samples, "resident", GO, ratio(1.1))
@@ -53,7 +53,7 @@ def settled(name: str, sizes: Sequence[int], rest: float) -> list[Figures]:
 def teach(server: Server, members: int) -> None:
     """Returns once the server has this many other members and no queued updates."""
     begun = monotonic()
-    with serving([ours(), "push-pull", server.address, str(members)]) as client:
+    with serving([gossip_bench(), "push-pull", server.address, str(members)]) as client:
         while (state := server.ask("count"))["members"] <= members or state["queued"]:
             if monotonic() - begun > PATIENCE:
                 raise Missing(f"still has {state['members']:.0f} members and {state['queued']:.0f} queued updates")

@@ -32,7 +32,7 @@ def messages(table: Table, options: Options) -> None:
         return told | {"round trip": 1 / told["rate"]}
 
     def measure(message: bytes, in_flight: int, *peers: str) -> Samples:
-        contenders = {name: partial(send, name, message, in_flight) for name in ("ours", *peers)}
+        contenders = {name: partial(send, name, message, in_flight) for name in ("gossip", *peers)}
         return interleaved(contenders, options.rounds(HEADLINE_SAMPLES))
 
     samples = measure(RANDOM, 1, TCP, GO)

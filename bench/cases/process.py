@@ -43,8 +43,8 @@ def process(table: Table, options: Options) -> None:
         samples=options.count(HEADLINE_SAMPLES, 1),
     )
     # The closest contender comes next to this library, because the speed of the machine drifts.
-    contenders = {name: partial(cluster, name) for name in (PINGS, "ours", GO, FOCA, AL8N, PYTHON)}
-    contenders |= {name + ENCRYPTED: partial(cluster, name, "encrypted") for name in ("ours", GO)}
+    contenders = {name: partial(cluster, name) for name in (PINGS, "gossip", GO, FOCA, AL8N, PYTHON)}
+    contenders |= {name + ENCRYPTED: partial(cluster, name, "encrypted") for name in ("gossip", GO)}
     samples = in_series(contenders, options.rounds(1))
     for key, (figure, unit) in FIGURES.items():
         for peer in PEERS:
@@ -54,10 +54,10 @@ def process(table: Table, options: Options) -> None:
     for key in ("cpu", "resident"):
         figure, unit = FIGURES[key]
         table.plots[f"process-{key}"] = f"idle node: {figure}"
-        table.add(f"idle encrypted node: {figure}", unit, samples, key, GO + ENCRYPTED, ours="ours" + ENCRYPTED)
+        table.add(f"idle encrypted node: {figure}", unit, samples, key, GO + ENCRYPTED, own="gossip" + ENCRYPTED)
     for key in ("cpu", "wake-ups", "resident"):
         figure, unit = FIGURES[key]
-        table.add(f"idle Python node: {figure}", unit, samples, key, GO, ours=PYTHON)
+        table.add(f"idle Python node: {figure}", unit, samples, key, GO, own=PYTHON)
     table.note(
         f"Each cluster of {count} processes runs alone, with default settings. The figures are averages per process. A sample "
         "of CPU time or wake-ups is a period, and one of memory or start-up time a group of processes. Wake-ups are voluntary context switches. Start-up time is the median time from "

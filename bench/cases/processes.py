@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from time import monotonic, sleep
 
-from harness.programs import BENCH, Missing, ours, python_binding
+from harness.programs import BENCH, Missing, gossip_bench, python_binding
 from harness.runs import Command, Server, serving
 
 from .clusters import program
@@ -22,8 +22,8 @@ JOIN_LIMIT = 20.0
 def started(name: str, number: int, *options: str) -> AbstractContextManager[Server]:
     """Runs a node of the contender `name`."""
     command: Command
-    if name == "ours":
-        command = [ours().with_name("gossip-bench-node")]
+    if name == "gossip":
+        command = [gossip_bench().with_name("gossip-bench-node")]
     elif name == PYTHON:
         python_binding()
         command = [sys.executable, BENCH / "node.py"]

@@ -6,7 +6,7 @@ from time import monotonic
 
 from harness.case import Options
 from harness.peers import GO
-from harness.programs import ours
+from harness.programs import gossip_bench
 from harness.runs import Figures, interleaved, serving
 from harness.tables import Table, ratio, value
 from harness.units import cost, duration
@@ -21,7 +21,7 @@ DIGEST = 1.0
 def push_pull(table: Table, options: Options) -> None:
     """push/pulls of 10,000 members, and pings meanwhile"""
     members = options.count(MEMBERS, 100)
-    samples = interleaved({name: partial(measure, name, members) for name in ("ours", GO)}, options.rounds(5))
+    samples = interleaved({name: partial(measure, name, members) for name in ("gossip", GO)}, options.rounds(5))
     table.add(f"{members:,} new members: until all are listed", duration(), samples, "new", GO)
     table.add(f"{members:,} new members: CPU time", cost("s"), samples, "new cpu", GO)
     table.add(f"push/pull of {members:,} known members", duration(), samples, "known", GO, ratio(1 / 4))
@@ -38,7 +38,7 @@ def measure(name: str, members: int) -> Figures:
     """Tells a new server of the members, and then again several times."""
     with (
         serving([*program(name), "quiet", "0"]) as server,
-        serving([ours(), "push-pull", server.address, str(members)]) as client,
+        serving([gossip_bench(), "push-pull", server.address, str(members)]) as client,
     ):
         server.send(str(members + 1))
         before, begun = server.cpu(), monotonic()

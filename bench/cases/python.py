@@ -26,7 +26,7 @@ def accepting(table: Table, options: Options) -> None:
                     servers.enter_context(serving([sys.executable, ROOT / "bench/accepting.py", kind], SERVER)),
                     HELLO,
                 )
-                for name, kind in (("ours", "gossip"), (SOCKET, "socket"))
+                for name, kind in (("gossip", "gossip"), (SOCKET, "socket"))
             }
             take_turns(samples, asked, options)
     table.add("Python: CPU time per accepted connection", cost("µs"), samples, "cpu_us", SOCKET)
@@ -40,7 +40,7 @@ def python(table: Table, options: Options) -> None:
         told = lines([sys.executable, binding / "bench.py", "--json", *(["--short"] if options.short else [])])
         return {f"{line['figure']}, {key}": figure for line in told for key, figure in line.items() if key != "figure"}
 
-    contenders: dict[str, Callable[[], Figures]] = {"ours": measure}
+    contenders: dict[str, Callable[[], Figures]] = {"gossip": measure}
     samples = interleaved(contenders, options.rounds(SAMPLES))
     for figure, key, goal in (
         ("events read from a full queue, in batches", "messages out of a full queue, drain(256)", value(200_000)),

@@ -1,6 +1,6 @@
 """The servers that load.c connects to, and their figures."""
 
-from harness.programs import Missing, Peer, c, ours
+from harness.programs import Missing, Peer, c, gossip_bench
 from harness.runs import LOAD, SERVER, Command, Figures, Server, lines, serving
 
 TOKIO = "bare tokio"
@@ -11,12 +11,12 @@ HELLO = b"GET / HTTP/1.1".hex()
 
 def port() -> Command:
     """A node of this library."""
-    return [ours(), "port"]
+    return [gossip_bench(), "port"]
 
 
 def tokio(kind: str) -> Command:
     """Tokio's own sockets."""
-    return [ours(), f"tokio-{kind}"]
+    return [gossip_bench(), f"tokio-{kind}"]
 
 
 def bare(kind: str) -> Command:

@@ -15,7 +15,7 @@ def steady(table: Table, options: Options) -> None:
     """the cost of each idle node if many share a process, as in a test suite, LAN preset"""
     count, span = options.count(NODES, 5), options.of(3, 1)
     samples = interleaved(
-        {name: once(name, "steady", count, span) for name in ("ours", GO, AL8N)}, options.rounds(SAMPLES)
+        {name: once(name, "steady", count, span) for name in ("gossip", GO, AL8N)}, options.rounds(SAMPLES)
     )
     where = f"each of {count} nodes in one process"
     for peer in (GO, AL8N):

@@ -18,7 +18,7 @@ from queue import SimpleQueue
 
 from harness import pages
 from harness.machine import Machine
-from harness.programs import PROFILE, Broken, Missing, Peer, ours
+from harness.programs import PROFILE, Broken, Missing, Peer, gossip_bench
 from harness.runs import Command
 
 from . import scenarios, table
@@ -84,7 +84,7 @@ def main(options: argparse.Namespace) -> int:
         return 0
     check()
     PROFILE.release = not options.short
-    programs: list[Command] = [[ours(), "member"], [Peer("memberlist").path(), "member"]]
+    programs: list[Command] = [[gossip_bench(), "member"], [Peer("memberlist").path(), "member"]]
     enter()
     chosen = {name: row for name, row in faults(options.short).items() if name in options.fault or not options.fault}
     is_published = options.publish or not (options.fault or options.short or options.hosts != HOSTS)

@@ -25,7 +25,7 @@ def crate(folder: str, name: str) -> str:
 
 GO = f"Go memberlist {module('memberlist', 'hashicorp/memberlist')}"
 CMUX = f"cmux {module('cmux', 'soheilhy/cmux')}"
-SEED = f"euforia/gossip {module('seed', 'euforia/gossip')}"
+EUFORIA = f"euforia/gossip {module('euforia', 'euforia/gossip')}"
 FOCA = f"foca {crate('foca', 'foca')}"
 AL8N = f"al8n memberlist {crate('al8n', 'memberlist')}"
 """memberlist's port to Rust, with a wire format of its own."""
@@ -33,7 +33,7 @@ CHITCHAT = f"chitchat {crate('chitchat', 'chitchat')}"
 JGROUPS = f"JGroups {JGROUPS_VERSION}"
 FORMER_COMMIT = os.environ.get("BENCH_FORMER", "").strip()
 FORMER = f"this library at {FORMER_COMMIT}"
-OWN = ("ours", FORMER) if FORMER_COMMIT else ("ours",)
+OWN = ("gossip", FORMER) if FORMER_COMMIT else ("gossip",)
 """The versions of this library that take turns in the cases of broadcasts and of the map."""
 
 

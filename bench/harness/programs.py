@@ -52,7 +52,7 @@ def run(command: list[str | Path], where: Path, **environment: str) -> subproces
 
 
 @cache
-def ours() -> Path:
+def gossip_bench() -> Path:
     """Builds bench/rust, the C library and the Python module."""
     # Cargo chooses features by the packages of one command. With a second command, it would compile the core twice.
     packages = ["-p", "gossip-ffi", "-p", "gossip-bench", "-p", "gossip-python"]
@@ -86,7 +86,7 @@ def python_binding() -> Path:
     module = folder / "src" / "gossip" / "_core.abi3.so"
     # A running program keeps the file that it has loaded.
     module.unlink(missing_ok=True)
-    shutil.copy2(ours().with_name("lib_core.so"), module)
+    shutil.copy2(gossip_bench().with_name("lib_core.so"), module)
     return folder
 
 
@@ -99,7 +99,7 @@ def c(name: str) -> Path:
 @cache
 def c_with_library(name: str) -> Path:
     """A program of bench/c against the library."""
-    ours()
+    gossip_bench()
     library = PROFILE.folder() / "libgossip.so"
     header = run(["readelf", "-d", library], ROOT).stdout
     soname = header.partition("soname: [")[2].partition("]")[0]
@@ -141,7 +141,9 @@ class Peer:
 
 def check_wanted(name: str, *tools: str) -> None:
     """Raises `Missing` if a peer is left out, or if a tool that it needs isn't installed."""
-    if name in os.environ.get("BENCH_WITHOUT", "").split(","):
+    # BENCH_WITHOUT also accepts "seed" for euforia/gossip.
+    left_out = os.environ.get("BENCH_WITHOUT", "").split(",")
+    if name in left_out or (name == "euforia" and "seed" in left_out):
         raise Missing("left out by BENCH_WITHOUT")
     for tool in tools:
         if not shutil.which(tool):

@@ -9,7 +9,7 @@ from .programs import Missing
 from .runs import Samples
 from .units import Unit
 
-OURS = "this library"
+THIS_LIBRARY = "this library"
 SAME, TOO_FEW = "the same", "too few samples"
 # The samples that each side needs. If both sides are equal, their samples lie apart by chance in 1 of 10 runs with
 # three samples, and in 1 of 126 with five.
@@ -56,7 +56,7 @@ class Row:
 
     figure: str
     unit: Unit
-    ours: list[float]
+    own: list[float]
     peer: str = ""
     theirs: list[float] = field(default_factory=list)
     goal: Goal | None = None
@@ -95,31 +95,31 @@ class Row:
 
     def comparison(self, samples: int = SAMPLES) -> str:
         """The difference in words, as far as this number of samples on each side shows it."""
-        if not self.ours or not self.theirs or self.is_late(self.ours) or self.is_late(self.theirs):
+        if not self.own or not self.theirs or self.is_late(self.own) or self.is_late(self.theirs):
             return ""
-        taken = min(len(self.ours), len(self.theirs))
+        taken = min(len(self.own), len(self.theirs))
         if taken < samples:
             return TOO_FEW
-        ours, theirs = median(self.ours), median(self.theirs)
-        low, high = sorted((ours, theirs))
+        own, theirs = median(self.own), median(self.theirs)
+        low, high = sorted((own, theirs))
         if high <= low * self.resolution:
             return SAME
-        if min(self.ours) <= max(self.theirs) and min(self.theirs) <= max(self.ours):
+        if min(self.own) <= max(self.theirs) and min(self.theirs) <= max(self.own):
             # "The same" would hide what may be a large loss.
             return SAME if high <= low * CLOSE else "the samples overlap"
         if taken < HEADLINE_SAMPLES and high <= low * CLOSE:
             return TOO_FEW
-        return self.unit.compare(ours / theirs) if low > 0 else ""
+        return self.unit.compare(own / theirs) if low > 0 else ""
 
     def verdict(self) -> str:
         """`met`, `missed`, `not shown` or `not run`, or nothing where there is no goal."""
         if not self.goal:
             return "not run" if self.why else ""
-        sides = [self.ours, self.theirs] if self.goal.is_ratio else [self.ours]
+        sides = [self.own, self.theirs] if self.goal.is_ratio else [self.own]
         if not all(sides):
             return "not run"
         limit = self.goal.limit * (median(self.theirs) if self.goal.is_ratio else 1)
-        if self.is_late(self.ours) or not Goal(limit, is_ratio=False).is_met(median(self.ours), self.unit):
+        if self.is_late(self.own) or not Goal(limit, is_ratio=False).is_met(median(self.own), self.unit):
             return "missed"
         return "met" if min(map(len, sides)) >= SAMPLES else "not shown"
 
@@ -145,13 +145,13 @@ class Table:
         key: str,
         peer: str = "",
         goal: Goal | None = None,
-        ours: str = "ours",
+        own: str = "gossip",
         *,
         settings: str = "",
         limit: float | None = None,
         resolution: float = RESOLUTION,
     ) -> None:
-        """Adds a row with the figure `key` of the contenders `ours` and `peer`.
+        """Adds a row with the figure `key` of the contenders `own` and `peer`.
 
         `settings` names the peer's timeouts if they decide its figure.
         """
@@ -159,12 +159,12 @@ class Table:
         def compared(peer: str, name: str, goal: Goal | None) -> Row:
             row = Row(figure, unit, [], name, goal=goal, limit=limit, resolution=resolution)
             try:
-                row.ours = [sample * unit.scale for sample in samples.of(ours, key)]
+                row.own = [sample * unit.scale for sample in samples.of(own, key)]
                 if peer:
                     row.theirs = [sample * unit.scale for sample in samples.of(peer, key)]
             except Missing as why:
-                row.failed = not row.ours or peer in samples.broken
-                row.why = f"{peer if row.ours else OURS}: {why}"
+                row.failed = not row.own or peer in samples.broken
+                row.why = f"{peer if row.own else THIS_LIBRARY}: {why}"
             return row
 
         self.rows.append(compared(peer, f"{peer} ({settings})" if settings else peer, goal))
@@ -189,7 +189,7 @@ class Table:
             "| --- | ---: | --- | ---: | --- | --- | --- |",
         ]
         for row, is_first in grouped([*self.rows, *self.changes]):
-            own = [row.figure, row.spread(row.ours)] if is_first else ["", ""]
+            own = [row.figure, row.spread(row.own)] if is_first else ["", ""]
             goal = row.goal.text(row.unit) if row.goal else ""
             text.append(line([*own, row.peer, row.spread(row.theirs), row.comparison(), goal, outcome(row)]))
         if self.notes:
@@ -201,13 +201,13 @@ def grouped(rows: Iterable[Row]) -> Iterator[tuple[Row, bool]]:
     """Each row, and whether its figure differs from that of the row before. A figure is shown only once."""
     before = None
     for row in rows:
-        yield row, (row.figure, row.ours) != before
-        before = row.figure, row.ours
+        yield row, (row.figure, row.own) != before
+        before = row.figure, row.own
 
 
 def label(contender: str) -> str:
     """The name of a contender as readers see it."""
-    return OURS if contender == "ours" else contender
+    return THIS_LIBRARY if contender == "gossip" else contender
 
 
 def outcome(row: Row) -> str:

@@ -10,10 +10,10 @@ use gossip_core::wire::compress::Coder;
 use gossip_core::wire::decode::decode;
 use gossip_core::wire::encode::encode_alive;
 use gossip_core::wire::keyring::Key;
-use gossip_core::wire::layers::Wire;
 use gossip_core::wire::limits::DATAGRAM_DECOMPRESSED_MAX;
 use gossip_core::wire::message::{Alive, Message};
 use gossip_core::wire::nonce::Nonces;
+use gossip_core::wire::onion::Wire;
 use gossip_core::wire::packet::{self, Scratch};
 use gossip_core::wire::seal;
 

@@ -83,3 +83,7 @@ pub mod stream;
 mod vaes;
 #[doc(hidden)]
 pub mod watch;
+
+// The benchmarks use this path, because they also build against released versions.
+#[doc(hidden)]
+pub use layers as onion;

@@ -26,10 +26,10 @@ mod event;
 mod inbox;
 mod launch;
 mod node;
-mod ours;
 mod peer;
 mod process;
 mod program;
+mod rust_node;
 mod serve;
 
 use std::thread;
@@ -38,9 +38,12 @@ use std::time::Duration;
 pub use event::{Event, Member};
 pub use launch::Launch;
 pub use node::{Node, know, meet, talk};
-pub use ours::{Ours, bare, key, keyring, labelled, own_address, pool, prefixed};
 pub use peer::Peer;
-pub use program::{Program, Release, memberlist_or_skip, seed_or_skip};
+pub use program::{Program, Release, euforia_or_skip, memberlist_or_skip};
+/// The name under which `former/main.rs` uses this crate and its released versions.
+#[doc(hidden)]
+pub use rust_node::RustNode as Ours;
+pub use rust_node::{RustNode, bare, key, keyring, labelled, own_address, pool, prefixed};
 pub use serve::{http_get, say, serve_echo, serve_http};
 
 /// How long any wait goes on: long enough for a busy machine, because only a

@@ -2,9 +2,9 @@
 
 use std::net::SocketAddr;
 
-use crate::{Ours, Peer};
+use crate::{Peer, RustNode};
 
-/// What can be asked of our nodes and of Go's alike. See [`Peer`] and [`Ours`].
+/// What can be asked of our nodes and of Go's alike. See [`Peer`] and [`RustNode`].
 pub trait Node {
     /// The node's name.
     fn name(&self) -> String;
@@ -144,7 +144,7 @@ macro_rules! speaks {
     };
 }
 
-speaks!(Ours);
+speaks!(RustNode);
 speaks!(Peer);
 
 /// The address of a member, in the words of either side.

@@ -50,8 +50,8 @@ pub fn memberlist_or_skip(release: Release) -> Option<Program> {
 
 /// The program of a node of `euforia/gossip` v0.6.0.
 #[track_caller]
-pub fn seed_or_skip() -> Option<Program> {
-    or_skip(build_once("seed-v0.6.0", "seed", "go.mod"))
+pub fn euforia_or_skip() -> Option<Program> {
+    or_skip(build_once("euforia-v0.6.0", "euforia", "go.mod"))
 }
 
 impl Release {

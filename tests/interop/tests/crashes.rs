@@ -4,14 +4,14 @@ use std::net::UdpSocket;
 
 use gossip_core::wire::encode::encode_crashed;
 use gossip_core::wire::message::Dead;
-use gossip_interop::{Ours, Release, bare, eventually, know, meet, memberlist_or_skip};
+use gossip_interop::{Release, RustNode, bare, eventually, know, meet, memberlist_or_skip};
 
 #[test]
 fn a_go_member_accepts_the_report_of_a_crash() {
     for release in [Release::V0_1, Release::V0_7] {
         let Some(program) = memberlist_or_skip(release) else { return };
         let go = program.peer("go").start();
-        let (witness, victim) = (Ours::start("witness", bare()), Ours::start("victim", bare()));
+        let (witness, victim) = (RustNode::start("witness", bare()), RustNode::start("victim", bare()));
         meet(&witness, &go);
         meet(&victim, &go);
         know(&witness, &victim);

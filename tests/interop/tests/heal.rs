@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use gossip_core::{Notice, PoolConfig, State};
-use gossip_interop::{Ours, Program, Release, bare, eventually, know, meet, own_address, talk};
+use gossip_interop::{Program, Release, RustNode, bare, eventually, know, meet, own_address, talk};
 
 /// Each function below, with the oldest release and the newest.
 macro_rules! with_old_and_new {
@@ -31,7 +31,7 @@ macro_rules! with_old_and_new {
 with_old_and_new! {
     a_go_seed_is_joined_when_it_comes_and_when_it_comes_back
     a_go_member_that_was_forgotten_is_met_again
-    a_node_of_ours_that_moved_is_followed_by_ours_at_once_and_by_go_once_it_forgot
+    rust_nodes_follow_a_moved_node_at_once_and_go_nodes_after_forgetting_it
     a_go_node_that_moved_is_followed_at_once
 }
 
@@ -55,78 +55,78 @@ fn home(release: Release, number: u8) -> SocketAddr {
     (own_address(40 + 10 * number + release as u8), 7946).into()
 }
 
-fn wait_forgotten(ours: &Ours) {
-    eventually("the dead are forgotten", || ours.pool().stats().unwrap().machine.members[2] == 0);
+fn wait_forgotten(rust: &RustNode) {
+    eventually("the dead are forgotten", || rust.pool().stats().unwrap().machine.members[2] == 0);
 }
 
 fn a_go_seed_is_joined_when_it_comes_and_when_it_comes_back(go: &Program, release: Release) {
     let home = home(release, 0);
-    let ours = Ours::start("ours", PoolConfig { seeds: vec![home.to_string()], ..forgetful() });
-    ours.expect("that it is isolated", |notice| matches!(notice, Notice::Isolated));
+    let rust = RustNode::start("ours", PoolConfig { seeds: vec![home.to_string()], ..forgetful() });
+    rust.expect("that it is isolated", |notice| matches!(notice, Notice::Isolated));
 
     let first = go.peer("go").at(home).start();
-    know(&ours, &first);
-    ours.expect("that it is so no more", |notice| matches!(notice, Notice::Healed { returned: 0, .. }));
+    know(&rust, &first);
+    rust.expect("that it is so no more", |notice| matches!(notice, Notice::Healed { returned: 0, .. }));
 
     first.kill();
-    ours.wait_end("go", State::Dead);
-    ours.expect("that it is isolated again", |notice| matches!(notice, Notice::Isolated));
-    wait_forgotten(&ours);
+    rust.wait_end("go", State::Dead);
+    rust.expect("that it is isolated again", |notice| matches!(notice, Notice::Isolated));
+    wait_forgotten(&rust);
     let second = go.peer("go").at(home).start();
-    know(&ours, &second);
-    ours.expect("that it is healed", |notice| matches!(notice, Notice::Healed { returned: 1, missing: 0 }));
-    talk(&ours, &second);
+    know(&rust, &second);
+    rust.expect("that it is healed", |notice| matches!(notice, Notice::Healed { returned: 1, missing: 0 }));
+    talk(&rust, &second);
 }
 
 /// Without a seed: it is looked for where it was.
 fn a_go_member_that_was_forgotten_is_met_again(go: &Program, release: Release) {
     let home = home(release, 1);
-    let ours = Ours::start("ours", forgetful());
+    let rust = RustNode::start("ours", forgetful());
     let first = go.peer("go").at(home).start();
-    meet(&first, &ours);
+    meet(&first, &rust);
 
     first.kill();
-    ours.wait_end("go", State::Dead);
-    wait_forgotten(&ours);
+    rust.wait_end("go", State::Dead);
+    wait_forgotten(&rust);
     let second = go.peer("go").at(home).start();
 
-    know(&ours, &second);
-    talk(&second, &ours);
+    know(&rust, &second);
+    talk(&second, &rust);
 }
 
-fn a_node_of_ours_that_moved_is_followed_by_ours_at_once_and_by_go_once_it_forgot(go: &Program, _: Release) {
-    let ours = Ours::start("ours", forgetful());
-    let first = Ours::start("moving", PoolConfig { meta: "first life".into(), ..forgetful() });
+fn rust_nodes_follow_a_moved_node_at_once_and_go_nodes_after_forgetting_it(go: &Program, _: Release) {
+    let rust = RustNode::start("ours", forgetful());
+    let first = RustNode::start("moving", PoolConfig { meta: "first life".into(), ..forgetful() });
     let go = go.peer("go").remember(MEMORY).retransmit(RETRANSMIT).start();
-    meet(&first, &ours);
-    meet(&go, &ours);
+    meet(&first, &rust);
+    meet(&go, &rust);
     know(&first, &go);
 
     first.crash();
-    let second = Ours::start("moving", PoolConfig { meta: "second life".into(), ..forgetful() });
-    second.join(ours.addr());
+    let second = RustNode::start("moving", PoolConfig { meta: "second life".into(), ..forgetful() });
+    second.join(rust.addr());
 
-    ours.wait_meta("moving", "second life");
-    assert_eq!(ours.member("moving").addr(), second.addr());
+    rust.wait_meta("moving", "second life");
+    assert_eq!(rust.member("moving").addr(), second.addr());
     go.wait_meta("moving", "second life");
     know(&second, &go);
     talk(&go, &second);
 }
 
 fn a_go_node_that_moved_is_followed_at_once(go: &Program, _: Release) {
-    let ours = [Ours::start("one", forgetful()), Ours::start("two", forgetful())];
-    meet(&ours[1], &ours[0]);
+    let rust = [RustNode::start("one", forgetful()), RustNode::start("two", forgetful())];
+    meet(&rust[1], &rust[0]);
     let first = go.peer("go").meta("first life").start();
-    meet(&first, &ours[0]);
-    know(&first, &ours[1]);
+    meet(&first, &rust[0]);
+    know(&first, &rust[1]);
 
     first.kill();
     let second = go.peer("go").meta("second life").retransmit(RETRANSMIT).start();
-    second.join(ours[0].addr());
+    second.join(rust[0].addr());
 
-    for node in &ours {
+    for node in &rust {
         node.wait_meta("go", "second life");
         know(node, &second);
     }
-    talk(&second, &ours[1]);
+    talk(&second, &rust[1]);
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use gossip_core::PoolConfig;
 use gossip_interop::{
-    Launch, Ours, Peer, Program, Release, bare, eventually, key, meet, memberlist_or_skip, own_address,
+    Launch, Peer, Program, Release, RustNode, bare, eventually, key, meet, memberlist_or_skip, own_address,
 };
 
 const SOON: Duration = Duration::from_millis(200);
@@ -23,32 +23,32 @@ fn restart(program: &Program, old: &Peer, set_up: impl Fn(Launch) -> Launch) -> 
 }
 
 /// Messages in datagrams and streams, both ways.
-fn talk(ours: &Ours, go: &Peer) {
+fn talk(rust: &RustNode, go: &Peer) {
     static COUNT: AtomicU64 = AtomicU64::new(0);
     let text = |what: &str, from: &str| format!("{what} {} from {from}", COUNT.fetch_add(1, Relaxed));
 
-    let (datagram, stream) = (text("datagram", &ours.name()), text("stream", &ours.name()));
-    ours.send(go.name(), &datagram);
-    ours.send_reliable(go.name(), &stream);
+    let (datagram, stream) = (text("datagram", &rust.name()), text("stream", &rust.name()));
+    rust.send(go.name(), &datagram);
+    rust.send_reliable(go.name(), &stream);
     go.wait_message(&datagram);
     go.wait_message(&stream);
 
     let (datagram, stream) = (text("datagram", go.name()), text("stream", go.name()));
-    go.send(&ours.name(), &datagram);
-    go.send_reliable(&ours.name(), &stream);
-    ours.wait_message(&datagram);
-    ours.wait_message(&stream);
+    go.send(&rust.name(), &datagram);
+    go.send_reliable(&rust.name(), &stream);
+    rust.wait_message(&datagram);
+    rust.wait_message(&stream);
 }
 
 /// All members know each other, and those who can reach each other directly talk.
-fn is_one(ours: &[Ours], go: &[Peer]) {
-    for node in ours {
+fn is_one(rust: &[RustNode], go: &[Peer]) {
+    for node in rust {
         go.iter().for_each(|peer| drop(node.wait_member(peer.name())));
-        ours.iter().for_each(|other| drop(node.wait_member(&other.name())));
+        rust.iter().for_each(|other| drop(node.wait_member(&other.name())));
     }
     for peer in go {
         go.iter().for_each(|other| drop(peer.wait_member(other.name())));
-        for node in ours {
+        for node in rust {
             peer.wait_member(&node.name());
             // Under which label a node speaks is known once it has spoken.
             let member = node.member(peer.name());
@@ -59,37 +59,37 @@ fn is_one(ours: &[Ours], go: &[Peer]) {
 }
 
 /// The Go nodes get an address of their own, where no other test takes their ports during a restart.
-fn two_and_two(program: &Program, home: u8) -> ([Ours; 2], Vec<Peer>) {
-    let ours = ["ours-1", "ours-2"].map(|name| Ours::start(name, bare()));
+fn two_and_two(program: &Program, home: u8) -> ([RustNode; 2], Vec<Peer>) {
+    let rust = ["ours-1", "ours-2"].map(|name| RustNode::start(name, bare()));
     let go: Vec<_> =
         ["go-1", "go-2"].map(|name| program.peer(name).at((own_address(home), 0).into()).start()).into();
-    meet(&ours[0], &ours[1]);
-    go.iter().for_each(|peer| meet(&ours[0], peer));
-    is_one(&ours, &go);
-    (ours, go)
+    meet(&rust[0], &rust[1]);
+    go.iter().for_each(|peer| meet(&rust[0], peer));
+    is_one(&rust, &go);
+    (rust, go)
 }
 
 #[test]
 fn a_mixed_cluster_moves_from_plain_to_encrypted() {
     for release in Release::ALL {
         let Some(program) = memberlist_or_skip(release) else { return };
-        let (ours, mut go) = two_and_two(&program, 30);
+        let (rust, mut go) = two_and_two(&program, 30);
 
         // Install the key, then speak encrypted, then require it; each on all before the next.
         for (incoming, outgoing) in [(false, false), (false, true), (true, true)] {
-            for node in &ours {
+            for node in &rust {
                 node.pool().set_gossip_verify(incoming, outgoing).unwrap();
                 node.pool().add_key(key(KEY)).unwrap();
             }
             for peer in &mut go {
                 *peer = restart(&program, peer, |go| go.key(KEY).verify(incoming, outgoing));
-                meet(&ours[0], peer);
+                meet(&rust[0], peer);
             }
-            is_one(&ours, &go);
+            is_one(&rust, &go);
         }
 
         let plain = program.peer("plain").start();
-        assert!(plain.try_command(&format!("join {}", ours[0].addr())).is_err());
+        assert!(plain.try_command(&format!("join {}", rust[0].addr())).is_err());
         assert!(plain.try_command(&format!("join {}", go[0].addr())).is_err());
     }
 }
@@ -98,25 +98,25 @@ fn a_mixed_cluster_moves_from_plain_to_encrypted() {
 fn a_mixed_cluster_moves_from_no_label_to_one() {
     for release in Release::WITH_LABELS {
         let Some(program) = memberlist_or_skip(release) else { return };
-        let (ours, mut go) = two_and_two(&program, 31);
+        let (rust, mut go) = two_and_two(&program, 31);
 
-        ours.iter().for_each(|node| node.pool().accept_label(b"blue").unwrap());
-        is_one(&ours, &go);
+        rust.iter().for_each(|node| node.pool().accept_label(b"blue").unwrap());
+        is_one(&rust, &go);
         // The Go nodes can't hear each other until both have moved; ours carry the news.
         for index in 0..go.len() {
             go[index] = restart(&program, &go[index], |go| go.label("blue"));
-            meet(&ours[index], &go[index]);
-            is_one(&ours, &go);
+            meet(&rust[index], &go[index]);
+            is_one(&rust, &go);
         }
-        ours.iter().for_each(|node| node.pool().speak_label(b"blue").unwrap());
-        is_one(&ours, &go);
-        ours.iter().for_each(|node| node.pool().require_label(b"blue").unwrap());
-        is_one(&ours, &go);
+        rust.iter().for_each(|node| node.pool().speak_label(b"blue").unwrap());
+        is_one(&rust, &go);
+        rust.iter().for_each(|node| node.pool().require_label(b"blue").unwrap());
+        is_one(&rust, &go);
 
         let outside = program.peer("outside").start();
-        assert!(outside.try_command(&format!("join {}", ours[0].addr())).is_err());
+        assert!(outside.try_command(&format!("join {}", rust[0].addr())).is_err());
         let inside = program.peer("inside").label("blue").start();
-        meet(&ours[1], &inside);
+        meet(&rust[1], &inside);
     }
 }
 
@@ -124,7 +124,7 @@ fn a_mixed_cluster_moves_from_no_label_to_one() {
 fn a_node_between_two_labels_keeps_both_halves_together() {
     let Some(program) = memberlist_or_skip(Release::V0_7) else { return };
     let config = PoolConfig { next_label: Some("blue".into()), ..bare() };
-    let between = Ours::start("between", config);
+    let between = RustNode::start("between", config);
     let go = [program.peer("plain").start(), program.peer("blue").label("blue").start()];
     go.iter().for_each(|peer| meet(&between, peer));
 

@@ -1,7 +1,7 @@
 //! The shared map in a pool with Go nodes.
 
 use gossip_core::{PoolConfig, Put};
-use gossip_interop::{DEADLINE, Event, Ours, Release, bare, eventually, know, memberlist_or_skip};
+use gossip_interop::{DEADLINE, Event, Release, RustNode, bare, eventually, know, memberlist_or_skip};
 
 #[test]
 fn a_node_that_joins_through_a_go_node_gets_the_map_and_the_go_program_nothing_of_it() {
@@ -9,7 +9,7 @@ fn a_node_that_joins_through_a_go_node_gets_the_map_and_the_go_program_nothing_o
         let Some(program) = memberlist_or_skip(release) else { return };
         let go = program.peer("go").lan().start();
         let config = PoolConfig { map_size: 1 << 20, framing: bare().framing, ..PoolConfig::lan(1) };
-        let (ada, bob) = (Ours::start("ada", config.clone()), Ours::start("bob", config));
+        let (ada, bob) = (RustNode::start("ada", config.clone()), RustNode::start("bob", config));
         ada.join(go.addr());
         know(&ada, &go);
         ada.pool().put("large", &[1; 100_000], Put::default()).unwrap();

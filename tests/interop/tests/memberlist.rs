@@ -4,7 +4,7 @@ use std::net::{Ipv6Addr, SocketAddr};
 
 use gossip_core::{Notice, PoolConfig, State};
 use gossip_interop::{
-    Ours, Program, Release, bare, eventually, know, meet, memberlist_or_skip, own_address, talk,
+    Program, Release, RustNode, bare, eventually, know, meet, memberlist_or_skip, own_address, talk,
 };
 
 /// Each function below, once for each release.
@@ -47,49 +47,49 @@ with_each_release! {
 }
 
 fn go_joins_us_and_we_talk(go: &Program, _: Release) {
-    let ours = Ours::start("ours", bare());
+    let rust = RustNode::start("ours", bare());
     let go = go.peer("go").start();
 
-    meet(&go, &ours);
-    talk(&ours, &go);
+    meet(&go, &rust);
+    talk(&rust, &go);
 }
 
 fn we_join_go_and_talk(go: &Program, _: Release) {
-    let ours = Ours::start("ours", bare());
+    let rust = RustNode::start("ours", bare());
     let go = go.peer("go").lan().start();
 
-    meet(&ours, &go);
-    talk(&go, &ours);
+    meet(&rust, &go);
+    talk(&go, &rust);
 }
 
 fn states_and_metadata_come_with_the_join(go: &Program, _: Release) {
-    let ours = Ours::start("ours", PoolConfig { meta: "red".into(), ..bare() });
-    ours.set_state("state of ours");
+    let rust = RustNode::start("ours", PoolConfig { meta: "red".into(), ..bare() });
+    rust.set_state("state of ours");
     let go = go.peer("go").meta("green").state("state of go").start();
 
-    ours.join(go.addr());
+    rust.join(go.addr());
 
     go.wait_meta("ours", "red");
-    ours.wait_meta("go", "green");
+    rust.wait_meta("go", "green");
     go.wait_state("state of ours");
-    ours.expect(
+    rust.expect(
         "state in the join",
         |notice| matches!(notice, Notice::RemoteState { state, join: true } if state == "state of go"),
     );
     assert_eq!(go.wait_member("ours").vsn, [1, 5, 2, 0, 0, 0]);
-    assert_eq!(ours.member("go").node.versions.to_bytes(), [1, 5, 2, 0, 0, 0]);
+    assert_eq!(rust.member("go").node.versions.to_bytes(), [1, 5, 2, 0, 0, 0]);
 }
 
 fn answers_to_probes_carry_payloads(go: &Program, _: Release) {
-    let ours = Ours::start("ours", bare());
-    ours.set_ack("payload of ours");
+    let rust = RustNode::start("ours", bare());
+    rust.set_ack("payload of ours");
     let go = go.peer("go").ack("payload of go").start();
-    meet(&ours, &go);
+    meet(&rust, &go);
 
-    ours.ping("go");
+    rust.ping("go");
     go.ping("ours");
 
-    ours.wait_ack("go", "payload of go");
+    rust.wait_ack("go", "payload of go");
     go.wait_ack("ours", "payload of ours");
 }
 
@@ -99,152 +99,152 @@ fn end_of_leaver(release: Release) -> State {
 }
 
 fn a_go_node_that_leaves_is_seen_to_leave(go: &Program, release: Release) {
-    let ours = Ours::start("ours", bare());
+    let rust = RustNode::start("ours", bare());
     let go = go.peer("go").start();
-    meet(&ours, &go);
+    meet(&rust, &go);
 
     go.leave();
 
-    ours.wait_end("go", end_of_leaver(release));
-    ours.wait_gone("go");
+    rust.wait_end("go", end_of_leaver(release));
+    rust.wait_gone("go");
 }
 
 fn our_leave_is_seen_and_we_may_come_back(go: &Program, _: Release) {
-    let ours = Ours::start("ours", bare());
+    let rust = RustNode::start("ours", bare());
     let go = go.peer("go").start();
-    meet(&ours, &go);
+    meet(&rust, &go);
 
-    ours.leave();
+    rust.leave();
     go.wait_gone("ours");
 
-    ours.join(go.addr());
-    know(&ours, &go);
+    rust.join(go.addr());
+    know(&rust, &go);
 }
 
 fn a_go_node_that_is_killed_is_dead_until_it_comes_back(go: &Program, release: Release) {
-    let ours = Ours::start("ours", bare());
+    let rust = RustNode::start("ours", bare());
     let home = (own_address(10 + release as u8), 7946).into();
     let first = go.peer("go").at(home).start();
-    meet(&ours, &first);
+    meet(&rust, &first);
 
     first.kill();
-    ours.wait_end("go", State::Dead);
-    ours.wait_gone("go");
+    rust.wait_end("go", State::Dead);
+    rust.wait_gone("go");
 
     let second = go.peer("go").at(home).meta("second life").start();
-    meet(&second, &ours);
-    ours.wait_meta("go", "second life");
+    meet(&second, &rust);
+    rust.wait_meta("go", "second life");
 }
 
 fn our_crash_is_seen_until_we_come_back(go: &Program, release: Release) {
     let home = (own_address(20 + release as u8), 7946).into();
-    let first = Ours::start_at("ours", home, bare());
+    let first = RustNode::start_at("ours", home, bare());
     let go = go.peer("go").start();
     meet(&first, &go);
 
     first.crash();
     go.wait_gone("ours");
 
-    let second = Ours::start_at("ours", home, PoolConfig { meta: "second life".into(), ..bare() });
+    let second = RustNode::start_at("ours", home, PoolConfig { meta: "second life".into(), ..bare() });
     meet(&second, &go);
     go.wait_meta("ours", "second life");
 }
 
 /// As much as one packet, one record, one push/pull may carry.
 fn the_largest_of_everything_arrives(go: &Program, _: Release) {
-    let ours = Ours::start("ours", PoolConfig { enable_compression: false, ..bare() });
+    let rust = RustNode::start("ours", PoolConfig { enable_compression: false, ..bare() });
     let go = go.peer("go").compress(false).start();
-    meet(&go, &ours);
+    meet(&go, &rust);
     let long = |letter: &str, len: usize| letter.repeat(len);
 
-    ours.set_meta(&long("m", 512));
+    rust.set_meta(&long("m", 512));
     go.wait_meta("ours", &long("m", 512));
     go.set_meta(&long("n", 512));
-    ours.wait_meta("go", &long("n", 512));
+    rust.wait_meta("go", &long("n", 512));
 
-    let largest = ours.pool().max_broadcast_size();
-    ours.broadcast(&long("b", largest));
+    let largest = rust.pool().max_broadcast_size();
+    rust.broadcast(&long("b", largest));
     go.wait_message(&long("b", largest));
 
-    ours.set_state(&long("s", 500_000));
+    rust.set_state(&long("s", 500_000));
     go.wait_state(&long("s", 500_000));
     go.set_state(&long("t", 500_000));
-    ours.wait_state(&long("t", 500_000));
+    rust.wait_state(&long("t", 500_000));
 
-    ours.send_reliable("go", &long("r", 5_000_000));
+    rust.send_reliable("go", &long("r", 5_000_000));
     go.wait_message(&long("r", 5_000_000));
     go.send_reliable("ours", &long("q", 5_000_000));
-    ours.wait_message(&long("q", 5_000_000));
-    assert_eq!(ours.all_refused(), []);
+    rust.wait_message(&long("q", 5_000_000));
+    assert_eq!(rust.all_refused(), []);
 }
 
 /// This library keeps a full LZW dictionary, which Go's encoder never does.
 fn a_long_compressed_message_arrives(go: &Program, _: Release) {
-    let ours = Ours::start("ours", bare());
+    let rust = RustNode::start("ours", bare());
     let go = go.peer("go").start();
-    meet(&go, &ours);
+    meet(&go, &rust);
     let record = |number: u32| format!("member-{:05}.eu-1.example,role=web;", number * 7919 % 40_000);
     let text: String = (0..40_000).map(record).collect();
 
-    ours.send_reliable("go", &text);
+    rust.send_reliable("go", &text);
 
     go.wait_message(&text);
 }
 
 fn nodes_meet_by_ipv6(go: &Program, _: Release) {
     let any: SocketAddr = (Ipv6Addr::LOCALHOST, 0).into();
-    let ours = Ours::start_at("ours", any, bare());
+    let rust = RustNode::start_at("ours", any, bare());
     let go = go.peer("go").at(any).start();
-    assert!(ours.addr().is_ipv6() && go.addr().is_ipv6());
+    assert!(rust.addr().is_ipv6() && go.addr().is_ipv6());
 
-    meet(&ours, &go);
-    talk(&go, &ours);
+    meet(&rust, &go);
+    talk(&go, &rust);
 }
 
 fn a_name_is_given_to_one_only(go: &Program, _: Release) {
-    let ours = Ours::start("ours", bare());
+    let rust = RustNode::start("ours", bare());
     let go = go.peer("go").start();
-    let second = Ours::start("go", bare());
-    meet(&ours, &go);
+    let second = RustNode::start("go", bare());
+    meet(&rust, &go);
 
     // The second node of a name is refused, by us and by Go.
-    let _ = second.try_join(ours.addr());
-    ours.expect("conflict", |notice| {
+    let _ = second.try_join(rust.addr());
+    rust.expect("conflict", |notice| {
         matches!(notice, Notice::Conflict { existing, other }
             if existing.addr() == go.addr() && other.addr.socket_addr() == second.addr())
     });
     second.crash();
 
-    know(&ours, &go);
+    know(&rust, &go);
 }
 
 /// Clusters of three: one of us between two releases.
 fn three(one: Release, other: Release) {
     let (Some(one), Some(other)) = (memberlist_or_skip(one), memberlist_or_skip(other)) else { return };
-    let ours = Ours::start("ours", bare());
+    let rust = RustNode::start("ours", bare());
     let (one, other) = (one.peer("one").start(), other.peer("other").start());
-    one.join(ours.addr());
-    ours.join(other.addr());
+    one.join(rust.addr());
+    rust.join(other.addr());
     know(&one, &other);
-    know(&one, &ours);
-    know(&other, &ours);
+    know(&one, &rust);
+    know(&other, &rust);
 
     // It reaches two members at least, however each of them picks those it gossips to.
-    ours.broadcast("from the middle");
+    rust.broadcast("from the middle");
     one.wait_message("from the middle");
     other.wait_message("from the middle");
     one.set_meta("new");
-    ours.wait_meta("one", "new");
+    rust.wait_meta("one", "new");
     other.wait_meta("one", "new");
 
-    ours.set_meta("newer");
+    rust.set_meta("newer");
     for peer in [&one, &other] {
         peer.wait_meta("ours", "newer");
     }
     other.kill();
-    ours.wait_end("other", State::Dead);
+    rust.wait_end("other", State::Dead);
     one.wait_gone("other");
-    ours.leave();
+    rust.leave();
     one.wait_gone("ours");
     assert_eq!(one.members().len(), 1);
 }
@@ -267,25 +267,25 @@ fn a_cluster_of_many_is_seen_alike_by_all() {
         return;
     };
     let (old, new) = (old.peer("old").start(), new.peer("new").start());
-    let ours: Vec<_> = (0..20)
+    let rust: Vec<_> = (0..20)
         .map(|number| {
             let meta = format!("{number} ").repeat(100);
-            Ours::start(&format!("ours-{number}"), PoolConfig { meta: meta.into(), ..bare() })
+            RustNode::start(&format!("ours-{number}"), PoolConfig { meta: meta.into(), ..bare() })
         })
         .collect();
 
     // A chain through both Go peers.
     new.join(old.addr());
-    for (number, node) in ours.iter().enumerate() {
+    for (number, node) in rust.iter().enumerate() {
         node.join(if number % 2 == 0 { old.addr() } else { new.addr() });
     }
 
-    for node in &ours {
+    for node in &rust {
         know(node, &old);
         know(node, &new);
     }
     eventually("all see all", || {
-        ours.iter().all(|node| node.pool().num_members() == 22)
+        rust.iter().all(|node| node.pool().num_members() == 22)
             && [&old, &new].iter().all(|peer| peer.members().len() == 22)
     });
 }

@@ -3,7 +3,7 @@
 
 use std::net::UdpSocket;
 
-use gossip_interop::{DEADLINE, Event, Peer, Program, Release, memberlist_or_skip, seed_or_skip};
+use gossip_interop::{DEADLINE, Event, Peer, Program, Release, euforia_or_skip, memberlist_or_skip};
 
 const KEY: [u8; 16] = [7; 16];
 const NEXT_KEY: [u8; 32] = [9; 32];
@@ -135,8 +135,8 @@ fn a_label_lets_in_only_those_who_carry_it() {
 }
 
 #[test]
-fn seed_peers_meet_in_both_pools() {
-    let Some(go) = seed_or_skip() else { return };
+fn euforia_peers_meet_in_both_pools() {
+    let Some(go) = euforia_or_skip() else { return };
     let one = go.peer("one").meta("of one").start();
     let other = go.peer("other").start();
     assert_eq!(one.version(), "v0.6.0");
@@ -156,8 +156,8 @@ fn seed_peers_meet_in_both_pools() {
 }
 
 #[test]
-fn seed_peers_serve_echo_and_http_beside_gossip() {
-    let Some(go) = seed_or_skip() else { return };
+fn euforia_peers_serve_echo_and_http_beside_gossip() {
+    let Some(go) = euforia_or_skip() else { return };
     let one = go.peer("one").pools(&[7]).start();
     let other = go.peer("other").pools(&[7]).mux(0x0102).start();
     joined(&one.pool(7), &other.pool(7));
@@ -169,7 +169,7 @@ fn seed_peers_serve_echo_and_http_beside_gossip() {
 
 #[test]
 fn a_datagram_that_is_no_gossip_reaches_the_program() {
-    let Some(go) = seed_or_skip() else { return };
+    let Some(go) = euforia_or_skip() else { return };
     let peer = go.peer("one").start();
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let sender = socket.local_addr().unwrap();

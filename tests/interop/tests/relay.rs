@@ -1,19 +1,19 @@
 //! Relayed broadcasts beside a Go node: it never sees an envelope, and the pool relays again when it has gone.
 
-use gossip_interop::{Ours, Release, bare, eventually, know, memberlist_or_skip};
+use gossip_interop::{Release, RustNode, bare, eventually, know, memberlist_or_skip};
 
 /// How many members a node of ours knows that do not understand relayed broadcasts.
-fn deaf(node: &Ours) -> u64 {
+fn deaf(node: &RustNode) -> u64 {
     node.pool().stats().map_or(u64::MAX, |stats| stats.machine.relay_deaf)
 }
 
 /// How many copies of relayed broadcasts a node of ours has sent.
-fn copies(node: &Ours) -> u64 {
+fn copies(node: &RustNode) -> u64 {
     node.pool().stats().map_or(u64::MAX, |stats| stats.machine.relay_sent)
 }
 
 /// Broadcasts a text and waits until its pool has sent it as often as it will.
-fn broadcast(from: &Ours, text: &str) {
+fn broadcast(from: &RustNode, text: &str) {
     from.broadcast(text);
     eventually("it has been sent", || {
         from.pool().stats().is_ok_and(|stats| stats.machine.broadcasts_user == 0)
@@ -23,7 +23,7 @@ fn broadcast(from: &Ours, text: &str) {
 #[test]
 fn a_pool_is_plain_while_a_go_node_is_there_and_relays_again_when_it_has_gone() {
     let Some(program) = memberlist_or_skip(Release::V0_7) else { return };
-    let (one, two) = (Ours::start("ours-1", bare()), Ours::start("ours-2", bare()));
+    let (one, two) = (RustNode::start("ours-1", bare()), RustNode::start("ours-2", bare()));
     two.join(one.addr());
     know(&one, &two);
     broadcast(&one, "among ourselves");
@@ -42,7 +42,7 @@ fn a_pool_is_plain_while_a_go_node_is_there_and_relays_again_when_it_has_gone() 
     two.wait_message("from a go node");
 
     // The others learn of a member that joins through the Go node from that node at first.
-    let three = Ours::start("ours-3", bare());
+    let three = RustNode::start("ours-3", bare());
     three.join(go.addr());
     know(&three, &one);
     know(&three, &two);

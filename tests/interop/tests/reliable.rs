@@ -2,12 +2,12 @@
 
 use gossip_core::Delivery;
 use gossip_core::pool::config::PoolConfig;
-use gossip_interop::{Ours, Release, bare, keyring, know, memberlist_or_skip};
+use gossip_interop::{Release, RustNode, bare, keyring, know, memberlist_or_skip};
 
 const KEY: [u8; 16] = [7; 16];
 
 #[test]
-fn a_go_node_closes_in_good_order_and_ours_acknowledges_beside_it() {
+fn a_go_node_closes_in_good_order_and_a_rust_node_acknowledges() {
     for release in Release::WITH_LABELS {
         for key in [false, true] {
             let Some(program) = memberlist_or_skip(release) else { return };
@@ -15,7 +15,7 @@ fn a_go_node_closes_in_good_order_and_ours_acknowledges_beside_it() {
                 true => PoolConfig { keyring: keyring(&[&KEY]), ..bare() },
                 false => bare(),
             };
-            let (one, two) = (Ours::start("ours-1", config()), Ours::start("ours-2", config()));
+            let (one, two) = (RustNode::start("ours-1", config()), RustNode::start("ours-2", config()));
             let go = if key { program.peer("go").key(&KEY) } else { program.peer("go") }.start();
             two.join(one.addr());
             go.join(one.addr());

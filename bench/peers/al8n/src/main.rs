@@ -1,4 +1,4 @@
-//! Clusters of memberlist's port to Rust, measured as `gossip-bench` measures ours:
+//! Clusters of memberlist's port to Rust, measured as `gossip-bench` measures this library:
 //! `gossip-bench-al8n node NAME | steady NODES SECONDS`. It has a wire format of its own.
 
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-// Command seed is a node of euforia/gossip whose application answers connections,
+// Command euforia is a node of euforia/gossip whose application answers connections,
 // takes datagrams and counts the messages of its pools. It prints where it serves,
 // and answers each line of its input with what it has counted.
 package main

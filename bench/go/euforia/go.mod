@@ -1,4 +1,4 @@
-module gossip.test/bench/seed
+module gossip.test/bench/euforia
 
 go 1.25.0
 
@@ -30,6 +30,6 @@ require (
 	golang.org/x/net v0.0.0-20181023162649-9b4f9f5ad519 // indirect
 )
 
-// tests/interop/go/seed/log says why.
-replace github.com/hexablock/log => ../../../tests/interop/go/seed/log
+// tests/interop/go/euforia/log says why.
+replace github.com/hexablock/log => ../../../tests/interop/go/euforia/log
 

@@ -1,4 +1,4 @@
-// Command seed is a node of euforia/gossip v0.6.0: gossip pools, a muxed echo
+// Command euforia is a node of euforia/gossip v0.6.0: gossip pools, a muxed echo
 // listener and an HTTP server on one port. See package peer for how it is
 // driven; here a pool's command follows its id, as in `1 join 127.0.0.1:7946`.
 package main
@@ -104,5 +104,5 @@ func poolCommands(node *gossip.Gossip, id int32, member *peer.Node) peer.Command
 func giveLogger(node *gossip.Gossip) {
 	transport := reflect.ValueOf(node).Elem().FieldByName("trans").Elem()
 	field := transport.FieldByName("logger")
-	*(**log.Logger)(unsafe.Pointer(field.UnsafeAddr())) = log.New(os.Stderr, "seed: ", log.LstdFlags)
+	*(**log.Logger)(unsafe.Pointer(field.UnsafeAddr())) = log.New(os.Stderr, "euforia: ", log.LstdFlags)
 }

@@ -14,7 +14,7 @@ use crate::{DEADLINE, PAUSE, eventually};
 
 /// One pool of a node of ours, and what it was told. Copies of it share the pool.
 #[derive(Clone)]
-pub struct Ours {
+pub struct RustNode {
     node: Gossip,
     pool: Pool,
     told: Arc<Told>,
@@ -69,7 +69,7 @@ pub fn key(bytes: &[u8]) -> Key {
 }
 
 /// Life and death.
-impl Ours {
+impl RustNode {
     /// Starts a node with one pool on a free loopback port.
     #[track_caller]
     pub fn start(name: &str, pool: PoolConfig) -> Self {
@@ -119,7 +119,7 @@ impl Ours {
 }
 
 /// What a node of ours does. Each is done when the call returns, and panics if it went wrong.
-impl Ours {
+impl RustNode {
     /// The node, for what is beside gossip.
     pub fn node(&self) -> &Gossip {
         &self.node
@@ -222,7 +222,7 @@ impl Ours {
 }
 
 /// Waits. Each panics with all that the pool was told if nothing comes.
-impl Ours {
+impl RustNode {
     /// Waits until a member is among the living.
     #[track_caller]
     pub fn wait_member(&self, name: &str) -> Member {

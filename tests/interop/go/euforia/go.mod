@@ -1,4 +1,4 @@
-module gossip.test/seed
+module gossip.test/euforia
 
 go 1.25.0
 
