@@ -57,13 +57,13 @@
 //! # How it is built
 //!
 //! ```text
-//!   world ---- calls, faults, guest, look   scenarios talk to it
+//!   world/      the API for scenarios: calls, faults, queries
 //!     |
-//!   host ---- exchanging, app, inspect      one HostedPool, its Exchanges, its application
+//!   host/       one PoolCore, its connections and its application
+//!     |   \
+//!     |   checks/   the invariants
 //!     |
-//!   fabric ---- tcp, ports                  datagrams, virtual TCP, who shares a port
-//!     |
-//!   link, queue ---- random                 latency and loss; events in order of time
+//!   network/    links, virtual TCP, ports, and the queue of future events
 //! ```
 
 // The names say what most items are. Comments give reasons, units and sources.
