@@ -45,10 +45,10 @@ LONG = {
     "promises": 150,
 }
 
-# The programs that run a second time with the code for macOS (`gossip_fork::use_linux`), and their filters.
+# The programs that run a second time with the code for macOS (`gossip_os::use_linux`), and their filters.
 PORTABLE = {
     "gossip_core": ["net::"],
-    "gossip_fork": [],
+    "gossip_os": [],
     "node": [],
     "port": [],
     "runtime": ["events::", "membership::"],
@@ -153,7 +153,7 @@ def jobs(programs: Sequence[Program]) -> Iterator[Job]:
     """All that there is to run, once everything is built."""
     yield from rust_jobs(programs)
     yield Job("core", "documentation", [CARGO, "test", *WORKSPACE, "--doc"], first=True)
-    documented = ["-p", "gossip-core", "-p", "gossip-fork", "-p", "gossip-ffi"]
+    documented = ["-p", "gossip-core", "-p", "gossip-os", "-p", "gossip-ffi"]
     manual = [CARGO, "doc", "--locked", "--no-deps", "--quiet", *documented]
     yield Job("core", "rustdoc", manual, environment={"RUSTDOCFLAGS": "-D warnings"}, seconds=20)
     yield Job("core", "without-sockets", [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"])

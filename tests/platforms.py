@@ -31,7 +31,7 @@ from toolchain import MACS, TARGETS, Target
 BUILD = TARGET / "platforms"
 PLATFORMS = ("arm64", "arm32", "x86-64-musl", "arm64-musl", "macos")
 SUITES = ("core", "manual", "c", "python")
-PACKAGES = ["--locked", "-p", "gossip-core", "-p", "gossip-fork", "-p", "gossip-ffi", "-p", "gossip-python"]
+PACKAGES = ["--locked", "-p", "gossip-core", "-p", "gossip-os", "-p", "gossip-ffi", "-p", "gossip-python"]
 
 # The tests of the compiled module. The others need packages with binaries, or test code that is pure Python.
 BINDING_TESTS = ("config", "events", "listeners", "membership", "messages", "port")
@@ -40,10 +40,10 @@ BINDING_TESTS = ("config", "events", "listeners", "membership", "messages", "por
 # with `make test`. These are the core's test programs that run here, with their filters.
 CORE_TESTS = {
     "gossip_core": [
-        *("base::", "mux::", "net::", "swim::scenarios::", "wire::"),
-        *("--skip=wire::lzw::", "--skip=nothing_unpacks_to_more", "--skip=net::monitor::"),
+        *("base::", "mux::", "net::", "swim::tests::scenarios::", "wire::"),
+        *("--skip=wire::lzw::", "--skip=nothing_unpacks_to_more", "--skip=net::wait::monitor::"),
     ],
-    "gossip_fork": [],
+    "gossip_os": [],
     "node": [],
     "table": [],
     "port": [],

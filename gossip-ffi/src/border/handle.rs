@@ -5,7 +5,7 @@
 
 use std::sync::{PoisonError, RwLock};
 
-use gossip_fork::Origin;
+use gossip_os::Origin;
 
 use crate::border::failure::Failure;
 use crate::border::poison::Poison;

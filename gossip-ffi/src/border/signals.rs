@@ -23,7 +23,7 @@ pub(crate) fn on_helper_thread<T: Send>(name: &str, work: impl FnOnce() -> T + S
     thread::scope(|scope| {
         let spawn = || {
             let _blocked = Blocked::new();
-            gossip_fork::thread(name).spawn_scoped(scope, work)
+            gossip_os::thread(name).spawn_scoped(scope, work)
         };
         Ok(spawn()?.join().unwrap_or_else(|panic| resume_unwind(panic)))
     })
@@ -210,7 +210,7 @@ impl Masks {
             // (`-z nodelete`).
             let _ = unsafe { libc::pthread_atfork(None, None, Some(open_signals)) };
         });
-        let (blocked, caught) = if gossip_fork::use_linux() {
+        let (blocked, caught) = if gossip_os::use_linux() {
             signals_from_proc()?
         } else {
             (LAST_MASK.load(SeqCst), caught_signals())

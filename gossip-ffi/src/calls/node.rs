@@ -143,7 +143,7 @@ pub extern "C" fn gossip_free(node: Option<Box<gossip_t>>) {
             let _blocked = Blocked::new();
             let reap = move || drop(gossip.shutdown(FOR_EVER));
             // Without a thread the node lives on; no handle is left that could return the error.
-            drop(gossip_fork::thread("gossip-reap").spawn(reap));
+            drop(gossip_os::thread("gossip-reap").spawn(reap));
         }
         Ok(())
     });

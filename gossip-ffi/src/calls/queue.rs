@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use gossip_core::{Asks, Delegate, Event, EventKinds, Events, WaitError};
-use gossip_fork::Own;
+use gossip_os::Own;
 
 use crate::border::entry::{cancellable, uncancellable};
 use crate::border::failure::{Failure, gossip_error_t};

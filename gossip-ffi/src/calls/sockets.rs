@@ -7,7 +7,7 @@ use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::{io, process};
 
 use gossip_core::{Gossip, Sockets};
-use gossip_fork::Pause;
+use gossip_os::Pause;
 
 use crate::border::entry::cancellable;
 use crate::border::failure::{Failure, gossip_error_t};

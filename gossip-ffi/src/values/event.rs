@@ -9,7 +9,7 @@ use bytes::Bytes;
 use gossip_core::{
     Answer, CallResult, Event, Member, NodeName, Notice, PeerState, Question, Readiness, Response, Source,
 };
-use gossip_fork::Origin;
+use gossip_os::Origin;
 
 use crate::border::entry::{getter, uncancellable};
 use crate::border::failure::Failure;

@@ -127,7 +127,7 @@ impl Inner {
             let ((told, news), (sender, answer)) = (mpsc::channel(), bounded(1));
             let ended = Arc::clone(&self.ended);
             // One thread forwards both, so that the result follows the reports. It ends when the call drops the channels.
-            gossip_fork::thread("gossip-progress").spawn(move || {
+            gossip_os::thread("gossip-progress").spawn(move || {
                 news.into_iter().for_each(|news| ended.put(number, Update::Progress(news)));
                 answer.into_iter().for_each(|answer| ended.put(number, Update::Answer(answer)));
             })?;

@@ -40,7 +40,7 @@ where
     let (sender, receiver) = bounded(1);
     let end = Interrupt::new();
     let ended = end.clone();
-    gossip_fork::thread("gossip-call").spawn(move || {
+    gossip_os::thread("gossip-call").spawn(move || {
         // Nothing listens any more after an interrupt.
         let _ = sender.send(caught(|| ended.during(work)));
     })?;
@@ -56,7 +56,7 @@ where
     T: Send + 'static,
 {
     let (sender, receiver) = bounded(1);
-    gossip_fork::thread("gossip-call").spawn(move || sender.send(caught(work)).ok())?;
+    gossip_os::thread("gossip-call").spawn(move || sender.send(caught(work)).ok())?;
     flatten(received(py, &receiver, |py| py.check_signals())?)
 }
 

@@ -3,7 +3,7 @@
 //! Methods that don't wait have the same signatures as those of `_core.Pool`, so `gossip.BasePool` works with both.
 //! The others return the number of a task.
 
-use gossip_core::pool::hosted::{BroadcastId, HostedPool, Task};
+use gossip_core::pool::core::{BroadcastId, PoolCore, Task};
 use gossip_core::runtime::{OutcomeReader, metrics};
 use gossip_core::sim::world::World;
 use gossip_core::{
@@ -67,7 +67,7 @@ impl SimulatedPool {
 
     /// The number of leaves in this life. The host may be about to start.
     fn leaves(&self) -> PyResult<usize> {
-        self.world.see(|scene| scene.running(self.host).map_or(0, |id| scene.world.hosted(id).leaves()))
+        self.world.see(|scene| scene.running(self.host).map_or(0, |id| scene.world.core(id).leaves()))
     }
 
     fn update_node(&self, meta: Payload, timeout: Option<f64>) -> PyResult<u64> {
@@ -122,7 +122,7 @@ impl SimulatedPool {
 
     /// The timeout of the first attempt to join added seeds.
     fn added_seeds_timeout(&self) -> PyResult<f64> {
-        self.look(|machine| HostedPool::added_seeds_timeout(machine.config().tcp_timeout).as_secs_f64())
+        self.look(|machine| PoolCore::added_seeds_timeout(machine.config().tcp_timeout).as_secs_f64())
     }
 
     /// Keeps added seeds, and reports the first attempt to join them.
@@ -138,7 +138,7 @@ impl SimulatedPool {
             failed.into_iter().map(|(seed, reason)| SeedError { seed, reason, exchange: None }).collect();
         self.world.awake(self.host, |scene, id| {
             let tried = Joined { reached, failed, untried: 0 };
-            scene.world.with_hosted(id, |hosted, now| hosted.handle_seeds_tried(now, seeds, leaves, tried));
+            scene.world.with_core(id, |core, now| core.handle_seeds_tried(now, seeds, leaves, tried));
         })
     }
 
@@ -158,7 +158,7 @@ impl SimulatedPool {
             scene.router.take_from(&mut scene.world);
             scene.router.subscribe(self.host, queue, self.id, kinds);
             let Ok(id) = scene.running(self.host) else { return };
-            for notice in scene.world.hosted(id).first_events(snapshot) {
+            for notice in scene.world.core(id).first_events(snapshot) {
                 if kinds.want(&notice) {
                     queue.tell(self.id, notice);
                 }
@@ -352,11 +352,11 @@ impl SimulatedPool {
     /// A simulated pool has no threads and sockets, so their counters stay 0.
     fn pool_stats(&self) -> PyResult<PoolStats> {
         self.world.see(|scene| {
-            let hosted = scene.world.hosted(scene.running(self.host)?);
+            let core = scene.world.core(scene.running(self.host)?);
             let mut stats = PoolStats::default();
-            stats.machine = hosted.machine().stats();
-            stats.broadcasts_refused = hosted.broadcasts_refused();
-            stats.broadcasters_waiting = hosted.broadcasters_waiting() as u64;
+            stats.machine = core.machine().stats();
+            stats.broadcasts_refused = core.broadcasts_refused();
+            stats.broadcasters_waiting = core.broadcasters_waiting() as u64;
             Ok(stats)
         })?
     }
