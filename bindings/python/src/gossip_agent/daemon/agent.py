@@ -186,6 +186,8 @@ class Agent:
                 self._warnings.append(f"running without a control socket: {error}")
             else:
                 self._control = path
+                if settings.control:
+                    app.named_control = str(path.absolute())
                 access = Access(trusted=True)
                 servers.append(Server(app.handler(access), body_limit=access.body_limit))
                 await servers[-1].serve_unix(listener)

@@ -58,6 +58,8 @@ class App:
         self._view = view
         self._control = control
         self._metrics = metrics
+        self.named_control: str | None = None
+        """The path from `--control`. Commands find that socket only with `--agent`, so the pages suggest the option."""
         self._followers = 0
         self._listing = asyncio.Lock()
         self._is_draining = False
@@ -133,12 +135,16 @@ class App:
                 return _json(await self._explain(request))
             case "/map.json":
                 page = await self._entries(request, access.is_operator(request))
-                return _json({**page, "with_token": access.token is not None})
+                return _json({**page, **self._how_to_command(access)})
             case "/map.jsonl":
                 return await self._snapshot(request, access.is_operator(request))
             case "/doctor":
-                return _json({"allowed": access.is_operator(request), "with_token": access.token is not None})
+                return _json({"allowed": access.is_operator(request), **self._how_to_command(access)})
         return _json(self._view.snapshot())
+
+    def _how_to_command(self, access: Access) -> dict[str, Any]:
+        control = {"control": self.named_control} if self.named_control else {}
+        return {"with_token": access.token is not None, **control}
 
     def _methods(self, path: str) -> tuple[str, ...]:
         if path == "*":

@@ -1,7 +1,7 @@
 // The details of one member: its record, why it is in its state, and what the doctor finds.
 
 import { request } from "./request.js";
-import { $, el, say, trip, visible, visibleLines } from "./text.js";
+import { $, agentOption, el, say, trip, visible, visibleLines } from "./text.js";
 
 const PERIOD = 3000; // milliseconds between requests for the explanation
 const EVENTS = 6;
@@ -84,7 +84,8 @@ export class Details {
     }
     $("lately-title").hidden = !lately.length;
     $("doctor").hidden = member.name === own;
-    say($("no-doctor").lastElementChild, `gossip doctor ${PLAIN.test(member.name) ? member.name : "NAME"} --pool ${pool}`);
+    const target = PLAIN.test(member.name) ? member.name : "NAME";
+    say($("no-doctor").lastElementChild, `gossip doctor ${target} --pool ${pool}${agentOption(this.access?.control)}`);
     if (!isStale && performance.now() - this.askedAt > PERIOD) this.explain(pool, member.name);
     if (!this.access) this.ask();
   }
@@ -109,6 +110,7 @@ export class Details {
     $("examine").hidden = !allowed && !with_token;
     $("token-field").hidden = allowed || !with_token;
     $("no-doctor").hidden = allowed || with_token;
+    this.draw();
   }
 
   async examine() {

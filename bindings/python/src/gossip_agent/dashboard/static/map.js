@@ -2,7 +2,7 @@
 
 import { asked, keep } from "./address.js";
 import { request } from "./request.js";
-import { $, el, foreign, say, visible, visibleLines } from "./text.js";
+import { $, agentOption, el, foreign, say, visible, visibleLines } from "./text.js";
 
 const PAGE = 100;
 const PERIOD = 2000; // milliseconds
@@ -39,12 +39,13 @@ async function load(turn) {
   schedule(PERIOD);
 }
 
-function draw({ pool: id, total, values, with_token, entries }) {
+function draw({ pool: id, total, values, with_token, control, entries }) {
   const end = state.start + entries.length;
   say($("about"), `pool ${id}`);
   $("back").href = `./?pool=${id}`;
   $("unlock").hidden = values || !with_token;
   $("no-token").hidden = values || with_token;
+  for (const hint of ["unlock", "no-token"]) say($(hint).querySelector("code"), `gossip map --pool ${id}${agentOption(control)}`);
   $("previous").disabled = state.start === 0;
   $("next").disabled = end >= total;
   const none = $("prefix").value ? "no key has this prefix" : "the map is empty";

@@ -59,3 +59,6 @@ export function clock(milliseconds) {
   if (at.toDateString() === new Date().toDateString()) return at.toLocaleTimeString([], { hourCycle: "h23" });
   return at.toLocaleString([], { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
 }
+
+/** The option with which a command finds the agent, if its control socket isn't in the usual folder. */
+export const agentOption = (control) => (control ? ` --agent ${/^[\w./-]+$/.test(control) ? control : "SOCKET"}` : "");
