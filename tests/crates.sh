@@ -6,11 +6,11 @@ target=$(cd "${CARGO_TARGET_DIR:-target}" && pwd)
 crates=$target/package/alone
 cargo=${CARGO:-cargo}
 
-"$cargo" package --quiet --locked --offline --no-verify --allow-dirty -p gossip-fork -p gossip-core 2>/dev/null ||
-    "$cargo" package --locked --no-verify --allow-dirty -p gossip-fork -p gossip-core
+"$cargo" package --quiet --locked --offline --no-verify --allow-dirty -p gossip-os -p gossip-core 2>/dev/null ||
+    "$cargo" package --locked --no-verify --allow-dirty -p gossip-os -p gossip-core
 rm -rf "$crates"
 mkdir -p "$crates"
-for crate in "$target"/package/gossip-*.crate; do
+for crate in "$target"/package/gossip-core-*.crate "$target"/package/gossip-os-*.crate; do
     tar -xzf "$crate" -C "$crates"
 done
 for folder in "$crates"/*; do
@@ -18,8 +18,8 @@ for folder in "$crates"/*; do
         [ -s "$folder/$file" ] || { echo "$folder has no $file"; exit 1; }
     done
 done
-fork=$(echo "$crates"/gossip-fork-*)
+os=$(echo "$crates"/gossip-os-*)
 # With the profile of the workspace, the dependencies that are built already serve here.
 "$cargo" check --quiet --manifest-path "$(echo "$crates"/gossip-core-*)/Cargo.toml" --all-features --target-dir "$target" \
-    --config "patch.crates-io.gossip-fork.path='$fork'" --config profile.dev.opt-level=1 \
+    --config "patch.crates-io.gossip-os.path='$os'" --config profile.dev.opt-level=1 \
     --config "profile.dev.debug='line-tables-only'" --config "profile.dev.lto='off'"
