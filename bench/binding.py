@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""What `import gossip` costs: python3 bench.py [--short] [--json], after python3 dev_build.py --release.
+"""Measures the Python package: its import, member lists, messages and connections.
 
-Each line is one figure of this machine at this moment, and next to it what it is compared
-with in the same run, where there is something. No figure is a promise: compare lines of one
-run, or runs on one quiet machine.
+    make bench-python
+    binding.py [--short] [--json]     after bindings/python/dev_build.py --release
+
+Compare only the lines of one run, or runs on one quiet machine.
 """
 
 import json
@@ -19,7 +20,7 @@ from statistics import median
 from tempfile import TemporaryDirectory
 from time import perf_counter, process_time
 
-sys.path.insert(0, str(Path(__file__).parent / "src"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "bindings/python/src"))
 
 import gossip
 from gossip._events import event
@@ -32,7 +33,7 @@ MEMBERS = 1_000
 
 
 def line(name: str, figure: float, unit: str, beside: str = "", **more: float) -> None:
-    """One result; `more` is for those who read JSON."""
+    """Prints one result. `more` appears only in JSON."""
     if "--json" in sys.argv:
         print(json.dumps({"figure": name, "value": figure, **{key.replace("_", " "): more[key] for key in more}}))
         return
@@ -58,10 +59,10 @@ def node(name: str) -> gossip.Gossip:
 
 def bench_import() -> None:
     """What the import adds to a bare interpreter, modules of the standard library included."""
-    source = str(Path(__file__).parent / "src")
+    source = str(Path(gossip.__file__).parents[1])
 
     def run(imports: str, cache: str) -> float:
-        # Processor time: the wall's depends on other programs.
+        # CPU time, because the elapsed time depends on other programs.
         script = f"from time import process_time\nbegun = process_time()\n{imports}\nprint(process_time() - begun)"
         # Compiled before, as an installed package is.
         bytecode = {"PYTHONDONTWRITEBYTECODE": "", "PYTHONPYCACHEPREFIX": cache}
@@ -75,9 +76,9 @@ def bench_import() -> None:
     with TemporaryDirectory() as cache:
         rounds = [[run(imports, cache) for imports in compared] for _ in range(1 + ROUNDS)]
     # The first round compiles.
-    ours, beside, shared = (median(row) for row in zip(*rounds[1:], strict=True))
+    own, beside, shared = (median(row) for row in zip(*rounds[1:], strict=True))
     text = f"goal < 30; {shared:.2f} for the standard library; import asyncio {beside:.2f}"
-    line("import gossip", ours, "ms", text, of_asyncio=ours / beside)
+    line("import gossip", own, "ms", text, of_asyncio=own / beside)
 
 
 # Sends a bundle of datagrams for each byte of its input.
@@ -105,16 +106,16 @@ def bench_messages() -> None:
             words = [sys.executable, "-c", SENDER, host, str(port)]
             with subprocess.Popen(words, stdin=subprocess.PIPE, bufsize=0) as sender:
                 assert sender.stdin
-                heard = sent = 0
+                received = sent = 0
                 begun = perf_counter()
-                while heard < MESSAGES:
-                    # Not faster than it is heard: what is measured is the way, not the loss.
-                    if bundles := heard // BUNDLE + AHEAD - sent:
+                while received < MESSAGES:
+                    # The sender stays within the queues' capacity, so that no message is lost.
+                    if bundles := received // BUNDLE + AHEAD - sent:
                         sender.stdin.write(bytes(bundles))
                         sent += bundles
                     messages.get(timeout=10)
-                    heard += 1 + (len(messages.drain()) if many else 0)
-                rate = heard / (perf_counter() - begun)
+                    received += 1 + (len(messages.drain()) if many else 0)
+                rate = received / (perf_counter() - begun)
                 sender.stdin.close()
             messages.drain()
             line(
@@ -189,18 +190,18 @@ def accepts(accept: Callable[[], socket.socket], connect: Callable[[], socket.so
 def bench_accept() -> None:
     """Accepting on the shared port against accepting on a socket of one's own."""
     with node("a") as a, a.listen_tcp() as listener, socket.create_server(("127.0.0.1", 0)) as plain:
-        ours, theirs = [], []
+        own, theirs = [], []
         for _ in range(ROUNDS):
-            ours.append(accepts(lambda: listener.accept()[0], lambda: socket.create_connection(a.address)))
+            own.append(accepts(lambda: listener.accept()[0], lambda: socket.create_connection(a.address)))
             theirs.append(accepts(lambda: plain.accept()[0], lambda: socket.create_connection(plain.getsockname())))
-        wall, work = (median(one[i] / other[i] for one, other in zip(ours, theirs, strict=True)) for i in (0, 1))
+        wall, work = (median(one[i] / other[i] for one, other in zip(own, theirs, strict=True)) for i in (0, 1))
         beside = f"{wall:.2f} of a socket by the clock, {work:.2f} by processor time"
-        rate = median(rate for rate, _ in ours)
+        rate = median(rate for rate, _ in own)
         line("connections through a Listener", rate, "1/s", beside, of_a_socket=wall, by_processor_time=work)
 
 
 def alive(number: int, incarnation: int, port: int) -> bytes:
-    """A datagram of memberlist's that says that this member of pool 1 lives."""
+    """An alive message for a member of pool 1."""
 
     def text(value: bytes) -> bytes:
         return bytes([0xA0 | len(value)]) + value
@@ -231,7 +232,7 @@ def bench_members() -> None:
         incarnations = count(2)
 
         def forget() -> None:
-            pool._seen = None, {}
+            pool._cached_members = None, {}
 
         def change() -> None:
             peer.sendto(alive(1, next(incarnations), port), a.address)
