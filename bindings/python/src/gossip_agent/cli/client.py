@@ -25,11 +25,11 @@ QUIET = 15.0
 """Seconds of silence after which a stream counts as broken. The agent sends an event every second."""
 LIMIT = 64 << 20
 UNKNOWN_TO_AGENT = ("not found; try /", "there is no command ")
-"""How agents of all releases begin to say that they lack a route."""
+"""The beginnings of an agent's error for an unknown route or command."""
 
 
 class Unsupported(Failure):
-    """The agent is of an older release."""
+    """The agent lacks this route or command."""
 
 
 class Agent:
@@ -117,10 +117,10 @@ class Agent:
         except (OSError, http.client.HTTPException) as error:
             raise Failure(f"the connection to the agent at {self.where} was lost: {error}", UNREACHABLE) from None
 
-    def command(self, command: str, *, patience: float = 0.0, **fields: Any) -> dict[str, Any]:
-        """Sends a command and returns its result. `patience` extends the timeout, in seconds."""
+    def command(self, command: str, *, extra_time: float = 0.0, **fields: Any) -> dict[str, Any]:
+        """Sends a command and returns its result. `extra_time` extends the timeout, in seconds."""
         body = json.dumps({name: value for name, value in fields.items() if value is not None}).encode()
-        answer = self._read(self._request("POST", f"/control/{command}", body, TIMEOUT + patience))
+        answer = self._read(self._request("POST", f"/control/{command}", body, TIMEOUT + extra_time))
         return self._object(answer, "leaving" if command == "leave" else "pool")
 
     def events(self) -> Iterator[dict[str, Any]]:

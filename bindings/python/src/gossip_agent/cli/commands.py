@@ -209,7 +209,7 @@ def rotate(arguments: argparse.Namespace) -> int:
     fields = {"action": action, "key": key, "timeout": timeout, "without_lost": arguments.without_lost or None}
     fields["by_hand"] = arguments.shut_out or None
     with spinner("rotating"):
-        answer = agent.command("keys", pool=arguments.pool, patience=timeout, **fields)
+        answer = agent.command("keys", pool=arguments.pool, extra_time=timeout, **fields)
     primary = answer["keys"][0]["fingerprint"]
     kept = answer["to_do"] or f"it is saved in {answer['file']}"
     return done(

@@ -11,8 +11,8 @@ from gossip import Config, Finding, Gossip, GossipError
 from ..binding import split
 from ..config.settings import one_pool
 from ..daemon.control import DOCTOR_LONGEST, DOCTOR_TIMEOUT, diagnosed
-from ..dashboard.view import endpoint
 from ..output.terminal import complain, spinner
+from ..state import endpoint
 from ..status import DONE, FAILED, USAGE, Failure
 from .client import find
 from .commands import lines_of

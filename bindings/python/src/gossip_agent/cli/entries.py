@@ -43,7 +43,7 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.dump:
         return _dump(agent, arguments)
     if arguments.json:
-        # An agent of an older release has only previews.
+        # An agent without `/map.jsonl` has only previews.
         with suppress(Unsupported):
             return _list_whole(agent, arguments)
     return _list_previews(agent, arguments)

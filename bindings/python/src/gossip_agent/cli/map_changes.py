@@ -66,7 +66,7 @@ def delete(agent: Agent, arguments: argparse.Namespace) -> int:
 
 
 def warn_if_incomplete(answer: Mapping[str, Any]) -> None:
-    """Warns if the agent's response says that its map isn't complete. Older agents don't say."""
+    """Warns if the agent's response says that its map isn't complete. The field `complete` is optional."""
     if answer.get("complete") is False:
         complain(f"warning: {INCOMPLETE}; if this lasts, check its seeds and map_size")
 
@@ -142,9 +142,9 @@ class _Signals:
 
     def __enter__(self) -> "_Signals":
         # `nohup` and shells make a command ignore some of them.
-        wanted = (number for number in ENDING if signal.getsignal(number) != signal.SIG_IGN)
+        numbers = (number for number in ENDING if signal.getsignal(number) != signal.SIG_IGN)
         is_main = threading.current_thread() is threading.main_thread()
-        self._before = {number: signal.signal(number, self._on_signal) for number in wanted if is_main}
+        self._before = {number: signal.signal(number, self._on_signal) for number in numbers if is_main}
         return self
 
     def __exit__(self, *error: object) -> None:
@@ -178,7 +178,7 @@ def _check_room(agent: Agent, answer: Mapping[str, Any], entries: Sequence[Saved
         sizes = [{"key": each.key, "size": len(each.value), "expires": each.expires} for each in batch]
         answer = agent.command("room", pool=answer["pool"], entries=sizes)
         need += Need(answer["needed"], answer.get("reclaimed", 0))
-    # Older agents say only what is free.
+    # Not every agent sends `live` and `deletions`.
     live = answer.get("live", answer["map_size"] - answer["free"])
     if lack := Room(answer["pool"], answer["map_size"], live, answer.get("deletions", 0)).lack(need):
         raise Failure(f"{lack}; nothing was loaded")

@@ -34,14 +34,14 @@ class Parser(argparse.ArgumentParser):
 def parse(argv: Sequence[str] | None) -> argparse.Namespace:
     """Parses the arguments. `run` is the function that executes the command."""
     arguments, rest = build().parse_known_args(sys.argv[1:] if argv is None else argv)
-    late = Parser(prog="gossip", add_help=False)
+    second = Parser(prog="gossip", add_help=False)
     # In `send NAME --reliable TEXT`, Python 3.11 stops looking for TEXT at the option.
     if arguments.run is handlers.send and arguments.message is None:
-        _add_message(late)
+        _add_message(second)
     # In `join A --pool 1 B`, the list of addresses ends at the option.
     if arguments.run is handlers.join:
-        late.add_argument("seeds", nargs="*", action="extend", default=[])
-    return late.parse_args(rest, arguments)
+        second.add_argument("seeds", nargs="*", action="extend", default=[])
+    return second.parse_args(rest, arguments)
 
 
 def build() -> argparse.ArgumentParser:

@@ -227,7 +227,7 @@ def _without_repeats(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 
 def _check_format(fields: dict[str, Any], known: tuple[str, ...]) -> None:
-    # The output of the releases before the first version of the format has none.
+    # A file without a version has the first format.
     version = fields.get("version", FORMAT_VERSION)
     if type(version) is not int or version < 1:
         raise _Invalid(f"version must be the number {FORMAT_VERSION}")

@@ -12,10 +12,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any, NoReturn
 
-from ..dashboard.view import GONE, QUIET
 from ..output.lines import render
 from ..output.table import cut, fit, shown
 from ..output.terminal import has_colour, paint
+from ..state import GONE, QUIET
 from ..status import DONE
 from .client import Agent, find
 from .commands import HEAD, cells_of, in_order, pools_of, style_of
@@ -57,28 +57,28 @@ def _follow(agent: Agent, pool: int | None) -> Iterator[dict[str, Any]]:
 
 def _without_gaps(events: Iterator[dict[str, Any]]) -> Iterator[dict[str, Any]]:
     """Adds the events that were missed between two connections, or their number if the agent no longer has them."""
-    told, started, latest = 0, None, list[dict[str, Any]]()
+    published, started, latest = 0, None, list[dict[str, Any]]()
     for event in events:
         yield event
         if event["event"] in QUIET:
             continue
         if event["event"] != "snapshot":
-            told += 1
+            published += 1
             latest = [*(one for one in latest if one["time"] == event["time"]), event]
             continue
-        # An agent of an earlier version may send neither `earlier` nor `told`.
+        # Not every agent sends `earlier` and `told`.
         known = [*event.get("earlier", ()), *event["events"]]
         count = event.get("told", 0)
         if started is not None:
             # Several events can have the same time; skip those that were already printed.
             since = max((one["time"] for one in latest), default="")
-            news = [one for one in known if one["time"] >= since and one not in latest]
-            yield from news
-            missing = count - (told if event["started"] == started else 0) - len(news)
+            missed = [one for one in known if one["time"] >= since and one not in latest]
+            yield from missed
+            missing = count - (published if event["started"] == started else 0) - len(missed)
             if missing > 0:
                 text = f"{missing} events are missing: the output was not read fast enough"
                 yield {"time": event["time"], "event": "log", "level": "warning", "text": text}
-        told, started, latest = count, event["started"], known or latest
+        published, started, latest = count, event["started"], known or latest
 
 
 class State:

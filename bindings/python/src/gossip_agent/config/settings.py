@@ -249,12 +249,12 @@ def _text(key: Key, text: str, where: str) -> Any:
             if not all(items := [item.strip() for item in text.split(",")]):
                 raise _blank(key.name, where)
             return items
-    wanted = {
+    expected = {
         "flag": "true or false",
         "count": "a number",
         "duration": "seconds, or a duration such as 200ms, 5s, 2min",
     }
-    raise Failure(f"{key.name} of {where} is {text!r}, must be {wanted[key.kind]}", USAGE)
+    raise Failure(f"{key.name} of {where} is {text!r}, must be {expected[key.kind]}", USAGE)
 
 
 def _unknown(name: str, known: Iterable[str], where: str) -> Failure:
@@ -276,9 +276,9 @@ def _agent(table: Any, path: str | None) -> dict[str, Any]:
         if name == "ready_timeout":
             agent[name] = duration(str(value), f"{name} in [agent] of {path}")
             continue
-        kind, wanted = (bool, "true or false, without quotes") if name == "json" else (str, "text in quotes")
+        kind, expected = (bool, "true or false, without quotes") if name == "json" else (str, "text in quotes")
         if not isinstance(value, kind):
-            raise Failure(f"{name} in [agent] of {path} is {value!r}, must be {wanted}", USAGE)
+            raise Failure(f"{name} in [agent] of {path} is {value!r}, must be {expected}", USAGE)
         if isinstance(value, str) and not value.strip():
             raise _blank(name, f"[agent] of {path}")
     for name in ("token_file", "read_token_file"):

@@ -18,10 +18,10 @@ from gossip import Endpoint, Gossip, GossipError, Pool, PoolConfig, __version__
 from ..config.control_socket import NoControlSocket, control_paths, open_first
 from ..config.files import PIPES
 from ..config.settings import Settings, load
-from ..dashboard import Access, App, Server, View
-from ..dashboard.view import Event, endpoint
+from ..dashboard import Access, App, Server
 from ..output.lines import Lines
 from ..output.terminal import complain
+from ..state import Event, View, endpoint
 from ..status import DONE, FAILED, USAGE, Failure
 from .control import Commands
 from .key_files import KeyFiles
@@ -33,9 +33,9 @@ __all__ = ["run"]
 FORCED = 128
 ENDING = (signal.SIGTERM, signal.SIGINT)
 # Minimum seconds from `leaving` to the exit: a supervisor that reads it may still send the second signal.
-MOMENT = 0.25
+EXIT_DELAY = 0.25
 # Seconds from SIGTERM to `leaving`. Launchers such as `uv run` and `timeout` repeat the signal within milliseconds.
-REPEATS = 0.5
+REPEAT_WINDOW = 0.5
 # Seconds that running commands get before the agent leaves.
 DRAIN = 3.0
 
@@ -116,9 +116,9 @@ class Agent:
             node = self._make_node()
             view = log.view = self.view = View(node)
             view.listeners.append(self._lines.put)
-            return await self._live(node, view)
+            return await self._run_node(node, view)
 
-    async def _live(self, node: Gossip, view: View) -> int:
+    async def _run_node(self, node: Gossip, view: View) -> int:
         servers = self._servers
         try:
             for pool in self._settings.pools:
@@ -241,10 +241,10 @@ class Agent:
         self.view.not_ready = "shutting down"
         notify("STOPPING=1")
         if self._first_signal == signal.SIGTERM:
-            await asyncio.sleep(REPEATS)
+            await asyncio.sleep(REPEAT_WINDOW)
         self._is_leaving = True
         self.view.publish("leaving", name=node.node_name)
-        moment = asyncio.create_task(asyncio.sleep(MOMENT))
+        delay = asyncio.create_task(asyncio.sleep(EXIT_DELAY))
         await app.drain(DRAIN)
         for task in self._tasks:
             task.cancel()
@@ -256,7 +256,7 @@ class Agent:
                 level="warning",
                 text=f"the other members have not confirmed the leave, or the data that this node handed over: {error}",
             )
-        await moment
+        await delay
         return DONE
 
     async def _close(self, node: Gossip, servers: list[Server]) -> None:
@@ -405,11 +405,11 @@ class _Log(logging.Handler):
         super().__init__()
         self.view: View | None = None
         self._logger = logging.getLogger("gossip")
-        self._wanted = level.upper()
+        self._level = level.upper()
 
     def __enter__(self) -> "_Log":
         self._before = self._logger.level, self._logger.propagate
-        self._logger.setLevel(self._wanted)
+        self._logger.setLevel(self._level)
         self._logger.propagate = False
         self._logger.addHandler(self)
         return self

@@ -11,7 +11,7 @@ from gossip import Diagnosis, Explanation, MigrationError, Pool, Step, Trouble
 
 from ..config.keys import ROTATION_LONGEST, ROTATION_TIMEOUT, fingerprint, shared_keys
 from ..dashboard.http import HttpError
-from ..dashboard.view import View, describe, endpoint
+from ..state import View, describe, endpoint
 from ..status import Failure
 from . import map_commands
 from .fields import data_field, text_field
@@ -30,7 +30,7 @@ HINTS = {
 }
 """Remedies for a member that blocks a rotation."""
 ROTATIONS = ("rotate", "rotate_held")
-"""The second never sends the key. It is a separate command, because older agents would ignore a new field."""
+"""The second never sends the key. It is a separate command, because an agent ignores fields that it doesn't know."""
 SHUT_OUT = "install the key on your own members (gossip keys install); use --shut-out to exclude the others"
 
 

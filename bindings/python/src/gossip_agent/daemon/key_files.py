@@ -58,7 +58,7 @@ class KeyFiles:
         if not replaced:
             return None
         names = ", ".join(map(fingerprint, replaced))
-        return f"ignoring {names} in {file or 'GOSSIP_KEY'}: replaced by a rotation; {self._wanted(pool)}"
+        return f"ignoring {names} in {file or 'GOSSIP_KEY'}: replaced by a rotation; {self._remedy(pool)}"
 
     def _change(self, pool: Pool, before: Sequence[bytes], after: Sequence[bytes]) -> None:
         ring = pool.keyring
@@ -105,14 +105,14 @@ class KeyFiles:
             self._known[pool.id].update(ring)
             self._replaced[pool.id] = self._known[pool.id] - set(ring)
             if (file := self._files.get(pool.id)) is None:
-                return f"its keys come from GOSSIP_KEY; {self._wanted(pool)}"
+                return f"its keys come from GOSSIP_KEY; {self._remedy(pool)}"
             together = [pool.id, *self.sharing(pool.id)]
             try:
                 keys, other = self._for_all(together, read_keys(file))
                 write_keys(file, keys)
             except (OSError, Failure) as error:
                 why = (error.strerror or str(error)).lower() if isinstance(error, OSError) else str(error)
-                return f"{file} cannot be written: {why}; {self._wanted(pool)}"
+                return f"{file} cannot be written: {why}; {self._remedy(pool)}"
             for id in together:
                 self._read[id] = keys
             if other is None:
@@ -150,7 +150,7 @@ class KeyFiles:
         path = Path(file).resolve()
         return [other for other, name in self._files.items() if other != id and Path(name).resolve() == path]
 
-    def _wanted(self, pool: Pool) -> str:
+    def _remedy(self, pool: Pool) -> str:
         name, file = fingerprint(pool.keyring.primary or b""), self._files.get(pool.id)
         where = "where LoadCredential copies it from" if file and is_credential(file) else "there"
         return f"put key {name} {where} before the next start, or the other members will refuse this node"

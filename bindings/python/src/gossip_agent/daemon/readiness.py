@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from gossip import Pool, Readiness
 
-from ..dashboard import View
+from ..state import View
 
 __all__ = ["wait_until_ready"]
 

@@ -10,10 +10,10 @@ from weakref import WeakSet
 
 from gossip import GossipError, Pool, UnknownMemberError, UnknownPoolError
 
+from ..state import Event, View, now
 from .access import READ, Access, refuse_other_sites
 from .entries import listing, snapshot
 from .http import HttpError, Request, Response
-from .view import Event, View, now
 
 __all__ = ["App", "Control"]
 
@@ -230,8 +230,8 @@ class App:
     def _map_pool(self, request: Request) -> Pool:
         """`pool` may be left out if only one pool has a map."""
         pools = self._view.node.pools.values()
-        if wanted := request.query.get("pool"):
-            found = [pool for pool in pools if str(pool.id) == wanted]
+        if id := request.query.get("pool"):
+            found = [pool for pool in pools if str(pool.id) == id]
         else:
             found = [pool for pool in pools if pool.config.map_size] or list(pools)[:1]
         if len(found) != 1:

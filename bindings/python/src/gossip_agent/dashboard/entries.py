@@ -18,7 +18,7 @@ __all__ = [
 ]  # fmt: skip
 
 FORMAT_VERSION = 1
-"""The version of the JSON in which entries are saved. It rises when older commands would misread a file."""
+"""The version of the JSON in which entries are saved. It rises with each incompatible change."""
 INCOMPLETE = "the agent has not received the whole map yet"
 KEY_MAX = 255
 VALUE_MAX = 1 << 20

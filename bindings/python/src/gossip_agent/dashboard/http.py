@@ -149,7 +149,7 @@ class Server:
         self._tasks.add(task)
         self._sources[peer] += 1
         try:
-            await self._converse(reader, writer, peer)
+            await self._serve_connection(reader, writer, peer)
         # The client has disconnected, or reads too slowly.
         except (OSError, TimeoutError, asyncio.CancelledError):
             writer.transport.abort()
@@ -159,7 +159,7 @@ class Server:
             if not self._sources[peer]:
                 del self._sources[peer]
 
-    async def _converse(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, peer: str) -> None:
+    async def _serve_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, peer: str) -> None:
         head = b""
         try:
             if len(self._tasks) > self._limits.connections or self._sources[peer] > self._limits.per_source > 0:

@@ -111,7 +111,7 @@ class Lines:
         self._thread.join(timeout)
 
     def _run(self) -> None:
-        told, why = 0, ""
+        reported, why = 0, ""
         while (event := self._queue.get()) is not None:
             try:
                 self._output.write(self._line(event))
@@ -120,12 +120,12 @@ class Lines:
                 self._failed += 1
                 why = (getattr(error, "strerror", None) or str(error)).lower()
                 continue
-            if (dropped := self.dropped) > told:
-                text = f"{dropped - told} lines dropped: {why or 'the output is not read fast enough'}"
+            if (dropped := self.dropped) > reported:
+                text = f"{dropped - reported} lines dropped: {why or 'the output is not read fast enough'}"
                 warning = {"time": event["time"], "event": "log", "level": "warning", "text": text}
                 with suppress(OSError, ValueError):
                     self._output.write(self._line(warning))
-                    told, why = dropped, ""
+                    reported, why = dropped, ""
 
     def _line(self, event: dict[str, Any]) -> str:
         if self._json:

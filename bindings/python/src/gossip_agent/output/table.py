@@ -76,7 +76,7 @@ def _shrink(widths: dict[str, int], columns: int) -> None:
     def excess() -> int:
         return sum(widths.values()) + GAP * (len(widths) - 1) - columns
 
-    wanted = dict(widths)
+    full = dict(widths)
     for name, least in SHRINK:
         if name in widths and excess() > 0:
             if least:
@@ -85,4 +85,4 @@ def _shrink(widths: dict[str, int], columns: int) -> None:
                 del widths[name]
     # Dropping a column may have freed more than was needed.
     for name in sorted(widths, key=lambda name: name != "value"):
-        widths[name] = min(wanted[name], widths[name] - min(excess(), 0))
+        widths[name] = min(full[name], widths[name] - min(excess(), 0))

@@ -1,0 +1,36 @@
+"""How events, members, times and addresses appear in the agent's JSON."""
+
+import base64
+from datetime import UTC, datetime
+from typing import Any
+
+from gossip import Member
+
+__all__ = ["Event", "describe", "endpoint", "now"]
+
+Event = dict[str, Any]
+"""An event: `time`, `event`, usually `pool`, and the fields of its kind."""
+
+
+def now() -> str:
+    """The current time, in the format of events."""
+    return datetime.now(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+
+
+def describe(member: Member) -> Event:
+    """A member's own record."""
+    return {
+        "name": member.name,
+        "endpoint": member.endpoint,
+        "state": str(member.state),
+        "meta": member.meta.decode("utf-8", "backslashreplace"),
+        "meta_base64": base64.b64encode(member.meta).decode(),
+        "incarnation": member.incarnation,
+        "protocol": list(member.protocol),
+    }
+
+
+def endpoint(address: tuple[str, int]) -> str:
+    """An address as text."""
+    host, port = address
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

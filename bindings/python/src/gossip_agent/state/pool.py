@@ -1,0 +1,153 @@
+"""What the agent records about the members of one pool, beyond what the pool itself knows."""
+
+import asyncio
+from collections import deque
+from contextlib import suppress
+from statistics import median
+
+from gossip import Explanation, Member, MemberState, PathState, Pool, UnknownMemberError
+
+from ..binding import members_by_name
+from .formats import Event, describe, now
+
+__all__ = ["GONE", "PoolView"]
+
+GONE = 256
+"""Members of each pool that are remembered after they are gone."""
+ROUND_TRIPS = 7
+"""The median of this many round trips is shown, so that an outlier does not move a member in the diagram."""
+HISTORY = 60
+INDIRECT = (PathState.ONE_WAY, PathState.RELAYED, PathState.STREAM_ONLY)
+PINGS = 3
+"""Pings that must fail after a probe before UDP counts as blocked. A single datagram can be lost on any network."""
+
+
+class PoolView:
+    """The agent's own records about one pool."""
+
+    def __init__(self, pool: Pool) -> None:
+        self.pool = pool
+        self.since: dict[str, tuple[MemberState, str]] = {}
+        self.trips: dict[str, deque[float]] = {}
+        self.history: deque[tuple[str, int, int]] = deque(maxlen=HISTORY)
+        self.gone: dict[str, Event] = {}
+        self.suspects: set[str] = set()
+        self.shown_suspects: dict[str, Member] = {}
+        self.last_scanned: object = None
+        self.probes_fail = False
+        self.verifies_outgoing = pool.config.gossip_verify_outgoing
+        self.udp_blocked: set[str] = set()
+        self.declared_dead = 0
+
+    def add_member(self, member: Member) -> None:
+        self.gone.pop(member.name, None)
+        self.since[member.name] = member.state, now()
+
+    def remove_member(self, member: Member) -> None:
+        self.since.pop(member.name, None)
+        self.trips.pop(member.name, None)
+        self.suspects.discard(member.name)
+        self.shown_suspects.pop(member.name, None)
+        self.udp_blocked.discard(member.name)
+        # If the member is back and suspected again, that event follows its join.
+        self.last_scanned = None
+        # The latest come last.
+        self.gone.pop(member.name, None)
+        self.gone[member.name] = {**describe(member), "since": now()}
+        while len(self.gone) > GONE:
+            del self.gone[next(iter(self.gone))]
+
+    def target(self, name: str) -> str:
+        """The doctor's target for a member, even one that the pool has forgotten."""
+        if (gone := self.gone.get(name)) is None:
+            if name in self.pool:
+                return name
+            raise UnknownMemberError(f"no member is named {name}")
+        # The part of a name after a slash would be read as the address.
+        return gone["endpoint"] if "/" in name else f"{name}/{gone['endpoint']}"
+
+    def record_round_trip(self, name: str, rtt: float) -> float:
+        if name not in self.since:
+            # The member is gone, so nothing would ever remove its round trips.
+            return rtt
+        self.udp_blocked.discard(name)
+        trips = self.trips.setdefault(name, deque(maxlen=ROUND_TRIPS))
+        trips.append(rtt)
+        return median(trips)
+
+    def member(self, member: Member) -> Event:
+        state, since = self.since.get(member.name, (None, None))
+        trips = self.trips.get(member.name)
+        return {
+            **describe(member),
+            "since": since if state is member.state else None,
+            "rtt_ms": round(median(trips) * 1000, 3) if trips else None,
+            "udp_blocked": member.name in self.udp_blocked,
+        }
+
+    async def check_udp(self, member: Member, path: PathState) -> None:
+        """Marks a member that responds only over TCP or through other members, and drops its old round trips."""
+        if path in INDIRECT and not await asyncio.to_thread(self._answers_pings, member):
+            if member.name in self.since:
+                self.udp_blocked.add(member.name)
+                self.trips.pop(member.name, None)
+        # The path is unknown while a probe is running.
+        elif path is not PathState.UNKNOWN:
+            self.udp_blocked.discard(member.name)
+
+    def _answers_pings(self, member: Member) -> bool:
+        for _ in range(PINGS):
+            with suppress(OSError):
+                self.pool.ping(member)
+                return True
+        return False
+
+    def explain_all(self, names: list[str]) -> list[Explanation]:
+        """Explanations for those members that the pool still knows. Waits for the pool: call it on a thread."""
+        found = []
+        for name in names:
+            with suppress(UnknownMemberError):
+                found.append(self.pool.explain(name))
+        return found
+
+    def snapshot(self) -> Event:
+        pool, config, members = self.pool, self.pool.config, self.pool.members()
+        unpublished = (member for member in members if member.name not in self.suspects)
+        self.shown_suspects |= {member.name: member for member in unpublished if member.state is MemberState.SUSPECT}
+        return {
+            "id": pool.id,
+            "framing": config.framing,
+            "label": config.label,
+            "map_size": config.map_size,
+            "self": pool.local_node.name,
+            "members": [self.member(member) for member in members],
+            "gone": list(self.gone.values()),
+            "history": list(self.history),
+            **self.numbers(),
+        }
+
+    def _suspects_everyone(self) -> bool:
+        """Whether all of several other members are suspected: then this node is probably isolated."""
+        members, own = members_by_name(self.pool), self.pool.local_node.name
+        return len(members) > 2 and all(
+            member.state is MemberState.SUSPECT for name, member in members.items() if name != own
+        )
+
+    def sample_traffic(self) -> None:
+        stats = self.pool.stats()
+        self.history.append((now(), stats.packets_received, stats.packets_sent))
+
+    def numbers(self) -> Event:
+        stats = self.pool.stats()
+        return {
+            "encrypted": self.verifies_outgoing and len(self.pool.keyring) > 0,
+            "health_score": stats.health_score,
+            "isolated": bool(stats.counters["isolated"]) or self.probes_fail or self._suspects_everyone(),
+            "udp_blocked": sorted(self.udp_blocked),
+            "declared_dead": self.declared_dead,
+            "stats": {
+                **stats.counters,
+                "refused": sum(stats.refused.values()),
+                "callback_errors": stats.callback_errors,
+            },
+        }
