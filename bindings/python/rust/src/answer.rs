@@ -6,17 +6,17 @@ use parking_lot::Mutex;
 use pyo3::prelude::*;
 
 use crate::convert::Payload;
-use crate::fork::Owned;
+use crate::fork::PerProcess;
 
 /// The answer to a question. Dropping it gives the default, and only the first answer counts.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct Answer {
-    answer: Owned<Mutex<Option<CoreAnswer>>>,
+    answer: PerProcess<Mutex<Option<CoreAnswer>>>,
 }
 
 impl Answer {
     pub(crate) fn new(answer: CoreAnswer) -> Self {
-        Self { answer: Owned::new(Mutex::new(Some(answer))) }
+        Self { answer: PerProcess::new(Mutex::new(Some(answer))) }
     }
 
     fn give(&self, with: impl FnOnce(CoreAnswer)) -> PyResult<()> {

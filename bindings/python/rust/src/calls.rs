@@ -20,15 +20,15 @@ use pyo3::types::{PyBytes, PyString};
 use crate::convert::{self, Payload, Peer};
 use crate::diagnosis;
 use crate::errors;
-use crate::fork::Owned;
-use crate::migration::{self, Wanted};
+use crate::fork::PerProcess;
+use crate::migration::{self, MigrationRequest};
 use crate::pool::Pool;
 use crate::wait;
 
 /// The calls of one event loop.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct Calls {
-    inner: Owned<Inner>,
+    inner: PerProcess<Inner>,
 }
 
 struct Inner {
@@ -115,25 +115,25 @@ impl Inner {
         self.begin(|number| {
             let ended = Arc::clone(ended);
             let done = move |result| ended.put(number, Update::Answer(result));
-            let call = wait::at_once(|| pool.call(request, convert::limit(timeout), done))?;
+            let call = wait::attached(|| pool.call(request, convert::limit(timeout), done))?;
             call.map_err(errors::to_python)
         })
     }
 
     /// Starts a migration with progress reports.
-    fn migrate(&self, pool: &Pool, wanted: Wanted, timeout: Option<f64>) -> PyResult<u64> {
-        let (pool, (to, options)) = (pool.core()?, wanted.read()?);
+    fn migrate(&self, pool: &Pool, wanted: MigrationRequest, timeout: Option<f64>) -> PyResult<u64> {
+        let (pool, (to, options)) = (pool.core()?, wanted.into_core()?);
         self.begin(|number| {
-            let ((told, news), (sender, answer)) = (mpsc::channel(), bounded(1));
+            let ((reporter, reports), (sender, answer)) = (mpsc::channel(), bounded(1));
             let ended = Arc::clone(&self.ended);
             // One thread forwards both, so that the result follows the reports. It ends when the call drops the channels.
             gossip_os::thread("gossip-progress").spawn(move || {
-                news.into_iter().for_each(|news| ended.put(number, Update::Progress(news)));
+                reports.into_iter().for_each(|report| ended.put(number, Update::Progress(report)));
                 answer.into_iter().for_each(|answer| ended.put(number, Update::Answer(answer)));
             })?;
-            let request = Request::Migrate(to, options, Some(told));
+            let request = Request::Migrate(to, options, Some(reporter));
             let done = move |answer| drop(sender.send(answer));
-            let call = wait::at_once(|| pool.call(request, convert::limit(timeout), done))?;
+            let call = wait::attached(|| pool.call(request, convert::limit(timeout), done))?;
             call.map_err(errors::to_python)
         })
     }
@@ -147,7 +147,7 @@ impl Calls {
     #[new]
     fn new() -> PyResult<Self> {
         let ended = Arc::new(Results::new()?);
-        Ok(Self { inner: Owned::new(Inner { ended, open: Mutex::default() }) })
+        Ok(Self { inner: PerProcess::new(Inner { ended, open: Mutex::default() }) })
     }
 
     /// A socket that is readable while results are queued. The caller owns it, and must only watch it.
@@ -165,9 +165,9 @@ impl Calls {
         for (number, update) in inner.ended.take() {
             // Cancelled calls are skipped.
             let answer = match update {
-                Update::Progress(news) if inner.open.lock().calls.contains_key(&number) => {
-                    let news = migration::progress(py, &news)?.into_any();
-                    ended.push((number, news, None, false));
+                Update::Progress(report) if inner.open.lock().calls.contains_key(&number) => {
+                    let report = migration::progress(py, &report)?.into_any();
+                    ended.push((number, report, None, false));
                     continue;
                 }
                 Update::Ready(readiness) if inner.open.lock().calls.remove(&number).is_some() => {
@@ -217,7 +217,7 @@ impl Calls {
                 Ok(readiness) => ended.put(number, Update::Ready(readiness)),
                 Err(error) => ended.put(number, Update::Answer(Err(error))),
             };
-            wait::at_once(|| pool.call_wait_ready(convert::limit(timeout), done))?.map_err(errors::to_python)
+            wait::attached(|| pool.call_wait_ready(convert::limit(timeout), done))?.map_err(errors::to_python)
         })
     }
 
@@ -267,7 +267,7 @@ impl Calls {
     fn migrate(
         &self,
         pool: PyRef<'_, Pool>,
-        wanted: Wanted,
+        wanted: MigrationRequest,
         timeout: Option<f64>,
         progress: bool,
     ) -> PyResult<u64> {
@@ -275,7 +275,7 @@ impl Calls {
         if progress {
             return inner.migrate(&pool, wanted, timeout);
         }
-        let (to, options) = wanted.read()?;
+        let (to, options) = wanted.into_core()?;
         inner.request(&pool, Request::Migrate(to, options, None), timeout)
     }
 }

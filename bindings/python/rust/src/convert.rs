@@ -56,7 +56,7 @@ impl From<Peer> for Target {
 /// The fields of `gossip.Member`, in its order.
 pub(crate) fn member<'py>(py: Python<'py>, member: &Member) -> PyResult<Bound<'py, PyTuple>> {
     let versions = versions(py, member.node.versions)?;
-    PyTuple::new(py, facts(py, &member.node, member.state, member.incarnation, &versions)?)
+    PyTuple::new(py, fields(py, &member.node, member.state, member.incarnation, &versions)?)
 }
 
 /// The fields of several members in one flat list, because a tuple each would double the garbage collector's work.
@@ -71,30 +71,30 @@ pub(crate) fn members<'py, 'a>(
         if node.versions != of {
             (of, made) = (node.versions, versions(py, node.versions)?);
         }
-        row.extend(facts(py, node, *state, *incarnation, &made)?);
+        row.extend(fields(py, node, *state, *incarnation, &made)?);
     }
     Ok(row)
 }
 
 /// The same fields for a node that isn't a member.
 pub(crate) fn node<'py>(py: Python<'py>, node: &Node) -> PyResult<Bound<'py, PyTuple>> {
-    PyTuple::new(py, facts(py, node, State::Alive, 0, &versions(py, node.versions)?)?)
+    PyTuple::new(py, fields(py, node, State::Alive, 0, &versions(py, node.versions)?)?)
 }
 
 /// The versions of the protocol and of the application.
-type Both<'py> = (Bound<'py, PyTuple>, Bound<'py, PyTuple>);
+type VersionTuples<'py> = (Bound<'py, PyTuple>, Bound<'py, PyTuple>);
 
-fn versions(py: Python<'_>, of: Versions) -> PyResult<Both<'_>> {
+fn versions(py: Python<'_>, of: Versions) -> PyResult<VersionTuples<'_>> {
     let Versions { pmin, pmax, pcur, dmin, dmax, dcur } = of;
     Ok(((pmin, pmax, pcur).into_pyobject(py)?, (dmin, dmax, dcur).into_pyobject(py)?))
 }
 
-fn facts<'py>(
+fn fields<'py>(
     py: Python<'py>,
     node: &Node,
     state: State,
     incarnation: u32,
-    (protocol, delegate_protocol): &Both<'py>,
+    (protocol, delegate_protocol): &VersionTuples<'py>,
 ) -> PyResult<[Bound<'py, PyAny>; 8]> {
     let addr = node.addr.socket_addr();
     Ok([

@@ -54,8 +54,8 @@ fn not_found(text: String) -> PyErr {
 
 /// Converts an error of the core.
 pub(crate) fn to_python(error: Error) -> PyErr {
-    if exit::is_left_behind() {
-        return left_behind();
+    if exit::is_exiting_elsewhere() {
+        return thread_exit();
     }
     let text = error.to_string();
     match error {
@@ -112,14 +112,14 @@ pub(crate) fn keyring(reason: &impl ToString) -> PyErr {
 }
 
 /// Silently ends a thread whose node was closed because the interpreter exits.
-pub(crate) fn left_behind() -> PyErr {
+pub(crate) fn thread_exit() -> PyErr {
     PySystemExit::new_err(())
 }
 
 /// The error of a closed Python socket.
 pub(crate) fn bad_descriptor(text: &str) -> PyErr {
-    if exit::is_left_behind() {
-        return left_behind();
+    if exit::is_exiting_elsewhere() {
+        return thread_exit();
     }
     PyOSError::new_err((EBADF, text.to_owned()))
 }

@@ -11,7 +11,7 @@ static EXITING: OnceLock<ThreadId> = OnceLock::new();
 
 thread_local! {
     /// This thread calls the hooks of a delegate.
-    static SERVES_DELEGATE: Cell<bool> = const { Cell::new(false) };
+    static IS_HOOK_THREAD: Cell<bool> = const { Cell::new(false) };
 }
 
 /// For `atexit`, before nodes are closed.
@@ -21,14 +21,14 @@ pub(crate) fn before_exit() {
 }
 
 /// Marks the calling thread as one that serves a delegate.
-pub(crate) fn serves_delegate() {
-    SERVES_DELEGATE.set(true);
+pub(crate) fn mark_hook_thread() {
+    IS_HOOK_THREAD.set(true);
 }
 
 /// Whether another thread is running the interpreter's exit. It is false for delegate threads, which end by themselves.
 ///
 /// An exception then ends this thread and releases its locks, for which `atexit` callbacks may be waiting. pyo3 stops
 /// threads that return during finalisation (`PyEval_RestoreThread` in pyo3-ffi).
-pub(crate) fn is_left_behind() -> bool {
-    EXITING.get().is_some_and(|ending| *ending != thread::current().id()) && !SERVES_DELEGATE.get()
+pub(crate) fn is_exiting_elsewhere() -> bool {
+    EXITING.get().is_some_and(|ending| *ending != thread::current().id()) && !IS_HOOK_THREAD.get()
 }

@@ -20,13 +20,13 @@ pub(crate) fn after_fork_in_child() {
 }
 
 /// A part of the core that belongs to the process in which it was made.
-pub(crate) struct Owned<T> {
+pub(crate) struct PerProcess<T> {
     /// Empty only while it is dropped.
     value: Option<T>,
     generation: u32,
 }
 
-impl<T> Owned<T> {
+impl<T> PerProcess<T> {
     pub(crate) fn new(value: T) -> Self {
         Self { value: Some(value), generation: GENERATION.load(Relaxed) }
     }
@@ -34,20 +34,20 @@ impl<T> Owned<T> {
     /// The value, in its own process.
     pub(crate) fn get(&self) -> PyResult<&T> {
         match &self.value {
-            Some(value) if self.is_at_home() => Ok(value),
+            Some(value) if self.is_in_own_process() => Ok(value),
             _ => Err(errors::forked()),
         }
     }
 
-    fn is_at_home(&self) -> bool {
+    fn is_in_own_process(&self) -> bool {
         self.generation == GENERATION.load(Relaxed)
     }
 }
 
-impl<T> Drop for Owned<T> {
+impl<T> Drop for PerProcess<T> {
     fn drop(&mut self) {
         // In a child the threads that a destructor would talk to do not exist.
-        if !self.is_at_home() {
+        if !self.is_in_own_process() {
             mem::forget(self.value.take());
         }
     }

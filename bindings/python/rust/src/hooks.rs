@@ -11,20 +11,20 @@ use parking_lot::Mutex;
 pub(crate) struct Hooks {
     asks: Asks,
     /// The delegate's event queue, for the metrics.
-    told: Option<Arc<Events>>,
+    events: Option<Arc<Events>>,
     /// Taken by the pool.
     subscribers: Mutex<Vec<Subscriber>>,
 }
 
 impl Hooks {
     /// Fills `events` for the hooks of these `kinds`; the queue closes with the pool.
-    pub(crate) fn tell(&mut self, events: &Arc<Events>, kinds: EventKinds) {
-        self.told = Some(Arc::clone(events));
+    pub(crate) fn add_events(&mut self, events: &Arc<Events>, kinds: EventKinds) {
+        self.events = Some(Arc::clone(events));
         self.subscribe(events, SubscribeOptions { kinds, closes_queue: true, ..Default::default() });
     }
 
     /// Puts the questions that `asks` names into `events`.
-    pub(crate) fn ask(&mut self, events: &Arc<Events>, asks: Asks) {
+    pub(crate) fn add_questions(&mut self, events: &Arc<Events>, asks: Asks) {
         self.asks = asks;
         let options = SubscribeOptions { kinds: EventKinds::NONE, ..Default::default() };
         self.subscribers.get_mut().push(Subscriber::new(Arc::clone(events), options, asks));
@@ -51,6 +51,6 @@ impl Delegate for Hooks {
     }
 
     fn queue(&self) -> Option<QueueStats> {
-        self.told.as_ref().map(|events| events.stats())
+        self.events.as_ref().map(|events| events.stats())
     }
 }

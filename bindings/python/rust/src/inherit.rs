@@ -24,7 +24,7 @@ const FLAGS: RecvFlags = RecvFlags::empty();
 /// Sockets that a node will take over.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct Sockets {
-    way: Socket,
+    receiver: Socket,
     entrance: Mutex<Option<Socket>>,
     taken: Mutex<CoreSockets>,
 }
@@ -40,9 +40,9 @@ impl Sockets {
 impl Sockets {
     #[new]
     fn new() -> PyResult<Self> {
-        let (way, entrance) = Socket::pair(Domain::UNIX, Type::STREAM, None)?;
-        way.set_nonblocking(true)?;
-        Ok(Self { way, entrance: Mutex::new(Some(entrance)), taken: Mutex::default() })
+        let (receiver, entrance) = Socket::pair(Domain::UNIX, Type::STREAM, None)?;
+        receiver.set_nonblocking(true)?;
+        Ok(Self { receiver, entrance: Mutex::new(Some(entrance)), taken: Mutex::default() })
     }
 
     /// The socket on which Python sends file descriptors, one at a time. The caller owns it.
@@ -56,7 +56,7 @@ impl Sockets {
         let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
         let mut ancillary = RecvAncillaryBuffer::new(&mut space);
         let mut byte = [0];
-        recvmsg(self.way.as_fd(), &mut [IoSliceMut::new(&mut byte)], &mut ancillary, FLAGS)
+        recvmsg(self.receiver.as_fd(), &mut [IoSliceMut::new(&mut byte)], &mut ancillary, FLAGS)
             .map_err(std::io::Error::from)?;
         for message in ancillary.drain() {
             if let RecvAncillaryMessage::ScmRights(descriptors) = message {

@@ -10,14 +10,14 @@ use pyo3::types::PyTuple;
 
 use crate::convert;
 use crate::errors;
-use crate::fork::Owned;
-use crate::stats::{Numbers, numbers};
+use crate::fork::PerProcess;
+use crate::stats::{QueueRow, numbers};
 use crate::wait;
 
 /// A listener; closed when it is dropped.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct Listener {
-    listener: Owned<CoreListener>,
+    listener: PerProcess<CoreListener>,
 }
 
 /// A descriptor, and the peer's address.
@@ -27,7 +27,7 @@ fn to_python(
     py: Python<'_>,
     accepted: Result<(TcpStream, SocketAddr), WaitError>,
 ) -> PyResult<Option<Accepted<'_>>> {
-    wait::brought(accepted, "listener is closed", |(stream, peer)| {
+    wait::convert_item(accepted, "listener is closed", |(stream, peer)| {
         let peer = convert::address(py, peer)?;
         Ok((stream.into_raw_fd(), peer))
     })
@@ -35,7 +35,7 @@ fn to_python(
 
 impl Listener {
     pub(crate) fn new(listener: CoreListener) -> Self {
-        Self { listener: Owned::new(listener) }
+        Self { listener: PerProcess::new(listener) }
     }
 }
 
@@ -49,7 +49,7 @@ impl Listener {
     /// A connection's blocking file descriptor, which the caller owns, and the peer's address, if one is queued.
     fn take<'py>(&self, py: Python<'py>) -> PyResult<Option<Accepted<'py>>> {
         let listener = self.listener.get()?;
-        to_python(py, wait::at_once(|| listener.accept(Some(Duration::ZERO)))?)
+        to_python(py, wait::attached(|| listener.accept(Some(Duration::ZERO)))?)
     }
 
     /// The same, but waits for one; `None` once `timeout` has passed.
@@ -60,7 +60,7 @@ impl Listener {
         serves_signals: bool,
     ) -> PyResult<Option<Accepted<'py>>> {
         let listener = self.listener.get()?;
-        to_python(py, wait::taken(py, timeout, serves_signals, |timeout| listener.accept(timeout))?)
+        to_python(py, wait::for_item(py, timeout, serves_signals, |timeout| listener.accept(timeout))?)
     }
 
     /// Its name, as `id 0x0101`, `prefix SSH-` or `native`.
@@ -69,7 +69,7 @@ impl Listener {
     }
 
     /// The fields of `gossip.QueueStats`.
-    fn stats(&self) -> PyResult<Numbers> {
+    fn stats(&self) -> PyResult<QueueRow> {
         Ok(numbers(self.listener.get()?.stats()))
     }
 

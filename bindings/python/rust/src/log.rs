@@ -10,7 +10,7 @@ use pyo3::prelude::*;
 
 use crate::errors;
 use crate::exit;
-use crate::fork::Owned;
+use crate::fork::PerProcess;
 
 /// The limit of queued records. Further ones are dropped and counted.
 const WAITING_MAX: usize = 4096;
@@ -21,7 +21,7 @@ type Row = (String, u8, &'static str, String, String, Option<u8>, f64);
 /// The records of all nodes of this process.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct Log {
-    inner: Owned<Inner>,
+    inner: PerProcess<Inner>,
 }
 
 struct Inner {
@@ -48,7 +48,7 @@ impl Log {
     #[new]
     fn new() -> Self {
         let (sender, receiver) = bounded(WAITING_MAX);
-        Self { inner: Owned::new(Inner { sender, receiver, lost: Arc::default() }) }
+        Self { inner: PerProcess::new(Inner { sender, receiver, lost: Arc::default() }) }
     }
 
     /// Waits up to `timeout` seconds for records. Returns up to `limit`, and the number dropped since the last call.
@@ -62,8 +62,8 @@ impl Log {
             select.recv(&inner.receiver);
             let _ = select.ready_timeout(wait);
         });
-        if exit::is_left_behind() {
-            return Err(errors::left_behind());
+        if exit::is_exiting_elsewhere() {
+            return Err(errors::thread_exit());
         }
         let rows = inner.receiver.try_iter().take(limit).map(row).collect();
         Ok((rows, inner.lost.swap(0, Relaxed)))

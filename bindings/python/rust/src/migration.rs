@@ -14,11 +14,11 @@ use crate::tables::aes_key;
 
 /// Kind, key or label, last step, `by_hand`, `without_lost` and `send_key`.
 #[derive(FromPyObject)]
-pub(crate) struct Wanted(String, Payload, String, bool, bool, bool);
+pub(crate) struct MigrationRequest(String, Payload, String, bool, bool, bool);
 
-impl Wanted {
+impl MigrationRequest {
     /// Converts it for the core.
-    pub(crate) fn read(self) -> PyResult<(Migration, MigrationOptions)> {
+    pub(crate) fn into_core(self) -> PyResult<(Migration, MigrationOptions)> {
         let Self(kind, to, until, by_hand, without_lost, send_key) = self;
         let to = match MigrationKind::ALL.into_iter().find(|known| known.name() == kind) {
             Some(MigrationKind::Key) if send_key => Migration::Key(aes_key(&to)?),

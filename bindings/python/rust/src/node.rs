@@ -13,7 +13,7 @@ use pyo3::types::{PyDict, PyList, PyString, PyTuple};
 
 use crate::convert::{self, Payload};
 use crate::errors;
-use crate::fork::Owned;
+use crate::fork::PerProcess;
 use crate::hooks::Hooks;
 use crate::inherit::Sockets;
 use crate::kinds;
@@ -22,7 +22,7 @@ use crate::log::Log;
 use crate::packets::Packets;
 use crate::pool::{self, Pool};
 use crate::queue::Events;
-use crate::stats::{self, Numbers, numbers};
+use crate::stats::{self, QueueRow, numbers};
 use crate::tables::{self, Values};
 use crate::wait;
 
@@ -32,10 +32,10 @@ type Queue = (Weak<CoreEvents>, EventKinds);
 /// The node. The constructor binds the port, but doesn't start it.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct Gossip {
-    node: Owned<CoreGossip>,
+    node: PerProcess<CoreGossip>,
     /// Queues of the whole node: each new pool feeds them, and they close with the node. None once it is closed.
     /// Locked while a pool or a queue is added, so that each queue is fed by each pool once.
-    queues: Owned<Mutex<Option<Vec<Queue>>>>,
+    queues: PerProcess<Mutex<Option<Vec<Queue>>>>,
 }
 
 #[pymethods]
@@ -49,7 +49,7 @@ impl Gossip {
             None => CoreGossip::new(config),
             Some(sockets) => CoreGossip::with_sockets(config, sockets),
         })?;
-        Ok(Self { node: Owned::new(node), queues: Owned::new(Mutex::new(Some(Vec::new()))) })
+        Ok(Self { node: PerProcess::new(node), queues: PerProcess::new(Mutex::new(Some(Vec::new()))) })
     }
 
     fn start(&self, py: Python<'_>) -> PyResult<()> {
@@ -64,18 +64,18 @@ impl Gossip {
 
     fn node_name<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyString>> {
         let node = self.node.get()?;
-        wait::at_once(|| convert::name(py, node.node_name()))
+        wait::attached(|| convert::name(py, node.node_name()))
     }
 
     fn local_addrs<'py>(&self, py: Python<'py>) -> PyResult<Vec<Bound<'py, PyTuple>>> {
         let node = self.node.get()?;
-        let addrs: Vec<SocketAddr> = wait::at_once(|| node.local_addrs().to_vec())?;
+        let addrs: Vec<SocketAddr> = wait::attached(|| node.local_addrs().to_vec())?;
         addrs.into_iter().map(|addr| convert::address(py, addr)).collect()
     }
 
     fn advertise_addr<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyTuple>> {
         let node = self.node.get()?;
-        convert::address(py, wait::at_once(|| node.advertise_addr())?)
+        convert::address(py, wait::attached(|| node.advertise_addr())?)
     }
 
     /// Registers a pool, and returns the queues for its delegate's events and questions, if `hooks` needs them.
@@ -92,11 +92,11 @@ impl Gossip {
         let (id, values, meta, keys) = config;
         let config = tables::pool(id, values, meta, &keys)?;
         let (kinds, asks) = (kinds::named(&hooks)?, kinds::asks(&hooks));
-        let told = (kinds != EventKinds::NONE).then(|| CoreEvents::new(config.message_queue_depth));
-        let asked = (asks != Asks::default()).then(|| CoreEvents::new(QUESTIONS_MAX));
+        let notices = (kinds != EventKinds::NONE).then(|| CoreEvents::new(config.message_queue_depth));
+        let questions = (asks != Asks::default()).then(|| CoreEvents::new(QUESTIONS_MAX));
         let mut hooks = Hooks::default();
-        told.iter().for_each(|events| hooks.tell(events, kinds));
-        asked.iter().for_each(|events| hooks.ask(events, asks));
+        notices.iter().for_each(|events| hooks.add_events(events, kinds));
+        questions.iter().for_each(|events| hooks.add_questions(events, asks));
         let pool = wait::detached(py, || {
             let mut queues = queues.lock();
             for (events, kinds) in open(&mut queues) {
@@ -105,7 +105,7 @@ impl Gossip {
             node.register_pool(config, hooks.into_delegate())
         })?;
         made.append(Pool::new(pool))?;
-        Ok((told.map(Events::of), asked.map(Events::of)))
+        Ok((notices.map(Events::of), questions.map(Events::of)))
     }
 
     fn listen(&self, py: Python<'_>, id: u16, backlog: Option<usize>) -> PyResult<Listener> {
@@ -156,7 +156,7 @@ impl Gossip {
     fn leave(&self, py: Python<'_>, timeout: Option<f64>) -> PyResult<()> {
         let node = self.node.get()?.clone();
         let limit = convert::limit(timeout);
-        wait::closing(py, move || node.leave(limit))
+        wait::uninterruptible(py, move || node.leave(limit))
     }
 
     /// Makes the `shutdown` that follows count as a crash.
@@ -169,7 +169,7 @@ impl Gossip {
     fn shutdown(&self, py: Python<'_>, timeout: Option<f64>) -> PyResult<()> {
         let node = self.node.get()?.clone();
         let limit = convert::limit(timeout);
-        let ended = wait::closing(py, move || node.shutdown(limit));
+        let ended = wait::uninterruptible(py, move || node.shutdown(limit));
         // Also after a failure: readers of the node's events would otherwise wait forever.
         let queues = self.queues.get()?;
         py.detach(|| {
@@ -188,9 +188,9 @@ impl Gossip {
     }
 
     /// The queue counters of each open listener by name, and of the packet receiver if there is one.
-    fn queue_stats(&self) -> PyResult<QueueNumbers> {
+    fn queue_stats(&self) -> PyResult<PortQueues> {
         let node = self.node.get()?;
-        let (listeners, packets) = wait::at_once(|| (node.listener_stats(), node.packet_stats()))?;
+        let (listeners, packets) = wait::attached(|| (node.listener_stats(), node.packet_stats()))?;
         let named = listeners.into_iter().map(|(name, stats)| (name.to_string(), numbers(stats)));
         Ok((named.collect(), packets.map(numbers)))
     }
@@ -202,12 +202,12 @@ impl Gossip {
 
     fn is_running(&self) -> PyResult<bool> {
         let node = self.node.get()?;
-        wait::at_once(|| node.is_running())
+        wait::attached(|| node.is_running())
     }
 
     fn udp_recv_buffer(&self) -> PyResult<usize> {
         let node = self.node.get()?;
-        wait::at_once(|| node.udp_recv_buffer())
+        wait::attached(|| node.udp_recv_buffer())
     }
 
     /// Logs up to `level`, 0 to 5, into `log`; level 0 ends that.
@@ -224,7 +224,7 @@ impl Gossip {
     /// The numbers of delivered and dropped records.
     fn log_stats(&self) -> PyResult<(u64, u64)> {
         let node = self.node.get()?;
-        let stats = wait::at_once(|| node.log_stats())?;
+        let stats = wait::attached(|| node.log_stats())?;
         Ok((stats.delivered, stats.dropped))
     }
 }
@@ -251,4 +251,4 @@ fn open(queues: &mut Option<Vec<Queue>>) -> Vec<(Arc<CoreEvents>, EventKinds)> {
 const QUESTIONS_MAX: usize = 4096;
 
 /// The counters of each listener, by its name, and of the packet receiver.
-type QueueNumbers = (Vec<(String, Numbers)>, Option<Numbers>);
+type PortQueues = (Vec<(String, QueueRow)>, Option<QueueRow>);

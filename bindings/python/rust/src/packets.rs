@@ -8,21 +8,21 @@ use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyTuple};
 
 use crate::convert::{self, Address, Payload};
-use crate::fork::Owned;
-use crate::stats::{Numbers, numbers};
+use crate::fork::PerProcess;
+use crate::stats::{QueueRow, numbers};
 use crate::wait;
 
 /// The packet receiver; closed when it is dropped.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct Packets {
-    packets: Owned<CorePackets>,
+    packets: PerProcess<CorePackets>,
 }
 
 /// A datagram, and its sender's address.
 type Received<'py> = (Bound<'py, PyBytes>, Bound<'py, PyTuple>);
 
 fn to_python(py: Python<'_>, received: Result<Datagram, WaitError>) -> PyResult<Option<Received<'_>>> {
-    wait::brought(received, "packet receiver is closed", |packet| {
+    wait::convert_item(received, "packet receiver is closed", |packet| {
         // Copied, so that the port has its buffer back.
         Ok((PyBytes::new(py, &packet.bytes), convert::address(py, packet.from)?))
     })
@@ -30,7 +30,7 @@ fn to_python(py: Python<'_>, received: Result<Datagram, WaitError>) -> PyResult<
 
 impl Packets {
     pub(crate) fn new(packets: CorePackets) -> Self {
-        Self { packets: Owned::new(packets) }
+        Self { packets: PerProcess::new(packets) }
     }
 }
 
@@ -44,7 +44,7 @@ impl Packets {
     /// A datagram and its sender's address; `None` if none is queued.
     fn take<'py>(&self, py: Python<'py>) -> PyResult<Option<Received<'py>>> {
         let packets = self.packets.get()?;
-        to_python(py, wait::at_once(|| packets.recv(Some(Duration::ZERO)))?)
+        to_python(py, wait::attached(|| packets.recv(Some(Duration::ZERO)))?)
     }
 
     /// The same, but waits for one; `None` once `timeout` has passed.
@@ -55,7 +55,7 @@ impl Packets {
         serves_signals: bool,
     ) -> PyResult<Option<Received<'py>>> {
         let packets = self.packets.get()?;
-        to_python(py, wait::taken(py, timeout, serves_signals, |timeout| packets.recv(timeout))?)
+        to_python(py, wait::for_item(py, timeout, serves_signals, |timeout| packets.recv(timeout))?)
     }
 
     fn send_to(&self, py: Python<'_>, data: Payload, to: Address) -> PyResult<()> {
@@ -64,7 +64,7 @@ impl Packets {
     }
 
     /// The fields of `gossip.QueueStats`.
-    fn stats(&self) -> PyResult<Numbers> {
+    fn stats(&self) -> PyResult<QueueRow> {
         Ok(numbers(self.packets.get()?.stats()))
     }
 

@@ -15,10 +15,10 @@ use pyo3::types::{PyBytes, PyDict, PyString, PyTuple};
 use crate::convert::{self, Payload, Peer};
 use crate::diagnosis;
 use crate::errors;
-use crate::fork::Owned;
+use crate::fork::PerProcess;
 use crate::kinds;
 use crate::map::{self, MapView};
-use crate::migration::{self, Wanted};
+use crate::migration::{self, MigrationRequest};
 use crate::queue::Events;
 use crate::stats;
 use crate::tables::aes_key;
@@ -34,12 +34,12 @@ type Changed<'py> = (View, Vec<Bound<'py, PyString>>, Vec<Bound<'py, PyAny>>);
 /// A pool.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct Pool {
-    pool: Owned<CorePool>,
+    pool: PerProcess<CorePool>,
 }
 
 impl Pool {
     pub(crate) fn new(pool: CorePool) -> Self {
-        Self { pool: Owned::new(pool) }
+        Self { pool: PerProcess::new(pool) }
     }
 
     pub(crate) fn core(&self) -> PyResult<&CorePool> {
@@ -74,7 +74,7 @@ impl Pool {
     fn leave(&self, py: Python<'_>, timeout: Option<f64>) -> PyResult<()> {
         let pool = self.pool.get()?.clone();
         let limit = convert::limit(timeout);
-        wait::closing(py, move || pool.leave(limit))
+        wait::uninterruptible(py, move || pool.leave(limit))
     }
 
     /// How the list of members differs from the one that was `known`; `None` if it is the same.
@@ -84,7 +84,7 @@ impl Pool {
         known: Option<PyRef<'py, View>>,
     ) -> PyResult<Option<Changed<'py>>> {
         let pool = self.pool.get()?;
-        let view = wait::at_once(|| pool.members())?;
+        let view = wait::attached(|| pool.members())?;
         let before = known.map_or_else(Arc::default, |known| Arc::clone(&known.0));
         if Arc::ptr_eq(&before, &view) {
             return Ok(None);
@@ -118,7 +118,7 @@ impl Pool {
 
     fn map(&self) -> PyResult<MapView> {
         let pool = self.pool.get()?;
-        wait::at_once(|| pool.map())?.map(MapView).map_err(errors::to_python)
+        wait::attached(|| pool.map())?.map(MapView).map_err(errors::to_python)
     }
 
     fn put(&self, py: Python<'_>, key: &str, value: Payload, own: bool, ttl: Option<f64>) -> PyResult<()> {
@@ -138,7 +138,7 @@ impl Pool {
 
     fn num_members(&self) -> PyResult<usize> {
         let pool = self.pool.get()?;
-        wait::at_once(|| pool.num_members())
+        wait::attached(|| pool.num_members())
     }
 
     fn local_node<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyTuple>> {
@@ -170,18 +170,18 @@ impl Pool {
 
     fn max_broadcast_size(&self) -> PyResult<usize> {
         let pool = self.pool.get()?;
-        wait::at_once(|| pool.max_broadcast_size())
+        wait::attached(|| pool.max_broadcast_size())
     }
 
     /// Sends a datagram if that is possible without waiting. Otherwise it returns false.
     fn send_at_once(&self, to: Peer, message: Payload) -> PyResult<bool> {
         let pool = self.pool.get()?;
-        wait::at_once(|| pool.send_at_once(&to.into(), &message.0.into()))?.map_err(errors::to_python)
+        wait::attached(|| pool.send_at_once(&to.into(), &message.0.into()))?.map_err(errors::to_python)
     }
 
     fn send_best_effort(&self, py: Python<'_>, to: Peer, message: Payload) -> PyResult<()> {
         let (pool, to, message) = (self.pool.get()?, Target::from(to), Bytes::from(message.0));
-        if wait::at_once(|| pool.send_at_once(&to, &message))?.map_err(errors::to_python)? {
+        if wait::attached(|| pool.send_at_once(&to, &message))?.map_err(errors::to_python)? {
             return Ok(());
         }
         wait::detached(py, || pool.send_best_effort(to, &message))
@@ -237,7 +237,7 @@ impl Pool {
 
     fn doctor<'py>(&self, py: Python<'py>, target: String, timeout: f64) -> PyResult<Bound<'py, PyDict>> {
         let (pool, limit) = (self.pool.get()?, convert::limit(Some(timeout)));
-        match wait::called(py, |done| pool.call(Request::Doctor(target), limit, done))? {
+        match wait::for_call(py, |done| pool.call(Request::Doctor(target), limit, done))? {
             Response::Examined(found) => diagnosis::diagnosis(py, &found),
             _ => Err(errors::internal("a doctor ended with the answer of another call")),
         }
@@ -247,16 +247,16 @@ impl Pool {
     fn migrate<'py>(
         &self,
         py: Python<'py>,
-        wanted: Wanted,
+        wanted: MigrationRequest,
         timeout: Option<f64>,
         progress: Option<Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyDict>> {
         let (pool, limit) = (self.pool.get()?, convert::limit(timeout));
-        let (to, options) = wanted.read()?;
-        let begin = |told, done| pool.call(Request::Migrate(to, options, Some(told)), limit, done);
-        let answer = wait::heard(py, begin, |news| {
+        let (to, options) = wanted.into_core()?;
+        let begin = |reporter, done| pool.call(Request::Migrate(to, options, Some(reporter)), limit, done);
+        let answer = wait::for_call_with_progress(py, begin, |report| {
             let Some(progress) = &progress else { return Ok(()) };
-            progress.call1((migration::progress(py, &news)?,)).map(drop)
+            progress.call1((migration::progress(py, &report)?,)).map(drop)
         })?;
         match migration::answer(answer).map_err(errors::to_python)? {
             Response::Migrated(report) => migration::report(py, &report),
@@ -302,7 +302,7 @@ impl Pool {
 
     fn health_score(&self) -> PyResult<u32> {
         let pool = self.pool.get()?;
-        wait::at_once(|| pool.health_score())
+        wait::attached(|| pool.health_score())
     }
 
     fn set_local_state(&self, py: Python<'_>, state: Payload) -> PyResult<()> {
@@ -353,7 +353,7 @@ impl Pool {
     fn shutdown(&self, py: Python<'_>, timeout: Option<f64>) -> PyResult<()> {
         let pool = self.pool.get()?.clone();
         let limit = convert::limit(timeout);
-        wait::closing(py, move || pool.shutdown(limit))
+        wait::uninterruptible(py, move || pool.shutdown(limit))
     }
 }
 

@@ -11,21 +11,21 @@ use pyo3::types::{PyList, PyString, PyTuple};
 use crate::answer::Answer;
 use crate::errors;
 use crate::exit;
-use crate::fork::Owned;
+use crate::fork::PerProcess;
 use crate::notice::{self, Source};
-use crate::stats::{Numbers, numbers};
+use crate::stats::{QueueRow, numbers};
 use crate::wait;
 
 /// A queue of events; closed when it is dropped.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct Events {
-    queue: Owned<Closing>,
+    queue: PerProcess<CloseOnDrop>,
 }
 
 /// Closes the queue when Python drops it.
-struct Closing(Arc<CoreEvents>);
+struct CloseOnDrop(Arc<CoreEvents>);
 
-impl Drop for Closing {
+impl Drop for CloseOnDrop {
     fn drop(&mut self) {
         self.0.close();
     }
@@ -36,7 +36,7 @@ pub(crate) type Call<'py> = (Bound<'py, PyString>, u8, Bound<'py, PyTuple>, Opti
 
 impl Events {
     pub(crate) fn of(queue: Arc<CoreEvents>) -> Self {
-        Self { queue: Owned::new(Closing(queue)) }
+        Self { queue: PerProcess::new(CloseOnDrop(queue)) }
     }
 
     pub(crate) fn queue(&self) -> PyResult<&Arc<CoreEvents>> {
@@ -56,7 +56,7 @@ impl Events {
     /// queue is closed and empty.
     fn take<'py>(&self, py: Python<'py>, limit: usize) -> PyResult<Option<Bound<'py, PyList>>> {
         let queue = self.queue()?;
-        to_python(py, wait::at_once(|| queue.take(limit, Some(Duration::ZERO)))?)
+        to_python(py, wait::attached(|| queue.take(limit, Some(Duration::ZERO)))?)
     }
 
     /// The same, but waits for the first one; none once `timeout` has passed.
@@ -68,12 +68,12 @@ impl Events {
         serves_signals: bool,
     ) -> PyResult<Option<Bound<'py, PyList>>> {
         let queue = self.queue()?;
-        to_python(py, wait::taken(py, timeout, serves_signals, |timeout| queue.take(limit, timeout))?)
+        to_python(py, wait::for_item(py, timeout, serves_signals, |timeout| queue.take(limit, timeout))?)
     }
 
     /// The same for a thread that calls the hooks of a delegate.
     fn serve<'py>(&self, py: Python<'py>, limit: usize) -> PyResult<Option<Bound<'py, PyList>>> {
-        exit::serves_delegate();
+        exit::mark_hook_thread();
         self.wait(py, limit, None, false)
     }
 
@@ -83,7 +83,7 @@ impl Events {
     }
 
     /// The fields of `gossip.QueueStats`.
-    fn stats(&self) -> PyResult<Numbers> {
+    fn stats(&self) -> PyResult<QueueRow> {
         Ok(numbers(self.queue()?.stats()))
     }
 
@@ -115,7 +115,7 @@ fn to_python(py: Python<'_>, taken: Result<Vec<Event>, WaitError>) -> PyResult<O
             Ok(Some(calls))
         }
         Err(WaitError::Timeout) => Ok(Some(PyList::empty(py))),
-        Err(WaitError::Closed) if exit::is_left_behind() => Err(errors::left_behind()),
+        Err(WaitError::Closed) if exit::is_exiting_elsewhere() => Err(errors::thread_exit()),
         Err(WaitError::Closed) => Ok(None),
     }
 }

@@ -63,8 +63,8 @@ pub(crate) fn port<'py>(py: Python<'py>, stats: &PortStats) -> PyResult<Bound<'p
 }
 
 /// The fields of `gossip.QueueStats`, in its order.
-pub(crate) type Numbers = (u64, u64, usize, usize);
+pub(crate) type QueueRow = (u64, u64, usize, usize);
 
-pub(crate) fn numbers(stats: QueueStats) -> Numbers {
+pub(crate) fn numbers(stats: QueueStats) -> QueueRow {
     (stats.accepted, stats.dropped, stats.pending, stats.limit)
 }

@@ -44,11 +44,11 @@ where
         // Nothing listens any more after an interrupt.
         let _ = sender.send(caught(|| ended.during(work)));
     })?;
-    flatten(received(py, &receiver, served).inspect_err(|_| end.raise())?)
+    flatten(wait_for_result(py, &receiver, check_signals_and_interrupt).inspect_err(|_| end.raise())?)
 }
 
 /// The same for `leave` and `shutdown`, which ignore an `Interrupt`, and continue after a signal.
-pub(crate) fn closing<T>(
+pub(crate) fn uninterruptible<T>(
     py: Python<'_>,
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> PyResult<T>
@@ -57,40 +57,40 @@ where
 {
     let (sender, receiver) = bounded(1);
     gossip_os::thread("gossip-call").spawn(move || sender.send(caught(work)).ok())?;
-    flatten(received(py, &receiver, |py| py.check_signals())?)
+    flatten(wait_for_result(py, &receiver, |py| py.check_signals())?)
 }
 
 /// Starts a call, and handles signals while it waits for the result. An interruption aborts the call.
-pub(crate) fn called(
+pub(crate) fn for_call(
     py: Python<'_>,
     begin: impl FnOnce(Done) -> Result<Call, Error> + Send,
 ) -> PyResult<Response> {
     let (sender, receiver) = bounded(1);
     let call = detached(py, || begin(Box::new(move |answer| drop(sender.send(answer)))))?;
-    let answer = received(py, &receiver, served)?;
+    let answer = wait_for_result(py, &receiver, check_signals_and_interrupt)?;
     drop(call);
     answer.map_err(errors::to_python)
 }
 
-/// The same for a call with progress reports. `hear` receives them on this thread, and its error aborts the call.
-pub(crate) fn heard<N: Send>(
+/// The same for a call with progress reports. `on_progress` receives them on this thread, and its error aborts the call.
+pub(crate) fn for_call_with_progress<N: Send>(
     py: Python<'_>,
     begin: impl FnOnce(mpsc::Sender<N>, Done) -> Result<Call, Error> + Send,
-    mut hear: impl FnMut(N) -> PyResult<()>,
+    mut on_progress: impl FnMut(N) -> PyResult<()>,
 ) -> PyResult<Result<Response, Error>> {
-    let ((told, mut news), (sender, receiver)) = (mpsc::channel(), bounded(1));
-    let call = detached(py, || begin(told, Box::new(move |answer| drop(sender.send(answer)))))?;
+    let ((reporter, mut reports), (sender, receiver)) = (mpsc::channel(), bounded(1));
+    let call = detached(py, || begin(reporter, Box::new(move |answer| drop(sender.send(answer)))))?;
     loop {
-        // The other end is gone once the answer is on its way.
-        let news = &mut news;
-        match py.detach(move || news.recv_timeout(SLICE)) {
-            Ok(one) => hear(one)?,
+        // The other end is gone once the result has been sent.
+        let reports = &mut reports;
+        match py.detach(move || reports.recv_timeout(SLICE)) {
+            Ok(one) => on_progress(one)?,
             Err(mpsc::RecvTimeoutError::Timeout) => {}
             Err(mpsc::RecvTimeoutError::Disconnected) => break,
         }
-        served(py)?;
+        check_signals_and_interrupt(py)?;
     }
-    let answer = received(py, &receiver, served)?;
+    let answer = wait_for_result(py, &receiver, check_signals_and_interrupt)?;
     drop(call);
     Ok(answer)
 }
@@ -98,7 +98,7 @@ pub(crate) fn heard<N: Send>(
 /// Waits up to `timeout` seconds for an item of a queue. If the thread handles signals or has an interrupt, it calls
 /// `take` with short timeouts. `None` means no limit.
 #[expect(clippy::disallowed_methods, reason = "measures the application's wait, not protocol time")]
-pub(crate) fn taken<T: Send>(
+pub(crate) fn for_item<T: Send>(
     py: Python<'_>,
     timeout: Option<f64>,
     serves_signals: bool,
@@ -112,14 +112,16 @@ pub(crate) fn taken<T: Send>(
         let left = timeout.map(|timeout| timeout.saturating_sub(begun.elapsed()));
         let wait = if is_sliced { Some(left.map_or(SLICE, |left| left.min(SLICE))) } else { left };
         match py.detach(|| caught(|| take(wait))).map_err(|panic| errors::internal(&panic))? {
-            Err(WaitError::Timeout) if left.is_none_or(|left| !left.is_zero()) => served(py)?,
+            Err(WaitError::Timeout) if left.is_none_or(|left| !left.is_zero()) => {
+                check_signals_and_interrupt(py)?
+            }
             done => return Ok(done),
         }
     }
 }
 
 /// Converts an item of a queue. A timeout becomes `None`, and a closed queue an error with the text `closed`.
-pub(crate) fn brought<T, P>(
+pub(crate) fn convert_item<T, P>(
     item: Result<T, WaitError>,
     closed: &str,
     to_python: impl FnOnce(T) -> PyResult<P>,
@@ -131,22 +133,22 @@ pub(crate) fn brought<T, P>(
     }
 }
 
-/// Serves signals, and fails if an `Interrupt` has ended the waits of this thread.
-fn served(py: Python<'_>) -> PyResult<()> {
+/// Handles signals, and fails if an `Interrupt` has ended the waits of this thread.
+fn check_signals_and_interrupt(py: Python<'_>) -> PyResult<()> {
     py.check_signals()?;
     interrupt::check()
 }
 
-/// Waits for a result, and calls `serve` after each slice. An error of `serve` ends the wait.
-fn received<T: Send>(
+/// Waits for a result, and calls `check` after each slice. An error of `check` ends the wait.
+fn wait_for_result<T: Send>(
     py: Python<'_>,
     receiver: &Receiver<T>,
-    serve: fn(Python<'_>) -> PyResult<()>,
+    check: fn(Python<'_>) -> PyResult<()>,
 ) -> PyResult<T> {
     loop {
         match py.detach(|| receiver.recv_timeout(SLICE)) {
             Ok(outcome) => return Ok(outcome),
-            Err(RecvTimeoutError::Timeout) => serve(py)?,
+            Err(RecvTimeoutError::Timeout) => check(py)?,
             Err(RecvTimeoutError::Disconnected) => {
                 return Err(errors::internal("a call ended without a result"));
             }
@@ -154,8 +156,8 @@ fn received<T: Send>(
     }
 }
 
-/// Runs `work` on this thread, attached or not as it is: for calls that only look at memory.
-pub(crate) fn at_once<T>(work: impl FnOnce() -> T) -> PyResult<T> {
+/// Runs `work` without releasing the interpreter, for calls that never wait.
+pub(crate) fn attached<T>(work: impl FnOnce() -> T) -> PyResult<T> {
     caught(work).map_err(|panic| errors::internal(&panic))
 }
 
@@ -163,12 +165,12 @@ pub(crate) fn at_once<T>(work: impl FnOnce() -> T) -> PyResult<T> {
 #[pyfunction]
 #[allow(clippy::panic)]
 pub(crate) fn panic() -> PyResult<()> {
-    at_once(|| panic!("on purpose"))
+    attached(|| panic!("on purpose"))
 }
 
 /// Runs `work`, and returns the message of a panic as the error.
 pub(crate) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, String> {
-    // The core's handles share state only through locks and channels, which stay whole.
+    // The core's handles share state only through locks and channels, which stay consistent.
     catch_unwind(AssertUnwindSafe(work)).map_err(|panic| message(&*panic).to_owned())
 }
 

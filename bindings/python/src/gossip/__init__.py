@@ -205,7 +205,7 @@ if _core.__version__ != __version__:
 
 
 # Imported on first use. Many programs need no sockets, map or diagnoses, which would slow the import down.
-_LATE = {
+_LAZY = {
     "Check": "_diagnosis",
     "CheckKind": "_diagnosis",
     "CheckResult": "_diagnosis",
@@ -226,17 +226,17 @@ _LATE = {
     "exit_on_signals": "_signals",
     "sockets_from_systemd": "_inherit",
 }
-_LATE_MODULES = ("aio", "testing")
+_LAZY_MODULES = ("aio", "testing")
 
 
 def __getattr__(name: str) -> Any:
-    if name in _LATE_MODULES:
+    if name in _LAZY_MODULES:
         return import_module(f".{name}", __name__)
-    if name not in _LATE:
+    if name not in _LAZY:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    found = globals()[name] = getattr(import_module(f".{_LATE[name]}", __name__), name)
+    found = globals()[name] = getattr(import_module(f".{_LAZY[name]}", __name__), name)
     return found
 
 
 def __dir__() -> list[str]:
-    return sorted({*globals(), *__all__, *_LATE_MODULES})
+    return sorted({*globals(), *__all__, *_LAZY_MODULES})

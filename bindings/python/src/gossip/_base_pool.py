@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING
 
 from . import _core
 from ._address import Endpoint, Peer, Target, as_bytes, direct, is_address, name_of
+from ._arguments import seeds_of
 from ._caller import HookCaller
 from ._config import PoolConfig
 from ._keyring import Keyring
-from ._late import Late
-from ._requests import seeds_of
+from ._lazy import LazyModule
 from ._types import Buffer, Member, PoolStats
 from .errors import UnknownMemberError
 
@@ -19,7 +19,11 @@ if TYPE_CHECKING:
 
     from . import _diagnosis, _map
 else:
-    datetime, _diagnosis, _map = Late("datetime"), Late(f"{__package__}._diagnosis"), Late(f"{__package__}._map")
+    datetime, _diagnosis, _map = (
+        LazyModule("datetime"),
+        LazyModule(f"{__package__}._diagnosis"),
+        LazyModule(f"{__package__}._map"),
+    )
 
 __all__ = ["BasePool"]
 
@@ -35,7 +39,7 @@ class BasePool:
         self._core = core
         self._caller = caller
         self._map: _map.SharedMap | None = None
-        self._seen: tuple[_core.View | None, dict[str, Member]] = None, {}
+        self._cached_members: tuple[_core.View | None, dict[str, Member]] = None, {}
 
     @property
     def id(self) -> int:
@@ -201,18 +205,18 @@ class BasePool:
 
         There is no lock, because a signal handler or a finalizer may re-enter this method.
         """
-        view, seen = self._seen
-        if (news := self._core.members(view)) is None:
-            return seen
-        now, gone, changed = news
+        view, cached = self._cached_members
+        if (difference := self._core.members(view)) is None:
+            return cached
+        now, gone, changed = difference
         # The simulator returns the whole list, unsorted.
-        members = {} if gone is None else dict(seen)
+        members = {} if gone is None else dict(cached)
         for name in gone or ():
             del members[name]
         for member in Member._all_from_core(changed):
             members[member.name] = member
-        members = dict(sorted(members.items())) if seen or gone is None else members
-        self._seen = now, members
+        members = dict(sorted(members.items())) if cached or gone is None else members
+        self._cached_members = now, members
         return members
 
     def _direct(self, target: Target) -> Peer | str:

@@ -11,7 +11,7 @@ __all__ = ["HookCaller"]
 
 _VERDICTS = ("notify_alive", "notify_merge")
 
-_WHOLE = ("notify_msg", "notify_entry", "merge_remote_state_from")
+_EVENT_HOOKS = ("notify_msg", "notify_entry", "merge_remote_state_from")
 """Hooks whose argument is the event itself."""
 
 
@@ -27,13 +27,13 @@ class HookCaller:
     def call(self, call: Call) -> None:
         """Calls a hook that is a plain function."""
         try:
-            if not self.is_late(call):
+            if not self.is_expired(call):
                 self.finish(call, self.begin(call))
         # SystemExit too: it would silently end the thread, and with it all hooks.
         except BaseException as error:
             self.fail(call, error)
 
-    def is_late(self, call: Call) -> bool:
+    def is_expired(self, call: Call) -> bool:
         """Whether this is a question for which the pool has already used the default."""
         return call[3] is not None and call[3].time_left() <= 0
 
@@ -48,7 +48,7 @@ class HookCaller:
             text = "pool %d: %d events were dropped because the hooks are too slow; raise message_queue_depth"
             return safely(delegates.warning, text, self.pool_id, *args)
         method = getattr(self._delegate, hook)
-        return method(event(call)) if hook in _WHOLE else method(*_arguments(hook, args))
+        return method(event(call)) if hook in _EVENT_HOOKS else method(*_arguments(hook, args))
 
     def finish(self, call: Call, reply: Any) -> None:
         """Answers a question with the hook's result. Raises `TypeError` if that isn't a valid answer."""

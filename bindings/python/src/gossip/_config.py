@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeAlias, Unpack, fina
 
 from . import _core
 from ._address import Endpoint, Seconds, joined, seconds
-from ._late import Late
+from ._lazy import LazyModule
 from ._record import record
 from .errors import ConfigError, KeyringError
 
 if TYPE_CHECKING:
     from . import _changes
 else:
-    _changes = Late(f"{__package__}._changes")
+    _changes = LazyModule(f"{__package__}._changes")
 
 __all__ = ["Config", "PoolConfig", "Unset"]
 
@@ -43,8 +43,8 @@ class Key(NamedTuple):
                 return value
             case "list" if isinstance(value, Sequence) and not isinstance(value, bytes | bytearray):
                 return ",".join(self._item(item) for item in value)
-        wanted = {"flag": "bool", "count": "int", "text": "str", "list": "a sequence"}[self.kind]
-        raise TypeError(f"{self.name} must be {wanted}, not {type(value).__name__}")
+        expected = {"flag": "bool", "count": "int", "text": "str", "list": "a sequence"}[self.kind]
+        raise TypeError(f"{self.name} must be {expected}, not {type(value).__name__}")
 
     def _item(self, item: Any) -> str:
         # A seed may be a tuple such as `node.address`. Objects of `ipaddress` are converted to text.

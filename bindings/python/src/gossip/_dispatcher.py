@@ -10,14 +10,14 @@ from typing import Protocol, TypeVar
 from . import _core
 from ._caller import HookCaller
 from ._events import Call
-from ._undisturbed import undisturbed
+from ._signal_mask import with_signals_blocked
 from ._wait import SLICE, monotonic
 
-__all__ = ["HOOKS_END", "Dispatcher", "Serving", "serving", "waiting_for"]
+__all__ = ["HOOKS_END", "Dispatcher", "AnyDispatcher", "current_hook_runner", "waiting_for"]
 
 T = TypeVar("T")
 
-serving: ContextVar[object] = ContextVar("gossip_serving", default=None)
+current_hook_runner: ContextVar[object] = ContextVar("gossip_hook_runner", default=None)
 """The thread or task whose hook is running in this context."""
 
 _waiting: list[object] = []
@@ -25,17 +25,17 @@ _waiting: list[object] = []
 
 
 @contextmanager
-def waiting_for(lanes: Iterable[T]) -> Iterator[list[T]]:
+def waiting_for(runners: Iterable[T]) -> Iterator[list[T]]:
     """Selects the threads or tasks for which a shutdown can wait. A hook skips itself, and hooks that also wait."""
-    hook = serving.get()
+    hook = current_hook_runner.get()
     _waiting.append(hook)
     try:
-        yield [lane for lane in lanes if hook is None or lane not in _waiting]
+        yield [runner for runner in runners if hook is None or runner not in _waiting]
     finally:
         _waiting.remove(hook)
 
 
-class Serving(Protocol):
+class AnyDispatcher(Protocol):
     """The dispatcher of either API."""
 
     def close(self) -> None: ...
@@ -50,24 +50,24 @@ class Dispatcher:
     to their queue, so a delegate that refers to its pool doesn't keep the node alive.
     """
 
-    def __init__(self, caller: HookCaller, told: _core.Events | None, asked: _core.Events | None) -> None:
+    def __init__(self, caller: HookCaller, events: _core.Events | None, questions: _core.Events | None) -> None:
         self._caller = caller
-        self._queues = [queue for queue in (told, asked) if queue is not None]
-        self._threads: list[_Lane] = []
-        self._told = told
+        self._queues = [queue for queue in (events, questions) if queue is not None]
+        self._threads: list[_HookThread] = []
+        self._events = events
         self._merged = 0
         self._merging = threading.Condition()
-        if told is not None:
-            self._start(told, f"gossip-delegate-{caller.pool_id}")
-        if asked is not None:
-            self._start(asked, f"gossip-questions-{caller.pool_id}")
+        if events is not None:
+            self._start(events, f"gossip-delegate-{caller.pool_id}")
+        if questions is not None:
+            self._start(questions, f"gossip-questions-{caller.pool_id}")
 
     def close(self) -> None:
         """Makes the threads end once their queues are empty, even if the program has dropped the pool."""
         for queue in self._queues:
             queue.close()
         for thread in self._threads:
-            thread.last = self
+            thread.owner = self
 
     def wait(self, deadline: float) -> None:
         """Waits until the threads have ended. In a hook, it returns immediately."""
@@ -78,16 +78,16 @@ class Dispatcher:
 
     def wait_merged(self, timeout: float) -> None:
         """Waits until the states that have arrived so far are merged. In a hook, it returns immediately."""
-        if self._told is None or serving.get() in self._threads:
+        if self._events is None or current_hook_runner.get() in self._threads:
             return
-        states, deadline = self._told.states(), monotonic() + timeout
+        states, deadline = self._events.states(), monotonic() + timeout
         with self._merging:
             while self._merged < states and (left := deadline - monotonic()) > 0:
                 if not self._merging.wait(min(left, SLICE)):
                     _core.check_interrupt()
 
     def _start(self, queue: _core.Events, name: str) -> None:
-        thread = _Lane(queue, self._serve, name)
+        thread = _HookThread(queue, self._serve, name)
         self._threads.append(thread)
         thread.start()
 
@@ -99,27 +99,27 @@ class Dispatcher:
                 self._merging.notify_all()
 
 
-class _Lane(threading.Thread):
+class _HookThread(threading.Thread):
     """Calls the hooks for the items of one queue."""
 
     def __init__(self, queue: _core.Events, serve: Callable[[Call], None], name: str) -> None:
         super().__init__(name=name, daemon=True)
         self._queue = queue
         self._serve = weakref.WeakMethod(serve)
-        self.last: Dispatcher | None = None
+        self.owner: Dispatcher | None = None
         """Keeps the dispatcher alive until the closed queue is empty."""
 
     def run(self) -> None:
         """Serves until the queue is closed and empty, or the dispatcher is gone."""
-        serving.set(self)
+        current_hook_runner.set(self)
         try:
-            while (batch := undisturbed(self._queue.serve, 256)) is not None:
+            while (batch := with_signals_blocked(self._queue.serve, 256)) is not None:
                 if (serve := self._serve()) is None:
                     return
                 _each(serve, batch)
                 del serve, batch
         finally:
-            self.last = None
+            self.owner = None
 
 
 def _each(serve: Callable[[Call], None], batch: list[Call]) -> None:

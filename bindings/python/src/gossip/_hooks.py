@@ -25,14 +25,14 @@ def overridden(delegate: object) -> list[str]:
     return list(own)
 
 
-def own_hooks(delegate: object, *idle: type) -> dict[str, Any]:
-    """Returns the hooks of a delegate by name, except those that it inherits from the classes in `idle`.
+def own_hooks(delegate: object, *bases: type) -> dict[str, Any]:
+    """Returns the hooks of a delegate by name, except those that it inherits from the classes in `bases`.
 
     Raises `TypeError` if the object isn't a delegate, or a hook could never be called.
     """
     if isinstance(delegate, type):
         raise TypeError(f"delegate must be an object, not the class {delegate.__name__}; write {delegate.__name__}()")
-    unchanged = [getattr(cls, name) for cls in idle for name in HOOKS]
+    unchanged = [getattr(cls, name) for cls in bases for name in HOOKS]
     own: dict[str, Any] = {}
     for name in HOOKS:
         hook = getattr(delegate, name, None)
@@ -41,13 +41,13 @@ def own_hooks(delegate: object, *idle: type) -> dict[str, Any]:
         try:
             _check_call(_named(delegate, name), name, hook)
         except TypeError as error:
-            if name not in _LATER:
+            if name not in _OPTIONAL:
                 raise
             warnings.warn(f"{error}; it is not called as a hook", UserWarning, stacklevel=4)
         else:
             own[name] = hook
     _check_spelling(delegate, own)
-    if not own and not isinstance(delegate, idle):
+    if not own and not isinstance(delegate, bases):
         raise TypeError(f"delegate must be a gossip.Delegate, not {type(delegate).__name__}, which has no hook")
     return own
 
@@ -86,11 +86,11 @@ def _check_spelling(delegate: object, own: dict[str, Any]) -> None:
     cls = type(delegate)
     methods = [name for name in dir(cls) if name not in HOOKS and callable(getattr(cls, name, None))]
     # A method that the class itself calls is a helper, whatever its name.
-    used = _mentioned(cls)
+    used = _names_in_code(cls)
     for name in methods:
         if name in used:
             continue
-        if (meant := _meant(name, own)) is not None:
+        if (meant := _similar_hook(name, own)) is not None:
             raise TypeError(f"{_named(delegate, name)} is not a hook and is never called; did you mean {meant}?")
         if name.startswith("notify_"):
             known = ", ".join(hook for hook in HOOKS if hook.startswith("notify_"))
@@ -98,7 +98,7 @@ def _check_spelling(delegate: object, own: dict[str, Any]) -> None:
             warnings.warn(text, UserWarning, stacklevel=5)
 
 
-def _mentioned(cls: type) -> set[str]:
+def _names_in_code(cls: type) -> set[str]:
     """Returns the names and texts in the code of a class, including nested and decorated functions."""
     names: set[str] = set()
     pending = [value for base in cls.__mro__ for value in vars(base).values()]
@@ -130,26 +130,26 @@ def _mentioned(cls: type) -> set[str]:
     return names
 
 
-def _meant(name: str, own: dict[str, Any]) -> str | None:
+def _similar_hook(name: str, own: dict[str, Any]) -> str | None:
     """Returns the hook that a method's name resembles, unless the delegate overrides that hook."""
     if name.startswith("_"):
         return None
     from difflib import get_close_matches
 
-    missing = [hook for hook in HOOKS if hook not in own and hook not in _LATER]
+    missing = [hook for hook in HOOKS if hook not in own and hook not in _OPTIONAL]
     if not name.startswith("notify_"):
         return next(iter(get_close_matches(name, missing, 1, 0.9)), None)
     words = {hook.removeprefix("notify_"): hook for hook in missing}
     words |= {word: hook for word, hook in _SYNONYMS.items() if hook in missing}
-    said = [word for word in name.split("_")[1:] if word not in _FILLERS]
-    for close in get_close_matches("_".join(said), words, 1, 0.75):
+    given = [word for word in name.split("_")[1:] if word not in _FILLERS]
+    for close in get_close_matches("_".join(given), words, 1, 0.75):
         # With further words, such as `notify_update_to_clients`, the name means something else.
-        if len(said) <= len(close.split("_")):
+        if len(given) <= len(close.split("_")):
             return words[close]
     return None
 
 
-_LATER = (
+_OPTIONAL = (
     "notify_broadcasts_lost",
     "notify_broadcast_room",
     "notify_declared_dead",
@@ -158,7 +158,7 @@ _LATER = (
     "notify_suspect",
     "merge_remote_state_from",
 )
-"""Hooks that the first release did not have: older programs may have methods of their own with such names."""
+"""Hooks whose names a program may use for other methods. A method with other parameters only causes a warning."""
 
 _FILLERS = ("member", "node", "peer", "user", "on", "new", "received", "event")
 """Words that people add to the name of a hook, as in `notify_member_joined`."""

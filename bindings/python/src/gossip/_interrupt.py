@@ -9,7 +9,7 @@ from . import _core
 __all__ = ["Interrupt"]
 
 
-class _Former(threading.local):
+class _Enclosing(threading.local):
     """Each thread's enclosing interrupts."""
 
     def __init__(self) -> None:
@@ -39,7 +39,7 @@ class Interrupt:
 
     def __init__(self) -> None:
         self._core = _core.Interrupt()
-        self._former = _Former()
+        self._enclosing = _Enclosing()
 
     def set(self) -> None:
         """Interrupts the current and all later waits. You can call it from a signal handler."""
@@ -50,10 +50,10 @@ class Interrupt:
         return self._core.is_set()
 
     def __enter__(self) -> Self:
-        self._former.stack.append(_core.attach(self._core))
+        self._enclosing.stack.append(_core.attach(self._core))
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None, /
     ) -> None:
-        _core.attach(self._former.stack.pop())
+        _core.attach(self._enclosing.stack.pop())

@@ -12,8 +12,8 @@ import threading
 from typing import Any, Protocol
 
 from . import _core
-from ._living import Living
 from ._wait import monotonic
+from ._weakset import SafeWeakSet
 
 __all__ = ["opened"]
 
@@ -25,10 +25,10 @@ class OpenNode(Protocol):
     def closed(self) -> bool: ...
     def shutdown(self, timeout: float) -> None: ...
     def _leave_gracefully(self, timeout: float) -> None: ...
-    def _disown(self) -> None: ...
+    def _close_in_child(self) -> None: ...
 
 
-_open: Living[OpenNode] = Living()
+_open: SafeWeakSet[OpenNode] = SafeWeakSet()
 
 _prepared = False
 """Whether the end of this process will close its nodes."""
@@ -97,7 +97,7 @@ def _in_child() -> None:
     global _prepared
     _core.after_fork_in_child()
     for node in _open:
-        node._disown()
+        node._close_in_child()
     _open.clear()
     _prepared = False
 

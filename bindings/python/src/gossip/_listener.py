@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, NoReturn, final
 
 from . import _core
-from ._late import Late
+from ._lazy import LazyModule
 from ._proxy import Proxies
 from ._share import Channel, SharedListener
 from ._socket import NO_DESCRIPTOR, QueueSocket, calling_package
@@ -17,7 +17,7 @@ from ._wait import deadline_of, left
 if TYPE_CHECKING:
     import ssl
 else:
-    ssl = Late("ssl")
+    ssl = LazyModule("ssl")
 
 __all__ = ["Listener", "TLSListener", "check_plain"]
 
@@ -221,7 +221,7 @@ class TLSListener(Listener):
 
     def setblocking(self, flag: bool, /) -> None:
         """Sets the blocking mode. Raises `TypeError` for servers that are known to fail with an `SSLSocket`."""
-        if not flag and (advice := _INSTEAD.get(calling_package())):
+        if not flag and (advice := _TLS_ADVICE.get(calling_package())):
             raise TypeError(f"{_BLOCKING_ONLY}; {advice}")
         super().setblocking(flag)
 
@@ -235,7 +235,7 @@ class TLSListener(Listener):
 
 _BLOCKING_ONLY = "wrap_tls suits only servers with blocking sockets, such as http.server"
 
-_INSTEAD = {
+_TLS_ADVICE = {
     "asyncio": (
         "pass the plain listener, and set ssl (asyncio, grpclib), ssl_context (aiohttp), ssl_certfile (uvicorn), "
         "or certfile and keyfile (gossip.contrib.hypercorn)"

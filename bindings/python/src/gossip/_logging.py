@@ -1,7 +1,7 @@
 """Passes the log records of nodes to `logging`.
 
 The core writes to a bounded queue and never waits. One daemon thread, started with the first node, reads it. The thread
-checks the loggers' levels once a second, so the core doesn't format records that nobody wants. This module is imported
+checks the loggers' levels once a second, so the core doesn't format records that no logger accepts. This module is imported
 with the first node, because `logging` would be a fifth of the package's import time.
 """
 
@@ -14,8 +14,8 @@ from typing import Any
 
 from . import _core
 from ._base_node import BaseNode
-from ._living import Living
-from ._undisturbed import undisturbed
+from ._signal_mask import with_signals_blocked
+from ._weakset import SafeWeakSet
 from .errors import ClosedError
 
 __all__ = ["TRACE", "delegates", "flush", "follow", "nodes", "safely"]
@@ -42,33 +42,33 @@ class _Bridge:
     def __init__(self) -> None:
         self.log = _core.Log()
         self.level = 0
-        self.nodes: Living[BaseNode] = Living()
+        self.nodes: SafeWeakSet[BaseNode] = SafeWeakSet()
         self.thread = threading.Thread(target=self._run, name="gossip-log", daemon=True)
         self.thread.start()
 
     def add(self, node: BaseNode) -> None:
         self.nodes.add(node)
-        if (level := _wanted()) != self.level:
-            self._turn_to(level)
+        if (level := _configured_level()) != self.level:
+            self._set_level(level)
         else:
             _set(node, level, self.log)
 
     def _run(self) -> None:
         while True:
             self.pull(1.0)
-            if (level := _wanted()) != self.level:
-                self._turn_to(level)
+            if (level := _configured_level()) != self.level:
+                self._set_level(level)
 
-    def _turn_to(self, level: int) -> None:
+    def _set_level(self, level: int) -> None:
         self.level = level
         for node in self.nodes:
             _set(node, level, self.log)
 
     def pull(self, timeout: float) -> bool:
         """Waits for records, and passes them to `logging`. Returns whether there were any."""
-        rows, lost = undisturbed(self.log.take, 256, timeout)
+        rows, lost = with_signals_blocked(self.log.take, 256, timeout)
         for row in rows:
-            safely(_hand_over, row)
+            safely(_emit, row)
         if lost:
             safely(nodes.warning, "%d log records were dropped because the handlers are too slow; log less", lost)
         return bool(rows)
@@ -98,7 +98,7 @@ def follow(node: BaseNode) -> None:
 def flush() -> None:
     """Forwards the remaining records at exit, when the thread has stopped."""
     bridge = _bridge
-    # Bounded: a node that logs all the time must not keep the interpreter.
+    # Bounded: a node that logs all the time must not delay the exit.
     for _ in range(64):
         if bridge is None or not bridge.pull(0.0):
             return
@@ -115,7 +115,7 @@ os.register_at_fork(after_in_child=_in_child)
 
 def _set(node: BaseNode, level: int, log: _core.Log) -> None:
     try:
-        undisturbed(node._core.set_log, level, log)
+        with_signals_blocked(node._core.set_log, level, log)
     # The node has been shut down meanwhile.
     except ClosedError:
         pass
@@ -123,7 +123,7 @@ def _set(node: BaseNode, level: int, log: _core.Log) -> None:
         safely(nodes.warning, "%s could not set its log level: %s", node.node_name, error)
 
 
-def _wanted() -> int:
+def _configured_level() -> int:
     """Returns the most verbose level of the package's loggers, as a level of the core."""
     manager = logging.root.manager
     names = [name for name in list(manager.loggerDict) if name == "gossip" or name.startswith("gossip.")]
@@ -139,7 +139,7 @@ def _logger(target: str, pool: int | None) -> logging.Logger:
     return logging.getLogger(f"gossip.{parts[1]}" if len(parts) > 1 else "gossip")
 
 
-def _hand_over(row: tuple[Any, ...]) -> None:
+def _emit(row: tuple[Any, ...]) -> None:
     node, level, target, message, fields, pool, time = row
     logger, number = _logger(target, pool), _LEVELS[level]
     if not logger.isEnabledFor(number):

@@ -53,7 +53,7 @@ class Trouble(StrEnum):
     LOST = "lost"
     """It has failed, and may come back. `without_lost` skips it."""
     MANUAL = "manual"
-    """It runs Go memberlist or an older version, and doesn't support migrations. `by_hand` skips it."""
+    """It doesn't support migrations, for example because it is a Go node. `by_hand` skips it."""
     REFUSED = "refused"
     """It refuses; `reason` says why."""
 

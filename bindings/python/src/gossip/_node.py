@@ -13,17 +13,17 @@ from ._base_node import BaseNode
 from ._caller import HookCaller
 from ._config import Config, PoolConfig, Unset
 from ._delegate import Delegate
-from ._dispatcher import HOOKS_END, Dispatcher, Serving, serving
+from ._dispatcher import HOOKS_END, AnyDispatcher, Dispatcher, current_hook_runner
 from ._events import Event, event
-from ._green import refuse_green_threads
-from ._late import Late
-from ._living import Living
+from ._greenlets import refuse_green_threads
+from ._lazy import LazyModule
 from ._pool import Pool
+from ._signal_mask import with_signals_blocked
 from ._source import EventSource
 from ._subscription import Subscription
 from ._types import Buffer
-from ._undisturbed import undisturbed
 from ._wait import monotonic
+from ._weakset import SafeWeakSet
 from .errors import GossipError, UnknownPoolError
 
 if TYPE_CHECKING:
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from ._listener import Listener
     from ._packets import Packets
 else:
-    socket, gossip = Late("socket"), Late(__package__)
+    socket, gossip = LazyModule("socket"), LazyModule(__package__)
 
 __all__ = ["Gossip"]
 
@@ -81,9 +81,9 @@ class Gossip(BaseNode, EventSource):
 
             self._core = adopt(self._config, list(sockets))
         self._pools: dict[int, Pool] = {}
-        self._sockets: Living[Listener | Packets] = Living()
+        self._sockets: SafeWeakSet[Listener | Packets] = SafeWeakSet()
         # The dispatchers of pools that have been shut down, whose hooks may still be running.
-        self._ending: Living[Serving] = Living()
+        self._ending: SafeWeakSet[AnyDispatcher] = SafeWeakSet()
         self._closed = False
         self._ended = False
         # Imported first, so that `atexit` closes the nodes before it shuts down `logging`.
@@ -104,7 +104,7 @@ class Gossip(BaseNode, EventSource):
 
     def start(self) -> Self:
         """Serves the port and starts every registered pool. A second call does nothing."""
-        undisturbed(self._core.start)
+        with_signals_blocked(self._core.start)
         return self
 
     def register_pool(self, config: PoolConfig, delegate: Delegate | None = None) -> Pool:
@@ -117,26 +117,28 @@ class Gossip(BaseNode, EventSource):
             from ._hooks import overridden
 
             hooks = overridden(delegate)
-        return self._register(config, delegate, hooks, lambda pool, told, asked: Dispatcher(pool._caller, told, asked))
+        return self._register(
+            config, delegate, hooks, lambda pool, events, questions: Dispatcher(pool._caller, events, questions)
+        )
 
     def _register(
         self,
         config: PoolConfig,
         delegate: object,
         hooks: list[str],
-        serve: Callable[[Pool, _core.Events | None, _core.Events | None], Serving],
+        serve: Callable[[Pool, _core.Events | None, _core.Events | None], AnyDispatcher],
     ) -> Pool:
         """Adds a pool, and passes the queues of its events and questions to `serve`."""
         if not isinstance(config, PoolConfig):
             raise TypeError(f"config must be a PoolConfig, such as PoolConfig.lan(1), not {_described(config)}")
         made: list[_core.Pool] = []
         try:
-            told, asked = undisturbed(self._core.register_pool, config._spec(), hooks, made)
+            events, questions = with_signals_blocked(self._core.register_pool, config._spec(), hooks, made)
             # Registered before the dispatcher starts, because hooks may look up their pool.
             pool = self._pools[config.id] = Pool(
                 self, config, made[0], HookCaller(config.id, delegate, hooks), self._forget
             )
-            pool._dispatcher = serve(pool, told, asked)
+            pool._dispatcher = serve(pool, events, questions)
         except BaseException:
             # Ctrl-C may come at any point, and there may be no thread for the hooks.
             for core in made:
@@ -197,7 +199,7 @@ class Gossip(BaseNode, EventSource):
         again to wait for the rest. Once it has succeeded, further calls only wait briefly for running hooks.
         """
         # Hooks must not wait for each other.
-        if self._ended and (monotonic() >= self._hooks_end or serving.get() is not None):
+        if self._ended and (monotonic() >= self._hooks_end or current_hook_runner.get() is not None):
             return
         wait = limit(timeout)
         latest = float("inf") if wait is None else monotonic() + wait
@@ -278,10 +280,10 @@ class Gossip(BaseNode, EventSource):
         return opened
 
     def _leave_gracefully(self, timeout: Seconds | None = None) -> None:
-        self._yield_sockets()
+        self._release_inherited_sockets()
         self.leave(timeout)
 
-    def _yield_sockets(self) -> None:
+    def _release_inherited_sockets(self) -> None:
         """On inherited sockets, lets new connections wait for the next process. Other ports stay open for members."""
         if self._is_inherited:
             with suppress(GossipError):
@@ -303,7 +305,7 @@ class Gossip(BaseNode, EventSource):
         if self._pools.get(pool.id) is pool:
             del self._pools[pool.id]
 
-    def _disown(self) -> None:
+    def _close_in_child(self) -> None:
         """Marks the parent's node as closed in a forked child."""
         self._closed = self._ended = True
         self._hooks_end = 0.0

@@ -31,5 +31,5 @@ def owners(key: str | Buffer, members: Iterable[Member], count: int | None = Non
         if not isinstance(member, Member):
             raise TypeError(f"members must contain Member objects, not {type(member).__name__}")
         names.append(name_of(member.name))
-    wanted = len(names) if count is None else min(count, len(names))
-    return [candidates[index] for index in _core.owners(bytes(key), names, wanted)]
+    length = len(names) if count is None else min(count, len(names))
+    return [candidates[index] for index in _core.owners(bytes(key), names, length)]

@@ -5,14 +5,14 @@ from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
 from . import _core
 from ._address import Endpoint, Peer, Seconds, Target, as_bytes, count, limit, seconds
+from ._arguments import as_predicate, complete_report, migration_request, poll_interval, seed_of, seeds_of, timeout_text
 from ._base_pool import BasePool
 from ._caller import HookCaller
 from ._config import PoolConfig
-from ._dispatcher import HOOKS_END, Serving
+from ._dispatcher import HOOKS_END, AnyDispatcher
 from ._events import CHANGES, Call, Event, event, hooks_of, message
-from ._late import Late
+from ._lazy import LazyModule
 from ._migration import MigrationProgress, MigrationReport, Step, progress_of
-from ._requests import complete, recheck_in, seed_of, seeds_of, unmet, wanted, wanted_of
 from ._source import EventSource
 from ._subscription import Subscription
 from ._types import Buffer, Delivery, JoinResult, Member, Message, Readiness, host_port
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from . import _diagnosis
 else:
-    socket, _diagnosis = Late("socket"), Late(f"{__package__}._diagnosis")
+    socket, _diagnosis = LazyModule("socket"), LazyModule(f"{__package__}._diagnosis")
 
 __all__ = ["Pool"]
 
@@ -41,7 +41,7 @@ class Pool(BasePool, EventSource):
         # A program that keeps only the pool must not lose its node.
         self._node = node
         self._unregister = unregister
-        self._dispatcher: Serving | None = None
+        self._dispatcher: AnyDispatcher | None = None
 
     def join(self, seeds: Iterable[Endpoint | Member], *, timeout: Seconds | None = None) -> JoinResult:
         """Joins the pool by exchanging state with the seeds. Raises `JoinError` if none of them responds.
@@ -62,8 +62,8 @@ class Pool(BasePool, EventSource):
         """Waits until this node has joined another member and loaded the shared map, or the timeout has expired.
 
         Meanwhile it resolves and tries the pool's seeds every second. Call it once, before your program serves. A
-        timeout is not an error, because the first node has nobody to join. A pool without seeds and members is `ALONE`
-        at once. After `JOINED`, later calls return that at once, even during a network partition.
+        timeout is not an error, because the first node has no other node to join. A pool without seeds and members is
+        `ALONE` at once. After `JOINED`, later calls return that at once, even during a network partition.
 
         Like `join`, it also waits for the delegate's `merge_remote_state`.
         """
@@ -238,10 +238,10 @@ class Pool(BasePool, EventSource):
             require: a is done, 1 of 1
             key: all 1 members have taken require
         """
-        to = wanted(key, encryption, label, until, by_hand, without_lost, send_key)
-        told = None if progress is None else lambda fields: progress(progress_of(fields))
+        to = migration_request(key, encryption, label, until, by_hand, without_lost, send_key)
+        report = None if progress is None else lambda fields: progress(progress_of(fields))
         _core.check_interrupt()
-        return complete(self._core.migrate(to, limit(timeout), told))
+        return complete_report(self._core.migrate(to, limit(timeout), report))
 
     def messages(self, *, maxsize: int = 4096) -> Subscription[Message]:
         """Subscribes to the messages that arrive from now on.
@@ -257,16 +257,16 @@ class Pool(BasePool, EventSource):
         The condition is checked immediately, and after each change of the members or the shared map. Raises
         `TimeoutError`, or `ClosedError` if the pool is shut down.
         """
-        wanted = wanted_of(condition)
+        is_met = as_predicate(condition)
         deadline = deadline_of(limit(timeout))
         with self.events(*CHANGES, maxsize=1, snapshot=False) as changes:
             while True:
-                pause = recheck_in(condition, self)
-                if wanted(self):
+                pause = poll_interval(condition, self)
+                if is_met(self):
                     return
                 if (rest := left(deadline)) == 0 and not changes.ended:
-                    raise TimeoutError(unmet(condition, len(self), timeout))
-                # Not `get`, whose `TimeoutError` can't be told from that of a signal handler.
+                    raise TimeoutError(timeout_text(condition, len(self), timeout))
+                # Not `get`, whose `TimeoutError` can't be distinguished from that of a signal handler.
                 wait = min((wait for wait in (rest, pause) if wait is not None), default=None)
                 if changes._wait(deadline_of(wait)) is None:
                     raise ClosedError("subscription has ended")

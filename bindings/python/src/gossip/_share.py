@@ -15,12 +15,12 @@ from time import sleep
 from typing import Any, NoReturn, Protocol, final
 
 from . import _core
-from ._living import Living
 from ._proxy import ProxiedSocket
+from ._signal_mask import with_signals_blocked
 from ._socket import NO_DESCRIPTOR, WatchedSocket, refuse_uvloop
 from ._types import HostPort
-from ._undisturbed import undisturbed
 from ._wait import deadline_of, readable
+from ._weakset import SafeWeakSet
 
 __all__ = ["Channel", "SharedListener"]
 
@@ -215,7 +215,7 @@ def _arrived(duplicate: Any, address: Any, id: int | None) -> SharedListener:
     return SharedListener(duplicate.detach(), tuple(address), id)
 
 
-_private: Living[socket.socket] = Living()
+_private: SafeWeakSet[socket.socket] = SafeWeakSet()
 """The sockets that a forked child must close: the ends that a `Channel` keeps, and the connections that are being passed on."""
 
 _forking = threading.RLock()
@@ -253,7 +253,7 @@ class Channel:
             if at_end is not None:
                 self._at_end.append(at_end)
             if self._feeder.ident is None:
-                undisturbed(self._feeder.start)
+                with_signals_blocked(self._feeder.start)
             return shared
 
     def close(self) -> None:

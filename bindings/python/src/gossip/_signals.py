@@ -10,16 +10,16 @@ from ._wait import monotonic
 
 __all__ = ["exit_on_signals"]
 
-_LAST = {
+_EXIT_FUNCTIONS = {
     ("multiprocessing.util", "_exit_function"),
     (f"{__package__}._lifecycle", "_at_exit"),
     (f"{__package__}._lifecycle", "_leave_gracefully"),
 }
 """Functions that run when the process is already exiting."""
-_LONG = {("threading", "_shutdown"), ("multiprocessing.process", "join")}
+_JOIN_FUNCTIONS = {("threading", "_shutdown"), ("multiprocessing.process", "join")}
 """Functions that wait, during the exit, for threads and processes that may never end."""
 
-_ECHO = 1.0
+_REPEAT_WINDOW = 1.0
 """Seconds within which a further signal counts as a copy of the first. Launchers such as `uv run` repeat signals."""
 
 
@@ -27,7 +27,7 @@ class _Exit(SystemExit):
     """Unlike `SystemExit`, it allows a weak reference."""
 
 
-_came = -inf
+_first_signal_at = -inf
 """When the first signal arrived."""
 
 _raised: Callable[[], _Exit | None] = lambda: None  # noqa: E731
@@ -49,17 +49,17 @@ def exit_on_signals(*signals: int) -> None:
 
 
 def _exit(number: int, frame: FrameType | None) -> None:
-    global _came
-    is_first = _came == -inf
+    global _first_signal_at
+    is_first = _first_signal_at == -inf
     if is_first:
-        _came = monotonic()
+        _first_signal_at = monotonic()
     elif number == signal.SIGINT:
         raise SystemExit
-    elif _raised() is not None or monotonic() < _came + _ECHO:
+    elif _raised() is not None or monotonic() < _first_signal_at + _REPEAT_WINDOW:
         return
     # `multiprocessing.Pool.terminate()` lets workers end, and sends SIGTERM while they do so. An exception would then
     # interrupt the leave.
-    if not _ends(frame):
+    if not _is_exiting(frame):
         raise _new_exit()
 
 
@@ -69,11 +69,11 @@ def _new_exit() -> _Exit:
     return error
 
 
-def _ends(frame: FrameType | None) -> bool:
+def _is_exiting(frame: FrameType | None) -> bool:
     """Whether the process is already exiting, and isn't waiting for anything."""
     while frame is not None:
         function = frame.f_globals.get("__name__"), frame.f_code.co_name
-        if function in _LAST or function in _LONG:
-            return function in _LAST
+        if function in _EXIT_FUNCTIONS or function in _JOIN_FUNCTIONS:
+            return function in _EXIT_FUNCTIONS
         frame = frame.f_back
     return False

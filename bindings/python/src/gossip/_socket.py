@@ -13,9 +13,9 @@ import threading
 from typing import Generic, NoReturn, Protocol, TypeVar
 
 from . import _core
-from ._living import Living
 from ._types import HostPort, QueueStats
-from ._wait import serves_signals
+from ._wait import handles_signals
+from ._weakset import SafeWeakSet
 from .errors import ForkedError
 
 __all__ = ["NO_DESCRIPTOR", "QueueSocket", "WatchedSocket", "calling_package", "refuse_uvloop"]
@@ -35,7 +35,7 @@ class Source(Protocol[T_co]):
 
     def face(self) -> int: ...
     def take(self) -> T_co | None: ...
-    def wait(self, timeout: float | None, serves_signals: bool) -> T_co | None: ...
+    def wait(self, timeout: float | None, handles_signals: bool) -> T_co | None: ...
     def stats(self) -> tuple[int, int, int, int]: ...
     def close(self) -> None: ...
 
@@ -52,7 +52,7 @@ class ClosedSource:
     def take(self) -> NoReturn:
         raise OSError(errno.EBADF, os.strerror(errno.EBADF))
 
-    def wait(self, timeout: float | None, serves_signals: bool) -> NoReturn:
+    def wait(self, timeout: float | None, handles_signals: bool) -> NoReturn:
         self.take()
 
     def close(self) -> None:
@@ -76,11 +76,11 @@ class _Descriptor:
 
 
 class WatchedSocket(socket.socket):
-    """A socket that tells its watchers when it is closed, because an event loop doesn't notice that."""
+    """A socket that notifies its watchers when it is closed, because an event loop doesn't notice that."""
 
     def __init__(self, fileno: int) -> None:
         super().__init__(fileno=fileno)
-        self._watchers: Living[Watcher] = Living()
+        self._watchers: SafeWeakSet[Watcher] = SafeWeakSet()
 
     def close(self) -> None:
         """Closes the socket, and wakes all waiting tasks."""
@@ -159,7 +159,7 @@ class QueueSocket(WatchedSocket, Generic[T]):
         except OSError as error:
             # Other errors may come from a signal handler.
             if error.errno == errno.EBADF:
-                self._be_quiet()
+                self._clear_readiness()
             raise
         if item is not None:
             return item
@@ -168,11 +168,11 @@ class QueueSocket(WatchedSocket, Generic[T]):
         # The core only checks after 50 ms without an item.
         _core.check_interrupt()
         # The readiness isn't cleared here, so event loops still notice the end.
-        if (item := self._source.wait(timeout, serves_signals())) is None:
+        if (item := self._source.wait(timeout, handles_signals())) is None:
             raise TimeoutError("timed out")
         return item
 
-    def _be_quiet(self) -> None:
+    def _clear_readiness(self) -> None:
         """Clears the readiness after the end has been reported. Otherwise an event loop would spin."""
         with self._lock, contextlib.suppress(OSError):
             if (descriptor := self.fileno()) >= 0:

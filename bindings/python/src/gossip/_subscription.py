@@ -9,7 +9,7 @@ from . import _core
 from ._address import Seconds, limit
 from ._events import Call
 from ._types import QueueStats
-from ._wait import deadline_of, left, serves_signals
+from ._wait import deadline_of, handles_signals, left
 from .errors import ClosedError, ForkedError
 
 __all__ = ["Subscription"]
@@ -125,7 +125,7 @@ class Subscription(Generic[T_co]):
         # The core only checks after 50 ms without an event.
         if (rest := left(deadline)) != 0 and not self.ended:
             _core.check_interrupt()
-        return self._queue.wait(1, rest, serves_signals())
+        return self._queue.wait(1, rest, handles_signals())
 
 
 _ALL = 1 << 30

@@ -35,7 +35,7 @@ def host_port(address: tuple[Any, ...]) -> HostPort:
     return (f"{host}%{rest[1]}" if len(rest) > 1 and rest[1] else host, port)
 
 
-def blank(cls: Any) -> Any:
+def mutable_twin(cls: Any) -> Any:
     """Returns a mutable twin of a frozen record. Fill an instance, then assign the record to its `__class__`.
 
     That is several times faster than the record's constructor, which calls `object.__setattr__` for each field.
@@ -107,12 +107,12 @@ class Member:
     @classmethod
     def _all_from_core(cls, fields: Iterable[Any], /) -> "list[Member]":
         # `fields` is flat, because a tuple and a call for each member would double the time. `zip` reuses its tuple.
-        blank, states = _blank_member, _STATES
+        new, states = _MutableMember, _STATES
         members = []
         each = iter(fields)
         rows = zip(each, each, each, each, each, each, each, each, strict=True)
         for name, host, port, state, meta, incarnation, protocol, delegate_protocol in rows:
-            made = blank()
+            made = new()
             made.name = name
             made.host = host
             made.port = port
@@ -126,7 +126,7 @@ class Member:
         return members
 
 
-_blank_member = blank(Member)
+_MutableMember = mutable_twin(Member)
 
 
 class Readiness(Enum):
@@ -210,7 +210,7 @@ class Message:
 
     @classmethod
     def _from_core(cls, pool_id: int, fields: tuple[Any, ...], /) -> "Message":
-        made = _blank_message()
+        made = _MutableMessage()
         made.data, source, made.reliable, made.sender, made.encrypted, made.received, origin = fields
         made.source = source if len(source) == 2 else host_port(source)
         made.pool_id, made.origin = pool_id, origin and _origin(*origin)
@@ -219,7 +219,7 @@ class Message:
         return message
 
 
-_blank_message = blank(Message)
+_MutableMessage = mutable_twin(Message)
 
 
 def _origin(node: str, instance: int, sequence: int, name: bytes) -> Origin:

@@ -5,7 +5,7 @@ from time import CLOCK_MONOTONIC, clock_gettime
 
 from . import _core
 
-__all__ = ["SLICE", "deadline_of", "left", "monotonic", "readable", "serves_signals"]
+__all__ = ["SLICE", "deadline_of", "left", "monotonic", "readable", "handles_signals"]
 
 SLICE = 0.2
 """The longest delay, in seconds, for a signal that arrives just before the system call."""
@@ -26,7 +26,7 @@ def left(deadline: float | None) -> float | None:
     return None if deadline is None else max(0.0, deadline - monotonic())
 
 
-def serves_signals() -> bool:
+def handles_signals() -> bool:
     """Whether this is the thread in which Python runs signal handlers."""
     return threading.current_thread() is threading.main_thread()
 
@@ -41,7 +41,7 @@ def readable(descriptor: int, deadline: float | None) -> None:
     poll = select.poll()
     poll.register(descriptor, select.POLLIN)
     while True:
-        sliced = _core.check_interrupt() or serves_signals()
+        sliced = _core.check_interrupt() or handles_signals()
         rest = left(deadline)
         wait = rest if not sliced else SLICE if rest is None else min(rest, SLICE)
         # Rounded up: a wait must not spin through its last millisecond.

@@ -9,7 +9,7 @@ from support import PACKAGE, ROOT
 REPORTS = re.compile(r"(?!Attribute|Config)\w*Error|.*\b(unreached|warning|error|safely|call_exception_handler)")
 """Calls that raise or log a message. A `ConfigError` always states its rule."""
 
-RUST_REPORTS = re.compile(r'(?:new_err\(|new\(\s*"\w+Error",|brought\(\w+,)\s*(?:format!\()?"([^"]+)"')
+RUST_REPORTS = re.compile(r'(?:new_err\(|new\(\s*"\w+Error",|convert_item\(\w+,)\s*(?:format!\()?"([^"]+)"')
 
 
 def literals(node: ast.AST) -> Iterator[str]:

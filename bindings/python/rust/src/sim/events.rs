@@ -10,7 +10,7 @@ use pyo3::types::{PyString, PyTuple};
 
 use crate::{errors, kinds, notice};
 
-/// Hook name, host, life, the fields of the event, and the number of the question.
+/// Hook name, host, boot number, the fields of the event, and the number of the question.
 pub(crate) type Row<'py> = (Bound<'py, PyString>, usize, u32, Bound<'py, PyTuple>, Option<u64>);
 
 /// A [`Row`] before its conversion.

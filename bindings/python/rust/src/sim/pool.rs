@@ -15,13 +15,13 @@ use pyo3::types::{PyBytes, PyDict, PyTuple};
 
 use crate::convert::{self, Address, Payload, Peer};
 use crate::map::{self, MapView};
-use crate::migration::{self, Wanted};
+use crate::migration::{self, MigrationRequest};
 use crate::queue::Events;
 use crate::sim::world::{SharedWorld, refused};
 use crate::tables::aes_key;
 use crate::{calls, diagnosis, errors, kinds, stats};
 
-/// The pool of one host, in all its lives.
+/// The pool of one host, across its restarts.
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct SimulatedPool {
     world: SharedWorld,
@@ -29,7 +29,7 @@ pub(crate) struct SimulatedPool {
     id: PoolId,
 }
 
-/// Identifies a member list: the life of the host, and the list's version in that life.
+/// Identifies a member list: the host's boot number, and the list's version since that boot.
 type Version = (u32, u64);
 
 /// A whole member list. The `None` takes the place of a real pool's list of removed members.
@@ -49,8 +49,8 @@ impl SimulatedPool {
 
     /// The result of a `wait_ready` that has ended.
     fn readiness(&self, task: u64) -> PyResult<&'static str> {
-        self.world.see(|scene| {
-            let outcome = scene.world.outcome(scene.running(self.host)?, TaskId(task));
+        self.world.read(|sim| {
+            let outcome = sim.world.outcome(sim.running(self.host)?, TaskId(task));
             let readiness = outcome.and_then(Readiness::of);
             readiness.map(Readiness::name).ok_or_else(|| errors::to_python(Error::Cancelled))
         })?
@@ -65,9 +65,9 @@ impl SimulatedPool {
         self.begin(Task::Leave, timeout)
     }
 
-    /// The number of leaves in this life. The host may be about to start.
+    /// The number of leaves since the host's start. The host may be about to start.
     fn leaves(&self) -> PyResult<usize> {
-        self.world.see(|scene| scene.running(self.host).map_or(0, |id| scene.world.core(id).leaves()))
+        self.world.read(|sim| sim.running(self.host).map_or(0, |id| sim.world.core(id).leaves()))
     }
 
     fn update_node(&self, meta: Payload, timeout: Option<f64>) -> PyResult<u64> {
@@ -86,33 +86,32 @@ impl SimulatedPool {
         self.begin(Task::Doctor(to.into()), Some(timeout))
     }
 
-    fn migrate(&self, wanted: Wanted, timeout: Option<f64>) -> PyResult<u64> {
-        let (to, options) = wanted.read()?;
+    fn migrate(&self, wanted: MigrationRequest, timeout: Option<f64>) -> PyResult<u64> {
+        let (to, options) = wanted.into_core()?;
         self.begin(Task::Migrate(to, options), timeout)
     }
 
-    /// The progress reports of this life's migrations, without the first `since`.
+    /// The progress reports of the migrations since the host's start, without the first `since`.
     fn progress<'py>(&self, py: Python<'py>, since: usize) -> PyResult<Vec<Bound<'py, PyTuple>>> {
-        let reports = self.world.see(|scene| {
-            scene
-                .running(self.host)
-                .map(|id| scene.world.app(id).progress.iter().skip(since).cloned().collect::<Vec<_>>())
+        let reports = self.world.read(|sim| {
+            sim.running(self.host)
+                .map(|id| sim.world.app(id).progress.iter().skip(since).cloned().collect::<Vec<_>>())
         })??;
         reports.iter().map(|report| migration::progress(py, report)).collect()
     }
 
-    /// Whether a task of the current life has ended.
+    /// Whether a task of the current process has ended.
     fn is_done(&self, task: u64) -> PyResult<bool> {
-        self.world.see(|scene| {
-            scene.running(self.host).map_or(true, |id| scene.world.outcome(id, TaskId(task)).is_some())
+        self.world.read(|sim| {
+            sim.running(self.host).map_or(true, |id| sim.world.outcome(id, TaskId(task)).is_some())
         })
     }
 
     /// The result of a task that has ended, in the form in which `_core.Calls` returns it.
     fn result<'py>(&self, py: Python<'py>, task: u64) -> PyResult<Bound<'py, PyAny>> {
-        let response = self.world.see(|scene| {
-            let outcome = scene.world.outcome(scene.running(self.host)?, TaskId(task));
-            match (scene.readers.get(&(self.host, task)), outcome) {
+        let response = self.world.read(|sim| {
+            let outcome = sim.world.outcome(sim.running(self.host)?, TaskId(task));
+            match (sim.readers.get(&(self.host, task)), outcome) {
                 (Some(reader), Some(outcome)) => reader.read(outcome).map_err(errors::to_python),
                 _ => Err(errors::internal("a task has not ended")),
             }
@@ -122,7 +121,7 @@ impl SimulatedPool {
 
     /// The timeout of the first attempt to join added seeds.
     fn added_seeds_timeout(&self) -> PyResult<f64> {
-        self.look(|machine| PoolCore::added_seeds_timeout(machine.config().tcp_timeout).as_secs_f64())
+        self.machine(|machine| PoolCore::added_seeds_timeout(machine.config().tcp_timeout).as_secs_f64())
     }
 
     /// Keeps added seeds, and reports the first attempt to join them.
@@ -136,16 +135,16 @@ impl SimulatedPool {
         let reached = reached.into_iter().map(|Address(addr)| addr).collect();
         let failed =
             failed.into_iter().map(|(seed, reason)| SeedError { seed, reason, exchange: None }).collect();
-        self.world.awake(self.host, |scene, id| {
+        self.world.on_running_host(self.host, |sim, id| {
             let tried = Joined { reached, failed, untried: 0 };
-            scene.world.with_core(id, |core, now| core.handle_seeds_tried(now, seeds, leaves, tried));
+            sim.world.with_core(id, |core, now| core.handle_seeds_tried(now, seeds, leaves, tried));
         })
     }
 
     fn shutdown(&self) -> PyResult<()> {
-        self.world.awake(self.host, |scene, id| {
-            scene.notify(id, Notice::Ended);
-            scene.stop(self.host, World::crash);
+        self.world.on_running_host(self.host, |sim, id| {
+            sim.notify(id, Notice::Ended);
+            sim.stop(self.host, World::crash);
         })
     }
 
@@ -153,12 +152,12 @@ impl SimulatedPool {
     fn subscribe(&self, events: PyRef<'_, Events>, kinds: Vec<String>, snapshot: bool) -> PyResult<()> {
         let queue = events.queue()?;
         let kinds = kinds::named(&kinds)?;
-        self.world.act(|scene| {
+        self.world.update(|sim| {
             // Earlier events are part of the snapshot.
-            scene.router.take_from(&mut scene.world);
-            scene.router.subscribe(self.host, queue, self.id, kinds);
-            let Ok(id) = scene.running(self.host) else { return };
-            for notice in scene.world.core(id).first_events(snapshot) {
+            sim.router.take_from(&mut sim.world);
+            sim.router.subscribe(self.host, queue, self.id, kinds);
+            let Ok(id) = sim.running(self.host) else { return };
+            for notice in sim.world.core(id).first_events(snapshot) {
                 if kinds.want(&notice) {
                     queue.tell(self.id, notice);
                 }
@@ -168,32 +167,31 @@ impl SimulatedPool {
 
     fn send_best_effort(&self, to: Peer, message: Payload) -> PyResult<()> {
         self.world
-            .awake(self.host, |scene, id| scene.world.send_to(id, &to.into(), &message.0))?
+            .on_running_host(self.host, |sim, id| sim.world.send_to(id, &to.into(), &message.0))?
             .map_err(refused)
     }
 
     /// Returns a number if the broadcast waits for room.
     fn broadcast(&self, name: Payload, message: Payload, timeout: Option<f64>) -> PyResult<Option<u64>> {
         let timeout = convert::limit(timeout);
-        let sent = self
-            .world
-            .awake(self.host, |scene, id| scene.world.broadcast_within(id, &name.0, &message.0, timeout))?;
+        let sent = self.world.on_running_host(self.host, |sim, id| {
+            sim.world.broadcast_within(id, &name.0, &message.0, timeout)
+        })?;
         Ok(sent.map_err(refused)?.map(|BroadcastId(number)| number))
     }
 
-    /// Whether a broadcast of the current life has stopped waiting.
+    /// Whether a broadcast of the current process has stopped waiting.
     fn is_broadcast_done(&self, number: u64) -> PyResult<bool> {
-        self.world.see(|scene| {
-            scene
-                .running(self.host)
-                .map_or(true, |id| scene.world.broadcast_result(id, BroadcastId(number)).is_some())
+        self.world.read(|sim| {
+            sim.running(self.host)
+                .map_or(true, |id| sim.world.broadcast_result(id, BroadcastId(number)).is_some())
         })
     }
 
     /// Raises the error of a broadcast that has stopped waiting, if it has failed.
     fn broadcast_result(&self, number: u64) -> PyResult<()> {
-        self.world.see(|scene| {
-            match scene.world.broadcast_result(scene.running(self.host)?, BroadcastId(number)) {
+        self.world.read(|sim| {
+            match sim.world.broadcast_result(sim.running(self.host)?, BroadcastId(number)) {
                 Some(result) => result.clone().map_err(refused),
                 None => Err(errors::internal("a broadcast is still waiting")),
             }
@@ -201,68 +199,68 @@ impl SimulatedPool {
     }
 
     fn cancel_broadcast(&self, number: u64) -> PyResult<()> {
-        self.world.act(|scene| {
-            scene.world.cancel_broadcast(scene.running(self.host)?, BroadcastId(number));
+        self.world.update(|sim| {
+            sim.world.cancel_broadcast(sim.running(self.host)?, BroadcastId(number));
             Ok(())
         })?
     }
 
     /// The live members; `None` if the list is still the `known` one.
     fn members<'py>(&self, py: Python<'py>, known: Option<Version>) -> PyResult<Option<Members<'py>>> {
-        let version = self.world.see(|scene| {
-            scene.running(self.host).map(|id| (scene.world.life(id), scene.world.machine(id).version()))
+        let version = self.world.read(|sim| {
+            sim.running(self.host).map(|id| (sim.world.life(id), sim.world.machine(id).version()))
         })??;
         if known == Some(version) {
             return Ok(None);
         }
         let live: Vec<_> =
-            self.look(|machine| machine.members().filter(|member| member.state.is_live()).collect())?;
+            self.machine(|machine| machine.members().filter(|member| member.state.is_live()).collect())?;
         Ok(Some((version, None, convert::members(py, live.iter())?)))
     }
 
     fn map(&self) -> PyResult<MapView> {
-        self.look(|machine| machine.map().cloned())?.map(MapView).map_err(refused)
+        self.machine(|machine| machine.map().cloned())?.map(MapView).map_err(refused)
     }
 
     fn put(&self, key: &str, value: Payload, own: bool, ttl: Option<f64>) -> PyResult<()> {
         self.world
-            .awake(self.host, |scene, id| scene.world.put(id, key, &value.0, map::options(own, ttl)))?
+            .on_running_host(self.host, |sim, id| sim.world.put(id, key, &value.0, map::options(own, ttl)))?
             .map_err(refused)
     }
 
     fn remove(&self, key: &str, own: bool) -> PyResult<bool> {
-        self.world.awake(self.host, |scene, id| scene.world.remove(id, key, own))?.map_err(refused)
+        self.world.on_running_host(self.host, |sim, id| sim.world.remove(id, key, own))?.map_err(refused)
     }
 
     fn num_members(&self) -> PyResult<usize> {
-        self.look(|machine| machine.members().filter(|member| member.state.is_live()).count())
+        self.machine(|machine| machine.members().filter(|member| member.state.is_live()).count())
     }
 
     fn local_node<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyTuple>> {
         convert::member(
             py,
-            &self.look(Machine::local)?.ok_or_else(|| errors::internal("a node does not list itself"))?,
+            &self.machine(Machine::local)?.ok_or_else(|| errors::internal("a node does not list itself"))?,
         )
     }
 
     fn health_score(&self) -> PyResult<u32> {
-        self.look(Machine::health)
+        self.machine(Machine::health)
     }
 
     fn max_broadcast_size(&self) -> PyResult<usize> {
-        self.look(Machine::broadcast_limit)
+        self.machine(Machine::broadcast_limit)
     }
 
     fn wall_clock(&self, received: f64) -> PyResult<f64> {
-        self.world.see(|scene| {
-            let ago = scene.world.now().since(Time::ZERO).as_secs_f64() - received;
-            Ok(map::unix_time(scene.world.clock(scene.running(self.host)?)) - ago)
+        self.world.read(|sim| {
+            let ago = sim.world.now().since(Time::ZERO).as_secs_f64() - received;
+            Ok(map::unix_time(sim.world.clock(sim.running(self.host)?)) - ago)
         })?
     }
 
     fn explain<'py>(&self, py: Python<'py>, name: Payload) -> PyResult<Bound<'py, PyDict>> {
-        let now = self.world.see(|scene| scene.world.now())?;
-        let explanation = self.look(|machine| machine.explain(now, &NodeName::from(&*name.0)))?;
+        let now = self.world.read(|sim| sim.world.now())?;
+        let explanation = self.machine(|machine| machine.explain(now, &NodeName::from(&*name.0)))?;
         diagnosis::explanation(py, &explanation.map_err(refused)?)
     }
 
@@ -300,7 +298,7 @@ impl SimulatedPool {
     }
 
     fn keys<'py>(&self, py: Python<'py>) -> PyResult<Vec<Bound<'py, PyBytes>>> {
-        let keyring = self.look(|machine| machine.keyring().clone())?;
+        let keyring = self.machine(|machine| machine.keyring().clone())?;
         Ok(keyring.keys().iter().map(|key| PyBytes::new(py, key.as_bytes())).collect())
     }
 
@@ -324,12 +322,12 @@ impl SimulatedPool {
     }
 
     fn counters(&self) -> PyResult<Vec<(String, u64)>> {
-        self.look(|machine| machine.stats().rows())
+        self.machine(|machine| machine.stats().rows())
     }
 
     fn metrics(&self) -> PyResult<String> {
         let stats = self.pool_stats()?;
-        self.look(|machine| metrics::pool_text(machine.config(), stats))
+        self.machine(|machine| metrics::pool_text(machine.config(), stats))
     }
 }
 
@@ -342,17 +340,17 @@ impl SimulatedPool {
     fn begin(&self, task: Task, timeout: Option<f64>) -> PyResult<u64> {
         let reader = OutcomeReader::new(&task, convert::limit(timeout));
         let timeout = timeout.map(|seconds| convert::limit(Some(seconds)));
-        self.world.awake(self.host, |scene, id| {
-            let TaskId(task) = scene.world.begin_task(id, task, timeout).map_err(refused)?;
-            scene.readers.insert((self.host, task), reader);
+        self.world.on_running_host(self.host, |sim, id| {
+            let TaskId(task) = sim.world.begin_task(id, task, timeout).map_err(refused)?;
+            sim.readers.insert((self.host, task), reader);
             Ok(task)
         })?
     }
 
     /// A simulated pool has no threads and sockets, so their counters stay 0.
     fn pool_stats(&self) -> PyResult<PoolStats> {
-        self.world.see(|scene| {
-            let core = scene.world.core(scene.running(self.host)?);
+        self.world.read(|sim| {
+            let core = sim.world.core(sim.running(self.host)?);
             let mut stats = PoolStats::default();
             stats.machine = core.machine().stats();
             stats.broadcasts_refused = core.broadcasts_refused();
@@ -361,8 +359,8 @@ impl SimulatedPool {
         })?
     }
 
-    fn look<T>(&self, look: impl FnOnce(&Machine) -> T) -> PyResult<T> {
-        self.world.look(self.host, look)
+    fn machine<T>(&self, read: impl FnOnce(&Machine) -> T) -> PyResult<T> {
+        self.world.machine_of(self.host, read)
     }
 
     fn command(&self, run: impl FnOnce(&mut Machine, Time) -> Result<(), CommandError>) -> PyResult<()> {
@@ -371,7 +369,7 @@ impl SimulatedPool {
 
     fn relabel(&self, step: Step, label: Payload) -> PyResult<()> {
         let result =
-            self.world.awake(self.host, |scene, id| scene.world.relabel(id, step, label.0.into()))?;
+            self.world.on_running_host(self.host, |sim, id| sim.world.relabel(id, step, label.0.into()))?;
         result.map_err(|reason| errors::new("ConfigError", ("label", None::<&str>, reason)))
     }
 }

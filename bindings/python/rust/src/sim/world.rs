@@ -18,14 +18,14 @@ use crate::sim::events::{Item, Router};
 use crate::wait;
 
 #[derive(Clone)]
-pub(crate) struct SharedWorld(Arc<Mutex<Scene>>);
+pub(crate) struct SharedWorld(Arc<Mutex<SimState>>);
 
 /// A world, its hosts and their events.
-pub(crate) struct Scene {
+pub(crate) struct SimState {
     pub(crate) world: World,
     pub(crate) hosts: Vec<HostId>,
     pub(crate) router: Router,
-    /// For each command, by host and number. The commands of a new life replace those of the old one.
+    /// For each command, by host and number. The commands of a restarted host replace the earlier ones.
     pub(crate) readers: BTreeMap<(usize, u64), OutcomeReader>,
     pub(crate) cuts: BTreeMap<u64, RuleGuard>,
     cuts_made: u64,
@@ -41,7 +41,7 @@ pub(crate) enum WorldError {
 
 impl SharedWorld {
     pub(crate) fn new(seed: u64) -> Self {
-        Self(Arc::new(Mutex::new(Scene {
+        Self(Arc::new(Mutex::new(SimState {
             world: World::new(seed).quiet(),
             hosts: Vec::new(),
             router: Router::default(),
@@ -53,44 +53,48 @@ impl SharedWorld {
     }
 
     /// Changes the world. After a violation, every call returns that violation.
-    pub(crate) fn act<T>(&self, run: impl FnOnce(&mut Scene) -> T) -> PyResult<T> {
+    pub(crate) fn update<T>(&self, run: impl FnOnce(&mut SimState) -> T) -> PyResult<T> {
         self.attempt(run).map_err(to_python)
     }
 
-    pub(crate) fn attempt<T>(&self, run: impl FnOnce(&mut Scene) -> T) -> Result<T, WorldError> {
-        let mut scene = self.0.try_lock().ok_or(WorldError::Busy)?;
-        wait::caught(|| scene.attempt(run)).map_err(WorldError::Panic)?.map_err(WorldError::Failure)
+    pub(crate) fn attempt<T>(&self, run: impl FnOnce(&mut SimState) -> T) -> Result<T, WorldError> {
+        let mut sim = self.0.try_lock().ok_or(WorldError::Busy)?;
+        wait::caught(|| sim.attempt(run)).map_err(WorldError::Panic)?.map_err(WorldError::Failure)
     }
 
     /// Reads the world, even after a violation.
-    pub(crate) fn see<T>(&self, look: impl FnOnce(&Scene) -> T) -> PyResult<T> {
-        let scene = self.0.try_lock().ok_or_else(|| to_python(WorldError::Busy))?;
-        wait::at_once(|| look(&scene))
+    pub(crate) fn read<T>(&self, read: impl FnOnce(&SimState) -> T) -> PyResult<T> {
+        let sim = self.0.try_lock().ok_or_else(|| to_python(WorldError::Busy))?;
+        wait::attached(|| read(&sim))
     }
 
-    /// Looks at the machine of a host that runs.
-    pub(crate) fn look<T>(&self, host: usize, look: impl FnOnce(&Machine) -> T) -> PyResult<T> {
-        self.see(|scene| Ok(look(scene.world.machine(scene.running(host)?))))?
+    /// Reads the machine of a running host.
+    pub(crate) fn machine_of<T>(&self, host: usize, read: impl FnOnce(&Machine) -> T) -> PyResult<T> {
+        self.read(|sim| Ok(read(sim.world.machine(sim.running(host)?))))?
     }
 
-    /// Does something on a host whose process runs.
-    pub(crate) fn awake<T>(&self, host: usize, run: impl FnOnce(&mut Scene, HostId) -> T) -> PyResult<T> {
-        self.act(|scene| {
-            let id = scene.running(host)?;
-            if scene.world.is_paused(id) {
-                let name = scene.world.name(id);
+    /// Changes a host that is running and not paused.
+    pub(crate) fn on_running_host<T>(
+        &self,
+        host: usize,
+        run: impl FnOnce(&mut SimState, HostId) -> T,
+    ) -> PyResult<T> {
+        self.update(|sim| {
+            let id = sim.running(host)?;
+            if sim.world.is_paused(id) {
+                let name = sim.world.name(id);
                 return Err(PyRuntimeError::new_err(format!("{name} is paused; resume it first")));
             }
-            Ok(run(scene, id))
+            Ok(run(sim, id))
         })?
     }
 
     pub(crate) fn command<T>(&self, host: usize, run: impl FnOnce(&mut Machine, Time) -> T) -> PyResult<T> {
-        self.awake(host, |scene, id| scene.world.command(id, run))
+        self.on_running_host(host, |sim, id| sim.world.command(id, run))
     }
 }
 
-impl Scene {
+impl SimState {
     fn attempt<T>(&mut self, run: impl FnOnce(&mut Self) -> T) -> Result<T, Failure> {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
@@ -113,7 +117,7 @@ impl Scene {
         (arrived, std::mem::take(&mut self.router.outbox))
     }
 
-    pub(crate) fn keep(&mut self, guard: RuleGuard) -> u64 {
+    pub(crate) fn add_cut(&mut self, guard: RuleGuard) -> u64 {
         self.cuts_made += 1;
         self.cuts.insert(self.cuts_made, guard);
         self.cuts_made

@@ -24,7 +24,7 @@ class Calls:
         self._face = socket.socket(fileno=self.core.face())
         self._loop: asyncio.AbstractEventLoop | None = None
         self._futures: dict[int, asyncio.Future[Any]] = {}
-        self._news: dict[int, Callable[[Any], object]] = {}
+        self._on_progress: dict[int, Callable[[Any], object]] = {}
 
     def bind(self) -> asyncio.AbstractEventLoop:
         """Binds the node to the running loop, and returns the loop."""
@@ -37,8 +37,10 @@ class Calls:
             )
         return loop
 
-    async def run(self, begin: Callable[..., int], *arguments: Any, news: Callable[[Any], object] | None = None) -> Any:
-        """Starts a call, and awaits its result. `news` receives progress reports, and can abort it by raising."""
+    async def run(
+        self, begin: Callable[..., int], *arguments: Any, on_progress: Callable[[Any], object] | None = None
+    ) -> Any:
+        """Starts a call, and awaits its result. `on_progress` receives reports, and can abort it by raising."""
         loop = self.bind()
         if self._face.fileno() < 0:
             raise ClosedError("node or pool is shut down")
@@ -47,15 +49,15 @@ class Calls:
         if not self._futures:
             loop.add_reader(self._face.fileno(), self._drain)
         self._futures[number] = future
-        if news is not None:
-            self._news[number] = news
+        if on_progress is not None:
+            self._on_progress[number] = on_progress
         try:
             return await future
         finally:
-            self._news.pop(number, None)
+            self._on_progress.pop(number, None)
             if self._futures.pop(number, None) is not None:
                 self.core.forget(number)
-            self._rest()
+            self._unwatch_if_idle()
 
     def close(self) -> None:
         """Fails all pending calls with `ClosedError`."""
@@ -67,7 +69,7 @@ class Calls:
             if not future.done():
                 future.set_exception(ClosedError("node or pool is shut down"))
         if self._face.fileno() >= 0:
-            self._rest()
+            self._unwatch_if_idle()
             self.core.close()
             self._face.close()
 
@@ -82,17 +84,17 @@ class Calls:
             if future is None or future.done():
                 continue
             if not has_ended:
-                self._tell(number, value, future)
+                self._report_progress(number, value, future)
                 continue
             if error is None:
                 future.set_result(value)
             else:
                 future.set_exception(error)
-        self._rest()
+        self._unwatch_if_idle()
 
-    def _tell(self, number: int, value: Any, future: asyncio.Future[Any]) -> None:
+    def _report_progress(self, number: int, value: Any, future: asyncio.Future[Any]) -> None:
         try:
-            self._news[number](value)
+            self._on_progress[number](value)
         except asyncio.CancelledError:
             future.cancel()
         except StopIteration as error:
@@ -102,7 +104,7 @@ class Calls:
             # The coroutine raises it, and aborts the call. Raised here, it would lose the results of other calls.
             future.set_exception(error)
 
-    def _rest(self) -> None:
+    def _unwatch_if_idle(self) -> None:
         """Stops watching the file descriptor if no call is pending."""
         if not self._futures and self._loop is not None and not self._loop.is_closed():
             if self._face.fileno() >= 0:

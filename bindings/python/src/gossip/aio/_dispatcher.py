@@ -9,7 +9,7 @@ from typing import Any
 
 from .. import _core
 from .._caller import HookCaller
-from .._dispatcher import serving, waiting_for
+from .._dispatcher import current_hook_runner, waiting_for
 from .._events import Call
 from .._logging import delegates, safely
 from ._time_limit import time_limit
@@ -20,11 +20,11 @@ __all__ = ["Dispatcher", "await_hook"]
 
 async def await_hook(caller: HookCaller, call: Call) -> None:
     """Calls one hook in a task of its own. Raises `CancelledError` only if the calling task is cancelled."""
-    if (cancelled := await _apart(_call(caller, call))) is not None:
+    if (cancelled := await _in_own_task(_call(caller, call))) is not None:
         _report_cancellation(caller, call, cancelled)
 
 
-async def _apart(work: Coroutine[Any, Any, None]) -> asyncio.CancelledError | None:
+async def _in_own_task(work: Coroutine[Any, Any, None]) -> asyncio.CancelledError | None:
     """Runs hooks in another task. Returns the cancellation that ended it, unless that was meant for the calling task.
 
     A hook can cancel its own task, and a failed `TaskGroup` can leave it marked as cancelled. So only a task that hooks
@@ -56,7 +56,7 @@ def _report_cancellation(caller: HookCaller, call: Call, error: asyncio.Cancelle
 async def _call(caller: HookCaller, call: Call) -> None:
     """Calls a hook, and awaits it if it is a coroutine. A question is cancelled when its time is up."""
     answer = call[3]
-    if caller.is_late(call):
+    if caller.is_expired(call):
         return
     try:
         reply = caller.begin(call)
@@ -77,16 +77,16 @@ async def _call(caller: HookCaller, call: Call) -> None:
 class Dispatcher:
     """Reads a pool's events and questions in two tasks, and calls the delegate. The tasks don't keep the node alive."""
 
-    def __init__(self, caller: HookCaller, told: _core.Events | None, asked: _core.Events | None) -> None:
+    def __init__(self, caller: HookCaller, events: _core.Events | None, questions: _core.Events | None) -> None:
         self._caller = caller
-        self._queues = [queue for queue in (told, asked) if queue is not None]
-        self._told = told
+        self._queues = [queue for queue in (events, questions) if queue is not None]
+        self._events = events
         self._merged = 0
         self._progress = asyncio.Event()
         loop = asyncio.get_running_loop()
         self._tasks = [
-            loop.create_task(self._run(queue), name=f"gossip-{lane}-{caller.pool_id}")
-            for queue, lane in ((told, "delegate"), (asked, "questions"))
+            loop.create_task(self._run(queue), name=f"gossip-{kind}-{caller.pool_id}")
+            for queue, kind in ((events, "delegate"), (questions, "questions"))
             if queue is not None
         ]
         for task in self._tasks:
@@ -97,9 +97,9 @@ class Dispatcher:
 
     async def merged(self, timeout: float) -> None:
         """Waits until the states that have arrived so far are merged. In a hook, it returns immediately."""
-        if self._told is None or serving.get() in self._tasks:
+        if self._events is None or current_hook_runner.get() in self._tasks:
             return
-        states = self._told.states()
+        states = self._events.states()
         with suppress(TimeoutError):
             async with time_limit(timeout):
                 while self._merged < states and not self._tasks[0].done():
@@ -124,15 +124,15 @@ class Dispatcher:
                 for task in tasks:
                     task.cancel()
         # Each queue has a file descriptor.
-        self._queues, self._told = [], None
+        self._queues, self._events = [], None
 
     async def _run(self, queue: _core.Events) -> None:
         """Serves a queue until it ends. Whenever a hook ends the task in which it runs, a new task continues."""
-        serving.set(asyncio.current_task())
-        lane = _Lane(queue)
-        while not lane.has_ended:
+        current_hook_runner.set(asyncio.current_task())
+        reader = _Reader(queue)
+        while not reader.has_ended:
             try:
-                cancelled = await _apart(self._serve(lane))
+                cancelled = await _in_own_task(self._serve(reader))
             except (KeyboardInterrupt, SystemExit):
                 # The loop has raised it to the program, which has decided to continue.
                 cancelled = None
@@ -141,37 +141,37 @@ class Dispatcher:
                     text = "pool %d: the task that calls the hooks was cancelled; close the node before cancelling it"
                     safely(delegates.warning, text, self._caller.pool_id)
                 raise
-            if (call := lane.running) is not None:
-                self._finish(lane, call)
+            if (call := reader.running) is not None:
+                self._finish(reader, call)
                 if cancelled is not None:
                     _report_cancellation(self._caller, call, cancelled)
 
-    async def _serve(self, lane: "_Lane") -> None:
+    async def _serve(self, reader: "_Reader") -> None:
         """Calls hooks until the queue ends, or until one leaves this task marked as cancelled."""
         while not _is_cancelling():
-            if lane.calls:
-                call = lane.running = lane.calls.popleft()
+            if reader.calls:
+                call = reader.running = reader.calls.popleft()
                 await _call(self._caller, call)
-                self._finish(lane, call)
-                if not lane.calls:
+                self._finish(reader, call)
+                if not reader.calls:
                     # Hooks that never wait must not starve other tasks.
                     await asyncio.sleep(0)
-            elif (batch := lane.queue.take(64)) is None:
-                lane.has_ended = True
+            elif (batch := reader.queue.take(64)) is None:
+                reader.has_ended = True
                 return
             elif batch:
-                lane.calls.extend(batch)
+                reader.calls.extend(batch)
             else:
-                await lane.watch.ready()
+                await reader.watch.ready()
 
-    def _finish(self, lane: "_Lane", call: Call) -> None:
-        lane.running = None
+    def _finish(self, reader: "_Reader", call: Call) -> None:
+        reader.running = None
         if call[0] == "merge_remote_state":
             self._merged += 1
             self._progress.set()
 
 
-class _Lane:
+class _Reader:
     """A queue, and how far its calls have been served."""
 
     def __init__(self, queue: _core.Events) -> None:

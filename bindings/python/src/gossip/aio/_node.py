@@ -12,15 +12,15 @@ from .._address import Seconds, Target, limit
 from .._base_node import BaseNode
 from .._config import Config, PoolConfig
 from .._delegate import Delegate as SyncDelegate
-from .._dispatcher import HOOKS_END, Serving
+from .._dispatcher import HOOKS_END, AnyDispatcher
 from .._dispatcher import Dispatcher as SyncDispatcher
 from .._hooks import overridden as sync_overridden
-from .._living import Living
 from .._logging import nodes, safely
 from .._node import Gossip as SyncGossip
 from .._pool import Pool as SyncPool
 from .._types import Buffer
 from .._wait import monotonic
+from .._weakset import SafeWeakSet
 from ..errors import NotJoinedError, UnknownPoolError
 from ._calls import Calls
 from ._delegate import Delegate, overridden
@@ -28,9 +28,9 @@ from ._dial import open_connection
 from ._dispatcher import Dispatcher
 from ._pool import Pool
 from ._queues import Listener, Packets
+from ._shield import shielded
 from ._source import EventSource
 from ._thread import threaded
-from ._unbroken import unbroken
 
 __all__ = ["Gossip"]
 
@@ -60,7 +60,7 @@ class Gossip(BaseNode, EventSource):
         self._config, self._core = self._sync.config, self._sync._core
         self._calls = Calls()
         self._pools: dict[int, Pool] = {}
-        self._opened: Living[Listener | Packets] = Living()
+        self._opened: SafeWeakSet[Listener | Packets] = SafeWeakSet()
 
     @property
     def sync(self) -> SyncGossip:
@@ -101,11 +101,11 @@ class Gossip(BaseNode, EventSource):
             make, hooks = Dispatcher, coroutines
         made: list[Pool] = []
 
-        def serve(sync: SyncPool, told: _core.Events | None, asked: _core.Events | None) -> Serving:
+        def serve(sync: SyncPool, events: _core.Events | None, questions: _core.Events | None) -> AnyDispatcher:
             # Registered before the dispatcher starts, because hooks may look up their pool.
             pool = self._pools[config.id] = Pool(sync, self._calls)
             made.append(pool)
-            dispatcher = make(sync._caller, told, asked)
+            dispatcher = make(sync._caller, events, questions)
             if isinstance(dispatcher, Dispatcher):
                 pool._dispatcher = dispatcher
             return dispatcher
@@ -185,7 +185,7 @@ class Gossip(BaseNode, EventSource):
 
         The shutdown continues if the call is cancelled.
         """
-        await unbroken(self._shutdown(timeout))
+        await shielded(self._shutdown(timeout))
 
     async def close(self) -> None:
         """The same as `shutdown()`."""
@@ -227,13 +227,13 @@ class Gossip(BaseNode, EventSource):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None, /
     ) -> None:
-        await unbroken(self._end())
+        await shielded(self._end())
 
     async def _end(self) -> None:
         """Leaves all pools and closes everything, if that is still necessary."""
         try:
             if not self.closed:
-                self._sync._yield_sockets()
+                self._sync._release_inherited_sockets()
                 await self.leave()
         # A failed leave must not hide the block's own exception.
         except Exception as failure:

@@ -6,13 +6,21 @@ from contextlib import suppress
 from typing import Literal, overload
 
 from .._address import Endpoint, Peer, Seconds, Target, as_bytes, is_address, limit, seconds
+from .._arguments import (
+    as_predicate,
+    complete_report,
+    migration_request,
+    poll_interval,
+    seed_of,
+    seeds_of,
+    timeout_text,
+)
 from .._base_pool import BasePool
 from .._diagnosis import Diagnosis
 from .._dispatcher import HOOKS_END
 from .._events import CHANGES
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._pool import Pool as SyncPool
-from .._requests import complete, recheck_in, seed_of, seeds_of, unmet, wanted, wanted_of
 from .._types import Buffer, Delivery, JoinResult, Member, Message, Readiness, host_port
 from .._wait import deadline_of, left, monotonic
 from ._calls import Calls
@@ -65,8 +73,8 @@ class Pool(BasePool, EventSource):
         """Waits until this node has joined another member and loaded the shared map, or the timeout has expired.
 
         Meanwhile it resolves and tries the pool's seeds every second. Call it once, before your program serves. A
-        timeout is not an error, because the first node has nobody to join. A pool without seeds and members is `ALONE`
-        at once. After `JOINED`, later calls return that at once, even during a network partition.
+        timeout is not an error, because the first node has no other node to join. A pool without seeds and members is
+        `ALONE` at once. After `JOINED`, later calls return that at once, even during a network partition.
 
         Like `join`, it also waits for the delegate's `merge_remote_state`.
         """
@@ -252,11 +260,11 @@ class Pool(BasePool, EventSource):
         any node continues. Raises `BusyError` during another migration, and `KeyringError` if the key is invalid or
         doesn't suit the pool.
         """
-        to = wanted(key, encryption, label, until, by_hand, without_lost, send_key)
-        told = None if progress is None else lambda fields: progress(progress_of(fields))
+        to = migration_request(key, encryption, label, until, by_hand, without_lost, send_key)
+        report = None if progress is None else lambda fields: progress(progress_of(fields))
         begin, core = self._calls.core.migrate, self._core
         wait = limit(timeout)
-        return complete(await self._calls.run(begin, core, to, wait, told is not None, news=told))
+        return complete_report(await self._calls.run(begin, core, to, wait, report is not None, on_progress=report))
 
     def messages(self, *, maxsize: int = 4096) -> Subscription[Message]:
         """Subscribes to the messages that arrive from now on.
@@ -272,13 +280,13 @@ class Pool(BasePool, EventSource):
         The condition is checked immediately, and after each change of the members or the shared map. Raises
         `TimeoutError`, or `ClosedError` if the pool is shut down.
         """
-        wanted = wanted_of(condition)
+        is_met = as_predicate(condition)
         wait, scope = limit(timeout), None
         try:
             async with time_limit(wait) as scope, self.events(*CHANGES, maxsize=1, snapshot=False) as changes:
                 while True:
-                    pause = recheck_in(condition, self)
-                    if wanted(self):
+                    pause = poll_interval(condition, self)
+                    if is_met(self):
                         return
                     with suppress(TimeoutError):
                         async with time_limit(pause):
@@ -286,7 +294,7 @@ class Pool(BasePool, EventSource):
                     changes.drain()
         except TimeoutError:
             if scope is not None and scope.expired():
-                raise TimeoutError(unmet(condition, len(self), timeout)) from None
+                raise TimeoutError(timeout_text(condition, len(self), timeout)) from None
             raise
 
     def _source(self) -> SyncPool:

@@ -49,7 +49,7 @@ class _Queue(Generic[S]):
         return self._sync.address
 
     async def _next(self, take: Callable[[], T]) -> T:
-        if self._watch.is_turn_over():
+        if self._watch.should_yield():
             await asyncio.sleep(0)
         while True:
             try:

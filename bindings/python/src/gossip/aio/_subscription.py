@@ -37,7 +37,7 @@ class Subscription(Generic[T_co]):
 
         Cancelling the wait loses no event.
         """
-        if self._watch.is_turn_over():
+        if self._watch.should_yield():
             await asyncio.sleep(0)
         while (event := self._sync.try_get()) is None:
             await self._watch.ready()

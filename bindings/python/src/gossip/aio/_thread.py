@@ -10,7 +10,7 @@ from contextvars import copy_context
 from threading import Thread
 from typing import Any, TypeVar
 
-from .._undisturbed import undisturbed
+from .._signal_mask import with_signals_blocked
 
 __all__ = ["threaded"]
 
@@ -22,7 +22,7 @@ def threaded(call: Callable[..., T], /, *args: Any) -> asyncio.Future[T]:
     outcome: Future[T] = Future()
     outcome.set_running_or_notify_cancel()
     run = copy_context().run
-    undisturbed(Thread(target=run, args=(_run, outcome, call, *args), name="gossip-aio", daemon=True).start)
+    with_signals_blocked(Thread(target=run, args=(_run, outcome, call, *args), name="gossip-aio", daemon=True).start)
     return asyncio.wrap_future(outcome)
 
 

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from types import BuiltinFunctionType
 
-from .._undisturbed import undisturbed
+from .._signal_mask import with_signals_blocked
 
 __all__ = ["time_limit"]
 
@@ -21,15 +21,15 @@ async def time_limit(seconds: float | None) -> AsyncIterator[asyncio.Timeout]:
         if timer is not None and not scope.expired():
             scope.reschedule(loop.time())
 
-    def ring() -> None:
+    def on_timer() -> None:
         with suppress(RuntimeError):  # the loop is closed
             loop.call_soon_threadsafe(expire)
 
     async with asyncio.timeout(seconds) as scope:
         if seconds is not None and not isinstance(time.monotonic, BuiltinFunctionType):
-            timer = threading.Timer(min(seconds, threading.TIMEOUT_MAX), ring)
+            timer = threading.Timer(min(seconds, threading.TIMEOUT_MAX), on_timer)
             timer.daemon = True
-            undisturbed(timer.start)
+            with_signals_blocked(timer.start)
         try:
             yield scope
         finally:

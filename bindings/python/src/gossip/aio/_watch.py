@@ -37,7 +37,7 @@ class Watch:
             self._waiting.clear()
         return loop
 
-    def is_turn_over(self) -> bool:
+    def should_yield(self) -> bool:
         """Counts a read. Other threads fill the queue, so a slow reader may never have to wait, and must yield."""
         self._reads += 1
         return self._reads % BATCH == 0
@@ -50,7 +50,7 @@ class Watch:
             descriptor = self._descriptor()
             if descriptor < 0:
                 return
-            loop.add_reader(descriptor, self._ring)
+            loop.add_reader(descriptor, self._on_readable)
             self._watched = descriptor
         self._waiting.append(waiter)
         try:
@@ -82,7 +82,7 @@ class Watch:
         with suppress(RuntimeError):  # the loop is closed
             loop.call_soon_threadsafe(lambda _: self.wake(), descriptor)
 
-    def _ring(self) -> None:
+    def _on_readable(self) -> None:
         # Wakes one task. If that task doesn't read the item, the loop calls this again.
         while self._waiting:
             waiter = self._waiting.popleft()

@@ -18,7 +18,7 @@ from typing import Self, final
 
 from .. import _core
 from .._address import Seconds, limit
-from .._undisturbed import undisturbed
+from .._signal_mask import with_signals_blocked
 from .._wait import SLICE, deadline_of, left
 from ..aio import AnyListener, start_server
 from ..aio._queues import plain_socket
@@ -76,7 +76,7 @@ class Relay:
         self._closing.set_running_or_notify_cancel()
         self._once = threading.Lock()
         self._thread = threading.Thread(target=self._run, args=(ssl,), name="gossip-relay", daemon=True)
-        undisturbed(self._thread.start)
+        with_signals_blocked(self._thread.start)
 
     @property
     def path(self) -> str:

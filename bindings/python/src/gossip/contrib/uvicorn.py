@@ -15,7 +15,7 @@ import uvicorn
 from .._listener import Listener as SyncListener
 from ..aio import AnyListener, Listener, Server, create_server
 from ..aio._queues import plain_socket
-from ..aio._unbroken import unbroken
+from ..aio._shield import shielded
 from ._sigterm import exit_on_sigterm, wind_down
 from ._wind_down import Requests, WindDown
 
@@ -209,7 +209,7 @@ async def serve(
             else:
                 serving.cancel()
             # Clients may stay for ever: a second cancellation stops waiting for them.
-            await unbroken(asyncio.wait([serving]), serving.cancel)
+            await shielded(asyncio.wait([serving]), serving.cancel)
             raise
         finally:
             triggered.cancel()

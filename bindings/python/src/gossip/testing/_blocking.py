@@ -6,13 +6,13 @@ from functools import wraps
 from typing import Any, TypeVar
 
 from .._address import Seconds, as_bytes, limit
+from .._arguments import as_predicate
 from .._events import Call
 from .._pool import Pool
-from .._requests import wanted_of
 from .._subscription import Subscription
 from .._types import Buffer, Readiness
 from ._loop import Loop
-from ._subscription import PATIENCE, finite
+from ._subscription import HANG_LIMIT, finite
 from ._task import Task
 
 __all__ = ["BlockingPool"]
@@ -59,9 +59,9 @@ class BlockingPool(Pool):
         return readiness
 
     def wait_for(self, condition: int | Callable[[Pool], object], *, timeout: Seconds | None = None) -> None:
-        wanted = wanted_of(condition)
-        if not wanted(self):
-            same = condition if isinstance(condition, int) else lambda _: wanted(self)
+        is_met = as_predicate(condition)
+        if not is_met(self):
+            same = condition if isinstance(condition, int) else lambda _: is_met(self)
             self._wait(self._node.wait_for(same, timeout=timeout), timeout)
 
     def __repr__(self) -> str:
@@ -74,7 +74,7 @@ class BlockingPool(Pool):
         return subscription
 
     def _wait(self, task: Task[T], timeout: Seconds | None) -> T:
-        clock, patience = self._node._clock, PATIENCE + (finite(limit(timeout)) or 0.0)
-        if not clock.run_until(lambda: task.done, patience):
-            raise clock.unreached(f"{task!r} is not done after {patience:g} s")
+        clock, longest = self._node._clock, HANG_LIMIT + (finite(limit(timeout)) or 0.0)
+        if not clock.run_until(lambda: task.done, longest):
+            raise clock.unreached(f"{task!r} is not done after {longest:g} s")
         return task.result()

@@ -24,7 +24,7 @@ class Clock:
         self.seed: int = seed
         self.core: _core.Simulation = _core.Simulation(seed)
         self.handlers: list[Callable[[str, int, tuple[Any, ...], int | None], None]] = []
-        """For each node, the function that receives hook name, life, fields and question number of its events."""
+        """For each node, the receiver of its events: hook name, boot number, fields and question number."""
         self.due: deque[Callable[[], object]] = deque()
         """Calls to make before time continues. Those after a call that raises remain for the next `run_to`."""
         self._timers: dict[int, Callable[[], object]] = {}
@@ -56,11 +56,11 @@ class Clock:
             while True:
                 while self.due:
                     self.due.popleft()()
-                for hook, index, life, args, ask in self.core.run(end):
+                for hook, index, boot, args, ask in self.core.run(end):
                     if hook == "alarm":
                         self.due.append(self._timers.pop(args[0]))
                     else:
-                        self.due.append(partial(self.handlers[index], hook, life, args, ask))
+                        self.due.append(partial(self.handlers[index], hook, boot, args, ask))
                 if not self.due:
                     return
         finally:

@@ -4,7 +4,7 @@ import asyncio
 from collections import deque
 
 from .._caller import HookCaller
-from .._dispatcher import serving, waiting_for
+from .._dispatcher import current_hook_runner, waiting_for
 from .._events import Call
 from .._hooks import overridden
 from .._types import Buffer
@@ -35,10 +35,10 @@ class Dispatcher(HookCaller):
         """Calls a hook, now or when the hooks before it have returned."""
         if not self._is_async:
             return self.call(call)
-        lane = self._events if call[3] is None else self._questions
-        lane.append(call)
-        if len(lane) == 1:
-            self._tasks[lane is self._events] = self._loop.create_task(self._run(lane))
+        queue = self._events if call[3] is None else self._questions
+        queue.append(call)
+        if len(queue) == 1:
+            self._tasks[queue is self._events] = self._loop.create_task(self._run(queue))
         self._loop.run()
 
     async def ended(self, timeout: float) -> None:
@@ -62,18 +62,18 @@ class Dispatcher(HookCaller):
 
     def report(self, call: Call, error: BaseException) -> None:
         """Raises the exception, unless it only says that a question was answered too late."""
-        if not (isinstance(error, TimeoutError) and self.is_late(call)):
+        if not (isinstance(error, TimeoutError) and self.is_expired(call)):
             raise error
 
-    async def _run(self, lane: deque[Call]) -> None:
-        serving.set(self)
-        while lane:
+    async def _run(self, queue: deque[Call]) -> None:
+        current_hook_runner.set(self)
+        while queue:
             try:
                 # The previous hook may have paused or crashed its own node.
                 if self._loop.is_paused:
                     await asyncio.sleep(0)
                 if not self._loop.is_closed():
-                    await await_hook(self, lane[0])
+                    await await_hook(self, queue[0])
             except (asyncio.CancelledError, GeneratorExit):
                 raise
             except BaseException as error:
@@ -81,11 +81,11 @@ class Dispatcher(HookCaller):
                 # The loop stops here, and raises the exception.
                 await asyncio.sleep(0)
             finally:
-                lane.popleft()
+                queue.popleft()
 
 
 class Answer:
-    """Answers one question, like `_core.Answer`. A question is identified by host, life and number."""
+    """Answers one question, like `_core.Answer`. A question is identified by host, boot and number."""
 
     def __init__(self, clock: Clock, question: tuple[int, int, int], timeout: float) -> None:
         self._clock = clock

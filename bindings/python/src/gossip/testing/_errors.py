@@ -65,8 +65,8 @@ def seeds(count: int = 1) -> range:
     if (many := _number("GOSSIP_SIM_SEEDS")) is not None:
         return range(many)
     # If it isn't a number, it lists the seeds of `gossip agent`.
-    older = os.environ.get("GOSSIP_SEEDS", "").strip()
-    return range(int(older) if older.isascii() and older.isdigit() else count)
+    text = os.environ.get("GOSSIP_SEEDS", "").strip()
+    return range(int(text) if text.isascii() and text.isdigit() else count)
 
 
 def _number(variable: str) -> int | None:

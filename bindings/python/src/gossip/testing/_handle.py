@@ -76,7 +76,7 @@ class Handle:
     def stop(self, stop: Callable[[], None], reason: str) -> None:
         """Calls `stop`. Operations that are done keep their results, and the others fail with `reason`."""
         failure = partial(_raise, ClosedError(reason))
-        results = {each: _kept(each.result) if each.is_done() else failure for each in self._operations}
+        results = {each: _frozen(each.result) if each.is_done() else failure for each in self._operations}
         stop()
         for operation, result in results.items():
             operation.settle(result)
@@ -85,13 +85,13 @@ class Handle:
 
     def shut_down(self, reason: str) -> None:
         """Stops the pool, which remains readable until the next `stop`."""
-        last: dict[str, Callable[..., Any]] = {name: _kept(getattr(self._pool, name)) for name in READABLE}
+        last: dict[str, Callable[..., Any]] = {name: _frozen(getattr(self._pool, name)) for name in READABLE}
         members, start = self._pool.members(None), self._pool.wall_clock(0.0)
         self.stop(self._pool.shutdown, reason)
         self._last = {**last, "members": lambda _: members, "wall_clock": lambda received: start + received}
 
 
-def _kept(call: Callable[[], T]) -> Callable[[], T]:
+def _frozen(call: Callable[[], T]) -> Callable[[], T]:
     """Calls a function now, and returns one that repeats its result or exception."""
     try:
         value = call()

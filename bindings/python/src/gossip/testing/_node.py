@@ -10,7 +10,7 @@ from .. import aio
 from .._address import Seconds, name_of, seconds
 from .._config import PoolConfig
 from .._delegate import Delegate
-from .._late import Late
+from .._lazy import LazyModule
 from .._types import Member, Message
 from ..errors import UnknownMemberError
 from ._dispatcher import Answer, Dispatcher
@@ -23,7 +23,7 @@ from ._values import Heard, Traffic
 if TYPE_CHECKING:
     import gossip
 else:
-    gossip = Late(__package__.rpartition(".")[0])
+    gossip = LazyModule(__package__.rpartition(".")[0])
 
 __all__ = ["Main", "MakeDelegate", "Node"]
 
@@ -57,7 +57,7 @@ class Node(SimulatedPool):
         self._make_delegate = make_delegate
         self._main = main
         self._delegate: Delegate | aio.Delegate | None = None
-        self._life = 0
+        self._boot = 0
         self._moves = 0
         self._heard: list[tuple[int, Heard]] = []
         self._random = Random()
@@ -147,7 +147,7 @@ class Node(SimulatedPool):
     def heard(self) -> list[Heard]:
         """The events of the current process, except `PingCompleted`, `MemberSuspected` and `BroadcastRoom`."""
         self._sim._read_journal()
-        return [heard for life, heard in self._heard if life == self._life]
+        return [heard for boot, heard in self._heard if boot == self._boot]
 
     @property
     def messages(self) -> Messages:  # pyright: ignore[reportIncompatibleMethodOverride]
@@ -170,8 +170,8 @@ class Node(SimulatedPool):
 
     def _start(self, start_host: Callable[[list[str]], None]) -> None:
         """Creates the next process, and calls `start_host` with the hooks of its delegate."""
-        self._life += 1
-        self._random = Random(name_of(f"{self._clock.seed}/{self.name}/{self._life}"))
+        self._boot += 1
+        self._random = Random(name_of(f"{self._clock.seed}/{self.name}/{self._boot}"))
         self._loop = new_loop(self._clock, self.name)
         self._is_open = True
         try:
@@ -180,7 +180,7 @@ class Node(SimulatedPool):
             self._caller = self._sync._caller = self._hooks = Dispatcher(self._loop, self.id, self._delegate)
             start_host(self._hooks.hooks)
         except BaseException:
-            self._life, self._is_open = self._life - 1, False
+            self._boot, self._is_open = self._boot - 1, False
             self._loop.close()
             raise
         if self.config.seeds:
@@ -199,12 +199,12 @@ class Node(SimulatedPool):
         self._is_open = False
         self._loop.close()
 
-    def _handle(self, hook: str, life: int, args: tuple[Any, ...], ask: int | None) -> None:
+    def _handle(self, hook: str, boot: int, args: tuple[Any, ...], ask: int | None) -> None:
         if hook == "readable":
             self._readers.wake()
-        elif life == self._life:
+        elif boot == self._boot:
             timeout = seconds(self.config.query_timeout)
-            answer = None if ask is None else Answer(self._clock, (self._index, life, ask), timeout)
+            answer = None if ask is None else Answer(self._clock, (self._index, boot, ask), timeout)
             self._loop.execute(hook, partial(self._hooks.serve, (hook, self.id, args, answer)))
 
     def _unresolved(self) -> list[str]:

@@ -12,13 +12,13 @@ from typing import Any, Literal, NoReturn, TypeAlias, TypeVar, cast, overload
 
 from .. import _core, aio
 from .._address import Endpoint, Peer, Seconds, as_bytes, count, joined, limit, name_of, seconds, split
+from .._arguments import complete_report, migration_request, seed_of
 from .._base_pool import BasePool
 from .._config import PoolConfig
 from .._diagnosis import Diagnosis, Explanation
-from .._dispatcher import HOOKS_END, serving
+from .._dispatcher import HOOKS_END, current_hook_runner
 from .._events import Call
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
-from .._requests import complete, seed_of, wanted
 from .._subscription import Subscription
 from .._types import Buffer, Delivery, HostPort, JoinResult, Member, Readiness
 from ..errors import ClosedError, JoinError
@@ -122,7 +122,7 @@ class SimulatedPool(aio.Pool):
     def _when_merged(self, what: str, exchange: Task[T], timeout: Seconds | None) -> Task[T]:
         """Delays the end of a task until the delegate has merged the states that have arrived."""
         hooks = self._hooks
-        if serving.get() is hooks:
+        if current_hook_runner.get() is hooks:
             return exchange
         deadline = self._clock.now + seconds(self.config.tcp_timeout if timeout is None else timeout)
         is_merged = False
@@ -173,7 +173,7 @@ class SimulatedPool(aio.Pool):
             self._host.shut_down(f"{self.name} was shut down before the task was done")
             self._is_open, self._shut_down_at = False, self._clock.now
         has_work = hooks.hooks and (self._shut_down_at == self._clock.now or hooks.is_busy())
-        if not has_work or self._loop.is_closed() or serving.get() is hooks:
+        if not has_work or self._loop.is_closed() or current_hook_runner.get() is hooks:
             return self._finished("shutdown")
         return CoroutineTask(self._loop, hooks.ended(HOOKS_END if wait is None else min(wait, HOOKS_END)), quiet=True)
 
@@ -248,10 +248,10 @@ class SimulatedPool(aio.Pool):
         Like a real node, a restarted node has the keys and the label of its configuration.
         """
         to, earlier = (
-            wanted(key, encryption, label, until, by_hand, without_lost, send_key),
+            migration_request(key, encryption, label, until, by_hand, without_lost, send_key),
             len(self._pool.progress(0)),
         )
-        task = self._task("migrate", self._pool.migrate(to, limit(timeout)), complete)
+        task = self._task("migrate", self._pool.migrate(to, limit(timeout)), complete_report)
         if progress is None:
             return task
 

@@ -93,7 +93,7 @@ class Simulation:
         """All nodes by name, in the order of spawning, including those that are down."""
         return MappingProxyType(self._by_name)
 
-    # The scene
+    # Nodes and links
 
     def spawn(
         self,
@@ -226,7 +226,7 @@ class Simulation:
         """
         return Timer(self._loop, delay, call, args)
 
-    # Looking
+    # Queries
 
     def converged(self) -> bool:
         """Whether every node's live members are exactly those that run and have not left."""
@@ -293,14 +293,14 @@ class Simulation:
     def __reduce__(self) -> Any:
         raise TypeError("a Simulation cannot be pickled; run the same scenario with the same seed")
 
-    # Inside
+    # Helpers
 
     def _read_journal(self) -> None:
-        for at, (hook, index, life, args, _) in self._core.journal(len(self._heard)):
+        for at, (hook, index, boot, args, _) in self._core.journal(len(self._heard)):
             node = self._nodes[index]
             heard = Heard(at / 1e9, node.name, event((hook, node.id, args, None)))
             self._heard.append(heard)
-            node._heard.append((life, heard))
+            node._heard.append((boot, heard))
 
     def _own(self, node: Node) -> int:
         if not isinstance(node, Node):

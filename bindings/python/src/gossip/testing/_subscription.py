@@ -13,17 +13,17 @@ from ._clock import Clock
 from ._loop import Loop
 from ._values import LONGEST
 
-__all__ = ["PATIENCE", "BlockingSubscription", "Messages", "Readers", "finite"]
+__all__ = ["HANG_LIMIT", "BlockingSubscription", "Messages", "Readers", "finite"]
 
 T = TypeVar("T")
 
-PATIENCE = 600.0
+HANG_LIMIT = 600.0
 """Virtual seconds after which a blocking call without a timeout fails the test instead of hanging."""
 
 
 def finite(timeout: float | None) -> float | None:
     """Returns `None` for a timeout that a simulation can't reach, such as `math.inf`."""
-    return None if timeout is None or timeout > LONGEST - PATIENCE else timeout
+    return None if timeout is None or timeout > LONGEST - HANG_LIMIT else timeout
 
 
 class BlockingSubscription(Subscription[T]):
@@ -48,9 +48,9 @@ class BlockingSubscription(Subscription[T]):
             return bool(events) or self.ended
 
         timeout = finite(timeout)
-        if self._clock.run_until(is_ready, PATIENCE if timeout is None else timeout):
+        if self._clock.run_until(is_ready, HANG_LIMIT if timeout is None else timeout):
             return events[0] if events else None
-        raise self._clock.unreached(f"no event for {PATIENCE:g} s") if timeout is None else TimeoutError("timed out")
+        raise self._clock.unreached(f"no event for {HANG_LIMIT:g} s") if timeout is None else TimeoutError("timed out")
 
 
 class Readers(Watch):

@@ -6,12 +6,12 @@ from collections.abc import Callable, Coroutine
 from contextlib import nullcontext
 from typing import Any, TypeVar
 
-__all__ = ["unbroken"]
+__all__ = ["shielded"]
 
 T = TypeVar("T")
 
 
-async def unbroken(work: Coroutine[Any, Any, T], cancel: Callable[[], object] = lambda: None) -> T:
+async def shielded(work: Coroutine[Any, Any, T], cancel: Callable[[], object] = lambda: None) -> T:
     """Awaits `work` to its end. A cancellation calls `cancel` immediately, and is raised afterwards."""
     task = asyncio.get_running_loop().create_task(work)
     cancelled: asyncio.CancelledError | None = None

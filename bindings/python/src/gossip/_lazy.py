@@ -3,11 +3,11 @@
 from importlib import import_module
 from typing import Any, final
 
-__all__ = ["Late"]
+__all__ = ["LazyModule"]
 
 
 @final
-class Late:
+class LazyModule:
     """Imports a module on first use, which may be `typing.get_type_hints` reading an annotation."""
 
     def __init__(self, module: str) -> None:

@@ -8,7 +8,15 @@ from ._migration import MigrationKind, MigrationReport, Step
 from ._types import Buffer, Member, MemberState
 from .errors import MigrationError
 
-__all__ = ["complete", "recheck_in", "seed_of", "seeds_of", "unmet", "wanted", "wanted_of"]
+__all__ = [
+    "complete_report",
+    "poll_interval",
+    "seed_of",
+    "seeds_of",
+    "timeout_text",
+    "migration_request",
+    "as_predicate",
+]
 
 T = TypeVar("T")
 
@@ -37,7 +45,7 @@ def _is_plain(name: str) -> bool:
     return "/" not in name and name.encode(errors="replace").decode() == name
 
 
-def recheck_in(condition: object, members: Iterable[Member]) -> float | None:
+def poll_interval(condition: object, members: Iterable[Member]) -> float | None:
     """Returns how long `wait_for` may wait for an event. No event reports that a suspect is alive again.
 
     Call it before the condition, so that a refutation between the two isn't missed.
@@ -45,7 +53,7 @@ def recheck_in(condition: object, members: Iterable[Member]) -> float | None:
     return 0.2 if callable(condition) and any(member.state is MemberState.SUSPECT for member in members) else None
 
 
-def wanted_of(condition: "int | Callable[[T], object]") -> "Callable[[T], object]":
+def as_predicate(condition: "int | Callable[[T], object]") -> "Callable[[T], object]":
     """Converts the condition of `wait_for` to a function of the pool."""
     if isinstance(condition, int) and not isinstance(condition, bool):
         members = condition
@@ -55,7 +63,7 @@ def wanted_of(condition: "int | Callable[[T], object]") -> "Callable[[T], object
     return condition
 
 
-def unmet(condition: object, members: int, timeout: Seconds | None) -> str:
+def timeout_text(condition: object, members: int, timeout: Seconds | None) -> str:
     """Returns the message for a timeout of `wait_for`."""
     after = f"after {0.0 if timeout is None else seconds(timeout):g} s"
     if isinstance(condition, int):
@@ -63,11 +71,11 @@ def unmet(condition: object, members: int, timeout: Seconds | None) -> str:
     return f"timed out {after}: the condition is still false (members: {members})"
 
 
-Wanted: TypeAlias = tuple[str, Buffer, str, bool, bool, bool]
+MigrationRequest: TypeAlias = tuple[str, Buffer, str, bool, bool, bool]
 """A migration for the core: kind, key or label, last step, `by_hand`, `without_lost`, `send_key`."""
 
 
-def wanted(
+def migration_request(
     key: Buffer | None,
     encryption: Buffer | None,
     label: str | Buffer | None,
@@ -75,7 +83,7 @@ def wanted(
     by_hand: bool,
     without_lost: bool,
     send_key: bool,
-) -> Wanted:
+) -> MigrationRequest:
     """Checks and converts the arguments of `migrate`."""
     given = {"key": key, "encryption": encryption, "label": None if label is None else as_bytes(label)}
     named = [(kind, to) for kind, to in given.items() if to is not None]
@@ -96,7 +104,7 @@ def wanted(
     return kind, to, last.value, bool(by_hand), bool(without_lost), bool(send_key)
 
 
-def complete(fields: Mapping[str, Any]) -> MigrationReport:
+def complete_report(fields: Mapping[str, Any]) -> MigrationReport:
     """Returns the report of a complete migration, or raises `MigrationError`."""
     report = MigrationReport._from_core(fields)
     if not report.is_complete:

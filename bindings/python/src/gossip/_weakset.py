@@ -4,12 +4,12 @@ from collections.abc import Iterator
 from typing import Generic, TypeVar
 from weakref import ref
 
-__all__ = ["Living"]
+__all__ = ["SafeWeakSet"]
 
 T = TypeVar("T")
 
 
-class Living(Generic[T]):
+class SafeWeakSet(Generic[T]):
     """A set that keeps nothing alive.
 
     Unlike a `WeakSet`, it can be iterated over while other threads, finalizers and signal handlers change it.
