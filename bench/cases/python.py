@@ -34,10 +34,10 @@ def accepting(table: Table, options: Options) -> None:
 
 def python(table: Table, options: Options) -> None:
     """the Python package"""
-    binding = python_binding()
+    python_binding()
 
     def measure() -> Figures:
-        told = lines([sys.executable, binding / "bench.py", "--json", *(["--short"] if options.short else [])])
+        told = lines([sys.executable, ROOT / "bench/binding.py", "--json", *(["--short"] if options.short else [])])
         return {f"{line['figure']}, {key}": figure for line in told for key, figure in line.items() if key != "figure"}
 
     contenders: dict[str, Callable[[], Figures]] = {"gossip": measure}
