@@ -19,7 +19,8 @@ from typing import Any
 import gossip
 import pytest
 from gossip_agent.cli.main import main
-from gossip_agent.dashboard import Access, App, Limits, Server, View
+from gossip_agent.dashboard import Access, App, Limits, Server
+from gossip_agent.state import View
 from support import DEADLINE, FAST, PACKAGE
 
 COMMAND = [sys.executable, "-m", "gossip"]

@@ -18,8 +18,8 @@ from gossip_agent.cli.completion import SCRIPTS, candidates
 from gossip_agent.cli.manual import page
 from gossip_agent.cli.parser import build
 from gossip_agent.cli.watch import State, _without_gaps
-from gossip_agent.dashboard.view import GONE
 from gossip_agent.output.table import cut, fit, width
+from gossip_agent.state import GONE
 from support import DEADLINE
 
 HEAD = ("pool", "name", "address", "state", "rtt", "meta")

@@ -12,7 +12,7 @@ from cli import environment
 from support import PACKAGE
 
 SOURCE = PACKAGE / "src"
-LAYERS = ["status", "binding", "output", "config", "dashboard", "daemon", "cli"]
+LAYERS = ["status", "binding", "output", "config", "state", "dashboard", "daemon", "cli"]
 MODULES = {
     ".".join(path.relative_to(SOURCE).with_suffix("").parts).removesuffix(".__init__"): path
     for path in (SOURCE / "gossip_agent").rglob("*.py")

@@ -20,7 +20,7 @@ from conftest import MakeNode
 from gossip_agent.dashboard import Access
 from gossip_agent.dashboard.app import _dump
 from gossip_agent.dashboard.http import HttpError, Request, _parse
-from gossip_agent.dashboard.view import BACKLOG, describe
+from gossip_agent.state import BACKLOG, describe
 from support import DEADLINE, eventually, pool_config
 
 TOKEN = "a-token-of-some-length"
@@ -339,10 +339,10 @@ def test_a_suspicion_is_not_told_before_the_join(served: Served, make_node: Make
                 patch.setattr(view, "suspects", set())
                 patch.setattr(served.view, "_publish_member", lambda event, *_: told.append(event))
                 served.view._find_suspects()
-                view.went(member)
-                assert view.answered("b", 0.1) == 0.1 and not view.trips
+                view.remove_member(member)
+                assert view.record_round_trip("b", 0.1) == 0.1 and not view.trips
                 served.view._find_suspects()
-                view.came(member)
+                view.add_member(member)
                 served.view._find_suspects()
             return told
 

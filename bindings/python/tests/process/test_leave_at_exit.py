@@ -14,7 +14,7 @@ from pathlib import Path
 import gossip
 import pytest
 from conftest import MakeNode
-from gossip._undisturbed import undisturbed
+from gossip._signal_mask import with_signals_blocked
 from support import DEADLINE, PACKAGE, TESTS, Recorder, eventually, need, pool_config
 
 ENVIRONMENT = {**os.environ, "PYTHONPATH": f"{PACKAGE / 'src'}:{TESTS}"}
@@ -305,5 +305,5 @@ def test_a_program_that_a_hook_starts_ends_at_sigterm(make_node: MakeNode) -> No
 
 def test_a_signal_that_comes_while_threads_begin_is_served_after_it() -> None:
     with pytest.raises(KeyboardInterrupt):
-        undisturbed(signal.pthread_kill, threading.get_ident(), signal.SIGINT)
+        with_signals_blocked(signal.pthread_kill, threading.get_ident(), signal.SIGINT)
     assert not signal.pthread_sigmask(signal.SIG_BLOCK, ())
