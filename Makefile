@@ -204,7 +204,7 @@ bench-core:
 # Measures the Python package alone: import, member lists, messages and connections.
 bench-python:
 	$(PYTHON) bindings/python/dev_build.py --quiet --locked --release >/dev/null
-	$(PYTHON) bindings/python/bench.py
+	$(PYTHON) bench/binding.py
 
 # Needs a nightly toolchain, cargo-fuzz, and atheris for Python. The time is for each target: make fuzz FUZZ_SECONDS=3600
 FUZZ_SECONDS ?= 60

@@ -15,7 +15,7 @@ fi
 # tar keeps the times of the files, so cargo builds only what has changed.
 rm -rf "$copy/bench/rust" "$copy/bench/go" "$copy/bench/cases" "$copy/bench/results"
 tar -c --exclude=bench/results --exclude=bench/core --exclude=__pycache__ \
-    bench bindings/python/bench.py docs/performance.md docs/operations.md Makefile | tar -x -C "$copy"
+    bench docs/performance.md docs/operations.md Makefile | tar -x -C "$copy"
 if [ $# -eq 0 ]; then
     echo "$copy"
     exit

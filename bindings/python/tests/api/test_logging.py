@@ -153,7 +153,7 @@ def test_a_new_node_does_not_hide_a_new_level_from_the_others(monkeypatch: pytes
     monkeypatch.setattr(_logging._Bridge, "_run", lambda self: None)
     bridge, old, new = _logging._Bridge(), mock.Mock(), mock.Mock()
     for node, level in ((old, 2), (new, 4)):
-        monkeypatch.setattr(_logging, "_wanted", lambda level=level: level)
+        monkeypatch.setattr(_logging, "_configured_level", lambda level=level: level)
         bridge.add(node)
 
     old._core.set_log.assert_called_with(4, bridge.log)

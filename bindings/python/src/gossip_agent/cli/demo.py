@@ -17,9 +17,9 @@ from gossip import Config, GossipError
 from ..config.control_socket import NoControlSocket, open_control
 from ..config.settings import Settings
 from ..daemon.agent import Agent
-from ..dashboard.view import Event, View, endpoint
 from ..output.lines import Lines
 from ..output.terminal import has_colour, paint
+from ..state import Event, View, endpoint
 from ..status import FAILED, USAGE, Failure
 from .demo_member import NAMES, ROLES, MemberProcess, pool_of, register
 
