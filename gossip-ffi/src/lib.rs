@@ -9,7 +9,7 @@
 //! | --- | --- |
 //! | [`calls`] | nodes, pools, queues and listeners, and the calls on them |
 //! | [`values`] | objects that the library returns (members, events, reports), with their getters |
-//! | [`border`] | statuses and failures, the conversion of arguments, and the guards in `entry.rs` |
+//! | [`boundary`] | statuses and failures, the conversion of arguments, and the guards in `entry.rs` |
 //!
 //! A handle is passed as `Option<&T>`, as `Option<&mut T>` if the caller needs exclusive access, and as
 //! `Option<Box<T>>` if it is freed. An out-parameter is an `Option<&mut MaybeUninit<T>>`. NULL is `None`, so handles
@@ -22,6 +22,6 @@
 #![allow(clippy::missing_safety_doc)]
 #![deny(unsafe_op_in_unsafe_fn)]
 
-pub mod border;
+pub mod boundary;
 pub mod calls;
 pub mod values;

@@ -1685,12 +1685,12 @@ inline void report_exception(const char *callback) noexcept
     }
 }
 
-inline void tell_exception(delegate &target, const char *callback) noexcept
+inline void pass_exception(delegate &target, const char *callback) noexcept
 {
     target.on_exception(callback, std::current_exception());
 }
 
-inline void tell_exception(callbacks &target, const char *callback) noexcept
+inline void pass_exception(callbacks &target, const char *callback) noexcept
 {
     try {
         if (target.on_exception)
@@ -1710,7 +1710,7 @@ std::int32_t guarded(Target &target, const char *callback, Call call) noexcept
         return call();
     } catch (...) {
         report_exception(callback);
-        tell_exception(target, callback);
+        pass_exception(target, callback);
         return 0; // The callback failed.
     }
 #else
@@ -1964,7 +1964,7 @@ GOSSIP_HPP_OVERRIDES(allow_tcp_ping)
 
 /// Detects a class that overrides a question but not `asks`.
 template <class Derived>
-inline constexpr bool asks_what_it_answers =
+inline constexpr bool declares_its_questions =
     overrides_asks<Derived>::value ||
     !(overrides_local_state<Derived>::value || overrides_notify_merge<Derived>::value ||
       overrides_notify_alive<Derived>::value || overrides_allow_tcp_ping<Derived>::value);
@@ -3673,7 +3673,7 @@ private:
                            const migration_options &options, on_error &fail) const
     {
         const std::uint32_t flags = more | flags_of(options);
-        const auto tell = [](void *user_data, std::int32_t taken, const char *member, const char *trouble, std::size_t done,
+        const auto on_progress = [](void *user_data, std::int32_t taken, const char *member, const char *trouble, std::size_t done,
                              std::size_t total) noexcept {
             const auto &progress = static_cast<const migration_options *>(user_data)->progress;
             if (progress)
@@ -3681,7 +3681,7 @@ private:
         };
         gossip_migration_t *made = nullptr;
         fail.ok(gossip_pool_migrate(c_handle(), static_cast<std::int32_t>(kind), to.data(), to.size(),
-                                    static_cast<std::int32_t>(options.until), flags, detail::c_timeout(timeout), tell,
+                                    static_cast<std::int32_t>(options.until), flags, detail::c_timeout(timeout), on_progress,
                                     const_cast<migration_options *>(&options), &made, fail.c_handle()));
         return migration(made);
     }
@@ -3854,7 +3854,7 @@ public:
     template <class Delegate, class = std::enable_if_t<std::is_base_of_v<delegate, Delegate>>>
     pool register_pool(const pool_config &with, std::shared_ptr<Delegate> calls, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        static_assert(detail::asks_what_it_answers<Delegate>,
+        static_assert(detail::declares_its_questions<Delegate>,
                       "a delegate that overrides a question must override `asks`, or it is never asked");
         if (calls == nullptr)
             return add(with, nullptr, fail);
@@ -3865,7 +3865,7 @@ public:
     template <class Delegate, class = std::enable_if_t<std::is_base_of_v<delegate, Delegate>>>
     pool register_pool(const pool_config &with, std::unique_ptr<Delegate> calls, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        static_assert(detail::asks_what_it_answers<Delegate>,
+        static_assert(detail::declares_its_questions<Delegate>,
                       "a delegate that overrides a question must override `asks`, or it is never asked");
         if (calls == nullptr)
             return add(with, nullptr, fail);

@@ -6,12 +6,12 @@ use std::mem::MaybeUninit;
 use bytes::Bytes;
 use gossip_core::Request;
 
-use crate::border::entry::{cancellable, uncancellable};
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::pointers::{bytes, bytes_up_to, text};
-use crate::border::status::Status::GOSSIP_ERR_NOT_FOUND;
-use crate::border::status::gossip_status_t;
-use crate::border::timeout::Timeout;
+use crate::boundary::entry::{cancellable, uncancellable};
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::pointers::{bytes, bytes_up_to, text};
+use crate::boundary::status::Status::GOSSIP_ERR_NOT_FOUND;
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::Timeout;
 use crate::calls::dial::dial_id;
 use crate::calls::join::texts;
 use crate::calls::migration::migration_of;

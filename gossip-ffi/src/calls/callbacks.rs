@@ -11,13 +11,13 @@ use gossip_core::{
     USER_STATE_MAX, UserMessage,
 };
 
-use crate::border::entry::uncancellable;
-use crate::border::failure::{Failure, c_text};
-use crate::border::pointers::{c_bytes, lend_bytes};
-use crate::border::signals::with_callback_mask;
-use crate::border::status::Status::GOSSIP_ERR_INVALID_STATE;
-use crate::border::status::gossip_status_t;
-use crate::border::timeout::nanos;
+use crate::boundary::entry::uncancellable;
+use crate::boundary::failure::{Failure, c_text};
+use crate::boundary::pointers::{bytes_ptr, c_bytes};
+use crate::boundary::signals::with_callback_mask;
+use crate::boundary::status::Status::GOSSIP_ERR_INVALID_STATE;
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::nanos;
 use crate::calls::delegate::{OwnedDelegate, gossip_cb_t};
 use crate::values::addr::gossip_addr_t;
 use crate::values::buffer::gossip_buffer_t;
@@ -36,15 +36,15 @@ thread_local! {
 }
 
 /// Records the failure of the current callback. Returns false outside a callback.
-fn fail(why: String) -> bool {
-    let note =
+fn record_failure(why: String) -> bool {
+    let record =
         |running: &RefCell<Vec<_>>| running.borrow_mut().last_mut().map(|failure| *failure = Some(why));
-    RUNNING.try_with(note).ok().flatten().is_some()
+    RUNNING.try_with(record).ok().flatten().is_some()
 }
 
 /// Runs a callback. If it reports a failure, this unwinds, so that the core counts and logs it and uses the default
 /// answer. Unlike after a panic, a reliable message is still acknowledged.
-fn called<T>(callback: impl FnOnce() -> T) -> T {
+fn run_callback<T>(callback: impl FnOnce() -> T) -> T {
     // If a callback calls `exit`, thread-local data is destroyed before the `atexit` handlers run.
     let _ = RUNNING.try_with(|running| running.borrow_mut().push(None));
     let done = with_callback_mask(callback);
@@ -63,7 +63,7 @@ impl OwnedDelegate {
     fn notify(&self, callback: Option<unsafe extern "C" fn(*mut c_void)>) {
         let Some(callback) = callback else { return };
         // SAFETY: the program's own function, with its own data.
-        called(|| unsafe { callback(self.user_data()) });
+        run_callback(|| unsafe { callback(self.user_data()) });
     }
 
     fn notify_of(
@@ -74,7 +74,7 @@ impl OwnedDelegate {
         if let Some(callback) = callback {
             let member = gossip_member_t::new(member.clone());
             // SAFETY: the program's own function, with its own data; `member` outlives the call.
-            called(|| unsafe { callback(self.user_data(), &raw const member) });
+            run_callback(|| unsafe { callback(self.user_data(), &raw const member) });
         }
     }
 }
@@ -153,32 +153,32 @@ impl Delegate for OwnedDelegate {
         let existing = gossip_member_t::new(existing.clone());
         let other = gossip_member_t::claimant(other.clone());
         // SAFETY: the program's own function, with its own data; both members outlive the call.
-        called(|| unsafe { callback(self.user_data(), &raw const existing, &raw const other) });
+        run_callback(|| unsafe { callback(self.user_data(), &raw const existing, &raw const other) });
     }
 
     fn notify_msg(&self, message: &UserMessage) {
         let Some(callback) = self.table().notify_msg else { return };
-        let about = gossip_message_t::from(message.clone());
-        let (data, len) = (lend_bytes(&message.bytes), message.bytes.len());
+        let details = gossip_message_t::from(message.clone());
+        let (data, len) = (bytes_ptr(&message.bytes), message.bytes.len());
         // SAFETY: the program's own function, with its own data; `message`, whose bytes
-        // these are, and `about` outlive the call.
-        called(|| unsafe { callback(self.user_data(), data, len, &raw const about) });
+        // these are, and `details` outlive the call.
+        run_callback(|| unsafe { callback(self.user_data(), data, len, &raw const details) });
     }
 
     fn merge_remote_state(&self, state: &[u8], join: bool) {
         let Some(callback) = self.table().merge_remote_state else { return };
         // SAFETY: the program's own function, with its own data; `state` outlives the call.
-        called(|| unsafe { callback(self.user_data(), lend_bytes(state), state.len(), join.into()) });
+        run_callback(|| unsafe { callback(self.user_data(), bytes_ptr(state), state.len(), join.into()) });
     }
 
     fn merge_remote_state_from(&self, peer: &PeerState) {
         let Some(callback) = self.table().merge_remote_state_from else {
             return self.merge_remote_state(&peer.state, peer.join);
         };
-        let (data, len, join) = (lend_bytes(&peer.state), peer.state.len(), peer.join.into());
+        let (data, len, join) = (bytes_ptr(&peer.state), peer.state.len(), peer.join.into());
         let (name, addr) = (sender_of(peer), gossip_addr_t::from(peer.from));
         // SAFETY: the program's own function, with its own data; the arguments outlive the call.
-        called(|| unsafe {
+        run_callback(|| unsafe {
             callback(
                 self.user_data(),
                 data,
@@ -196,8 +196,8 @@ impl Delegate for OwnedDelegate {
         let member = gossip_member_t::new(member.clone());
         let rtt_ns = nanos(Some(rtt));
         // SAFETY: the program's own function, with its own data; the arguments outlive the call.
-        called(|| unsafe {
-            callback(self.user_data(), &raw const member, rtt_ns, lend_bytes(payload), payload.len());
+        run_callback(|| unsafe {
+            callback(self.user_data(), &raw const member, rtt_ns, bytes_ptr(payload), payload.len());
         })
     }
 
@@ -208,14 +208,14 @@ impl Delegate for OwnedDelegate {
     fn notify_healed(&self, returned: usize, missing: usize) {
         let Some(callback) = self.table().notify_healed else { return };
         // SAFETY: the program's own function, with its own data.
-        called(|| unsafe { callback(self.user_data(), returned, missing) });
+        run_callback(|| unsafe { callback(self.user_data(), returned, missing) });
     }
 
     fn notify_migrated(&self, migrated: &Migrated) {
         let Some(callback) = self.table().notify_migrated else { return };
         let by = c_text(migrated.by.as_bytes());
         // SAFETY: the program's own function, with its own data; `by` outlives the call.
-        called(|| unsafe {
+        run_callback(|| unsafe {
             callback(self.user_data(), migrated.kind as i32, migrated.step as i32, by.as_ptr())
         });
     }
@@ -224,13 +224,15 @@ impl Delegate for OwnedDelegate {
         let Some(callback) = self.table().notify_entry else { return };
         let entry = gossip_entry_t::changed(change.clone());
         // SAFETY: the program's own function, with its own data; `entry` outlives the call.
-        called(|| unsafe { callback(self.user_data(), entry.as_ref().map_or(ptr::null(), ptr::from_ref)) });
+        run_callback(|| unsafe {
+            callback(self.user_data(), entry.as_ref().map_or(ptr::null(), ptr::from_ref))
+        });
     }
 
     fn notify_overflow(&self, dropped: u64) {
         let Some(callback) = self.table().notify_overflow else { return };
         // SAFETY: the program's own function, with its own data.
-        called(|| unsafe { callback(self.user_data(), dropped) });
+        run_callback(|| unsafe { callback(self.user_data(), dropped) });
     }
 
     fn notify_shutdown(&self) {
@@ -241,7 +243,7 @@ impl Delegate for OwnedDelegate {
         let callback = self.table().local_state?;
         let mut out = gossip_buffer_t::new(USER_STATE_MAX);
         // SAFETY: the program's own function, with its own data; `out` outlives the call.
-        let answer = called(|| unsafe { callback(self.user_data(), join.into(), &raw mut out) });
+        let answer = run_callback(|| unsafe { callback(self.user_data(), join.into(), &raw mut out) });
         (answer == gossip_cb_t::GOSSIP_CB_DONE as i32).then(|| out.into_bytes())
     }
 
@@ -250,7 +252,8 @@ impl Delegate for OwnedDelegate {
         let member = gossip_member_t::new(member.clone());
         let mut reason = gossip_buffer_t::new(REASON_LIMIT);
         // SAFETY: the program's own function, with its own data; the arguments outlive the call.
-        let answer = called(|| unsafe { callback(self.user_data(), &raw const member, &raw mut reason) });
+        let answer =
+            run_callback(|| unsafe { callback(self.user_data(), &raw const member, &raw mut reason) });
         verdict(answer, reason)
     }
 
@@ -259,14 +262,16 @@ impl Delegate for OwnedDelegate {
         let members = gossip_members_t::new(members, 0);
         let mut reason = gossip_buffer_t::new(REASON_LIMIT);
         // SAFETY: the program's own function, with its own data; the arguments outlive the call.
-        let answer = called(|| unsafe { callback(self.user_data(), &raw const members, &raw mut reason) });
+        let answer =
+            run_callback(|| unsafe { callback(self.user_data(), &raw const members, &raw mut reason) });
         verdict(answer, reason)
     }
 
     fn allow_tcp_ping(&self, name: &[u8]) -> bool {
         let Some(callback) = self.table().allow_tcp_ping else { return true };
         // SAFETY: the program's own function, with its own data; `name` outlives the call.
-        let answer = called(|| unsafe { callback(self.user_data(), lend_bytes(name).cast(), name.len()) });
+        let answer =
+            run_callback(|| unsafe { callback(self.user_data(), bytes_ptr(name).cast(), name.len()) });
         // A failed callback must not make the member look dead.
         answer != gossip_verdict_t::GOSSIP_VERDICT_REJECT as i32
     }
@@ -297,7 +302,7 @@ pub unsafe extern "C-unwind" fn gossip_callback_failed(reason: *const c_char) ->
     uncancellable(None, || {
         // SAFETY: the header's rule for texts.
         let reason = if reason.is_null() { b"" } else { unsafe { c_bytes(reason, "reason") }? };
-        if fail(String::from_utf8_lossy(reason).into_owned()) {
+        if record_failure(String::from_utf8_lossy(reason).into_owned()) {
             return Ok(());
         }
         Err(Failure::new(GOSSIP_ERR_INVALID_STATE, "not called from a callback"))

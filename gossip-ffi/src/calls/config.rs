@@ -6,10 +6,10 @@ use std::sync::OnceLock;
 
 use gossip_core::{CONFIG_KEYS as KEYS, Config, config_keys as keys};
 
-use crate::border::entry::{cancellable, getter, uncancellable};
-use crate::border::failure::{Failure, c_text, gossip_error_t};
-use crate::border::pointers::{fill_text, give, offer, some, text};
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{cancellable, getter, uncancellable};
+use crate::boundary::failure::{Failure, c_text, gossip_error_t};
+use crate::boundary::pointers::{fill_text, required, text, write_handle, write_optional};
+use crate::boundary::status::gossip_status_t;
 
 /// The configuration of a node: name, address, port and limits. It isn't thread-safe. `gossip_new`
 /// copies it.
@@ -41,7 +41,9 @@ pub enum gossip_key_kind_t {
 pub extern "C-unwind" fn gossip_config_new(
     config: Option<&mut MaybeUninit<*mut gossip_config_t>>,
 ) -> gossip_status_t {
-    uncancellable(None, || give(config, "config", || Ok(gossip_config_t { config: Config::default() })))
+    uncancellable(None, || {
+        write_handle(config, "config", || Ok(gossip_config_t { config: Config::default() }))
+    })
 }
 
 /// Changes the setting named `key`: `gossip_config_set(config, "bind_port", "7946", &err)`.
@@ -57,7 +59,7 @@ pub unsafe extern "C-unwind" fn gossip_config_set(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        let config = some(config, "config")?;
+        let config = required(config, "config")?;
         // SAFETY: the header's rule for texts.
         let (key, value) = unsafe { (text(key, "key")?, text(value, "value")?) };
         Ok(keys::set(KEYS, &mut config.config, key, value)?)
@@ -77,7 +79,7 @@ pub unsafe extern "C-unwind" fn gossip_config_get(
     len: Option<&mut MaybeUninit<usize>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let config = some(config, "config")?;
+        let config = required(config, "config")?;
         // SAFETY: the header's rule for texts.
         let key = unsafe { text(key, "key") }?;
         let value = keys::get(KEYS, &config.config, key)?;
@@ -118,10 +120,10 @@ pub extern "C-unwind" fn gossip_config_key_at(
     static TABLE: OnceLock<Vec<KeyText>> = OnceLock::new();
     uncancellable(None, || {
         let key = key_text(TABLE.get_or_init(|| describe(KEYS)), index)?;
-        offer(name, key.name.as_ptr());
-        offer(kind, key.kind as i32);
-        offer(range, key.range.as_ptr());
-        offer(about, key.about.as_ptr());
+        write_optional(name, key.name.as_ptr());
+        write_optional(kind, key.kind as i32);
+        write_optional(range, key.range.as_ptr());
+        write_optional(about, key.about.as_ptr());
         Ok(())
     })
 }

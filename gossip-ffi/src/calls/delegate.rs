@@ -5,10 +5,10 @@ use std::mem::{MaybeUninit, offset_of};
 use std::ptr;
 use std::slice;
 
-use crate::border::entry::uncancellable;
-use crate::border::failure::Failure;
-use crate::border::status::Status::{GOSSIP_ERR_ABI_MISMATCH, GOSSIP_ERR_INVALID_ARG};
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::uncancellable;
+use crate::boundary::failure::Failure;
+use crate::boundary::status::Status::{GOSSIP_ERR_ABI_MISMATCH, GOSSIP_ERR_INVALID_ARG};
+use crate::boundary::status::gossip_status_t;
 use crate::values::addr::gossip_addr_t;
 use crate::values::buffer::gossip_buffer_t;
 use crate::values::entries::gossip_entry_t;
@@ -183,13 +183,13 @@ pub unsafe extern "C-unwind" fn gossip_delegate_init(
 }
 
 /// The fields that every version has.
-const SMALLEST: usize = offset_of!(gossip_delegate_t, notify_join);
+const MIN_SIZE: usize = offset_of!(gossip_delegate_t, notify_join);
 /// A larger size is probably uninitialised memory.
-const LARGEST: usize = 4096;
+const MAX_SIZE: usize = 4096;
 
 fn check_size(name: &'static str, size: usize) -> Result<(), Failure> {
     // All fields are as large as a pointer, so other sizes would cut one.
-    if (SMALLEST..=LARGEST).contains(&size) && size.is_multiple_of(size_of::<*const ()>()) {
+    if (MIN_SIZE..=MAX_SIZE).contains(&size) && size.is_multiple_of(size_of::<*const ()>()) {
         return Ok(());
     }
     let rule = format!("is {size}, must be sizeof(gossip_delegate_t)");
@@ -288,9 +288,9 @@ mod tests {
     }
 
     #[test]
-    fn an_older_program_leaves_out_what_it_does_not_know() {
+    fn callbacks_beyond_struct_size_are_null() {
         let destroyed = AtomicUsize::new(0);
-        let mut delegate = later(&destroyed, SMALLEST, 0);
+        let mut delegate = later(&destroyed, MIN_SIZE, 0);
         delegate.table.notify_join = None;
 
         let owned = read(&delegate).unwrap().unwrap();
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_program_is_refused_only_if_it_uses_what_is_new() {
+    fn a_larger_struct_is_refused_only_if_it_sets_unknown_callbacks() {
         let destroyed = AtomicUsize::new(0);
 
         assert!(read(&later(&destroyed, size_of::<Later>(), 0)).is_ok());
@@ -312,10 +312,10 @@ mod tests {
     }
 
     #[test]
-    fn a_struct_of_a_size_that_no_version_has_is_not_read() {
+    fn an_invalid_struct_size_is_refused() {
         let destroyed = AtomicUsize::new(0);
 
-        for size in [0, SMALLEST - 1, SMALLEST + 1, size_of::<gossip_delegate_t>() - 4, LARGEST + 8] {
+        for size in [0, MIN_SIZE - 1, MIN_SIZE + 1, size_of::<gossip_delegate_t>() - 4, MAX_SIZE + 8] {
             let refused = read(&later(&destroyed, size, 0)).unwrap_err();
 
             assert_eq!(refused.status, GOSSIP_ERR_INVALID_ARG, "{size}");

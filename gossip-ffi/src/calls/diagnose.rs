@@ -5,11 +5,11 @@ use std::mem::MaybeUninit;
 
 use gossip_core::{CommandError, Error};
 
-use crate::border::entry::cancellable;
-use crate::border::failure::gossip_error_t;
-use crate::border::pointers::{DATAGRAM_MAX, bytes_up_to, give, text};
-use crate::border::status::gossip_status_t;
-use crate::border::timeout::Timeout;
+use crate::boundary::entry::cancellable;
+use crate::boundary::failure::gossip_error_t;
+use crate::boundary::pointers::{DATAGRAM_MAX, bytes_up_to, text, write_handle};
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::Timeout;
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::values::diagnosis::gossip_diagnosis_t;
 use crate::values::explanation::gossip_explanation_t;
@@ -34,7 +34,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_explain(
         let pool = pool_of(pool)?;
         // SAFETY: the header's rule for bytes.
         let name = unsafe { bytes_up_to(DATAGRAM_MAX, name, len, "name") }?;
-        give(explanation, "explanation", || Ok(pool.explain(name)?.into()))
+        write_handle(explanation, "explanation", || Ok(pool.explain(name)?.into()))
     })
 }
 
@@ -64,6 +64,6 @@ pub unsafe extern "C-unwind" fn gossip_pool_doctor(
             Err(busy @ Error::Command(CommandError::DoctorBusy)) => Err(busy.into()),
             examined => Ok(timeout.classify(examined)?.into()),
         };
-        give(diagnosis, "diagnosis", examine)
+        write_handle(diagnosis, "diagnosis", examine)
     })
 }

@@ -6,12 +6,12 @@ use std::net::SocketAddr;
 
 use gossip_core::{Error, dial};
 
-use crate::border::entry::cancellable;
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::pointers::text;
-use crate::border::signals::on_helper_thread;
-use crate::border::status::gossip_status_t;
-use crate::border::timeout::Timeout;
+use crate::boundary::entry::cancellable;
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::pointers::text;
+use crate::boundary::signals::on_helper_thread;
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::Timeout;
 use crate::calls::listener::listener_id;
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::values::fd::{gossip_fd_t, hand_over};

@@ -4,9 +4,9 @@ use std::mem::MaybeUninit;
 
 use gossip_core::Interrupt;
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::pointers::give;
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::pointers::write_handle;
+use crate::boundary::status::gossip_status_t;
 
 /// Cancels calls that are blocked in other threads, for example when a user cancels a query. Create
 /// one for each query, attach it to the query's thread, and raise it from anywhere.
@@ -24,7 +24,7 @@ pub extern "C-unwind" fn gossip_interrupt_new(
     interrupt: Option<&mut MaybeUninit<*mut gossip_interrupt_t>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        give(interrupt, "interrupt", || Ok(gossip_interrupt_t { interrupt: Interrupt::new() }))
+        write_handle(interrupt, "interrupt", || Ok(gossip_interrupt_t { interrupt: Interrupt::new() }))
     })
 }
 

@@ -3,11 +3,11 @@
 use std::ffi::c_char;
 use std::mem::MaybeUninit;
 
-use crate::border::entry::cancellable;
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::pointers::{give, list, offer, text};
-use crate::border::status::gossip_status_t;
-use crate::border::timeout::{Timeout, now};
+use crate::boundary::entry::cancellable;
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::pointers::{list, text, write_handle, write_optional};
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::{Timeout, now};
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::values::joined::gossip_joined_t;
 use crate::values::readiness::readiness_code;
@@ -46,7 +46,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_join(
         let failure = |error| Failure::of_call(error, begun.elapsed() >= timeout.duration());
         let report = timeout.classify(pool.join(&seeds, timeout.duration()).map_err(failure))?;
         match joined {
-            Some(joined) => give(Some(joined), "joined", || Ok(report.into())),
+            Some(joined) => write_handle(Some(joined), "joined", || Ok(report.into())),
             None => Ok(()),
         }
     })
@@ -92,7 +92,7 @@ pub extern "C-unwind" fn gossip_pool_wait_ready(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        offer(readiness, readiness_code(pool_of(pool)?.wait_ready(Timeout(timeout_ms).duration())?));
+        write_optional(readiness, readiness_code(pool_of(pool)?.wait_ready(Timeout(timeout_ms).duration())?));
         Ok(())
     })
 }

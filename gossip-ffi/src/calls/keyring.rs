@@ -5,11 +5,11 @@ use std::mem::MaybeUninit;
 
 use gossip_core::Key;
 
-use crate::border::entry::cancellable;
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::pointers::{bytes, copy_out, offer};
-use crate::border::status::Status::GOSSIP_ERR_BUFFER_TOO_SMALL;
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::cancellable;
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::pointers::{bytes, copy_out, write_optional};
+use crate::boundary::status::Status::GOSSIP_ERR_BUFFER_TOO_SMALL;
+use crate::boundary::status::gossip_status_t;
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::values::addr::gossip_size_t::GOSSIP_KEY_MAX;
 
@@ -88,7 +88,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_keyring_list(
 ) -> gossip_status_t {
     cancellable(None, || {
         let all = pool_of(pool)?.keys()?;
-        offer(count, all.len());
+        write_optional(count, all.len());
         if all.len() > cap {
             let rule = format!("has room for {cap} keys, but {} are needed", all.len());
             return Err(Failure::argument(GOSSIP_ERR_BUFFER_TOO_SMALL, "keys", rule));

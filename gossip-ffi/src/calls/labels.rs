@@ -3,9 +3,9 @@
 use std::ffi::c_void;
 use std::mem::MaybeUninit;
 
-use crate::border::entry::cancellable;
-use crate::border::failure::gossip_error_t;
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::cancellable;
+use crate::boundary::failure::gossip_error_t;
+use crate::boundary::status::gossip_status_t;
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::calls::pool_config::label_of;
 

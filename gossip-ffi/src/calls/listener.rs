@@ -6,17 +6,19 @@ use std::os::fd::AsRawFd;
 
 use gossip_core::{Listener, ListenerName};
 
-use crate::border::entry::{cancellable, uncancellable};
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::handle::Shared;
-use crate::border::pointers::{DATAGRAM_MAX, bytes_up_to, fill_text, give, offer, some, write};
-use crate::border::status::Status::{GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_RESERVED, GOSSIP_OK};
-use crate::border::status::gossip_status_t;
-use crate::border::timeout::Timeout;
+use crate::boundary::entry::{cancellable, uncancellable};
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::handle::Shared;
+use crate::boundary::pointers::{
+    DATAGRAM_MAX, bytes_up_to, fill_text, required, write_handle, write_optional, write_out,
+};
+use crate::boundary::status::Status::{GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_RESERVED, GOSSIP_OK};
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::Timeout;
 use crate::calls::node::{gossip_t, node_of, sibling};
 use crate::values::addr::{fill_addrs, gossip_addr_t};
 use crate::values::fd::{gossip_fd_t, hand_over};
-use crate::values::stats::offer_stats;
+use crate::values::stats::write_queue_stats;
 
 /// The connections that a listener receives.
 #[repr(C)]
@@ -36,11 +38,11 @@ pub struct gossip_listener_t {
 }
 
 fn listener_of(listener: Option<&gossip_listener_t>) -> Result<Listener, Failure> {
-    some(listener, "listener")?.listener.get()
+    required(listener, "listener")?.listener.get()
 }
 
-fn listener_to_end(listener: Option<&gossip_listener_t>) -> Result<Listener, Failure> {
-    some(listener, "listener")?.listener.get_to_end()
+fn listener_ignoring_poison(listener: Option<&gossip_listener_t>) -> Result<Listener, Failure> {
+    required(listener, "listener")?.listener.get_ignoring_poison()
 }
 
 /// Listens for connections that begin with the two bytes of `id`, as `gossip_dial` sends them. Ids
@@ -60,7 +62,9 @@ pub extern "C-unwind" fn gossip_listen(
     cancellable(err, || {
         let gossip = node_of(node)?;
         let id = listener_id(id)?;
-        give(listener, "listener", || Ok(gossip_listener_t { listener: sibling(node, gossip.listen(id)?)? }))
+        write_handle(listener, "listener", || {
+            Ok(gossip_listener_t { listener: sibling(node, gossip.listen(id)?)? })
+        })
     })
 }
 
@@ -92,7 +96,7 @@ pub extern "C-unwind" fn gossip_listen_tcp(
 ) -> gossip_status_t {
     cancellable(err, || {
         let gossip = node_of(node)?;
-        give(listener, "listener", || {
+        write_handle(listener, "listener", || {
             Ok(gossip_listener_t { listener: sibling(node, gossip.listen_tcp()?)? })
         })
     })
@@ -118,7 +122,7 @@ pub unsafe extern "C-unwind" fn gossip_listen_prefix(
         let gossip = node_of(node)?;
         // SAFETY: the header's rule for bytes.
         let prefix = unsafe { bytes_up_to(DATAGRAM_MAX, prefix, len, "prefix") }?;
-        give(listener, "listener", || {
+        write_handle(listener, "listener", || {
             Ok(gossip_listener_t { listener: sibling(node, gossip.listen_prefix(prefix)?)? })
         })
     })
@@ -161,7 +165,7 @@ pub extern "C-unwind" fn gossip_listener_accept(
         let (listener, timeout) = (listener_of(listener)?, Timeout(timeout_ms));
         hand_over(flags, fd, || {
             let (stream, from) = timeout.classify(listener.accept(timeout.limit()))?;
-            offer(peer, from.into());
+            write_optional(peer, from.into());
             Ok(stream)
         })
     })
@@ -178,7 +182,7 @@ pub extern "C-unwind" fn gossip_listener_fd(
     listener: Option<&gossip_listener_t>,
     fd: Option<&mut MaybeUninit<gossip_fd_t>>,
 ) -> gossip_status_t {
-    uncancellable(None, || write(fd, "fd", listener_of(listener)?.readiness()?.as_raw_fd()))
+    uncancellable(None, || write_out(fd, "fd", listener_of(listener)?.readiness()?.as_raw_fd()))
 }
 
 /// Returns the `gossip_listener_kind_t`, or -1 for NULL and in a forked child.
@@ -247,7 +251,7 @@ pub extern "C-unwind" fn gossip_listener_stats(
     limit: Option<&mut MaybeUninit<u64>>,
 ) -> gossip_status_t {
     cancellable(None, || {
-        offer_stats(&listener_of(listener)?.stats(), [accepted, dropped, pending, limit]);
+        write_queue_stats(&listener_of(listener)?.stats(), [accepted, dropped, pending, limit]);
         Ok(())
     })
 }
@@ -260,7 +264,7 @@ pub extern "C-unwind" fn gossip_listener_stats(
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn gossip_listener_close(listener: Option<&gossip_listener_t>) -> gossip_status_t {
     uncancellable(None, || {
-        listener_to_end(listener)?.close();
+        listener_ignoring_poison(listener)?.close();
         Ok(())
     })
 }
@@ -271,7 +275,7 @@ pub extern "C-unwind" fn gossip_listener_close(listener: Option<&gossip_listener
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_listener_free(listener: Option<Box<gossip_listener_t>>) {
     uncancellable(None, move || {
-        listener_to_end(listener.as_deref())?.close();
+        listener_ignoring_poison(listener.as_deref())?.close();
         Ok(())
     });
 }

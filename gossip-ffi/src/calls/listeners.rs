@@ -5,12 +5,12 @@ use std::mem::MaybeUninit;
 
 use gossip_core::QueueStats;
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::failure::{Failure, c_text};
-use crate::border::pointers::{give, offer, some};
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::failure::{Failure, c_text};
+use crate::boundary::pointers::{required, write_handle, write_optional};
+use crate::boundary::status::gossip_status_t;
 use crate::calls::node::{gossip_t, node_of};
-use crate::values::stats::offer_stats;
+use crate::values::stats::write_queue_stats;
 
 /// A snapshot of a node's listeners and their counters. It is immutable.
 pub struct gossip_listeners_t {
@@ -29,7 +29,7 @@ pub extern "C-unwind" fn gossip_listeners(
     uncancellable(None, || {
         let all = node_of(node)?.listener_stats();
         let rows = all.into_iter().map(|(name, stats)| (c_text(name.to_string()), stats)).collect();
-        give(listeners, "listeners", || Ok(gossip_listeners_t { rows }))
+        write_handle(listeners, "listeners", || Ok(gossip_listeners_t { rows }))
     })
 }
 
@@ -57,10 +57,10 @@ pub extern "C-unwind" fn gossip_listeners_at(
     limit: Option<&mut MaybeUninit<u64>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let rows = &some(listeners, "listeners")?.rows;
+        let rows = &required(listeners, "listeners")?.rows;
         let (text, stats) = rows.get(index).ok_or_else(|| Failure::out_of_range(index, rows.len()))?;
-        offer(name, text.as_ptr());
-        offer_stats(stats, [accepted, dropped, pending, limit]);
+        write_optional(name, text.as_ptr());
+        write_queue_stats(stats, [accepted, dropped, pending, limit]);
         Ok(())
     })
 }

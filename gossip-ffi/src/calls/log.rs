@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use gossip_core::{LogSink, Record};
 
-use crate::border::entry::{cancellable, uncancellable};
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::pointers::give;
-use crate::border::signals::{Blocked, with_callback_mask};
-use crate::border::status::Status::GOSSIP_ERR_CLOSED;
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{cancellable, uncancellable};
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::pointers::write_handle;
+use crate::boundary::signals::{SignalsBlocked, with_callback_mask};
+use crate::boundary::status::Status::GOSSIP_ERR_CLOSED;
+use crate::boundary::status::gossip_status_t;
 use crate::calls::node::{gossip_t, node_of};
 use crate::calls::queue::{events_of, gossip_queue_t};
 use crate::values::record::{gossip_record_t, level_of};
@@ -87,7 +87,7 @@ pub unsafe extern "C-unwind" fn gossip_set_log(
         let level = level_of(level)?;
         let sink =
             owned.callback.is_some().then(|| Arc::new(move |record: &Record| owned.sink(record)) as LogSink);
-        let _blocked = Blocked::new();
+        let _blocked = SignalsBlocked::new();
         Ok(node.set_log(level, sink)?)
     })
 }
@@ -105,7 +105,7 @@ pub extern "C-unwind" fn gossip_log_stats(
     uncancellable(None, || {
         let log = node_of(node)?.log_stats();
         let rows = [("delivered", log.delivered), ("dropped", log.dropped)];
-        give(stats, "stats", || Ok(gossip_stats_t::new(rows)))
+        write_handle(stats, "stats", || Ok(gossip_stats_t::new(rows)))
     })
 }
 
@@ -131,7 +131,7 @@ pub extern "C-unwind" fn gossip_set_log_queue(
         if events.as_ref().is_some_and(|events| events.is_closed()) {
             return Err(Failure::new(GOSSIP_ERR_CLOSED, "queue is closed"));
         }
-        let _blocked = Blocked::new();
+        let _blocked = SignalsBlocked::new();
         Ok(node.set_log(level, events.map(|events| events.log_sink(tag)))?)
     })
 }

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use gossip_core::{MAP_VALUE_MAX, Put};
 
-use crate::border::entry::cancellable;
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::pointers::{bytes_up_to, fill_array, give, text, write};
-use crate::border::status::Status::{GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_NOT_FOUND};
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::cancellable;
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::pointers::{bytes_up_to, fill_array, text, write_handle, write_out};
+use crate::boundary::status::Status::{GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_NOT_FOUND};
+use crate::boundary::status::gossip_status_t;
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::values::entries::gossip_entries_t;
 
@@ -119,7 +119,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_entries(
     cancellable(err, || {
         // SAFETY: the header's rule for texts.
         let (pool, prefix) = (pool_of(pool)?, unsafe { text(prefix, "prefix") }?);
-        give(entries, "entries", || Ok(pool.entries(prefix)?.into()))
+        write_handle(entries, "entries", || Ok(pool.entries(prefix)?.into()))
     })
 }
 
@@ -137,7 +137,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_each(
     cancellable(err, || {
         // SAFETY: the header's rule for texts.
         let (pool, key) = (pool_of(pool)?, unsafe { text(key, "key") }?);
-        give(entries, "entries", || Ok(pool.map()?.each(key).cloned().collect::<Vec<_>>().into()))
+        write_handle(entries, "entries", || Ok(pool.map()?.each(key).cloned().collect::<Vec<_>>().into()))
     })
 }
 
@@ -153,5 +153,5 @@ pub extern "C-unwind" fn gossip_pool_map_is_complete(
     is_complete: Option<&mut MaybeUninit<i32>>,
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
-    cancellable(err, || write(is_complete, "is_complete", pool_of(pool)?.map()?.is_complete().into()))
+    cancellable(err, || write_out(is_complete, "is_complete", pool_of(pool)?.map()?.is_complete().into()))
 }

@@ -6,12 +6,12 @@ use std::mem::MaybeUninit;
 use bytes::Bytes;
 use gossip_core::{Key, Migration, MigrationOptions, MigrationProgress, Step};
 
-use crate::border::entry::cancellable;
-use crate::border::failure::{Failure, c_text, gossip_error_t};
-use crate::border::pointers::{bytes, give};
-use crate::border::status::Status::GOSSIP_ERR_INVALID_ARG;
-use crate::border::status::gossip_status_t;
-use crate::border::timeout::Timeout;
+use crate::boundary::entry::cancellable;
+use crate::boundary::failure::{Failure, c_text, gossip_error_t};
+use crate::boundary::pointers::{bytes, write_handle};
+use crate::boundary::status::Status::GOSSIP_ERR_INVALID_ARG;
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::Timeout;
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::values::migration::gossip_migration_t;
 
@@ -138,16 +138,18 @@ pub unsafe extern "C-unwind" fn gossip_pool_migrate(
         // SAFETY: the header's rule for bytes.
         let to = unsafe { bytes(to, len, "to") }?;
         let (to, options) = migration_of(kind, to, until, flags)?;
-        let tell = |news: &MigrationProgress| {
+        let on_progress = |update: &MigrationProgress| {
             let Some(progress) = progress else { return };
-            let member = c_text(news.member.as_bytes());
-            let trouble = news.trouble.as_ref().map(|trouble| c_text(trouble.to_string()));
+            let member = c_text(update.member.as_bytes());
+            let trouble = update.trouble.as_ref().map(|trouble| c_text(trouble.to_string()));
             let why = trouble.as_ref().map_or(std::ptr::null(), |trouble| trouble.as_ptr());
             // SAFETY: the program's own function, with its own data; both texts outlive the call.
-            unsafe { progress(user_data, news.step as i32, member.as_ptr(), why, news.done, news.total) };
+            unsafe {
+                progress(user_data, update.step as i32, member.as_ptr(), why, update.done, update.total)
+            };
         };
-        let done = pool.migrate(to, options, Timeout(timeout_ms).duration(), tell)?;
-        if report.is_some() { give(report, "report", || Ok(done.into())) } else { Ok(()) }
+        let done = pool.migrate(to, options, Timeout(timeout_ms).duration(), on_progress)?;
+        if report.is_some() { write_handle(report, "report", || Ok(done.into())) } else { Ok(()) }
     })
 }
 

@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use gossip_core::{Delegate, Error, Gossip, PoolId};
 
-use crate::border::entry::{cancellable, uncancellable};
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::handle::Shared;
-use crate::border::pointers::{fill_array, fill_text, give, some, write};
-use crate::border::signals::{Blocked, remember_mask};
-use crate::border::status::Status::{GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_NOT_FOUND, GOSSIP_OK};
-use crate::border::status::gossip_status_t;
-use crate::border::timeout::{FOR_EVER, Timeout};
+use crate::boundary::entry::{cancellable, uncancellable};
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::handle::Shared;
+use crate::boundary::pointers::{fill_array, fill_text, required, write_handle, write_out};
+use crate::boundary::signals::{SignalsBlocked, remember_mask};
+use crate::boundary::status::Status::{GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_NOT_FOUND, GOSSIP_OK};
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::{FOREVER, Timeout};
 use crate::calls::config::gossip_config_t;
 use crate::calls::delegate::{OwnedDelegate, gossip_delegate_t};
 use crate::calls::pool::gossip_pool_t;
@@ -27,16 +27,16 @@ pub struct gossip_t {
 }
 
 pub(crate) fn node_of(node: Option<&gossip_t>) -> Result<Gossip, Failure> {
-    some(node, "node")?.gossip.get()
+    required(node, "node")?.gossip.get()
 }
 
-fn node_to_end(node: Option<&gossip_t>) -> Result<Gossip, Failure> {
-    some(node, "node")?.gossip.get_to_end()
+fn node_ignoring_poison(node: Option<&gossip_t>) -> Result<Gossip, Failure> {
+    required(node, "node")?.gossip.get_ignoring_poison()
 }
 
 /// A handle for an object that belongs to `node`.
 pub(crate) fn sibling<T: Clone>(node: Option<&gossip_t>, object: T) -> Result<Shared<T>, Failure> {
-    Ok(some(node, "node")?.gossip.sibling(object))
+    Ok(required(node, "node")?.gossip.sibling(object))
 }
 
 /// Checks the configuration and binds the port for TCP and UDP. The node doesn't respond before
@@ -55,8 +55,8 @@ pub extern "C-unwind" fn gossip_new(
 ) -> gossip_status_t {
     cancellable(err, || {
         let config = config.map(|config| config.config.clone()).unwrap_or_default();
-        let _blocked = Blocked::new();
-        give(node, "node", || Ok(gossip_t { gossip: Shared::new(Gossip::new(config)?) }))
+        let _blocked = SignalsBlocked::new();
+        write_handle(node, "node", || Ok(gossip_t { gossip: Shared::new(Gossip::new(config)?) }))
     })
 }
 
@@ -73,7 +73,7 @@ pub extern "C-unwind" fn gossip_start(
 ) -> gossip_status_t {
     cancellable(err, || {
         remember_mask();
-        let _blocked = Blocked::new();
+        let _blocked = SignalsBlocked::new();
         Ok(node_of(node)?.start()?)
     })
 }
@@ -105,7 +105,7 @@ pub extern "C-unwind" fn gossip_leave(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     let timeout = Timeout(timeout_ms);
-    cancellable(err, || timeout.classify(node_to_end(node)?.leave(timeout.duration())))
+    cancellable(err, || timeout.classify(node_ignoring_poison(node)?.leave(timeout.duration())))
 }
 
 /// Stops the node. It wakes blocked calls with CLOSED, waits for running callbacks, calls each
@@ -124,7 +124,7 @@ pub extern "C-unwind" fn gossip_shutdown(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     let timeout = Timeout(timeout_ms);
-    cancellable(err, || timeout.classify(node_to_end(node)?.shutdown(timeout.duration())))
+    cancellable(err, || timeout.classify(node_ignoring_poison(node)?.shutdown(timeout.duration())))
 }
 
 /// Frees a node. If the node is still running, it is shut down without leaving, and the other
@@ -137,11 +137,11 @@ pub extern "C-unwind" fn gossip_shutdown(
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_free(node: Option<Box<gossip_t>>) {
     uncancellable(None, move || {
-        let gossip = node_to_end(node.as_deref())?;
+        let gossip = node_ignoring_poison(node.as_deref())?;
         gossip.mark_abandoned();
-        if matches!(gossip.shutdown(FOR_EVER), Err(Error::Deadlock)) {
-            let _blocked = Blocked::new();
-            let reap = move || drop(gossip.shutdown(FOR_EVER));
+        if matches!(gossip.shutdown(FOREVER), Err(Error::Deadlock)) {
+            let _blocked = SignalsBlocked::new();
+            let reap = move || drop(gossip.shutdown(FOREVER));
             // Without a thread the node lives on; no handle is left that could return the error.
             drop(gossip_os::thread("gossip-reap").spawn(reap));
         }
@@ -187,7 +187,7 @@ pub extern "C-unwind" fn gossip_local_addr(
     node: Option<&gossip_t>,
     addr: Option<&mut MaybeUninit<gossip_addr_t>>,
 ) -> gossip_status_t {
-    cancellable(None, || write(addr, "addr", node_of(node)?.local_addr().into()))
+    cancellable(None, || write_out(addr, "addr", node_of(node)?.local_addr().into()))
 }
 
 /// Returns all bound addresses, with the actual port number.
@@ -214,7 +214,7 @@ pub extern "C-unwind" fn gossip_advertise_addr(
     node: Option<&gossip_t>,
     addr: Option<&mut MaybeUninit<gossip_addr_t>>,
 ) -> gossip_status_t {
-    cancellable(None, || write(addr, "addr", node_of(node)?.advertise_addr().into()))
+    cancellable(None, || write_out(addr, "addr", node_of(node)?.advertise_addr().into()))
 }
 
 /// Returns the smallest receive buffer of the UDP sockets, in bytes. If it is less than the setting
@@ -227,7 +227,7 @@ pub extern "C-unwind" fn gossip_udp_recv_buffer(
     node: Option<&gossip_t>,
     bytes: Option<&mut MaybeUninit<usize>>,
 ) -> gossip_status_t {
-    cancellable(None, || write(bytes, "bytes", node_of(node)?.udp_recv_buffer()))
+    cancellable(None, || write_out(bytes, "bytes", node_of(node)?.udp_recv_buffer()))
 }
 
 /// Adds a pool. On a running node it starts immediately. `delegate` may be NULL. Its `destroy` is
@@ -253,7 +253,7 @@ pub unsafe extern "C-unwind" fn gossip_register_pool(
         // SAFETY: the header's rule for delegates.
         let delegate = unsafe { OwnedDelegate::read(delegate) }?;
         let gossip = node_of(node)?;
-        let config = some(config, "config")?;
+        let config = required(config, "config")?;
         let delegate = match (delegate, &config.queue) {
             (Some(_), Some(_)) => {
                 let rule = "cannot be used together with a queue";
@@ -264,10 +264,10 @@ pub unsafe extern "C-unwind" fn gossip_register_pool(
             (None, None) => None,
         };
         let config = config.config.clone();
-        let _blocked = Blocked::new();
+        let _blocked = SignalsBlocked::new();
         let registered = gossip.register_pool(config, delegate)?;
         if let Some(pool) = pool {
-            give(Some(pool), "pool", || Ok(gossip_pool_t::new(sibling(node, registered)?)))?;
+            write_handle(Some(pool), "pool", || Ok(gossip_pool_t::new(sibling(node, registered)?)))?;
         }
         Ok(())
     })
@@ -287,7 +287,9 @@ pub extern "C-unwind" fn gossip_get_pool(
         let gossip = node_of(node)?;
         let id = PoolId(pool_id(id)?);
         let missing = || Failure::new(GOSSIP_ERR_NOT_FOUND, format!("no pool {id} is registered"));
-        give(pool, "pool", || Ok(gossip_pool_t::new(sibling(node, gossip.pool(id).ok_or_else(missing)?)?)))
+        write_handle(pool, "pool", || {
+            Ok(gossip_pool_t::new(sibling(node, gossip.pool(id).ok_or_else(missing)?)?))
+        })
     })
 }
 

@@ -6,17 +6,19 @@ use std::os::fd::AsRawFd;
 
 use gossip_core::Packets;
 
-use crate::border::entry::{cancellable, uncancellable};
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::handle::Shared;
-use crate::border::pointers::{DATAGRAM_MAX, bytes_up_to, copy_out, give, offer, some, write};
-use crate::border::status::Status::GOSSIP_ERR_BUFFER_TOO_SMALL;
-use crate::border::status::gossip_status_t;
-use crate::border::timeout::Timeout;
+use crate::boundary::entry::{cancellable, uncancellable};
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::handle::Shared;
+use crate::boundary::pointers::{
+    DATAGRAM_MAX, bytes_up_to, copy_out, required, write_handle, write_optional, write_out,
+};
+use crate::boundary::status::Status::GOSSIP_ERR_BUFFER_TOO_SMALL;
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::Timeout;
 use crate::calls::node::{gossip_t, node_of, sibling};
 use crate::values::addr::{fill_addrs, gossip_addr_t};
 use crate::values::fd::gossip_fd_t;
-use crate::values::stats::offer_stats;
+use crate::values::stats::write_queue_stats;
 
 /// Receives the datagrams that aren't gossip, and sends from the shared port.
 pub struct gossip_packets_t {
@@ -24,11 +26,11 @@ pub struct gossip_packets_t {
 }
 
 fn packets_of(packets: Option<&gossip_packets_t>) -> Result<Packets, Failure> {
-    some(packets, "packets")?.packets.get()
+    required(packets, "packets")?.packets.get()
 }
 
-fn packets_to_end(packets: Option<&gossip_packets_t>) -> Result<Packets, Failure> {
-    some(packets, "packets")?.packets.get_to_end()
+fn packets_ignoring_poison(packets: Option<&gossip_packets_t>) -> Result<Packets, Failure> {
+    required(packets, "packets")?.packets.get_ignoring_poison()
 }
 
 /// Starts receiving the datagrams that don't belong to a pool. A node has at most one receiver.
@@ -44,7 +46,9 @@ pub extern "C-unwind" fn gossip_packets(
 ) -> gossip_status_t {
     cancellable(err, || {
         let gossip = node_of(node)?;
-        give(packets, "packets", || Ok(gossip_packets_t { packets: sibling(node, gossip.packets()?)? }))
+        write_handle(packets, "packets", || {
+            Ok(gossip_packets_t { packets: sibling(node, gossip.packets()?)? })
+        })
     })
 }
 
@@ -69,7 +73,7 @@ pub unsafe extern "C-unwind" fn gossip_packets_recv(
         if buf.is_null() {
             return Err(Failure::null("buf"));
         }
-        let len = some(len, "len")?;
+        let len = required(len, "len")?;
         let packet = match timeout.classify(receiver.recv_up_to(cap, timeout.limit()))? {
             Ok(packet) => packet,
             Err(needed) => {
@@ -79,7 +83,7 @@ pub unsafe extern "C-unwind" fn gossip_packets_recv(
             }
         };
         len.write(packet.bytes.len());
-        offer(from, packet.from.into());
+        write_optional(from, packet.from.into());
         // SAFETY: the header's rule for buffers, and the datagram fits.
         unsafe { copy_out(&packet.bytes, buf.cast(), "buf") }
     })
@@ -99,7 +103,7 @@ pub unsafe extern "C-unwind" fn gossip_packets_send(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        let (packets, to) = (packets_of(packets)?, some(to, "to")?.socket_addr("to")?);
+        let (packets, to) = (packets_of(packets)?, required(to, "to")?.socket_addr("to")?);
         // SAFETY: the header's rule for bytes.
         Ok(packets.send_to(unsafe { bytes_up_to(DATAGRAM_MAX, data, len, "data") }?, to)?)
     })
@@ -116,7 +120,7 @@ pub extern "C-unwind" fn gossip_packets_fd(
     packets: Option<&gossip_packets_t>,
     fd: Option<&mut MaybeUninit<gossip_fd_t>>,
 ) -> gossip_status_t {
-    uncancellable(None, || write(fd, "fd", packets_of(packets)?.readiness()?.as_raw_fd()))
+    uncancellable(None, || write_out(fd, "fd", packets_of(packets)?.readiness()?.as_raw_fd()))
 }
 
 /// Returns all bound addresses, with the actual port number. Each datagram is sent from the address
@@ -149,7 +153,7 @@ pub extern "C-unwind" fn gossip_packets_stats(
     limit: Option<&mut MaybeUninit<u64>>,
 ) -> gossip_status_t {
     cancellable(None, || {
-        offer_stats(&packets_of(packets)?.stats(), [accepted, dropped, pending, limit]);
+        write_queue_stats(&packets_of(packets)?.stats(), [accepted, dropped, pending, limit]);
         Ok(())
     })
 }
@@ -161,7 +165,7 @@ pub extern "C-unwind" fn gossip_packets_stats(
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn gossip_packets_close(packets: Option<&gossip_packets_t>) -> gossip_status_t {
     uncancellable(None, || {
-        packets_to_end(packets)?.close();
+        packets_ignoring_poison(packets)?.close();
         Ok(())
     })
 }
@@ -172,7 +176,7 @@ pub extern "C-unwind" fn gossip_packets_close(packets: Option<&gossip_packets_t>
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_packets_free(packets: Option<Box<gossip_packets_t>>) {
     uncancellable(None, move || {
-        packets_to_end(packets.as_deref())?.close();
+        packets_ignoring_poison(packets.as_deref())?.close();
         Ok(())
     });
 }

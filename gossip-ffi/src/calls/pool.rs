@@ -6,12 +6,14 @@ use std::time::UNIX_EPOCH;
 
 use gossip_core::{Pool, Time};
 
-use crate::border::entry::{cancellable, uncancellable};
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::handle::Shared;
-use crate::border::pointers::{DATAGRAM_MAX, bytes, bytes_up_to, c_bytes, give, list, some, write};
-use crate::border::status::gossip_status_t;
-use crate::border::timeout::Timeout;
+use crate::boundary::entry::{cancellable, uncancellable};
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::handle::Shared;
+use crate::boundary::pointers::{
+    DATAGRAM_MAX, bytes, bytes_up_to, c_bytes, list, required, write_handle, write_out,
+};
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::Timeout;
 use crate::calls::pool_config::gossip_pool_config_t;
 use crate::values::addr::gossip_size_t::GOSSIP_META_MAX;
 use crate::values::members::{ListCache, gossip_members_t};
@@ -30,11 +32,11 @@ impl gossip_pool_t {
 }
 
 pub(crate) fn pool_of(pool: Option<&gossip_pool_t>) -> Result<Pool, Failure> {
-    some(pool, "pool")?.pool.get()
+    required(pool, "pool")?.pool.get()
 }
 
-fn pool_to_end(pool: Option<&gossip_pool_t>) -> Result<Pool, Failure> {
-    some(pool, "pool")?.pool.get_to_end()
+fn pool_ignoring_poison(pool: Option<&gossip_pool_t>) -> Result<Pool, Failure> {
+    required(pool, "pool")?.pool.get_ignoring_poison()
 }
 
 /// Returns the pool's id.
@@ -46,7 +48,7 @@ pub extern "C-unwind" fn gossip_pool_id(
     pool: Option<&gossip_pool_t>,
     id: Option<&mut MaybeUninit<i32>>,
 ) -> gossip_status_t {
-    cancellable(None, || write(id, "id", pool_of(pool)?.id().0.into()))
+    cancellable(None, || write_out(id, "id", pool_of(pool)?.id().0.into()))
 }
 
 /// Returns a copy of the configuration that the pool was registered with, without its queue.
@@ -60,7 +62,7 @@ pub extern "C-unwind" fn gossip_pool_get_config(
 ) -> gossip_status_t {
     cancellable(None, || {
         let pool = pool_of(pool)?;
-        give(config, "config", || Ok(pool.config().clone().into()))
+        write_handle(config, "config", || Ok(pool.config().clone().into()))
     })
 }
 
@@ -73,7 +75,7 @@ pub extern "C-unwind" fn gossip_pool_protocol_version(
     pool: Option<&gossip_pool_t>,
     version: Option<&mut MaybeUninit<i32>>,
 ) -> gossip_status_t {
-    cancellable(None, || write(version, "version", pool_of(pool)?.protocol_version().into()))
+    cancellable(None, || write_out(version, "version", pool_of(pool)?.protocol_version().into()))
 }
 
 /// Leaves the pool gracefully, so that the other members list this node as left and not as dead. It
@@ -91,7 +93,7 @@ pub extern "C-unwind" fn gossip_pool_leave(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     let timeout = Timeout(timeout_ms);
-    cancellable(err, || timeout.classify(pool_to_end(pool)?.leave(timeout.duration())))
+    cancellable(err, || timeout.classify(pool_ignoring_poison(pool)?.leave(timeout.duration())))
 }
 
 /// Returns a snapshot of the alive and suspect members, including this node, sorted by name. It
@@ -105,9 +107,9 @@ pub extern "C-unwind" fn gossip_pool_members(
     members: Option<&mut MaybeUninit<*mut gossip_members_t>>,
 ) -> gossip_status_t {
     cancellable(None, || {
-        let pool = some(pool, "pool")?;
+        let pool = required(pool, "pool")?;
         let view = pool.pool.get()?.members();
-        give(members, "members", || Ok(pool.members.snapshot(view)))
+        write_handle(members, "members", || Ok(pool.members.snapshot(view)))
     })
 }
 
@@ -120,7 +122,7 @@ pub extern "C-unwind" fn gossip_pool_num_members(
     pool: Option<&gossip_pool_t>,
     count: Option<&mut MaybeUninit<usize>>,
 ) -> gossip_status_t {
-    cancellable(None, || write(count, "count", pool_of(pool)?.num_members()))
+    cancellable(None, || write_out(count, "count", pool_of(pool)?.num_members()))
 }
 
 /// Returns a snapshot that contains only this node. After the shutdown it returns the last value.
@@ -134,7 +136,7 @@ pub extern "C-unwind" fn gossip_pool_local_node(
 ) -> gossip_status_t {
     cancellable(None, || {
         let member = pool_of(pool)?.local_node()?;
-        give(members, "members", || Ok(gossip_members_t::new(&[member], 0)))
+        write_handle(members, "members", || Ok(gossip_members_t::new(&[member], 0)))
     })
 }
 
@@ -149,7 +151,7 @@ pub extern "C-unwind" fn gossip_pool_health_score(
 ) -> gossip_status_t {
     cancellable(None, || {
         let health = pool_of(pool)?.health_score();
-        write(score, "score", i32::try_from(health).unwrap_or(i32::MAX))
+        write_out(score, "score", i32::try_from(health).unwrap_or(i32::MAX))
     })
 }
 
@@ -167,7 +169,7 @@ pub extern "C-unwind" fn gossip_pool_wall_clock(
     cancellable(None, || {
         let wall = pool_of(pool)?.wall_clock(Time::from_nanos(received_ns));
         let since = wall.duration_since(UNIX_EPOCH).unwrap_or_default();
-        write(unix_ns, "unix_ns", i64::try_from(since.as_nanos()).unwrap_or(i64::MAX))
+        write_out(unix_ns, "unix_ns", i64::try_from(since.as_nanos()).unwrap_or(i64::MAX))
     })
 }
 
@@ -299,7 +301,7 @@ pub extern "C-unwind" fn gossip_pool_shutdown(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     let timeout = Timeout(timeout_ms);
-    cancellable(err, || timeout.classify(pool_to_end(pool)?.shutdown(timeout.duration())))
+    cancellable(err, || timeout.classify(pool_ignoring_poison(pool)?.shutdown(timeout.duration())))
 }
 
 /// Frees a handle. The pool keeps running.

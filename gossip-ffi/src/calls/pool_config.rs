@@ -8,11 +8,13 @@ use gossip_core::{
     ConfigError, EventKinds, Framing, Key, POOL_KEYS as KEYS, PoolConfig, config_keys as keys,
 };
 
-use crate::border::entry::{cancellable, getter, uncancellable};
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::pointers::{DATAGRAM_MAX, bytes, bytes_up_to, fill_text, give, offer, some, text};
-use crate::border::status::Status::GOSSIP_ERR_INVALID_ARG;
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{cancellable, getter, uncancellable};
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::pointers::{
+    DATAGRAM_MAX, bytes, bytes_up_to, fill_text, required, text, write_handle, write_optional,
+};
+use crate::boundary::status::Status::GOSSIP_ERR_INVALID_ARG;
+use crate::boundary::status::gossip_status_t;
 use crate::calls::config::{KeyText, describe, key_text};
 use crate::calls::queue::{Attachment, gossip_queue_t};
 use crate::values::addr::gossip_size_t::GOSSIP_LABEL_MAX;
@@ -66,7 +68,7 @@ pub extern "C-unwind" fn gossip_pool_config_new(
                 let rule = format!("is {preset}, must be one of gossip_preset_t");
                 Failure::argument(GOSSIP_ERR_INVALID_ARG, "preset", rule)
             })?;
-        give(config, "config", || Ok(preset(id).into()))
+        write_handle(config, "config", || Ok(preset(id).into()))
     })
 }
 
@@ -85,7 +87,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_config_set(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        let config = some(config, "config")?;
+        let config = required(config, "config")?;
         // SAFETY: the header's rule for texts.
         let (key, value) = unsafe { (text(key, "key")?, text(value, "value")?) };
         Ok(keys::set(KEYS, &mut config.config, key, value)?)
@@ -106,7 +108,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_config_get(
     len: Option<&mut MaybeUninit<usize>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let config = some(config, "config")?;
+        let config = required(config, "config")?;
         // SAFETY: the header's rule for texts.
         let key = unsafe { text(key, "key") }?;
         let value = keys::get(KEYS, &config.config, key)?;
@@ -128,7 +130,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_config_add_key(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        let keyring = &mut some(config, "config")?.config.keyring;
+        let keyring = &mut required(config, "config")?.config.keyring;
         // SAFETY: the header's rule for bytes.
         keyring.add(Key::new(unsafe { bytes(key, len, "key") }?)?);
         Ok(())
@@ -151,7 +153,7 @@ pub extern "C-unwind" fn gossip_pool_config_set_queue(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        let config = some(config, "config")?;
+        let config = required(config, "config")?;
         config.queue = queue.map(|queue| Attachment::new(queue, tag, asks)).transpose()?;
         Ok(())
     })
@@ -171,7 +173,7 @@ pub extern "C-unwind" fn gossip_pool_config_set_queue_events(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        some(config, "config")?.wants = kinds_of(types);
+        required(config, "config")?.wants = kinds_of(types);
         Ok(())
     })
 }
@@ -189,7 +191,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_config_set_meta(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        let config = some(config, "config")?;
+        let config = required(config, "config")?;
         // SAFETY: the header's rule for bytes.
         config.config.meta = unsafe { bytes_up_to(DATAGRAM_MAX, meta, len, "meta") }?.to_vec().into();
         Ok(())
@@ -212,7 +214,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_config_set_label(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        let config = &mut some(config, "config")?.config;
+        let config = &mut required(config, "config")?.config;
         // SAFETY: the header's rule for texts.
         let key = unsafe { text(key, "key") }?;
         let field = KEYS.iter().find(|row| row.name == key).map_or("key", |row| row.name);
@@ -270,10 +272,10 @@ pub extern "C-unwind" fn gossip_pool_config_key_at(
     static TABLE: OnceLock<Vec<KeyText>> = OnceLock::new();
     uncancellable(None, || {
         let key = key_text(TABLE.get_or_init(|| describe(KEYS)), index)?;
-        offer(name, key.name.as_ptr());
-        offer(kind, key.kind as i32);
-        offer(range, key.range.as_ptr());
-        offer(about, key.about.as_ptr());
+        write_optional(name, key.name.as_ptr());
+        write_optional(kind, key.kind as i32);
+        write_optional(range, key.range.as_ptr());
+        write_optional(about, key.about.as_ptr());
         Ok(())
     })
 }

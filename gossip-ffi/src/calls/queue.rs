@@ -11,17 +11,17 @@ use std::time::Duration;
 use gossip_core::{Asks, Delegate, Event, EventKinds, Events, WaitError};
 use gossip_os::Own;
 
-use crate::border::entry::{cancellable, uncancellable};
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::handle::Shared;
-use crate::border::pointers::{give, some, write};
-use crate::border::signals::{disable_sigpipe, without_sigpipe};
-use crate::border::status::Status::{GOSSIP_ERR_CLOSED, GOSSIP_ERR_INVALID_ARG};
-use crate::border::status::gossip_status_t;
-use crate::border::timeout::Timeout;
+use crate::boundary::entry::{cancellable, uncancellable};
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::handle::Shared;
+use crate::boundary::pointers::{required, write_handle, write_out};
+use crate::boundary::signals::{disable_sigpipe, without_sigpipe};
+use crate::boundary::status::Status::{GOSSIP_ERR_CLOSED, GOSSIP_ERR_INVALID_ARG};
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::Timeout;
 use crate::values::event::gossip_event_t;
 use crate::values::fd::gossip_fd_t;
-use crate::values::stats::offer_stats;
+use crate::values::stats::write_queue_stats;
 
 /// A bounded event queue for any number of pools and nodes. Connect a pool to it with
 /// `gossip_pool_config_set_queue`.
@@ -59,15 +59,15 @@ struct Queue {
 }
 
 fn queue_of(queue: Option<&gossip_queue_t>) -> Result<Queue, Failure> {
-    some(queue, "queue")?.queue.get()
+    required(queue, "queue")?.queue.get()
 }
 
 pub(crate) fn events_of(queue: Option<&gossip_queue_t>) -> Result<Arc<Events>, Failure> {
     Ok(queue_of(queue)?.events)
 }
 
-fn queue_to_end(queue: Option<&gossip_queue_t>) -> Result<Queue, Failure> {
-    some(queue, "queue")?.queue.get_to_end()
+fn queue_ignoring_poison(queue: Option<&gossip_queue_t>) -> Result<Queue, Failure> {
+    required(queue, "queue")?.queue.get_ignoring_poison()
 }
 
 impl Queue {
@@ -119,19 +119,19 @@ impl Attachment {
     }
 }
 
-fn asks_of(sum: u32) -> Result<Asks, Failure> {
+fn asks_of(flags: u32) -> Result<Asks, Failure> {
     use gossip_ask_t::*;
-    let names = |ask: gossip_ask_t| sum & ask as u32 != 0;
+    let is_set = |ask: gossip_ask_t| flags & ask as u32 != 0;
     let known = [GOSSIP_ASK_LOCAL_STATE, GOSSIP_ASK_MERGE, GOSSIP_ASK_ALIVE, GOSSIP_ASK_TCP_PING];
-    if sum & !known.iter().fold(0, |all, ask| all | *ask as u32) != 0 {
-        let rule = format!("are {sum:#x}, must be a combination of gossip_ask_t");
+    if flags & !known.iter().fold(0, |all, ask| all | *ask as u32) != 0 {
+        let rule = format!("are {flags:#x}, must be a combination of gossip_ask_t");
         return Err(Failure::argument(GOSSIP_ERR_INVALID_ARG, "asks", rule));
     }
     Ok(Asks {
-        local_state: names(GOSSIP_ASK_LOCAL_STATE),
-        admit_merge: names(GOSSIP_ASK_MERGE),
-        admit_alive: names(GOSSIP_ASK_ALIVE),
-        allow_stream_ping: names(GOSSIP_ASK_TCP_PING),
+        local_state: is_set(GOSSIP_ASK_LOCAL_STATE),
+        admit_merge: is_set(GOSSIP_ASK_MERGE),
+        admit_alive: is_set(GOSSIP_ASK_ALIVE),
+        allow_stream_ping: is_set(GOSSIP_ASK_TCP_PING),
     })
 }
 
@@ -148,15 +148,15 @@ pub extern "C-unwind" fn gossip_queue_new(
     queue: Option<&mut MaybeUninit<*mut gossip_queue_t>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let queue = some(queue, "queue")?;
+        let queue = required(queue, "queue")?;
         for (name, limit) in [("max_events", max_events), ("max_bytes", max_bytes)] {
             if limit == 0 {
                 return Err(Failure::argument(GOSSIP_ERR_INVALID_ARG, name, "is 0, must be at least 1"));
             }
         }
         let events = Events::bounded(max_events, max_bytes);
-        let made = Queue { events, armed: Arc::new(AtomicBool::new(true)) };
-        give(Some(queue), "queue", || Ok(gossip_queue_t { queue: Shared::new(made) }))
+        let shared = Queue { events, armed: Arc::new(AtomicBool::new(true)) };
+        write_handle(Some(queue), "queue", || Ok(gossip_queue_t { queue: Shared::new(shared) }))
     })
 }
 
@@ -170,7 +170,7 @@ pub extern "C-unwind" fn gossip_queue_fd(
     queue: Option<&gossip_queue_t>,
     fd: Option<&mut MaybeUninit<gossip_fd_t>>,
 ) -> gossip_status_t {
-    uncancellable(None, || write(fd, "fd", queue_of(queue)?.events.readiness()?.as_raw_fd()))
+    uncancellable(None, || write_out(fd, "fd", queue_of(queue)?.events.readiness()?.as_raw_fd()))
 }
 
 /// Makes the queue write one byte to `wake_fd` when an event arrives or the queue is closed. Use it
@@ -238,7 +238,7 @@ pub extern "C-unwind" fn gossip_queue_poll(
     event: Option<&mut MaybeUninit<*mut gossip_event_t>>,
 ) -> gossip_status_t {
     cancellable(None, || {
-        let (queue, event) = (queue_of(queue)?, some(event, "event")?);
+        let (queue, event) = (queue_of(queue)?, required(event, "event")?);
         let taken = queue.take(1, Timeout(timeout_ms))?.pop().ok_or(WaitError::Timeout)?;
         event.write(Box::into_raw(gossip_event_t::boxed(taken)));
         Ok(())
@@ -260,7 +260,7 @@ pub unsafe extern "C-unwind" fn gossip_queue_poll_batch(
     count: Option<&mut MaybeUninit<usize>>,
 ) -> gossip_status_t {
     cancellable(None, || {
-        let (queue, count) = (queue_of(queue)?, some(count, "count")?);
+        let (queue, count) = (queue_of(queue)?, required(count, "count")?);
         if events.is_null() {
             return Err(Failure::null("events"));
         }
@@ -292,7 +292,7 @@ pub extern "C-unwind" fn gossip_queue_stats(
     limit: Option<&mut MaybeUninit<u64>>,
 ) -> gossip_status_t {
     cancellable(None, || {
-        offer_stats(&events_of(queue)?.stats(), [accepted, dropped, pending, limit]);
+        write_queue_stats(&events_of(queue)?.stats(), [accepted, dropped, pending, limit]);
         Ok(())
     })
 }
@@ -306,7 +306,7 @@ pub extern "C-unwind" fn gossip_queue_stats(
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn gossip_queue_close(queue: Option<&gossip_queue_t>) -> gossip_status_t {
     uncancellable(None, || {
-        queue_to_end(queue)?.events.close();
+        queue_ignoring_poison(queue)?.events.close();
         Ok(())
     })
 }
@@ -319,7 +319,7 @@ pub extern "C-unwind" fn gossip_queue_close(queue: Option<&gossip_queue_t>) -> g
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_queue_free(queue: Option<Box<gossip_queue_t>>) {
     uncancellable(None, move || {
-        let open = queue_to_end(queue.as_deref())?;
+        let open = queue_ignoring_poison(queue.as_deref())?;
         open.events.close();
         open.remove_wake_fd();
         // Another thread may still hold the queue, so answer its questions now.

@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use gossip_core::{Member, Pool, Target};
 
-use crate::border::entry::cancellable;
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::pointers::{DATAGRAM_MAX, bytes, bytes_up_to, offer, some, text, write};
-use crate::border::status::Status::GOSSIP_ERR_TOO_LARGE;
-use crate::border::status::gossip_status_t;
-use crate::border::timeout::{Timeout, nanos};
+use crate::boundary::entry::cancellable;
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::pointers::{
+    DATAGRAM_MAX, bytes, bytes_up_to, required, text, write_optional, write_out,
+};
+use crate::boundary::status::Status::GOSSIP_ERR_TOO_LARGE;
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::{Timeout, nanos};
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::values::addr::gossip_addr_t;
 use crate::values::members::gossip_member_t;
@@ -21,7 +23,7 @@ use crate::values::message::delivery_code;
 const BROADCAST_NAME_MAX: usize = 255;
 
 fn member_of(member: Option<&gossip_member_t>) -> Result<&Member, Failure> {
-    Ok(some(member, "to")?.member())
+    Ok(required(member, "to")?.member())
 }
 
 /// Reads a message that must fit in a datagram.
@@ -120,7 +122,7 @@ pub extern "C-unwind" fn gossip_pool_max_broadcast_size(
     pool: Option<&gossip_pool_t>,
     size: Option<&mut MaybeUninit<usize>>,
 ) -> gossip_status_t {
-    cancellable(None, || write(size, "size", pool_of(pool)?.max_broadcast_size()))
+    cancellable(None, || write_out(size, "size", pool_of(pool)?.max_broadcast_size()))
 }
 
 /// Sends a message to one member in a datagram, which may be lost.
@@ -155,7 +157,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_send_to_address(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        let (pool, to) = (pool_of(pool)?, some(to, "to")?.socket_addr("to")?);
+        let (pool, to) = (pool_of(pool)?, required(to, "to")?.socket_addr("to")?);
         // SAFETY: the header's rule for bytes.
         Ok(pool.send_to_address(to, unsafe { datagram(data, len) }?)?)
     })
@@ -213,7 +215,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_send_reliable(
         let (pool, to, timeout) = (pool_of(pool)?, member_of(to)?, Timeout(timeout_ms));
         // SAFETY: the header's rule for bytes.
         let message = unsafe { bytes(data, len, "data") }?;
-        offer(
+        write_optional(
             delivery,
             delivery_code(timeout.classify(pool.send_reliable(to, message, timeout.duration()))?),
         );
@@ -242,7 +244,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_send_reliable_to(
         let message = unsafe { bytes(data, len, "data") }?;
         // SAFETY: the header's rule for texts.
         let (to, left) = look_up(&pool, unsafe { text(to, "to") }?, timeout)?;
-        offer(delivery, delivery_code(timeout.classify(pool.send_reliable(to, message, left))?));
+        write_optional(delivery, delivery_code(timeout.classify(pool.send_reliable(to, message, left))?));
         Ok(())
     })
 }
@@ -263,7 +265,7 @@ pub extern "C-unwind" fn gossip_pool_ping(
     let timeout = Timeout(timeout_ms);
     cancellable(err, || {
         let rtt = timeout.classify(pool_of(pool)?.ping(member_of(to)?, timeout.duration()))?;
-        offer(rtt_ns, nanos(Some(rtt)));
+        write_optional(rtt_ns, nanos(Some(rtt)));
         Ok(())
     })
 }
@@ -286,7 +288,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_ping_to(
         let pool = pool_of(pool)?;
         // SAFETY: the header's rule for texts.
         let (to, left) = look_up(&pool, unsafe { text(to, "to") }?, timeout)?;
-        offer(rtt_ns, nanos(Some(timeout.classify(pool.ping(to, left))?)));
+        write_optional(rtt_ns, nanos(Some(timeout.classify(pool.ping(to, left))?)));
         Ok(())
     })
 }

@@ -9,13 +9,13 @@ use std::{io, process};
 use gossip_core::{Gossip, Sockets};
 use gossip_os::Pause;
 
-use crate::border::entry::cancellable;
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::handle::Shared;
-use crate::border::pointers::{fill_array, give, list};
-use crate::border::signals::Blocked;
-use crate::border::status::Status::{GOSSIP_ERR_CONFIG, GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_NOT_FOUND};
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::cancellable;
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::handle::Shared;
+use crate::boundary::pointers::{fill_array, list, write_handle};
+use crate::boundary::signals::SignalsBlocked;
+use crate::boundary::status::Status::{GOSSIP_ERR_CONFIG, GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_NOT_FOUND};
+use crate::boundary::status::gossip_status_t;
 use crate::calls::config::gossip_config_t;
 use crate::calls::node::gossip_t;
 use crate::values::fd::gossip_fd_t;
@@ -41,15 +41,15 @@ pub unsafe extern "C-unwind" fn gossip_new_with_sockets(
         let config = config.map(|config| config.config.clone()).unwrap_or_default();
         // SAFETY: the header's rule for arrays.
         let fds = unsafe { list(fds, len, "fds") }?;
-        let _blocked = Blocked::new();
-        give(node, "node", || {
+        let _blocked = SignalsBlocked::new();
+        write_handle(node, "node", || {
             // A child that is forked meanwhile would keep the duplicates.
             let _pause = Pause::begin();
             let (sockets, modes) = duplicate(fds)?;
             let made = Gossip::with_sockets(config, sockets);
             if made.is_err() {
                 // Duplicates share their flags.
-                modes.iter().for_each(|&(fd, mode)| drop(control(fd, libc::F_SETFL, mode)));
+                modes.iter().for_each(|&(fd, mode)| drop(fcntl(fd, libc::F_SETFL, mode)));
             }
             let gossip = made?;
             for &(fd, _) in &modes {
@@ -84,7 +84,7 @@ pub unsafe extern "C-unwind" fn gossip_sockets_from_systemd(
         // SAFETY: the header's rule for buffers.
         unsafe { fill_array(&passed, fds, cap, "fds", count) }?;
         for &fd in &passed {
-            control(fd, libc::F_SETFD, libc::FD_CLOEXEC)?;
+            fcntl(fd, libc::F_SETFD, libc::FD_CLOEXEC)?;
         }
         if unset != 0 {
             for name in [PID, FDS, "LISTEN_FDNAMES", "LISTEN_PIDFDID"] {
@@ -115,7 +115,7 @@ fn passed() -> Result<Vec<gossip_fd_t>, Failure> {
     let mut fds = Vec::new();
     for number in 0..count {
         let fd = gossip_fd_t::try_from(number).ok().and_then(|number| FIRST.checked_add(number));
-        match fd.filter(|&fd| control(fd, libc::F_GETFD, 0).is_ok()) {
+        match fd.filter(|&fd| fcntl(fd, libc::F_GETFD, 0).is_ok()) {
             Some(fd) => fds.push(fd),
             None => {
                 let rule = format!("is {count}, but descriptor {} is not open", number + i64::from(FIRST));
@@ -134,14 +134,14 @@ fn variable(name: &'static str) -> Result<i64, Failure> {
     };
     let text = env::var_os(name).ok_or_else(missing)?;
     let text = text.to_string_lossy();
-    let wrong = || {
+    let invalid = || {
         Failure::argument(
             GOSSIP_ERR_CONFIG,
             name,
             format!("is {text:?}, must be a number that is not negative"),
         )
     };
-    text.parse().ok().filter(|number| *number >= 0).ok_or_else(wrong)
+    text.parse().ok().filter(|number| *number >= 0).ok_or_else(invalid)
 }
 
 /// Duplicates `fds`, sorted into TCP and UDP. Also returns the flags (`F_GETFL`) of each original.
@@ -149,24 +149,24 @@ fn duplicate(fds: &[gossip_fd_t]) -> Result<(Sockets, Vec<(gossip_fd_t, i32)>), 
     let mut sockets = Sockets::default();
     let mut modes = Vec::with_capacity(fds.len());
     for &fd in fds {
-        let wrong = |rule: &str| {
+        let invalid = |rule: &str| {
             Failure::argument(GOSSIP_ERR_INVALID_ARG, "fds", format!("contains {fd}, which {rule}"))
         };
-        let mode = control(fd, libc::F_GETFL, 0).map_err(|_| wrong("is not an open file descriptor"))?;
-        let copy = control(fd, libc::F_DUPFD_CLOEXEC, FIRST)?;
+        let mode = fcntl(fd, libc::F_GETFL, 0).map_err(|_| invalid("is not an open file descriptor"))?;
+        let copy = fcntl(fd, libc::F_DUPFD_CLOEXEC, FIRST)?;
         // SAFETY: it was made just now, and no other code knows it.
         let copy = unsafe { OwnedFd::from_raw_fd(copy) };
-        match socket_type(&copy).map_err(|_| wrong("is not a socket"))? {
+        match socket_type(&copy).map_err(|_| invalid("is not a socket"))? {
             libc::SOCK_STREAM => sockets.tcp.push(TcpListener::from(copy)),
             libc::SOCK_DGRAM => sockets.udp.push(UdpSocket::from(copy)),
-            _ => return Err(wrong("is neither a stream nor a datagram socket")),
+            _ => return Err(invalid("is neither a stream nor a datagram socket")),
         }
         modes.push((fd, mode));
     }
     Ok((sockets, modes))
 }
 
-fn control(fd: gossip_fd_t, command: i32, argument: i32) -> io::Result<i32> {
+fn fcntl(fd: gossip_fd_t, command: i32, argument: i32) -> io::Result<i32> {
     // SAFETY: the commands of this file take a number and touch no memory; an invalid file
     // descriptor is an error.
     match unsafe { libc::fcntl(fd, command, argument) } {

@@ -5,9 +5,9 @@ use std::mem::MaybeUninit;
 
 use gossip_core::{Gossip, QueueStats};
 
-use crate::border::entry::{cancellable, uncancellable};
-use crate::border::pointers::{fill_text, give};
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{cancellable, uncancellable};
+use crate::boundary::pointers::{fill_text, write_handle};
+use crate::boundary::status::gossip_status_t;
 use crate::calls::node::{gossip_t, node_of};
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::values::stats::gossip_stats_t;
@@ -25,7 +25,7 @@ pub extern "C-unwind" fn gossip_stats(
 ) -> gossip_status_t {
     uncancellable(None, || {
         let node = node_of(node)?;
-        give(stats, "stats", || Ok(gossip_stats_t::new(port_rows(&node))))
+        write_handle(stats, "stats", || Ok(gossip_stats_t::new(port_rows(&node))))
     })
 }
 
@@ -41,7 +41,7 @@ pub extern "C-unwind" fn gossip_pool_stats(
 ) -> gossip_status_t {
     cancellable(None, || {
         let pool = pool_of(pool)?.stats()?;
-        give(stats, "stats", || Ok(gossip_stats_t::new(pool.rows())))
+        write_handle(stats, "stats", || Ok(gossip_stats_t::new(pool.rows())))
     })
 }
 

@@ -4,11 +4,11 @@ use std::ffi::c_char;
 use std::mem::MaybeUninit;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
 
-use crate::border::entry::{cancellable, uncancellable};
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::pointers::{fill_array, fill_text, some, text, write};
-use crate::border::status::Status::{GOSSIP_ERR_ADDR_INVALID, GOSSIP_ERR_INVALID_ARG};
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{cancellable, uncancellable};
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::pointers::{fill_array, fill_text, required, text, write_out};
+use crate::boundary::status::Status::{GOSSIP_ERR_ADDR_INVALID, GOSSIP_ERR_INVALID_ARG};
+use crate::boundary::status::gossip_status_t;
 
 /// Sizes for your arrays.
 #[repr(C)]
@@ -87,7 +87,7 @@ pub unsafe extern "C-unwind" fn gossip_addr_parse(
             let rule = format!("is {source:?}, must be like 192.0.2.1:7946 or [2001:db8::1]:7946");
             Failure::argument(GOSSIP_ERR_ADDR_INVALID, "addr_text", rule)
         })?;
-        write(addr, "addr", parsed.into())
+        write_out(addr, "addr", parsed.into())
     })
 }
 
@@ -104,7 +104,7 @@ pub unsafe extern "C-unwind" fn gossip_addr_format(
     len: Option<&mut MaybeUninit<usize>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let written = some(addr, "addr")?.socket_addr("addr")?.to_string();
+        let written = required(addr, "addr")?.socket_addr("addr")?.to_string();
         // SAFETY: the header's rule for buffers.
         unsafe { fill_text(written.as_bytes(), buf, cap, len) }
     })
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn both_families_survive_the_trip() {
+    fn ipv4_and_ipv6_addresses_round_trip() {
         for text in ["192.0.2.1:7946", "[2001:db8::1]:1", "[fe80::1%3]:65535"] {
             let addr: SocketAddr = text.parse().unwrap();
 

@@ -2,11 +2,11 @@
 
 use std::ffi::c_void;
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::failure::Failure;
-use crate::border::pointers::{bytes, some};
-use crate::border::status::Status::GOSSIP_ERR_TOO_LARGE;
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::failure::Failure;
+use crate::boundary::pointers::{bytes, required};
+use crate::boundary::status::Status::GOSSIP_ERR_TOO_LARGE;
+use crate::boundary::status::gossip_status_t;
 
 /// A buffer for the answer of a callback. It is valid until the callback returns.
 #[derive(Debug)]
@@ -36,7 +36,7 @@ pub unsafe extern "C-unwind" fn gossip_buffer_append(
     len: usize,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let buffer = some(buffer, "buffer")?;
+        let buffer = required(buffer, "buffer")?;
         // SAFETY: the header's rule for bytes.
         let data = unsafe { bytes(data, len, "data") }?;
         if data.len() > buffer.limit - buffer.bytes.len() {
@@ -56,7 +56,7 @@ pub unsafe extern "C-unwind" fn gossip_buffer_append(
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn gossip_buffer_clear(buffer: Option<&mut gossip_buffer_t>) -> gossip_status_t {
     uncancellable(None, || {
-        some(buffer, "buffer")?.bytes.clear();
+        required(buffer, "buffer")?.bytes.clear();
         Ok(())
     })
 }
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_does_not_fit_changes_nothing() {
+    fn an_append_above_the_limit_leaves_the_buffer_unchanged() {
         let mut buffer = gossip_buffer_t::new(5);
         let mut append = |text: &str| {
             // SAFETY: the text has the length that is claimed.

@@ -5,11 +5,11 @@ use std::mem::MaybeUninit;
 
 use gossip_core::Diagnosis;
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::failure::{Failure, c_text};
-use crate::border::pointers::{offer, some};
-use crate::border::status::gossip_status_t;
-use crate::border::timeout::nanos;
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::failure::{Failure, c_text};
+use crate::boundary::pointers::{required, write_optional};
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::nanos;
 
 /// The result of `gossip_pool_doctor`. It is immutable.
 pub struct gossip_diagnosis_t {
@@ -161,11 +161,11 @@ pub extern "C-unwind" fn gossip_diagnosis_finding_at(
     sentence: Option<&mut MaybeUninit<*const c_char>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let findings = &some(diagnosis, "diagnosis")?.findings;
+        let findings = &required(diagnosis, "diagnosis")?.findings;
         let found = findings.get(index).ok_or_else(|| Failure::out_of_range(index, findings.len()))?;
-        offer(finding, found.code);
-        offer(name, found.name.as_ptr());
-        offer(sentence, found.sentence.as_ptr());
+        write_optional(finding, found.code);
+        write_optional(name, found.name.as_ptr());
+        write_optional(sentence, found.sentence.as_ptr());
         Ok(())
     })
 }
@@ -194,12 +194,12 @@ pub extern "C-unwind" fn gossip_diagnosis_check_at(
     detail: Option<&mut MaybeUninit<*const c_char>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let checks = &some(diagnosis, "diagnosis")?.checks;
+        let checks = &required(diagnosis, "diagnosis")?.checks;
         let check = checks.get(index).ok_or_else(|| Failure::out_of_range(index, checks.len()))?;
-        offer(name, check.name.as_ptr());
-        offer(result, check.result);
-        offer(took_ns, check.took);
-        offer(detail, check.detail.as_ptr());
+        write_optional(name, check.name.as_ptr());
+        write_optional(result, check.result);
+        write_optional(took_ns, check.took);
+        write_optional(detail, check.detail.as_ptr());
         Ok(())
     })
 }

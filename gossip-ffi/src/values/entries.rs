@@ -8,9 +8,9 @@ use std::time::UNIX_EPOCH;
 
 use gossip_core::{MapChange, MapEntry, Time};
 
-use crate::border::entry::getter;
-use crate::border::pointers::{lend_bytes, lend_terminated, offer, terminated};
-use crate::border::timeout::nanos;
+use crate::boundary::entry::getter;
+use crate::boundary::pointers::{bytes_ptr, terminated, terminated_ptr, write_optional};
+use crate::boundary::timeout::nanos;
 
 /// A list of entries of the shared map. It is immutable and thread-safe.
 pub struct gossip_entries_t {
@@ -88,7 +88,7 @@ pub extern "C" fn gossip_entries_free(entries: Option<Box<gossip_entries_t>>) {
 /// Memory: lives as long as `entry`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_entry_key(entry: Option<&gossip_entry_t>) -> *const c_char {
-    lend_terminated(getter(None, || entry.map(gossip_entry_t::key)), None)
+    terminated_ptr(getter(None, || entry.map(gossip_entry_t::key)), None)
 }
 
 /// Returns the value of an entry, which isn't NUL-terminated. Returns NULL and a length of 0 if an
@@ -101,8 +101,8 @@ pub extern "C" fn gossip_entry_value(
     len: Option<&mut MaybeUninit<usize>>,
 ) -> *const c_void {
     let value = getter(None, || entry.filter(|entry| !entry.is_removed).map(|entry| entry.entry.value()));
-    offer(len, value.map_or(0, <[u8]>::len));
-    value.map_or(ptr::null(), |value| lend_bytes(value).cast())
+    write_optional(len, value.map_or(0, <[u8]>::len));
+    value.map_or(ptr::null(), |value| bytes_ptr(value).cast())
 }
 
 /// Returns the name of the member that wrote an entry, like `gossip_member_name`.
@@ -113,7 +113,7 @@ pub extern "C" fn gossip_entry_writer(
     entry: Option<&gossip_entry_t>,
     len: Option<&mut MaybeUninit<usize>>,
 ) -> *const c_char {
-    lend_terminated(getter(None, || entry.map(gossip_entry_t::writer)), len)
+    terminated_ptr(getter(None, || entry.map(gossip_entry_t::writer)), len)
 }
 
 /// Returns 1 if an entry was written with GOSSIP_PUT_OWN, and 0 otherwise.

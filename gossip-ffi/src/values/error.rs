@@ -3,11 +3,11 @@
 use std::ffi::c_char;
 use std::mem::MaybeUninit;
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::pointers::{offer, some};
-use crate::border::status::Status::GOSSIP_OK;
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::pointers::{required, write_optional};
+use crate::boundary::status::Status::GOSSIP_OK;
+use crate::boundary::status::gossip_status_t;
 
 /// Returns the status of the failed call, or OK for NULL.
 ///
@@ -69,11 +69,11 @@ pub extern "C-unwind" fn gossip_error_problem_at(
     rule: Option<&mut MaybeUninit<*const c_char>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let problems = &some(error, "error")?.problems;
+        let problems = &required(error, "error")?.problems;
         let problem = problems.get(index).ok_or_else(|| Failure::out_of_range(index, problems.len()))?;
-        offer(field, problem.field.as_ptr());
-        offer(value, problem.value.as_ptr());
-        offer(rule, problem.rule.as_ptr());
+        write_optional(field, problem.field.as_ptr());
+        write_optional(value, problem.value.as_ptr());
+        write_optional(rule, problem.rule.as_ptr());
         Ok(())
     })
 }

@@ -11,12 +11,12 @@ use gossip_core::{
 };
 use gossip_os::Origin;
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::failure::Failure;
-use crate::border::pointers::{lend_bytes, lend_terminated, offer, some, terminated};
-use crate::border::status::Status::{GOSSIP_ERR_NOT_FOUND, GOSSIP_OK};
-use crate::border::status::gossip_status_t;
-use crate::border::timeout::nanos;
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::failure::Failure;
+use crate::boundary::pointers::{bytes_ptr, required, terminated, terminated_ptr, write_optional};
+use crate::boundary::status::Status::{GOSSIP_ERR_NOT_FOUND, GOSSIP_OK};
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::nanos;
 use crate::values::addr::gossip_addr_t;
 use crate::values::entries::gossip_entry_t;
 use crate::values::event_type::gossip_event_type_t::{self, *};
@@ -289,8 +289,8 @@ pub extern "C" fn gossip_event_data(
     len: Option<&mut MaybeUninit<usize>>,
 ) -> *const u8 {
     let data: &[u8] = getter(&[], || event.map_or(&[], gossip_event_t::data));
-    offer(len, data.len());
-    lend_bytes(data)
+    write_optional(len, data.len());
+    bytes_ptr(data)
 }
 
 /// Returns the source address of a MESSAGE, like `gossip_message_from`.
@@ -308,7 +308,7 @@ pub extern "C-unwind" fn gossip_event_from(
         return GOSSIP_OK as i32;
     }
     uncancellable(None, || {
-        some(event, "event")?;
+        required(event, "event")?;
         from.ok_or_else(|| Failure::argument(GOSSIP_ERR_NOT_FOUND, "event", "is not a message"))?;
         Err(Failure::null("addr"))
     })
@@ -357,9 +357,9 @@ pub extern "C-unwind" fn gossip_event_state_sender(
 ) -> gossip_status_t {
     uncancellable(None, || {
         let missing = || Failure::new(GOSSIP_ERR_NOT_FOUND, "event is not a remote state");
-        let (sender, from) = some(event, "event")?.state_sender.as_deref().ok_or_else(missing)?;
-        offer(name, lend_terminated(Some(sender), len));
-        offer(addr, (*from).into());
+        let (sender, from) = required(event, "event")?.state_sender.as_deref().ok_or_else(missing)?;
+        write_optional(name, terminated_ptr(Some(sender), len));
+        write_optional(addr, (*from).into());
         Ok(())
     })
 }

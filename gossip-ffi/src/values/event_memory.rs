@@ -7,11 +7,11 @@ use gossip_core::Event;
 
 use crate::values::event::gossip_event_t;
 
-type Room = Box<MaybeUninit<gossip_event_t>>;
+type Allocation = Box<MaybeUninit<gossip_event_t>>;
 
 thread_local! {
     /// The memory of events that this thread has freed. malloc's thread cache is smaller than a batch.
-    static SPARE: RefCell<Vec<Room>> = const { RefCell::new(Vec::new()) };
+    static SPARE: RefCell<Vec<Allocation>> = const { RefCell::new(Vec::new()) };
 }
 
 /// The number of allocations that a thread keeps.

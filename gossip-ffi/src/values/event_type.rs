@@ -4,7 +4,7 @@ use std::ffi::{CStr, c_char};
 
 use gossip_core::{EventKind, EventKinds};
 
-use crate::border::entry::getter;
+use crate::boundary::entry::getter;
 
 /// The types of events. A name such as `member` stands for the getter `gossip_event_member`. The
 /// numbers never change; ignore types that you don't know.

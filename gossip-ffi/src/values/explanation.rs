@@ -5,11 +5,11 @@ use std::mem::MaybeUninit;
 
 use gossip_core::{Explanation, NodeName, PathState};
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::failure::{Failure, c_text};
-use crate::border::pointers::{offer, some};
-use crate::border::status::gossip_status_t;
-use crate::border::timeout::nanos;
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::failure::{Failure, c_text};
+use crate::boundary::pointers::{required, write_optional};
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::nanos;
 use crate::values::members::gossip_member_t;
 
 /// The reasons for the state of a member. It is immutable.
@@ -18,7 +18,7 @@ pub struct gossip_explanation_t {
     text: CString,
     member: gossip_member_t,
     /// The members that suspect it.
-    accusers: Vec<CString>,
+    suspecters: Vec<CString>,
 }
 
 impl From<Explanation> for gossip_explanation_t {
@@ -27,7 +27,7 @@ impl From<Explanation> for gossip_explanation_t {
         Self {
             text: c_text(inner.to_string()),
             member: gossip_member_t::new(inner.member.clone()),
-            accusers: inner.accusers.iter().map(name).collect(),
+            suspecters: inner.accusers.iter().map(name).collect(),
             inner,
         }
     }
@@ -110,12 +110,12 @@ pub extern "C-unwind" fn gossip_explanation_times(
     dead_in_ns: Option<&mut MaybeUninit<i64>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let inner = &some(explanation, "explanation")?.inner;
-        offer(since_ns, nanos(Some(inner.since)));
-        offer(heard_ns, nanos(inner.heard));
-        offer(acked_ns, nanos(inner.acked.map(|acked| acked.ago)));
-        offer(rtt_ns, nanos(inner.acked.map(|acked| acked.rtt)));
-        offer(dead_in_ns, nanos(inner.dead_in));
+        let inner = &required(explanation, "explanation")?.inner;
+        write_optional(since_ns, nanos(Some(inner.since)));
+        write_optional(heard_ns, nanos(inner.heard));
+        write_optional(acked_ns, nanos(inner.acked.map(|acked| acked.ago)));
+        write_optional(rtt_ns, nanos(inner.acked.map(|acked| acked.rtt)));
+        write_optional(dead_in_ns, nanos(inner.dead_in));
         Ok(())
     })
 }
@@ -126,7 +126,7 @@ pub extern "C-unwind" fn gossip_explanation_times(
 /// Memory: borrows `explanation`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_explanation_accuser_count(explanation: Option<&gossip_explanation_t>) -> usize {
-    getter(0, || explanation.map_or(0, |explanation| explanation.accusers.len()))
+    getter(0, || explanation.map_or(0, |explanation| explanation.suspecters.len()))
 }
 
 /// Returns the name of the suspecting member at `index`. The member that started the suspicion
@@ -141,9 +141,10 @@ pub extern "C-unwind" fn gossip_explanation_accuser_at(
     name: Option<&mut MaybeUninit<*const c_char>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let accusers = &some(explanation, "explanation")?.accusers;
-        let accuser = accusers.get(index).ok_or_else(|| Failure::out_of_range(index, accusers.len()))?;
-        offer(name, accuser.as_ptr());
+        let suspecters = &required(explanation, "explanation")?.suspecters;
+        let suspecter =
+            suspecters.get(index).ok_or_else(|| Failure::out_of_range(index, suspecters.len()))?;
+        write_optional(name, suspecter.as_ptr());
         Ok(())
     })
 }

@@ -4,9 +4,9 @@ use std::mem::MaybeUninit;
 use std::net::TcpStream;
 use std::os::fd::IntoRawFd;
 
-use crate::border::failure::Failure;
-use crate::border::pointers::some;
-use crate::border::status::Status::GOSSIP_ERR_INVALID_ARG;
+use crate::boundary::failure::Failure;
+use crate::boundary::pointers::required;
+use crate::boundary::status::Status::GOSSIP_ERR_INVALID_ARG;
 
 /// A file descriptor.
 pub type gossip_fd_t = std::ffi::c_int;
@@ -38,7 +38,7 @@ pub(crate) fn hand_over(
     fd: Option<&mut MaybeUninit<gossip_fd_t>>,
     connect: impl FnOnce() -> Result<TcpStream, Failure>,
 ) -> Result<(), Failure> {
-    let (nonblocking, fd) = (wants_nonblocking(flags)?, some(fd, "fd")?);
+    let (nonblocking, fd) = (wants_nonblocking(flags)?, required(fd, "fd")?);
     let stream = connect()?;
     // The core returns blocking sockets.
     if nonblocking {

@@ -5,10 +5,10 @@ use std::mem::MaybeUninit;
 
 use gossip_core::Joined;
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::failure::{Failure, c_text};
-use crate::border::pointers::{offer, some};
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::failure::{Failure, c_text};
+use crate::boundary::pointers::{required, write_optional};
+use crate::boundary::status::gossip_status_t;
 
 /// The result of a join for each address. It is immutable.
 pub struct gossip_joined_t {
@@ -68,10 +68,10 @@ pub extern "C-unwind" fn gossip_joined_at(
     reason: Option<&mut MaybeUninit<*const c_char>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let addrs = &some(joined, "joined")?.addrs;
+        let addrs = &required(joined, "joined")?.addrs;
         let (tried, failure) = addrs.get(index).ok_or_else(|| Failure::out_of_range(index, addrs.len()))?;
-        offer(addr, tried.as_ptr());
-        offer(reason, failure.as_ref().map_or(std::ptr::null(), |failure| failure.as_ptr()));
+        write_optional(addr, tried.as_ptr());
+        write_optional(reason, failure.as_ref().map_or(std::ptr::null(), |failure| failure.as_ptr()));
         Ok(())
     })
 }

@@ -6,9 +6,11 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use gossip_core::{Member, Node, State, View};
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::pointers::{bytes, copy_out, give, lend_terminated, some, terminated, write};
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::pointers::{
+    bytes, copy_out, required, terminated, terminated_ptr, write_handle, write_out,
+};
+use crate::boundary::status::gossip_status_t;
 use crate::values::addr::gossip_addr_t;
 
 /// A snapshot of the members of a pool. It is immutable and thread-safe. Its members are valid
@@ -105,12 +107,12 @@ impl ListCache {
 }
 
 /// Hands out terminated bytes and their length without the NUL.
-fn lend<'a>(
+fn text_ptr<'a>(
     member: Option<&'a gossip_member_t>,
     part: impl FnOnce(&'a Texts) -> &'a [u8],
     len: Option<&mut MaybeUninit<usize>>,
 ) -> *const u8 {
-    lend_terminated(getter(None, || Some(part(member?.texts()))), len).cast()
+    terminated_ptr(getter(None, || Some(part(member?.texts()))), len).cast()
 }
 
 /// Returns the number of members in a snapshot, or 0 for NULL.
@@ -178,8 +180,8 @@ pub extern "C-unwind" fn gossip_member_clone(
     members: Option<&mut MaybeUninit<*mut gossip_members_t>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let member = some(member, "member")?.member.clone();
-        give(members, "members", || Ok(gossip_members_t::new(&[member], 0)))
+        let member = required(member, "member")?.member.clone();
+        write_handle(members, "members", || Ok(gossip_members_t::new(&[member], 0)))
     })
 }
 
@@ -192,7 +194,7 @@ pub extern "C" fn gossip_member_name(
     member: Option<&gossip_member_t>,
     len: Option<&mut MaybeUninit<usize>>,
 ) -> *const c_char {
-    lend(member, |texts| &texts.name, len).cast()
+    text_ptr(member, |texts| &texts.name, len).cast()
 }
 
 /// Returns the member's metadata, followed by a NUL. It may contain any bytes. `len` may be NULL.
@@ -204,7 +206,7 @@ pub extern "C" fn gossip_member_meta(
     member: Option<&gossip_member_t>,
     len: Option<&mut MaybeUninit<usize>>,
 ) -> *const u8 {
-    lend(member, |texts| &texts.meta, len)
+    text_ptr(member, |texts| &texts.meta, len)
 }
 
 /// Returns the member's address as a string, such as `192.0.2.1:7946`. Empty for NULL.
@@ -212,7 +214,7 @@ pub extern "C" fn gossip_member_meta(
 /// Memory: lives as long as `member`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_member_addr_text(member: Option<&gossip_member_t>) -> *const c_char {
-    lend(member, |texts| &texts.addr, None).cast()
+    text_ptr(member, |texts| &texts.addr, None).cast()
 }
 
 /// Returns the address of the member's pools and listeners.
@@ -224,7 +226,7 @@ pub extern "C-unwind" fn gossip_member_addr(
     member: Option<&gossip_member_t>,
     addr: Option<&mut MaybeUninit<gossip_addr_t>>,
 ) -> gossip_status_t {
-    uncancellable(None, || write(addr, "addr", some(member, "member")?.member.addr().into()))
+    uncancellable(None, || write_out(addr, "addr", required(member, "member")?.member.addr().into()))
 }
 
 /// Returns the member's `gossip_state_t`, or -1 for NULL.
@@ -256,7 +258,7 @@ pub unsafe extern "C-unwind" fn gossip_member_versions(
     versions: *mut u8,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let announced = some(member, "member")?.member.node.versions.to_bytes();
+        let announced = required(member, "member")?.member.node.versions.to_bytes();
         // SAFETY: the caller gives room for six bytes, as the header says.
         unsafe { copy_out(&announced, versions, "versions") }
     })

@@ -6,11 +6,11 @@ use std::sync::OnceLock;
 
 use gossip_core::{Delivery, NodeName, UserMessage};
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::failure::Failure;
-use crate::border::pointers::{lend_terminated, offer, some, terminated, write};
-use crate::border::status::Status::GOSSIP_ERR_NOT_FOUND;
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::failure::Failure;
+use crate::boundary::pointers::{required, terminated, terminated_ptr, write_optional, write_out};
+use crate::boundary::status::Status::GOSSIP_ERR_NOT_FOUND;
+use crate::boundary::status::gossip_status_t;
 use crate::values::addr::gossip_addr_t;
 
 /// The details of a received message. It is valid until its callback returns or its event is freed.
@@ -49,23 +49,23 @@ impl gossip_message_t {
     fn names(&self) -> &Names {
         self.names.get_or_init(|| {
             let (sender, origin) = (self.message.sender.as_ref(), self.message.origin.as_ref());
-            let ended = |name: Option<&[u8]>| terminated(name.unwrap_or_default());
+            let with_nul = |name: Option<&[u8]>| terminated(name.unwrap_or_default());
             Box::new(Names {
-                sender: ended(sender.map(NodeName::as_bytes)),
-                origin: ended(origin.map(|origin| origin.node.as_bytes())),
-                broadcast: ended(origin.map(|origin| &*origin.name)),
+                sender: with_nul(sender.map(NodeName::as_bytes)),
+                origin: with_nul(origin.map(|origin| origin.node.as_bytes())),
+                broadcast: with_nul(origin.map(|origin| &*origin.name)),
             })
         })
     }
 }
 
 /// Lends one of the names in a message.
-fn lend(
+fn name_ptr(
     message: Option<&gossip_message_t>,
     which: impl FnOnce(&Names) -> &[u8],
     len: Option<&mut MaybeUninit<usize>>,
 ) -> *const c_char {
-    lend_terminated(getter(None, || Some(which(message?.names()))), len)
+    terminated_ptr(getter(None, || Some(which(message?.names()))), len)
 }
 
 /// Returns the source address. For a datagram it is the sender's gossip port, and for a reliable
@@ -78,7 +78,7 @@ pub extern "C-unwind" fn gossip_message_from(
     message: Option<&gossip_message_t>,
     addr: Option<&mut MaybeUninit<gossip_addr_t>>,
 ) -> gossip_status_t {
-    uncancellable(None, || write(addr, "addr", some(message, "message")?.addr()))
+    uncancellable(None, || write_out(addr, "addr", required(message, "message")?.addr()))
 }
 
 /// Returns the name of the member that sent or forwarded a message. It may contain any bytes, and
@@ -94,7 +94,7 @@ pub extern "C" fn gossip_message_sender_name(
     message: Option<&gossip_message_t>,
     len: Option<&mut MaybeUninit<usize>>,
 ) -> *const c_char {
-    lend(message, |names| &names.sender, len)
+    name_ptr(message, |names| &names.sender, len)
 }
 
 /// Returns the id of the pool that received the message, or -1 for NULL.
@@ -140,7 +140,7 @@ pub extern "C" fn gossip_message_origin_name(
     message: Option<&gossip_message_t>,
     len: Option<&mut MaybeUninit<usize>>,
 ) -> *const c_char {
-    lend(message, |names| &names.origin, len)
+    name_ptr(message, |names| &names.origin, len)
 }
 
 /// Returns the name that a relayed broadcast was given by `gossip_pool_broadcast_named`, followed
@@ -152,7 +152,7 @@ pub extern "C" fn gossip_message_broadcast_name(
     message: Option<&gossip_message_t>,
     len: Option<&mut MaybeUninit<usize>>,
 ) -> *const c_char {
-    lend(message, |names| &names.broadcast, len)
+    name_ptr(message, |names| &names.broadcast, len)
 }
 
 /// Returns the identity of a relayed broadcast. `instance` is a random number that the sender chose
@@ -168,11 +168,11 @@ pub extern "C-unwind" fn gossip_message_origin(
     sequence: Option<&mut MaybeUninit<u64>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let origin = some(message, "message")?.message.origin.as_ref();
+        let origin = required(message, "message")?.message.origin.as_ref();
         let missing = || Failure::argument(GOSSIP_ERR_NOT_FOUND, "message", "is not a relayed broadcast");
         let origin = origin.ok_or_else(missing)?;
-        offer(instance, origin.instance);
-        offer(sequence, origin.sequence);
+        write_optional(instance, origin.instance);
+        write_optional(sequence, origin.sequence);
         Ok(())
     })
 }

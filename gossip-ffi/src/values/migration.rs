@@ -5,10 +5,10 @@ use std::mem::MaybeUninit;
 
 use gossip_core::{MigrationReport, NodeName};
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::failure::{Failure, c_text};
-use crate::border::pointers::{offer, some};
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::failure::{Failure, c_text};
+use crate::boundary::pointers::{required, write_optional};
+use crate::boundary::status::gossip_status_t;
 
 /// The lists of members in a migration report.
 #[repr(C)]
@@ -82,9 +82,9 @@ pub extern "C-unwind" fn gossip_migration_at(
     name: Option<&mut MaybeUninit<*const c_char>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let part = some(report, "report")?.part(part);
+        let part = required(report, "report")?.part(part);
         let member = part.get(index).ok_or_else(|| Failure::out_of_range(index, part.len()))?;
-        offer(name, member.as_ptr());
+        write_optional(name, member.as_ptr());
         Ok(())
     })
 }

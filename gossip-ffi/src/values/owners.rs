@@ -5,8 +5,8 @@ use std::slice;
 
 use gossip_core::pool::api::rendezvous::first_owners;
 
-use crate::border::entry::getter;
-use crate::border::pointers::{bytes, list};
+use crate::boundary::entry::getter;
+use crate::boundary::pointers::{bytes, list};
 use crate::values::members::gossip_member_t;
 
 /// Orders `count` members for a key, by rendezvous hashing. The first owns the key, and the next ones

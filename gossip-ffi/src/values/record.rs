@@ -5,9 +5,9 @@ use std::time::SystemTime;
 
 use gossip_core::{LogLevel, PoolId, Record};
 
-use crate::border::entry::getter;
-use crate::border::failure::{Failure, c_text};
-use crate::border::status::Status::GOSSIP_ERR_INVALID_ARG;
+use crate::boundary::entry::getter;
+use crate::boundary::failure::{Failure, c_text};
+use crate::boundary::status::Status::GOSSIP_ERR_INVALID_ARG;
 
 /// The log levels. Each includes those before it.
 #[repr(C)]

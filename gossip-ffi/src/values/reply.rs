@@ -6,12 +6,12 @@ use std::sync::PoisonError;
 use bytes::Bytes;
 use gossip_core::{Answer, Reply};
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::failure::Failure;
-use crate::border::handle::check_origin;
-use crate::border::pointers::{bytes, some, text};
-use crate::border::status::Status::{GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_INVALID_STATE, GOSSIP_ERR_TIMEOUT};
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::failure::Failure;
+use crate::boundary::handle::check_origin;
+use crate::boundary::pointers::{bytes, required, text};
+use crate::boundary::status::Status::{GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_INVALID_STATE, GOSSIP_ERR_TIMEOUT};
+use crate::boundary::status::gossip_status_t;
 use crate::values::event::gossip_event_t;
 use crate::values::event_type::gossip_event_type_t::{self, *};
 
@@ -29,7 +29,7 @@ use gossip_verdict_t::*;
 
 impl gossip_event_t {
     /// Answers a question of one of these `kinds`, once.
-    fn reply(&self, kinds: &[gossip_event_type_t], give: impl FnOnce(Answer)) -> Result<(), Failure> {
+    fn reply(&self, kinds: &[gossip_event_type_t], send: impl FnOnce(Answer)) -> Result<(), Failure> {
         check_origin(self.origin)?;
         if !kinds.contains(&self.kind) {
             let rule = format!(
@@ -45,7 +45,7 @@ impl gossip_event_t {
         let answer = answer
             .ok_or_else(|| Failure::new(GOSSIP_ERR_INVALID_STATE, "event has already been answered"))?;
         let is_late = answer.time_left().is_zero();
-        give(answer);
+        send(answer);
         if is_late {
             return Err(Failure::new(GOSSIP_ERR_TIMEOUT, "answer is too late; the default was used"));
         }
@@ -86,7 +86,7 @@ pub unsafe extern "C-unwind" fn gossip_event_reply_verdict(
     const KINDS: &[gossip_event_type_t] =
         &[GOSSIP_EVENT_ASK_MERGE, GOSSIP_EVENT_ASK_ALIVE, GOSSIP_EVENT_ASK_TCP_PING];
     uncancellable(None, || {
-        let event = some(event, "event")?;
+        let event = required(event, "event")?;
         // SAFETY: the header's rule for texts.
         let reason = if reason.is_null() { "" } else { unsafe { text(reason, "reason") }? };
         match verdict {
@@ -114,7 +114,7 @@ pub unsafe extern "C-unwind" fn gossip_event_reply_bytes(
     len: usize,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let event = some(event, "event")?;
+        let event = required(event, "event")?;
         // SAFETY: the header's rule for bytes.
         let data = unsafe { bytes(data, len, "data") }?;
         event.reply(&[GOSSIP_EVENT_ASK_LOCAL_STATE], |answer| {

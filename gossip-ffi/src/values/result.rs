@@ -5,12 +5,12 @@ use std::sync::PoisonError;
 
 use gossip_core::{Diagnosis, MigrationReport, Response};
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::handle::check_origin;
-use crate::border::pointers::{give, some};
-use crate::border::status::Status::GOSSIP_ERR_NOT_FOUND;
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::handle::check_origin;
+use crate::boundary::pointers::{required, write_handle};
+use crate::boundary::status::Status::GOSSIP_ERR_NOT_FOUND;
+use crate::boundary::status::gossip_status_t;
 use crate::values::diagnosis::gossip_diagnosis_t;
 use crate::values::event::{Outcome, gossip_event_t};
 use crate::values::fd::{gossip_fd_t, hand_over};
@@ -38,7 +38,7 @@ pub extern "C-unwind" fn gossip_event_result(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     uncancellable(err, || {
-        let outcome = some(event, "event")?.outcome.as_ref().ok_or_else(|| missing("result"))?;
+        let outcome = required(event, "event")?.outcome.as_ref().ok_or_else(|| missing("result"))?;
         outcome.result.as_ref().map(drop).map_err(Failure::clone)
     })
 }
@@ -77,7 +77,7 @@ pub extern "C-unwind" fn gossip_event_take_fd(
     fd: Option<&mut MaybeUninit<gossip_fd_t>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let event = some(event, "event")?;
+        let event = required(event, "event")?;
         check_origin(event.origin)?;
         hand_over(flags, fd, || {
             let take =
@@ -97,9 +97,9 @@ pub extern "C-unwind" fn gossip_event_diagnosis(
     diagnosis: Option<&mut MaybeUninit<*mut gossip_diagnosis_t>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        some(event, "event")?;
+        required(event, "event")?;
         let Some(Response::Examined(found)) = response_of(event) else { return Err(missing("diagnosis")) };
-        give(diagnosis, "diagnosis", || Ok(Diagnosis::clone(found).into()))
+        write_handle(diagnosis, "diagnosis", || Ok(Diagnosis::clone(found).into()))
     })
 }
 
@@ -113,8 +113,8 @@ pub extern "C-unwind" fn gossip_event_migration(
     report: Option<&mut MaybeUninit<*mut gossip_migration_t>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        some(event, "event")?;
+        required(event, "event")?;
         let Some(Response::Migrated(found)) = response_of(event) else { return Err(missing("report")) };
-        give(report, "report", || Ok(MigrationReport::clone(found).into()))
+        write_handle(report, "report", || Ok(MigrationReport::clone(found).into()))
     })
 }

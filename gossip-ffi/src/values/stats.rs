@@ -5,11 +5,11 @@ use std::mem::MaybeUninit;
 
 use gossip_core::QueueStats;
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::failure::{Failure, c_text};
-use crate::border::pointers::{offer, some, text, write};
-use crate::border::status::Status::GOSSIP_ERR_NOT_FOUND;
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::failure::{Failure, c_text};
+use crate::boundary::pointers::{required, text, write_optional, write_out};
+use crate::boundary::status::Status::GOSSIP_ERR_NOT_FOUND;
+use crate::boundary::status::gossip_status_t;
 
 /// A snapshot of named counters. It is immutable.
 pub struct gossip_stats_t {
@@ -42,10 +42,10 @@ pub extern "C-unwind" fn gossip_stats_at(
     value: Option<&mut MaybeUninit<u64>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let rows = &some(stats, "stats")?.rows;
+        let rows = &required(stats, "stats")?.rows;
         let (text, number) = rows.get(index).ok_or_else(|| Failure::out_of_range(index, rows.len()))?;
-        offer(name, text.as_ptr());
-        offer(value, *number);
+        write_optional(name, text.as_ptr());
+        write_optional(value, *number);
         Ok(())
     })
 }
@@ -61,13 +61,13 @@ pub unsafe extern "C-unwind" fn gossip_stats_find(
     value: Option<&mut MaybeUninit<u64>>,
 ) -> gossip_status_t {
     uncancellable(None, || {
-        let stats = some(stats, "stats")?;
+        let stats = required(stats, "stats")?;
         // SAFETY: the header's rule for texts.
         let name = unsafe { text(name, "name") }?;
         let row = stats.rows.iter().find(|(row, _)| row.as_bytes() == name.as_bytes());
         let (_, number) =
             row.ok_or_else(|| Failure::new(GOSSIP_ERR_NOT_FOUND, format!("no counter is named {name:?}")))?;
-        write(value, "value", *number)
+        write_out(value, "value", *number)
     })
 }
 
@@ -80,8 +80,8 @@ pub extern "C" fn gossip_stats_free(stats: Option<Box<gossip_stats_t>>) {
 }
 
 /// Writes the numbers of a queue, in the order of its fields.
-pub(crate) fn offer_stats(stats: &QueueStats, places: [Option<&mut MaybeUninit<u64>>; 4]) {
+pub(crate) fn write_queue_stats(stats: &QueueStats, outs: [Option<&mut MaybeUninit<u64>>; 4]) {
     let number = |count| u64::try_from(count).unwrap_or(u64::MAX);
     let numbers = [stats.accepted, stats.dropped, number(stats.pending), number(stats.limit)];
-    places.into_iter().zip(numbers).for_each(|(place, number)| offer(place, number));
+    outs.into_iter().zip(numbers).for_each(|(out, number)| write_optional(out, number));
 }

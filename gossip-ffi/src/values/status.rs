@@ -3,11 +3,11 @@
 use std::ffi::{CStr, c_char};
 use std::mem::MaybeUninit;
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::failure::Failure;
-use crate::border::pointers::write;
-use crate::border::status::Status::*;
-use crate::border::status::{Status, gossip_status_t};
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::failure::Failure;
+use crate::boundary::pointers::write_out;
+use crate::boundary::status::Status::*;
+use crate::boundary::status::{Status, gossip_status_t};
 
 /// One code: its name, its text, whether the same call may succeed later.
 struct Row {
@@ -114,7 +114,7 @@ pub extern "C-unwind" fn gossip_status_at(
 ) -> gossip_status_t {
     uncancellable(None, || {
         let row = TABLE.get(index).ok_or_else(|| Failure::out_of_range(index, TABLE.len()))?;
-        write(status, "status", row.code as i32)
+        write_out(status, "status", row.code as i32)
     })
 }
 

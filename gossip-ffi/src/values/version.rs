@@ -2,10 +2,10 @@
 
 use std::ffi::{CStr, c_char};
 
-use crate::border::entry::{getter, uncancellable};
-use crate::border::failure::Failure;
-use crate::border::status::Status::GOSSIP_ERR_ABI_MISMATCH;
-use crate::border::status::gossip_status_t;
+use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::failure::Failure;
+use crate::boundary::status::Status::GOSSIP_ERR_ABI_MISMATCH;
+use crate::boundary::status::gossip_status_t;
 
 /// The version of the binary interface. It increases when programs must be recompiled, but not when
 /// functions or status codes are added.

@@ -9,8 +9,8 @@ use gossip_core::{
     SeedError, WaitError,
 };
 
-use crate::border::status::Status;
-use crate::border::status::Status::*;
+use crate::boundary::status::Status;
+use crate::boundary::status::Status::*;
 
 /// The details of a failed call. It is immutable. Free it with `gossip_error_free`.
 pub struct gossip_error_t {
@@ -129,7 +129,7 @@ impl From<Error> for Failure {
         };
         let (os_errno, message) = (os_errno(&error), error.to_string());
         let problems = match error {
-            Error::Join(seeds) => seeds.into_iter().map(unreached).collect(),
+            Error::Join(seeds) => seeds.into_iter().map(failed_seed).collect(),
             Error::Migration(report) => report.missing.into_iter().map(blocking_member).collect(),
             _ => Vec::new(),
         };
@@ -138,7 +138,7 @@ impl From<Error> for Failure {
 }
 
 /// A seed that could not be joined, as one problem of several.
-fn unreached(seed: SeedError) -> Problem {
+fn failed_seed(seed: SeedError) -> Problem {
     Problem { field: "seeds", value: seed.seed, rule: seed.reason }
 }
 
@@ -287,7 +287,7 @@ fn io_status(error: &io::Error) -> Status {
 
 /// The `errno` behind an error, or 0.
 fn os_errno(error: &Error) -> i32 {
-    let said = match error {
+    let errno = match error {
         Error::Net(error) => error.io_error().and_then(io::Error::raw_os_error),
         Error::System(error) => error.raw_os_error(),
         Error::Send { error, .. } => error.os_error(),
@@ -298,7 +298,7 @@ fn os_errno(error: &Error) -> i32 {
         },
         _ => None,
     };
-    said.unwrap_or(0)
+    errno.unwrap_or(0)
 }
 
 #[cfg(test)]

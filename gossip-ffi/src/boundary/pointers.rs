@@ -7,37 +7,37 @@ use std::slice;
 
 use gossip_core::USER_STATE_MAX;
 
-use crate::border::failure::Failure;
-use crate::border::status::Status::*;
+use crate::boundary::failure::Failure;
+use crate::boundary::status::Status::*;
 
-pub(crate) fn some<T>(handle: Option<T>, name: &'static str) -> Result<T, Failure> {
+pub(crate) fn required<T>(handle: Option<T>, name: &'static str) -> Result<T, Failure> {
     handle.ok_or_else(|| Failure::null(name))
 }
 
 /// Writes a required out-parameter.
-pub(crate) fn write<T>(
+pub(crate) fn write_out<T>(
     out: Option<&mut MaybeUninit<T>>,
     name: &'static str,
     value: T,
 ) -> Result<(), Failure> {
-    some(out, name)?.write(value);
+    required(out, name)?.write(value);
     Ok(())
 }
 
 /// Writes an optional out-parameter.
-pub(crate) fn offer<T>(out: Option<&mut MaybeUninit<T>>, value: T) {
+pub(crate) fn write_optional<T>(out: Option<&mut MaybeUninit<T>>, value: T) {
     if let Some(out) = out {
         out.write(value);
     }
 }
 
 /// Gives a new handle to the caller. `make` runs only if there is somewhere to put it.
-pub(crate) fn give<T>(
+pub(crate) fn write_handle<T>(
     out: Option<&mut MaybeUninit<*mut T>>,
     name: &'static str,
     make: impl FnOnce() -> Result<T, Failure>,
 ) -> Result<(), Failure> {
-    let out = some(out, name)?;
+    let out = required(out, name)?;
     out.write(Box::into_raw(Box::new(make()?)));
     Ok(())
 }
@@ -74,15 +74,15 @@ pub(crate) unsafe fn list<'a, T: Copy>(
     name: &'static str,
 ) -> Result<&'a [T], Failure> {
     // A larger count is almost certainly a mistake.
-    const MOST: usize = 1 << 20;
+    const MAX_COUNT: usize = 1 << 20;
     if count == 0 {
         return Ok(&[]);
     }
     if pointer.is_null() {
         return Err(Failure::null(name));
     }
-    if count > MOST {
-        let rule = format!("has {count} elements, but the limit is {MOST}");
+    if count > MAX_COUNT {
+        let rule = format!("has {count} elements, but the limit is {MAX_COUNT}");
         return Err(Failure::argument(GOSSIP_ERR_INVALID_ARG, name, rule));
     }
     // SAFETY: not NULL, and no longer than an object can be, hence by this function's
@@ -108,7 +108,7 @@ pub(crate) unsafe fn bytes<'a>(
 /// # Safety
 /// As for `bytes`.
 pub(crate) unsafe fn bytes_up_to<'a>(
-    most: usize,
+    limit: usize,
     pointer: *const c_void,
     len: usize,
     name: &'static str,
@@ -119,8 +119,8 @@ pub(crate) unsafe fn bytes_up_to<'a>(
     if pointer.is_null() {
         return Err(Failure::null(name));
     }
-    if len > most {
-        let rule = format!("is {len} bytes, but the limit is {most}");
+    if len > limit {
+        let rule = format!("is {len} bytes, but the limit is {limit}");
         return Err(Failure::argument(GOSSIP_ERR_TOO_LARGE, name, rule));
     }
     // SAFETY: not NULL, not longer than an object can be, hence by this function's
@@ -138,7 +138,7 @@ pub(crate) unsafe fn fill_text(
     cap: usize,
     len: Option<&mut MaybeUninit<usize>>,
 ) -> Result<(), Failure> {
-    offer(len, text.len());
+    write_optional(len, text.len());
     if cap > 0 {
         let fits = text.len().min(cap - 1);
         // SAFETY: `fits` < `cap`, so both the text and the NUL lie within the buffer.
@@ -179,7 +179,7 @@ pub(crate) unsafe fn fill_array<T: Copy>(
     name: &'static str,
     count: Option<&mut MaybeUninit<usize>>,
 ) -> Result<(), Failure> {
-    offer(count, items.len());
+    write_optional(count, items.len());
     if items.len() > cap {
         let rule = format!("has room for {cap}, but {} are needed", items.len());
         return Err(Failure::argument(GOSSIP_ERR_BUFFER_TOO_SMALL, name, rule));
@@ -195,7 +195,7 @@ pub(crate) unsafe fn fill_array<T: Copy>(
 pub(crate) const DATAGRAM_MAX: usize = 65_507;
 
 /// Lends bytes to C. An empty slice may have the address 1, which Go's runtime treats as corrupt memory and aborts.
-pub(crate) fn lend_bytes(bytes: &[u8]) -> *const u8 {
+pub(crate) fn bytes_ptr(bytes: &[u8]) -> *const u8 {
     if bytes.is_empty() { c"".as_ptr().cast() } else { bytes.as_ptr() }
 }
 
@@ -205,9 +205,9 @@ pub(crate) fn terminated(bytes: &[u8]) -> Box<[u8]> {
 }
 
 /// Lends the result of [`terminated`], or an empty string, and writes its length without the NUL.
-pub(crate) fn lend_terminated(text: Option<&[u8]>, len: Option<&mut MaybeUninit<usize>>) -> *const c_char {
+pub(crate) fn terminated_ptr(text: Option<&[u8]>, len: Option<&mut MaybeUninit<usize>>) -> *const c_char {
     let text = text.unwrap_or(b"\0");
-    offer(len, text.len() - 1);
+    write_optional(len, text.len() - 1);
     text.as_ptr().cast()
 }
 

@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_system_tells_what_is_blocked_and_what_is_caught() {
+    fn parses_blocked_and_caught_signals() {
         let status = "Name:\tcat\nSigBlk:\t0000000000004000\nSigIgn:\t0000000000001000\nSigCgt:\t0000000000000002\n\
                       voluntary_ctxt_switches:\t19\nnonvoluntary_ctxt_switches:\t3\n";
 

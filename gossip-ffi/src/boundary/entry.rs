@@ -9,11 +9,11 @@
 use std::mem::MaybeUninit;
 use std::ptr;
 
-use crate::border::cancel::cancellation_point;
-use crate::border::failure::{Failure, gossip_error_t};
-use crate::border::poison::{caught, survive};
-use crate::border::status::Status::{GOSSIP_ERR_PANIC, GOSSIP_OK};
-use crate::border::status::gossip_status_t;
+use crate::boundary::cancel::cancellation_point;
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::poison::{catch_panic, poison_on_panic};
+use crate::boundary::status::Status::{GOSSIP_ERR_PANIC, GOSSIP_OK};
+use crate::boundary::status::gossip_status_t;
 
 /// Ends the thread if it has been cancelled, and otherwise runs `body` like [`uncancellable`]. The exported function
 /// must be `extern "C-unwind"`, and `gossip.hpp` must not call it from a `noexcept` function.
@@ -35,7 +35,7 @@ pub(crate) fn uncancellable(
 ) -> gossip_status_t {
     let panicked =
         || Err(Failure::new(GOSSIP_ERR_PANIC, "library panicked; see standard error for the message"));
-    let (status, object) = match survive(body).unwrap_or_else(panicked) {
+    let (status, object) = match poison_on_panic(body).unwrap_or_else(panicked) {
         Ok(()) => (GOSSIP_OK, ptr::null_mut()),
         Err(failure) if err.is_none() => (failure.status, ptr::null_mut()),
         Err(failure) => (failure.status, Box::into_raw(Box::new(failure.into_object()))),
@@ -49,7 +49,7 @@ pub(crate) fn uncancellable(
 /// Runs `body`, and returns `neutral` if it panics. `body` must not use a [`Shared`](super::handle::Shared) handle or
 /// reach a cancellation point. The wrapper touches no thread-local data, so it is safe in a signal handler.
 pub(crate) fn getter<T>(neutral: T, body: impl FnOnce() -> T) -> T {
-    caught(body).unwrap_or(neutral)
+    catch_panic(body).unwrap_or(neutral)
 }
 
 #[cfg(test)]

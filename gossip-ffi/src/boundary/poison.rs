@@ -8,10 +8,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use crate::border::cancel::Uncancelled;
-use crate::border::failure::Failure;
-use crate::border::loader::stay_loaded;
-use crate::border::status::Status::GOSSIP_ERR_FATAL;
+use crate::boundary::cancel::CancelDisabled;
+use crate::boundary::failure::Failure;
+use crate::boundary::loader::prevent_unload;
+use crate::boundary::status::Status::GOSSIP_ERR_FATAL;
 
 /// Whether a call on a node or queue has panicked. All of its handles share it.
 #[derive(Clone, Default)]
@@ -35,18 +35,18 @@ impl Poison {
 
     /// Records that the current call uses this node or queue.
     pub(crate) fn enter(&self) {
-        with(|in_use| in_use.push(self.clone()));
+        with_in_use(|in_use| in_use.push(self.clone()));
     }
 }
 
 /// Runs `body`. If it panics, poisons the handles that it used and returns `None`.
-pub(crate) fn survive<T>(body: impl FnOnce() -> T) -> Option<T> {
-    let _uncancelled = Uncancelled::new();
-    stay_loaded();
-    let outer = with(|in_use| in_use.len()).unwrap_or(0);
+pub(crate) fn poison_on_panic<T>(body: impl FnOnce() -> T) -> Option<T> {
+    let _cancel_disabled = CancelDisabled::new();
+    prevent_unload();
+    let outer = with_in_use(|in_use| in_use.len()).unwrap_or(0);
     // Inconsistent data stays behind locks, and behind handles that return FATAL.
-    let result = caught(body);
-    with(|in_use| {
+    let result = catch_panic(body);
+    with_in_use(|in_use| {
         if result.is_err() {
             in_use[outer..].iter().for_each(|poison| poison.0.store(true, Relaxed));
         }
@@ -55,22 +55,22 @@ pub(crate) fn survive<T>(body: impl FnOnce() -> T) -> Option<T> {
     result.ok()
 }
 
-pub(crate) fn caught<T>(body: impl FnOnce() -> T) -> std::thread::Result<T> {
+pub(crate) fn catch_panic<T>(body: impl FnOnce() -> T) -> std::thread::Result<T> {
     catch_unwind(AssertUnwindSafe(|| {
         let result = body();
         #[cfg(feature = "panics")]
-        panic_if_told();
+        panic_if_requested();
         result
     }))
 }
 
 /// Returns `None` while the thread's destructors run.
-fn with<T>(look: impl FnOnce(&mut Vec<Poison>) -> T) -> Option<T> {
-    IN_USE.try_with(|in_use| look(&mut in_use.borrow_mut())).ok()
+fn with_in_use<T>(access: impl FnOnce(&mut Vec<Poison>) -> T) -> Option<T> {
+    IN_USE.try_with(|in_use| access(&mut in_use.borrow_mut())).ok()
 }
 
 /// Lets tests provoke a panic.
 #[cfg(feature = "panics")]
-fn panic_if_told() {
+fn panic_if_requested() {
     assert!(std::env::var_os("GOSSIP_PANIC").is_none(), "told to panic");
 }

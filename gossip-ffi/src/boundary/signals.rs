@@ -15,15 +15,15 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 use std::{io, ptr, thread};
 
-use crate::border::main_thread::{self, Signals};
-use crate::border::timeout::now;
+use crate::boundary::main_thread::{self, Signals};
+use crate::boundary::timeout::now;
 
 /// Runs slow work that creates threads on a temporary thread, so that the caller's signals stay unblocked.
 pub(crate) fn on_helper_thread<T: Send>(name: &str, work: impl FnOnce() -> T + Send) -> io::Result<T> {
     thread::scope(|scope| {
         let spawn = || {
-            let _blocked = Blocked::new();
-            gossip_os::thread(name).spawn_scoped(scope, work)
+            let _blocked = SignalsBlocked::new();
+            gossip_fork::thread(name).spawn_scoped(scope, work)
         };
         Ok(spawn()?.join().unwrap_or_else(|panic| resume_unwind(panic)))
     })
@@ -46,7 +46,7 @@ pub(crate) fn without_sigpipe<T>(work: impl FnOnce() -> T) -> T {
     if cfg!(target_vendor = "apple") {
         return work();
     }
-    let _blocked = Blocked::new();
+    let _blocked = SignalsBlocked::new();
     let was_pending = is_sigpipe_pending();
     let done = work();
     if !was_pending && is_sigpipe_pending() {
@@ -81,23 +81,23 @@ struct MainThread {
 static MAIN: MainThread = MainThread { mask: AtomicU64::new(0), changes: AtomicU32::new(0) };
 
 /// Blocks all signals except [`FAULTS`] in this thread until it is dropped.
-pub(crate) struct Blocked {
-    masked: Option<Masked>,
+pub(crate) struct SignalsBlocked {
+    masked: Option<MaskGuard>,
     hides_main: bool,
 }
 
-impl Blocked {
+impl SignalsBlocked {
     pub(crate) fn new() -> Self {
         let hides_main = is_main_thread() && MAIN.changes.load(SeqCst).is_multiple_of(2);
         if hides_main {
             MAIN.mask.store(own_mask(), SeqCst);
             MAIN.changes.fetch_add(1, SeqCst);
         }
-        Self { masked: Some(Masked::new(&set_of(!FAULTS))), hides_main }
+        Self { masked: Some(MaskGuard::new(&set_of(!FAULTS))), hides_main }
     }
 }
 
-impl Drop for Blocked {
+impl Drop for SignalsBlocked {
     fn drop(&mut self) {
         self.masked = None;
         if self.hides_main {
@@ -128,11 +128,11 @@ fn own_mask() -> Signals {
 }
 
 /// Replaces this thread's mask until it is dropped.
-struct Masked {
+struct MaskGuard {
     before: libc::sigset_t,
 }
 
-impl Masked {
+impl MaskGuard {
     fn new(mask: &libc::sigset_t) -> Self {
         let mut before = MaybeUninit::uninit();
         // SAFETY: `pthread_sigmask` with a known `how` cannot fail and initialises `before`, memory of our own.
@@ -143,9 +143,9 @@ impl Masked {
     }
 }
 
-impl Drop for Masked {
+impl Drop for MaskGuard {
     fn drop(&mut self) {
-        // SAFETY: the set was filled by `pthread_sigmask` in this very thread: `Masked` never leaves the
+        // SAFETY: the set was filled by `pthread_sigmask` in this very thread: `MaskGuard` never leaves the
         // call that made it.
         unsafe { libc::pthread_sigmask(libc::SIG_SETMASK, &raw const self.before, ptr::null_mut()) };
     }
@@ -176,7 +176,7 @@ struct Masks {
 }
 
 /// How long the masks are cached. Programs rarely change theirs after they have started.
-const FRESH: Duration = Duration::from_millis(100);
+const MASK_CACHE_TIME: Duration = Duration::from_millis(100);
 
 thread_local! {
     static MASKS: Cell<Option<Masks>> = const { Cell::new(None) };
@@ -194,7 +194,7 @@ pub(crate) fn with_callback_mask<T>(work: impl FnOnce() -> T) -> T {
     MASKS.set(masks);
     let Some(masks) = masks else { return work() };
     let outer = FORKED.replace(Some(masks.forked));
-    let running = Masked::new(&masks.running);
+    let running = MaskGuard::new(&masks.running);
     let done = work();
     drop(running);
     FORKED.set(outer);
@@ -204,11 +204,11 @@ pub(crate) fn with_callback_mask<T>(work: impl FnOnce() -> T) -> T {
 impl Masks {
     /// `None` on Linux without `/proc`.
     fn now() -> Option<Self> {
-        static WATCHED: Once = Once::new();
-        WATCHED.call_once(|| {
+        static AT_FORK: Once = Once::new();
+        AT_FORK.call_once(|| {
             // SAFETY: the handler makes one call, which is allowed after a fork. The library is never unloaded
             // (`-z nodelete`).
-            let _ = unsafe { libc::pthread_atfork(None, None, Some(open_signals)) };
+            let _ = unsafe { libc::pthread_atfork(None, None, Some(set_child_mask)) };
         });
         let (blocked, caught) = if gossip_os::use_linux() {
             signals_from_proc()?
@@ -217,7 +217,7 @@ impl Masks {
         };
         let pipe = 1 << (libc::SIGPIPE - 1);
         let running = set_of((blocked | LAST_MASK.load(SeqCst) | caught | pipe) & !FAULTS);
-        Some(Self { running, forked: set_of(blocked), until: now() + FRESH })
+        Some(Self { running, forked: set_of(blocked), until: now() + MASK_CACHE_TIME })
     }
 }
 
@@ -263,7 +263,7 @@ fn caught_signals() -> Signals {
 }
 
 /// In a forked child.
-extern "C" fn open_signals() {
+extern "C" fn set_child_mask() {
     if let Some(mask) = FORKED.get() {
         // SAFETY: the set is initialised.
         unsafe { libc::pthread_sigmask(libc::SIG_SETMASK, &raw const mask, ptr::null_mut()) };

@@ -5,7 +5,7 @@
 
 /// Takes the loader's lock in the first call of a process, and does nothing afterwards.
 #[cfg(all(target_os = "linux", target_env = "gnu", not(miri)))]
-pub(crate) fn stay_loaded() {
+pub(crate) fn prevent_unload() {
     use std::ffi::{CStr, c_char, c_int};
     use std::mem::MaybeUninit;
     use std::ptr;
@@ -46,4 +46,4 @@ pub(crate) fn stay_loaded() {
 
 /// musl never unloads a library, and macOS keeps those that have thread-local values.
 #[cfg(not(all(target_os = "linux", target_env = "gnu", not(miri))))]
-pub(crate) fn stay_loaded() {}
+pub(crate) fn prevent_unload() {}

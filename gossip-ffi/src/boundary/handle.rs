@@ -1,15 +1,15 @@
 //! The contents of a long-lived handle, and fork detection.
 //!
-//! Threads don't survive a fork, so a child could hang on a node's locks. Each handle therefore remembers the
+//! Threads don't poison_on_panic a fork, so a child could hang on a node's locks. Each handle therefore remembers the
 //! process that created it. The check is one load.
 
 use std::sync::{PoisonError, RwLock};
 
 use gossip_os::Origin;
 
-use crate::border::failure::Failure;
-use crate::border::poison::Poison;
-use crate::border::status::Status::{GOSSIP_ERR_CLOSED, GOSSIP_ERR_FORKED};
+use crate::boundary::failure::Failure;
+use crate::boundary::poison::Poison;
+use crate::boundary::status::Status::{GOSSIP_ERR_CLOSED, GOSSIP_ERR_FORKED};
 
 /// Fails in a child of the process in which something was made.
 pub(crate) fn check_origin(origin: Origin) -> Result<(), Failure> {
@@ -43,11 +43,11 @@ impl<T: Clone> Shared<T> {
     pub(crate) fn get(&self) -> Result<T, Failure> {
         check_origin(self.origin)?;
         self.poison.check()?;
-        self.get_to_end()
+        self.get_ignoring_poison()
     }
 
     /// Like `get`, but also works after a panic.
-    pub(crate) fn get_to_end(&self) -> Result<T, Failure> {
+    pub(crate) fn get_ignoring_poison(&self) -> Result<T, Failure> {
         check_origin(self.origin)?;
         self.poison.enter();
         let object = self.object.read().unwrap_or_else(PoisonError::into_inner);

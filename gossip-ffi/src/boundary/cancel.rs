@@ -38,17 +38,17 @@ fn set_state(state: c_int) -> c_int {
 }
 
 /// Disables cancellation until it is dropped.
-pub(crate) struct Uncancelled {
+pub(crate) struct CancelDisabled {
     before: c_int,
 }
 
-impl Uncancelled {
+impl CancelDisabled {
     pub(crate) fn new() -> Self {
         Self { before: set_state(DISABLE) }
     }
 }
 
-impl Drop for Uncancelled {
+impl Drop for CancelDisabled {
     fn drop(&mut self) {
         set_state(self.before);
     }

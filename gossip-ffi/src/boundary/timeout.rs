@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use crate::border::failure::Failure;
-use crate::border::status::Status::{GOSSIP_ERR_AGAIN, GOSSIP_ERR_TIMEOUT};
+use crate::boundary::failure::Failure;
+use crate::boundary::status::Status::{GOSSIP_ERR_AGAIN, GOSSIP_ERR_TIMEOUT};
 
 /// The only place where this crate reads the clock.
 #[allow(clippy::disallowed_methods)]
@@ -12,7 +12,7 @@ pub(crate) fn now() -> Instant {
 }
 
 /// Longer than any process runs, short enough to be added to any clock.
-pub(crate) const FOR_EVER: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
+pub(crate) const FOREVER: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 
 /// A timeout in milliseconds: negative waits for ever, 0 does not wait.
 #[derive(Debug, Clone, Copy)]
@@ -20,7 +20,7 @@ pub(crate) struct Timeout(pub(crate) i32);
 
 impl Timeout {
     pub(crate) fn duration(self) -> Duration {
-        u64::try_from(self.0).map_or(FOR_EVER, Duration::from_millis)
+        u64::try_from(self.0).map_or(FOREVER, Duration::from_millis)
     }
 
     /// `None` means no limit.
@@ -50,12 +50,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn not_waiting_and_waiting_in_vain_differ() {
+    fn a_zero_timeout_returns_again_and_an_expired_one_timeout() {
         let full = || Err::<(), _>(Failure::new(GOSSIP_ERR_AGAIN, "full"));
 
         assert_eq!(Timeout(0).classify(full()).unwrap_err().status, GOSSIP_ERR_AGAIN);
         assert_eq!(Timeout(10).classify(full()).unwrap_err().status, GOSSIP_ERR_TIMEOUT);
-        assert_eq!(Timeout(-1).duration(), FOR_EVER);
+        assert_eq!(Timeout(-1).duration(), FOREVER);
         assert_eq!(Timeout(-1).limit(), None);
     }
 }
