@@ -463,7 +463,8 @@ typedef enum {
     GOSSIP_FINDING_NOT_LISTED = 22,
     /// This host no longer has its advertised address.
     GOSSIP_FINDING_ADDRESS_LOST = 23,
-    /// This node has no watch, so only probes find crashes.
+    /// This node has no watch (an idle TCP connection that reveals a crash), so only probes find
+    /// crashes.
     GOSSIP_FINDING_NO_WATCH = 24,
 } gossip_finding_t;
 
@@ -605,7 +606,7 @@ typedef enum {
 /// The types of events. A name such as `member` stands for the getter `gossip_event_member`. The
 /// numbers never change; ignore types that you don't know.
 typedef enum {
-    /// What `gossip_event_type` returns for NULL.
+    /// The result of `gossip_event_type` for NULL.
     GOSSIP_EVENT_NONE = 0,
     /// `member` has joined or rejoined. Also sent for this node when it starts.
     GOSSIP_EVENT_JOIN = 1,
@@ -1268,14 +1269,13 @@ gossip_status_t gossip_shutdown(const gossip_t *node,
                                 gossip_error_t **err);
 
 /// Frees a node. If the node is still running, it is shut down without leaving, and the other
-/// members take that for a crash; call `gossip_shutdown` first if a new node replaces it. The handles
-/// of its pools, listeners and packet receiver may be freed before or after it.
+/// members treat that as a crash; call `gossip_shutdown` first if a new node replaces it. The
+/// handles of its pools, listeners and packet receiver may be freed before or after it.
 ///
 /// Memory: frees `node`. Threads: any; in a callback of this node it returns at once, and another
 /// thread finishes the work. Blocks: until running callbacks return, so don't hold a lock that they
 /// need. A long wait is logged.
-GOSSIP_API
-void gossip_free(gossip_t *node);
+GOSSIP_API void gossip_free(gossip_t *node);
 
 /// Returns 1 between a successful start and the shutdown. Returns 0 otherwise, for NULL, and if the
 /// node is FATAL.
@@ -1589,9 +1589,9 @@ gossip_status_t gossip_pool_add_seeds(const gossip_pool_t *pool,
 /// passed. Meanwhile it resolves and tries the pool's seeds every second. Call it once, before your
 /// program serves. `readiness` may be NULL; otherwise it receives a `gossip_readiness_t`.
 ///
-/// A timeout is not an error, because the first node has nobody to join. A pool without seeds and
-/// members is ALONE at once. After JOINED, later calls return that at once, even during a network
-/// partition. Like `gossip_pool_join`, it also waits for `merge_remote_state`.
+/// A timeout is not an error, because the first node of a cluster finds no other member. A pool
+/// without seeds and members is ALONE at once. After JOINED, later calls return that at once, even
+/// during a network partition. Like `gossip_pool_join`, it also waits for `merge_remote_state`.
 ///
 /// Memory: borrows `pool`. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, CLOSED, FORKED, CANCELLED; INVALID_STATE before the start or after a leave.

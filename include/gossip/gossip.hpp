@@ -63,10 +63,12 @@
  *              They borrow from a handle or a callback. A view of a temporary handle or of a
  *              kept_member owns its data: gossip::member me = pool.local_node();
  * strings      (std::string_view, const char *) never own their data.
+ * lists        have `size`, `empty`, `begin` and `end`, like the standard containers.
  * arguments    are copied, or used only during the call.
  * sockets      are returned in a unique_fd, which closes them unless you call `release`.
  * delegates    belong to the library until their pool is shut down.
- * c_handle()   returns the wrapped pointer, for the functions of gossip.h.
+ * c_handle()   returns the wrapped pointer, for the functions of gossip.h. The explicit constructor of a
+ *              view borrows such a pointer, and `owner` keeps its target alive.
  *
  *
  * Threads and timeouts
@@ -166,6 +168,7 @@ inline std::size_t text_size(const char *text, std::size_t size) noexcept
 /// A timeout that never expires. Subtracting two times can't produce this value. Converted to `int` it is
 /// -1, as poll(2) expects.
 inline constexpr milliseconds no_limit{~(std::int64_t{1} << 62)};
+/// The same as `no_limit`.
 inline constexpr milliseconds forever = no_limit;
 
 /// A pointer and a length, made from a string or a container of bytes. An array of `char` is treated as a
@@ -173,6 +176,7 @@ inline constexpr milliseconds forever = no_limit;
 /// are an exception: see `key_bytes`.
 class bytes {
 public:
+    /// No bytes.
     bytes() noexcept = default;
 
     /// `size` bytes at `data`, which `owner` keeps alive, if there is one.
@@ -190,6 +194,7 @@ public:
     /// A literal, or a string in an array. A string that fills the array needs no NUL.
     template <std::size_t Size> bytes(const char (&text)[Size]) noexcept : bytes(text, detail::text_size(text, Size)) {}
 
+    /// The bytes of a string, which may include NULs.
     bytes(std::string_view text) noexcept : bytes(text.data(), text.size()) {}
 
     /// The elements of a std::string, std::vector, std::array, std::span of bytes, or an array of other bytes.
@@ -200,6 +205,7 @@ public:
     {
     }
 
+    /// Access to the bytes, as in a standard container. `operator[]` doesn't check the index.
     const std::uint8_t *data() const noexcept { return data_; }
     std::size_t size() const noexcept { return size_; }
     bool empty() const noexcept { return size_ == 0; }
@@ -213,6 +219,7 @@ public:
     /// A copy of the bytes.
     std::string str() const { return std::string(text()); }
 
+    /// Compares the contents.
     friend bool operator==(bytes left, bytes right) noexcept { return left.text() == right.text(); }
     friend bool operator!=(bytes left, bytes right) noexcept { return !(left == right); }
 
@@ -226,6 +233,7 @@ private:
 /// key, including NULs, unless the array contains a string.
 class key_bytes : public bytes {
 public:
+    /// The constructors accept the same arguments as those of `bytes`.
     key_bytes() noexcept = default;
     template <class Source, class = std::enable_if_t<std::is_convertible_v<const Source &, bytes>>>
     key_bytes(const Source &key) noexcept : bytes(key)
@@ -259,7 +267,9 @@ public:
     }
     key_or_label(const void *data, std::size_t size) noexcept : key(data, size), label(data, size) {}
 
+    /// The argument, read as a key.
     key_bytes key;
+    /// The argument, read as a label.
     bytes label;
 };
 
@@ -268,7 +278,10 @@ public:
 /// Threads: one at a time.
 class unique_fd {
 public:
+    /// No file descriptor.
     unique_fd() noexcept = default;
+
+    /// Takes ownership of `fd`.
     explicit unique_fd(gossip_fd_t fd) noexcept : fd_(fd) {}
     unique_fd(unique_fd &&other) noexcept : fd_(other.release()) {}
     unique_fd &operator=(unique_fd &&other) noexcept
@@ -297,6 +310,7 @@ public:
         ::pthread_setcancelstate(before, &before);
     }
 
+    /// Whether it has a file descriptor.
     explicit operator bool() const noexcept { return fd_ >= 0; }
 
 private:
@@ -306,6 +320,7 @@ private:
 /// Whether a returned socket has O_NONBLOCK.
 enum class fd_mode : std::uint32_t { blocking = GOSSIP_FD_BLOCKING, nonblocking = GOSSIP_FD_NONBLOCK };
 
+/// Short names for the two modes.
 inline constexpr fd_mode blocking = fd_mode::blocking;
 inline constexpr fd_mode nonblocking = fd_mode::nonblocking;
 
@@ -548,6 +563,7 @@ private:
 /// Memory: strings live as long as a copy of the error. Threads: any.
 class error : public std::system_error {
 public:
+    /// Wraps a failure.
     explicit error(failure why) : std::system_error(why.code()), why_(std::move(why)) {}
 
     /// The message of the failure.
@@ -649,6 +665,7 @@ public:
     /// Frees the current handle and takes ownership of `taken`.
     void reset(T *taken = nullptr) noexcept { Free(std::exchange(handle_, taken)); }
 
+    /// False if it is empty.
     explicit operator bool() const noexcept { return handle_ != nullptr; }
 
 protected:
@@ -812,6 +829,7 @@ private:
 /// For asio, write `{asio::ip::address_v4(addr.v4()), addr.port()}`.
 class address {
 public:
+    /// An empty address.
     address() noexcept = default;
 
     /// Converts from the C struct.
@@ -839,8 +857,13 @@ public:
         return gossip_addr_format(&addr_, text, sizeof text, &len) == GOSSIP_OK ? std::string(text, len) : std::string();
     }
 
+    /// Whether it is an IPv4 address.
     bool is_v4() const noexcept { return addr_.family == 4; }
+
+    /// Whether it is an IPv6 address.
     bool is_v6() const noexcept { return addr_.family == 6; }
+
+    /// The port, in host byte order.
     std::uint16_t port() const noexcept { return addr_.port; }
 
     /// The interface of a link-local IPv6 address; otherwise 0.
@@ -857,10 +880,12 @@ public:
         return ip;
     }
 
+    /// False for an empty address.
     explicit operator bool() const noexcept { return addr_.family != 0; }
 
     const gossip_addr_t *c_handle() const noexcept { return &addr_; }
 
+    /// Compares family, IP address, port and scope, in that order.
     friend bool operator==(const address &left, const address &right) noexcept { return left.key() == right.key(); }
     friend bool operator!=(const address &left, const address &right) noexcept { return left.key() != right.key(); }
     friend bool operator<(const address &left, const address &right) noexcept { return left.key() < right.key(); }
@@ -880,10 +905,13 @@ private:
 
 /// A setting, as `config::keys` and `pool_config::keys` list them.
 struct config_key {
+    /// The key for `set` and `get`.
     std::string_view name;
     /// A gossip_key_kind_t.
     std::int32_t kind = 0;
+    /// The valid values, in words.
     std::string_view range;
+    /// A description of the setting.
     std::string_view about;
 };
 
@@ -992,6 +1020,7 @@ enum class ask : std::uint32_t {
     tcp_ping = GOSSIP_ASK_TCP_PING,
 };
 
+/// Combines questions.
 constexpr ask operator|(ask left, ask right) noexcept
 {
     return static_cast<ask>(static_cast<std::uint32_t>(left) | static_cast<std::uint32_t>(right));
@@ -1111,6 +1140,7 @@ public:
         return {text, len};
     }
 
+    /// The metadata that the member has announced.
     bytes meta() const noexcept
     {
         std::size_t len = 0;
@@ -1148,6 +1178,7 @@ public:
     /// Errors: null_arg for an empty member.
     kept_member keep(on_error fail GOSSIP_HPP_OR_THROW) const;
 
+    /// False for an empty member.
     explicit operator bool() const noexcept { return member_ != nullptr; }
 
     const gossip_member_t *c_handle() const noexcept { return member_; }
@@ -1312,6 +1343,7 @@ public:
     {
     }
 
+    /// The key, in UTF-8.
     std::string_view key() const noexcept { return gossip_entry_key(entry_); }
 
     /// Empty if the entry was removed.
@@ -1325,6 +1357,7 @@ public:
     /// Whether an event reports that the entry was deleted, has expired, or has disappeared with its member.
     bool is_removed() const noexcept { return entry_ != nullptr && gossip_entry_value(entry_, nullptr) == nullptr; }
 
+    /// Whether it was written with `entry_kind::own`.
     bool is_own() const noexcept { return gossip_entry_is_own(entry_) != 0; }
 
     /// The name of the member that wrote it.
@@ -1346,6 +1379,7 @@ public:
         return at.count() == 0 ? std::nullopt : std::optional(at);
     }
 
+    /// False for an empty entry.
     explicit operator bool() const noexcept { return entry_ != nullptr; }
 
     const gossip_entry_t *c_handle() const noexcept { return entry_; }
@@ -1361,6 +1395,8 @@ private:
 class map_entries {
 public:
     map_entries() noexcept = default;
+
+    /// Takes ownership of a list from gossip.h.
     explicit map_entries(gossip_entries_t *taken) : entries_(taken, gossip_entries_free) {}
 
     std::size_t size() const noexcept { return gossip_entries_len(c_handle()); }
@@ -1401,7 +1437,10 @@ public:
         fail.ok(gossip_buffer_append(buffer_, data.data(), data.size()));
     }
 
+    /// Empties the buffer.
     void clear() const noexcept { (void)gossip_buffer_clear(buffer_); }
+
+    /// The number of bytes that have been appended.
     std::size_t size() const noexcept { return gossip_buffer_len(buffer_); }
 
     /// How many bytes fit.
@@ -2028,6 +2067,7 @@ public:
     {
     }
 
+    /// The level at which it was logged.
     log_level level() const noexcept { return static_cast<log_level>(gossip_record_level(record_)); }
 
     /// The module that logged it.
@@ -2062,7 +2102,7 @@ struct joined_address {
 
 namespace detail {
 
-/// What joined and joined_view have in common.
+/// The functions that joined and joined_view share.
 template <class List> class joined_addresses {
 public:
     /// The number of addresses that were tried, including seeds that didn't resolve.
@@ -2163,6 +2203,7 @@ class event : public handle<gossip_event_t, gossip_event_free> {
 public:
     using handle::handle;
 
+    /// The type, which decides which getters apply. `none` for an empty event.
     event_type type() const noexcept { return static_cast<event_type>(gossip_event_type(c_handle())); }
 
     /// The id of the event's pool, or -1.
@@ -2183,7 +2224,7 @@ public:
     /// The entry of an `entry` event. If it converts to false, read the whole map.
     map_entry entry() const & noexcept { return map_entry(gossip_event_entry(c_handle())); }
 
-    // Views of a temporary event keep it alive: `gossip::member who = queue.poll().member();`
+    /// Views of a temporary event keep it alive: `gossip::member who = queue.poll().member();`
     gossip::member member() && { return view<gossip::member>(gossip_event_member(c_handle())); }
     gossip::member other_member() && { return view<gossip::member>(gossip_event_other_member(c_handle())); }
     member_list members() && { return view<member_list>(gossip_event_members(c_handle())); }
@@ -2609,7 +2650,9 @@ inline unique_fd dial(std::string_view addr, std::int32_t id, milliseconds timeo
 
 /// A datagram; false if there was none.
 struct packet {
+    /// The payload.
     std::vector<std::uint8_t> data;
+    /// The source address.
     address from;
 
     explicit operator bool() const noexcept { return static_cast<bool>(from); }
@@ -2757,7 +2800,9 @@ public:
 
 /// An element of `listeners`.
 struct listener_stats {
+    /// As `listener::name` returns it.
     std::string_view name;
+    /// The counters of its backlog.
     queue_stats stats;
 };
 
@@ -2834,6 +2879,7 @@ public:
     /// The state of the network path to the member.
     gossip::path path() const noexcept { return static_cast<gossip::path>(gossip_explanation_path(c_handle())); }
 
+    /// The durations that the conclusion is based on.
     explanation_times times() const noexcept
     {
         std::int64_t since = -1, heard = -1, acked = -1, rtt = -1, dead_in = -1;
@@ -2997,6 +3043,7 @@ inline migration event::migration(on_error fail) const
 /// Threads: one at a time, unless it is const.
 class secret {
 public:
+    /// No key.
     secret() noexcept = default;
     secret(const secret &) noexcept = default;
     secret &operator=(const secret &) noexcept = default;
@@ -3145,7 +3192,7 @@ public:
     }
 
     /// Waits until this node has joined another member and loaded the shared map, and tries the seeds
-    /// meanwhile. A timeout is not an error, because the first node has nobody to join.
+    /// meanwhile. A timeout is not an error, because the first node of a cluster finds no other member.
     ///
     /// Blocks: up to `timeout`. Errors: invalid_state before the start or after a leave.
     readiness wait_ready(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
@@ -3722,7 +3769,7 @@ public:
 /// the port, and `start` starts serving it.
 ///
 /// Memory: the destructor shuts the node down without leaving, and waits for running callbacks. Unless
-/// `shutdown` was called, the other members take that for a crash. Pools and listeners may be destroyed
+/// `shutdown` was called, the other members treat that as a crash. Pools and listeners may be destroyed
 /// before or after it. Threads: any. Errors: most functions also fail with closed after the shutdown.
 class node : public handle<gossip_t, gossip_free> {
 public:

@@ -18,8 +18,8 @@ pub(crate) fn cancellation_point() {
     if cfg!(miri) {
         return;
     }
-    // SAFETY: it takes and touches nothing. If it unwinds, the frames above it hold no more than what
-    // the caller has lent.
+    // SAFETY: it has no arguments. If it unwinds, the frames above it hold only references to the
+    // caller's data.
     unsafe { pthread_testcancel() };
 }
 
@@ -32,7 +32,7 @@ fn set_state(state: c_int) -> c_int {
     if cfg!(miri) {
         return before;
     }
-    // SAFETY: the state is one that exists, and the memory is ours.
+    // SAFETY: `state` is a valid state, and `before` is a local variable.
     unsafe { pthread_setcancelstate(state, &raw mut before) };
     before
 }

@@ -1,6 +1,6 @@
 //! The contents of a long-lived handle, and fork detection.
 //!
-//! Threads don't poison_on_panic a fork, so a child could hang on a node's locks. Each handle therefore remembers the
+//! Threads don't survive a fork, so a child could hang on a node's locks. Each handle therefore remembers the
 //! process that created it. The check is one load.
 
 use std::sync::{PoisonError, RwLock};
@@ -11,7 +11,7 @@ use crate::boundary::failure::Failure;
 use crate::boundary::poison::Poison;
 use crate::boundary::status::Status::{GOSSIP_ERR_CLOSED, GOSSIP_ERR_FORKED};
 
-/// Fails in a child of the process in which something was made.
+/// Fails in a child of the process that created a handle.
 pub(crate) fn check_origin(origin: Origin) -> Result<(), Failure> {
     if origin.is_here() {
         return Ok(());

@@ -29,7 +29,7 @@ pub(crate) fn prevent_unload() {
 
     let mut info = MaybeUninit::uninit();
     let mut map = ptr::null_mut();
-    // SAFETY: both results are written to our own memory. The map and its name are valid while this code is loaded.
+    // SAFETY: both results are written to local variables. The map and its name are valid while this code is loaded.
     let path = unsafe {
         if libc::dladdr1((&raw const IS_DONE).cast(), info.as_mut_ptr(), &raw mut map, RTLD_DL_LINKMAP) == 0 {
             return;

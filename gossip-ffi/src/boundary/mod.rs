@@ -1,4 +1,4 @@
-//! What every call passes through: guards, the conversion of arguments, and failures.
+//! The boundary between C and Rust: guards against panics, forks and signals, the conversion of arguments, and failures.
 
 pub(crate) mod cancel;
 pub(crate) mod entry;

@@ -10,6 +10,7 @@ use gossip_core::USER_STATE_MAX;
 use crate::boundary::failure::Failure;
 use crate::boundary::status::Status::*;
 
+/// Unwraps a required pointer argument.
 pub(crate) fn required<T>(handle: Option<T>, name: &'static str) -> Result<T, Failure> {
     handle.ok_or_else(|| Failure::null(name))
 }
@@ -31,7 +32,7 @@ pub(crate) fn write_optional<T>(out: Option<&mut MaybeUninit<T>>, value: T) {
     }
 }
 
-/// Gives a new handle to the caller. `make` runs only if there is somewhere to put it.
+/// Writes a new handle to a required out-parameter. `make` doesn't run if `out` is NULL.
 pub(crate) fn write_handle<T>(
     out: Option<&mut MaybeUninit<*mut T>>,
     name: &'static str,
@@ -52,7 +53,7 @@ pub(crate) unsafe fn text<'a>(pointer: *const c_char, name: &'static str) -> Res
     str::from_utf8(text).map_err(|_| Failure::argument(GOSSIP_ERR_INVALID_UTF8, name, "is not UTF-8"))
 }
 
-/// The bytes at `pointer` up to the first NUL, whatever they are.
+/// The bytes at `pointer` up to the first NUL. They needn't be UTF-8.
 ///
 /// # Safety
 /// `pointer` is NULL or ends with a NUL, and lives for `'a`.
@@ -64,10 +65,10 @@ pub(crate) unsafe fn c_bytes<'a>(pointer: *const c_char, name: &'static str) -> 
     Ok(unsafe { CStr::from_ptr(pointer) }.to_bytes())
 }
 
-/// The `count` items at `pointer`; `(NULL, 0)` is none.
+/// The `count` items at `pointer`; `(NULL, 0)` is empty.
 ///
 /// # Safety
-/// `pointer` is NULL or holds that many, and lives for `'a`.
+/// `pointer` is NULL or holds `count` items, and lives for `'a`.
 pub(crate) unsafe fn list<'a, T: Copy>(
     pointer: *const T,
     count: usize,
@@ -163,12 +164,12 @@ pub(crate) unsafe fn copy_out<T: Copy>(items: &[T], to: *mut T, name: &'static s
         return Err(Failure::null(name));
     }
     // SAFETY: not NULL, hence by this function's contract large enough; the caller's
-    // memory and ours cannot overlap.
+    // memory cannot overlap `items`.
     unsafe { ptr::copy_nonoverlapping(items.as_ptr(), to, items.len()) };
     Ok(())
 }
 
-/// Copies `items` to the caller's array if all fit, and says how many there are.
+/// Copies `items` to the caller's array if all fit, and writes their number to `count`.
 ///
 /// # Safety
 /// `array` is NULL or has room for `cap` of them, which need not be initialised.
@@ -187,14 +188,14 @@ pub(crate) unsafe fn fill_array<T: Copy>(
     if items.is_empty() {
         return Ok(());
     }
-    // SAFETY: they fit into the room that the caller of this function vouches for.
+    // SAFETY: there are at most `cap` items, for which `array` has room by this function's contract.
     unsafe { copy_out(items, array, name) }
 }
 
 /// The largest UDP payload over IPv4. It also bounds names and labels.
 pub(crate) const DATAGRAM_MAX: usize = 65_507;
 
-/// Lends bytes to C. An empty slice may have the address 1, which Go's runtime treats as corrupt memory and aborts.
+/// The address of `bytes` for C. An empty slice may have the address 1, which Go's runtime treats as corrupt memory and aborts.
 pub(crate) fn bytes_ptr(bytes: &[u8]) -> *const u8 {
     if bytes.is_empty() { c"".as_ptr().cast() } else { bytes.as_ptr() }
 }
@@ -204,7 +205,7 @@ pub(crate) fn terminated(bytes: &[u8]) -> Box<[u8]> {
     bytes.iter().copied().chain([0]).collect()
 }
 
-/// Lends the result of [`terminated`], or an empty string, and writes its length without the NUL.
+/// The address of the result of [`terminated`], or of an empty string. It also writes its length without the NUL.
 pub(crate) fn terminated_ptr(text: Option<&[u8]>, len: Option<&mut MaybeUninit<usize>>) -> *const c_char {
     let text = text.unwrap_or(b"\0");
     write_optional(len, text.len() - 1);

@@ -23,7 +23,7 @@ pub(crate) fn on_helper_thread<T: Send>(name: &str, work: impl FnOnce() -> T + S
     thread::scope(|scope| {
         let spawn = || {
             let _blocked = SignalsBlocked::new();
-            gossip_fork::thread(name).spawn_scoped(scope, work)
+            gossip_os::thread(name).spawn_scoped(scope, work)
         };
         Ok(spawn()?.join().unwrap_or_else(|panic| resume_unwind(panic)))
     })
@@ -52,7 +52,7 @@ pub(crate) fn without_sigpipe<T>(work: impl FnOnce() -> T) -> T {
     if !was_pending && is_sigpipe_pending() {
         let mut only = MaybeUninit::uninit();
         let mut taken = 0;
-        // SAFETY: all memory is our own, and `sigemptyset` initialises the set; `sigwait` for
+        // SAFETY: all pointers are to local variables, and `sigemptyset` initialises the set; `sigwait` for
         // a blocked, pending signal returns at once.
         unsafe {
             libc::sigemptyset(only.as_mut_ptr());
@@ -65,7 +65,7 @@ pub(crate) fn without_sigpipe<T>(work: impl FnOnce() -> T) -> T {
 
 fn is_sigpipe_pending() -> bool {
     let mut pending = MaybeUninit::uninit();
-    // SAFETY: `sigpending` initialises the set, memory of our own.
+    // SAFETY: `sigpending` initialises the set, a local variable.
     unsafe {
         libc::sigpending(pending.as_mut_ptr()) == 0 && libc::sigismember(pending.as_ptr(), libc::SIGPIPE) == 1
     }
@@ -108,7 +108,7 @@ impl Drop for SignalsBlocked {
 
 fn is_main_thread() -> bool {
     // glibc has `gettid` only since 2.30.
-    // SAFETY: neither call takes or touches anything.
+    // SAFETY: neither call has a pointer argument.
     #[cfg(target_os = "linux")]
     return unsafe { libc::syscall(libc::SYS_gettid) == libc::c_long::from(libc::getpid()) };
     #[cfg(not(target_os = "linux"))]
@@ -117,7 +117,7 @@ fn is_main_thread() -> bool {
 
 fn own_mask() -> Signals {
     let mut own = MaybeUninit::uninit();
-    // SAFETY: without a set `pthread_sigmask` only initialises `own`, memory of our own.
+    // SAFETY: without a set `pthread_sigmask` only initialises `own`, a local variable.
     let own = unsafe {
         libc::pthread_sigmask(libc::SIG_BLOCK, ptr::null(), own.as_mut_ptr());
         own.assume_init()
@@ -135,7 +135,7 @@ struct MaskGuard {
 impl MaskGuard {
     fn new(mask: &libc::sigset_t) -> Self {
         let mut before = MaybeUninit::uninit();
-        // SAFETY: `pthread_sigmask` with a known `how` cannot fail and initialises `before`, memory of our own.
+        // SAFETY: `pthread_sigmask` with a known `how` cannot fail and initialises `before`, a local variable.
         unsafe {
             libc::pthread_sigmask(libc::SIG_SETMASK, mask, before.as_mut_ptr());
             Self { before: before.assume_init() }
@@ -145,7 +145,7 @@ impl MaskGuard {
 
 impl Drop for MaskGuard {
     fn drop(&mut self) {
-        // SAFETY: the set was filled by `pthread_sigmask` in this very thread: `MaskGuard` never leaves the
+        // SAFETY: the set was filled by `pthread_sigmask` in this thread: `MaskGuard` never leaves the
         // call that made it.
         unsafe { libc::pthread_sigmask(libc::SIG_SETMASK, &raw const self.before, ptr::null_mut()) };
     }
@@ -241,7 +241,7 @@ fn signals_from_proc() -> Option<(Signals, Signals)> {
 }
 
 /// The main thread's mask when it was last known for certain, with the signals that it waits for in `sigwait`. Until
-/// then, and on systems other than Linux, the mask of the thread that last started a node stands in for it.
+/// then, and on systems other than Linux, the mask of the thread that last started a node is used instead.
 static LAST_MASK: AtomicU64 = AtomicU64::new(!FAULTS);
 
 /// Called by the thread that starts a node.
@@ -262,7 +262,7 @@ fn caught_signals() -> Signals {
     SIGNALS.filter(has_handler).fold(0, |mask, signal| mask | 1 << (signal - 1))
 }
 
-/// In a forked child.
+/// Runs in a forked child.
 extern "C" fn set_child_mask() {
     if let Some(mask) = FORKED.get() {
         // SAFETY: the set is initialised.

@@ -14,7 +14,7 @@ pub(crate) fn now() -> Instant {
 /// Longer than any process runs, short enough to be added to any clock.
 pub(crate) const FOREVER: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 
-/// A timeout in milliseconds: negative waits for ever, 0 does not wait.
+/// A timeout in milliseconds: negative waits without a limit, 0 does not wait.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Timeout(pub(crate) i32);
 

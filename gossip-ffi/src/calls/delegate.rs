@@ -202,12 +202,11 @@ pub(crate) struct OwnedDelegate {
     table: gossip_delegate_t,
 }
 
-// SAFETY: `table` holds function pointers and `user_data`. The header tells the program
-// that they are used on the library's threads, at most one notification and one question
-// at a time, and that `destroy` comes last, on whichever thread; so the program has made
-// `user_data` fit for it. Rust never looks behind that pointer.
+// SAFETY: `table` holds function pointers and `user_data`. The header requires that they can be
+// used on the library's threads, by one notification and one question at a time, and that
+// `destroy` can run on any thread. Rust never dereferences `user_data`.
 unsafe impl Send for OwnedDelegate {}
-// SAFETY: as above; a shared reference gives no more than the same calls.
+// SAFETY: as above; a shared reference allows only the same calls.
 unsafe impl Sync for OwnedDelegate {}
 
 impl OwnedDelegate {
@@ -248,8 +247,8 @@ impl OwnedDelegate {
 impl Drop for OwnedDelegate {
     fn drop(&mut self) {
         if let Some(destroy) = self.table.destroy {
-            // SAFETY: the program gave this function for this call, which is the only one:
-            // the delegate is dropped once, when nothing can call back any more.
+            // SAFETY: the program passed `destroy` for this purpose. The delegate is dropped once,
+            // after its last callback.
             unsafe { destroy(self.table.user_data) };
         }
     }
@@ -308,7 +307,7 @@ mod tests {
         let refused = read(&later(&destroyed, size_of::<Later>(), 1)).unwrap_err();
 
         assert_eq!(refused.status, GOSSIP_ERR_ABI_MISMATCH);
-        assert_eq!(destroyed.load(Ordering::Relaxed), 2, "destroy is owed in both cases");
+        assert_eq!(destroyed.load(Ordering::Relaxed), 2, "destroy is called in both cases");
     }
 
     #[test]

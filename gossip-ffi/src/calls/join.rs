@@ -78,9 +78,9 @@ pub unsafe extern "C-unwind" fn gossip_pool_add_seeds(
 /// passed. Meanwhile it resolves and tries the pool's seeds every second. Call it once, before your
 /// program serves. `readiness` may be NULL; otherwise it receives a `gossip_readiness_t`.
 ///
-/// A timeout is not an error, because the first node has nobody to join. A pool without seeds and
-/// members is ALONE at once. After JOINED, later calls return that at once, even during a network
-/// partition. Like `gossip_pool_join`, it also waits for `merge_remote_state`.
+/// A timeout is not an error, because the first node of a cluster finds no other member. A pool
+/// without seeds and members is ALONE at once. After JOINED, later calls return that at once, even
+/// during a network partition. Like `gossip_pool_join`, it also waits for `merge_remote_state`.
 ///
 /// Memory: borrows `pool`. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, CLOSED, FORKED, CANCELLED; INVALID_STATE before the start or after a leave.

@@ -100,7 +100,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_keyring_list(
             return Err(Failure::null("keys"));
         }
         let sizes: Vec<_> = all.iter().map(|key| key.as_bytes().len()).collect();
-        // SAFETY: the caller gives room for `cap` numbers, and they are no more.
+        // SAFETY: `lens` has room for `cap` numbers, and there are at most `cap` keys.
         unsafe { copy_out(&sizes, lens, "lens") }?;
         for (index, key) in all.iter().enumerate() {
             // SAFETY: `index` < `cap`, no key is longer than GOSSIP_KEY_MAX, and the caller

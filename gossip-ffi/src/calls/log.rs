@@ -28,11 +28,10 @@ struct OwnedSink {
     destroy: Option<unsafe extern "C" fn(user_data: *mut c_void)>,
 }
 
-// SAFETY: the header tells the program that `callback` is used on a thread of the library,
-// once at a time, and that `destroy` comes last, on whichever thread; so the program has made
-// `user_data` fit for it. Rust never looks behind that pointer.
+// SAFETY: the header requires that `callback` can run on a thread of the library, one call at a time,
+// and that `destroy` can run on any thread. Rust never dereferences `user_data`.
 unsafe impl Send for OwnedSink {}
-// SAFETY: as above; a shared reference gives no more than the same calls.
+// SAFETY: as above; a shared reference allows only the same calls.
 unsafe impl Sync for OwnedSink {}
 
 impl OwnedSink {
@@ -47,8 +46,8 @@ impl OwnedSink {
 impl Drop for OwnedSink {
     fn drop(&mut self) {
         if let Some(destroy) = self.destroy {
-            // SAFETY: the program gave this function for this call, which is the only one: the
-            // sink is dropped once, when nothing can call back any more.
+            // SAFETY: the program passed `destroy` for this purpose. The sink is dropped once,
+            // after its last callback.
             unsafe { destroy(self.user_data) };
         }
     }

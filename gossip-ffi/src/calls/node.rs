@@ -128,8 +128,8 @@ pub extern "C-unwind" fn gossip_shutdown(
 }
 
 /// Frees a node. If the node is still running, it is shut down without leaving, and the other
-/// members take that for a crash; call `gossip_shutdown` first if a new node replaces it. The handles
-/// of its pools, listeners and packet receiver may be freed before or after it.
+/// members treat that as a crash; call `gossip_shutdown` first if a new node replaces it. The
+/// handles of its pools, listeners and packet receiver may be freed before or after it.
 ///
 /// Memory: frees `node`. Threads: any; in a callback of this node it returns at once, and another
 /// thread finishes the work. Blocks: until running callbacks return, so don't hold a lock that they
@@ -142,7 +142,7 @@ pub extern "C" fn gossip_free(node: Option<Box<gossip_t>>) {
         if matches!(gossip.shutdown(FOREVER), Err(Error::Deadlock)) {
             let _blocked = SignalsBlocked::new();
             let reap = move || drop(gossip.shutdown(FOREVER));
-            // Without a thread the node lives on; no handle is left that could return the error.
+            // If no thread can be started, the node keeps running. This function has no way to report that.
             drop(gossip_os::thread("gossip-reap").spawn(reap));
         }
         Ok(())

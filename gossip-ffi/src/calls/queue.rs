@@ -270,8 +270,8 @@ pub unsafe extern "C-unwind" fn gossip_queue_poll_batch(
         let taken = queue.take(cap, Timeout(timeout_ms))?;
         count.write(taken.len());
         for (index, event) in taken.into_iter().enumerate() {
-            // SAFETY: not NULL, and no more than `cap` were taken, which by the header's rule
-            // for buffers is the room.
+            // SAFETY: not NULL, and at most `cap` events were polled, for which the array has room
+            // by the header's rule for arrays.
             unsafe { events.add(index).write(Box::into_raw(gossip_event_t::boxed(event))) };
         }
         Ok(())

@@ -154,7 +154,7 @@ fn duplicate(fds: &[gossip_fd_t]) -> Result<(Sockets, Vec<(gossip_fd_t, i32)>), 
         };
         let mode = fcntl(fd, libc::F_GETFL, 0).map_err(|_| invalid("is not an open file descriptor"))?;
         let copy = fcntl(fd, libc::F_DUPFD_CLOEXEC, FIRST)?;
-        // SAFETY: it was made just now, and no other code knows it.
+        // SAFETY: the duplicate is new, so it has no other owner.
         let copy = unsafe { OwnedFd::from_raw_fd(copy) };
         match socket_type(&copy).map_err(|_| invalid("is not a socket"))? {
             libc::SOCK_STREAM => sockets.tcp.push(TcpListener::from(copy)),

@@ -96,7 +96,8 @@ pub enum gossip_finding_t {
     GOSSIP_FINDING_NOT_LISTED = 22,
     /// This host no longer has its advertised address.
     GOSSIP_FINDING_ADDRESS_LOST = 23,
-    /// This node has no watch, so only probes find crashes.
+    /// This node has no watch (an idle TCP connection that reveals a crash), so only probes find
+    /// crashes.
     GOSSIP_FINDING_NO_WATCH = 24,
 }
 

@@ -31,8 +31,8 @@ impl gossip_event_t {
             return;
         }
         let event = Box::into_raw(self);
-        // SAFETY: it came out of a box just now. What it held is dropped once, and then its memory is that of an
-        // event without a value.
+        // SAFETY: the pointer comes from `Box::into_raw`. The event is dropped once, and its allocation is then
+        // treated as uninitialised.
         let memory = unsafe {
             event.drop_in_place();
             Box::from_raw(event.cast::<MaybeUninit<Self>>())

@@ -11,7 +11,7 @@ use crate::boundary::entry::getter;
 #[repr(C)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum gossip_event_type_t {
-    /// What `gossip_event_type` returns for NULL.
+    /// The result of `gossip_event_type` for NULL.
     GOSSIP_EVENT_NONE = 0,
     /// `member` has joined or rejoined. Also sent for this node when it starts.
     GOSSIP_EVENT_JOIN = 1,

@@ -19,7 +19,7 @@ pub struct gossip_members_t {
     list: Arc<List>,
 }
 
-/// What the snapshots of a pool share while nothing changes.
+/// A sorted list, which the snapshots of one version share.
 struct List {
     members: Box<[gossip_member_t]>,
     version: u64,
@@ -32,7 +32,7 @@ pub(crate) struct ListCache(Mutex<Option<(Arc<View>, Arc<List>)>>);
 /// A member. It is valid as long as its snapshot or event, or until its callback returns.
 pub struct gossip_member_t {
     member: Member,
-    /// Made when first asked for: most snapshots are only counted or searched.
+    /// Created on first use: most snapshots are only counted or searched.
     texts: OnceLock<Texts>,
 }
 
@@ -99,14 +99,14 @@ impl ListCache {
         }
         let made = gossip_members_t::new(view.members(), view.version());
         let before = last.replace((view, Arc::clone(&made.list)));
-        // A large list takes long to free, and others wait for the lock.
+        // A large list takes long to free, and other threads wait for the lock.
         drop(last);
         drop(before);
         made
     }
 }
 
-/// Hands out terminated bytes and their length without the NUL.
+/// Returns one of the NUL-terminated copies, and writes its length without the NUL.
 fn text_ptr<'a>(
     member: Option<&'a gossip_member_t>,
     part: impl FnOnce(&'a Texts) -> &'a [u8],

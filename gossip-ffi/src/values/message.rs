@@ -59,7 +59,7 @@ impl gossip_message_t {
     }
 }
 
-/// Lends one of the names in a message.
+/// Returns one of the names in a message, and writes its length.
 fn name_ptr(
     message: Option<&gossip_message_t>,
     which: impl FnOnce(&Names) -> &[u8],

@@ -9,7 +9,7 @@ use crate::boundary::pointers::write_out;
 use crate::boundary::status::Status::*;
 use crate::boundary::status::{Status, gossip_status_t};
 
-/// One code: its name, its text, whether the same call may succeed later.
+/// A status code with its name and description.
 struct Row {
     code: Status,
     name: &'static CStr,

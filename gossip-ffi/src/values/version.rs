@@ -21,7 +21,7 @@ const VERSION: &CStr = match CStr::from_bytes_with_nul(concat!(env!("CARGO_PKG_V
     Err(_) => panic!("the version has no NUL inside"),
 };
 
-/// A decimal number of the package's version, read by the compiler.
+/// Parses a part of the package's version at compile time.
 const fn number(text: &str) -> u32 {
     let bytes = text.as_bytes();
     let (mut value, mut index) = (0, 0);
