@@ -77,7 +77,7 @@ public:
             if (::poll(waits, 3, 1000) <= 0)
                 continue;
             for (const gossip::event &event : events_.events(0ms))
-                hear(event);
+                handle(event);
             while (const gossip::connection caller = echo_.accept(0ms))
                 send_all(caller.fd, receive_some(caller.fd));
             while (const gossip::connection caller = http_.accept(0ms))
@@ -87,7 +87,7 @@ public:
     }
 
 private:
-    void hear(const gossip::event &event)
+    void handle(const gossip::event &event)
     {
         // A broadcast may arrive more than once.
         if (event.type() == gossip::event_type::message && event.data() != last_news_) {

@@ -1,8 +1,8 @@
 // Nodes that find each other whichever starts first, and again after a crash or a network partition.
 // When a member fails, they print a diagnosis.
 //
-//     ./standing_seeds ada 7946 127.0.0.1:7946,127.0.0.1:7947        in one terminal
-//     ./standing_seeds ben 7947 127.0.0.1:7946,127.0.0.1:7947        in another
+//     ./rejoin ada 7946 127.0.0.1:7946,127.0.0.1:7947        in one terminal
+//     ./rejoin ben 7947 127.0.0.1:7946,127.0.0.1:7947        in another
 //
 // All nodes use the same seeds, which may include their own address. The end of input leaves.
 #include <gossip/gossip.hpp>
@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-void tell(const gossip::pool &pool, const gossip::event &event)
+void print_event(const gossip::pool &pool, const gossip::event &event)
 {
     const gossip::member who = event.member();
 
@@ -56,13 +56,13 @@ void run(const std::string &name, const std::string &port, const std::string &se
     const gossip::pool pool = node.register_pool(local);
 
     node.start(); // does not wait for the seeds
-    std::thread telling([&] {
+    std::thread printing([&] {
         for (const gossip::event &event : queue.events())
-            tell(pool, event);
+            print_event(pool, event);
     });
     std::cin.ignore(std::numeric_limits<std::streamsize>::max());
     queue.close();
-    telling.join();
+    printing.join();
     node.leave(5s);
 }
 
@@ -71,7 +71,7 @@ void run(const std::string &name, const std::string &port, const std::string &se
 int main(int argc, char **argv)
 {
     if (argc != 4) {
-        std::cerr << "usage: standing_seeds NAME PORT SEED,SEED...\n";
+        std::cerr << "usage: rejoin NAME PORT SEED,SEED...\n";
         return 2;
     }
     try {

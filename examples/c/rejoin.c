@@ -2,8 +2,8 @@
  * Nodes that find each other whichever starts first, and again after a crash or a network partition.
  * When a member fails, they print a diagnosis.
  *
- *     ./standing_seeds ada 7946 127.0.0.1:7946,127.0.0.1:7947        in one terminal
- *     ./standing_seeds ben 7947 127.0.0.1:7946,127.0.0.1:7947        in another
+ *     ./rejoin ada 7946 127.0.0.1:7946,127.0.0.1:7947        in one terminal
+ *     ./rejoin ben 7947 127.0.0.1:7946,127.0.0.1:7947        in another
  *
  * All nodes use the same seeds, which may include their own address. Enter, or the end of
  * input, leaves.
@@ -27,7 +27,7 @@ static void fail(const char *call, const gossip_error_t *err)
 }
 
 /* Explains the member's state and checks the network path to it. */
-static void say_why(const gossip_pool_t *pool, const char *name)
+static void print_diagnosis(const gossip_pool_t *pool, const char *name)
 {
     gossip_explanation_t *why;
     gossip_diagnosis_t *diagnosis;
@@ -42,7 +42,7 @@ static void say_why(const gossip_pool_t *pool, const char *name)
     }
 }
 
-static void tell(const gossip_pool_t *pool, const gossip_event_t *event)
+static void print_event(const gossip_pool_t *pool, const gossip_event_t *event)
 {
     const gossip_member_t *member = gossip_event_member(event);
 
@@ -53,7 +53,7 @@ static void tell(const gossip_pool_t *pool, const gossip_event_t *event)
     case GOSSIP_EVENT_LEAVE:
         printf("- %s %s\n", gossip_member_name(member, NULL), gossip_state_name(gossip_member_state(member)));
         if (gossip_member_state(member) == GOSSIP_STATE_DEAD)
-            say_why(pool, gossip_member_name(member, NULL));
+            print_diagnosis(pool, gossip_member_name(member, NULL));
         break;
     case GOSSIP_EVENT_ISOLATED:
         printf("! isolated; still trying\n");
@@ -78,7 +78,7 @@ int main(int argc, char **argv)
     gossip_fd_t fd;
 
     if (argc != 4) {
-        fprintf(stderr, "usage: standing_seeds NAME PORT SEED,SEED...\n");
+        fprintf(stderr, "usage: rejoin NAME PORT SEED,SEED...\n");
         return 2;
     }
     TRY(gossip_config_new(&config));
@@ -98,7 +98,7 @@ int main(int argc, char **argv)
     struct pollfd waits[] = {{fd, POLLIN, 0}, {0, POLLIN, 0}};
     while (poll(waits, 2, -1) > 0 && waits[1].revents == 0)
         while (gossip_queue_poll(queue, 0, &event) == GOSSIP_OK) {
-            tell(pool, event);
+            print_event(pool, event);
             gossip_event_free(event);
         }
 
