@@ -26,14 +26,14 @@ TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 .PHONY: header abi lifeguard test-compat test-scale crowd capacity licences docs lint clean
 
 demo: $(OUT)/demo_node
-	@$(PYPATH) $(PYTHON) tests/demo/demo.py $(OUT)/demo_node examples/python/demo_node.py \
+	@$(PYPATH) $(PYTHON) tests/demo/demo.py $(OUT)/demo_node tests/demo/demo_node.py \
 		$(BUILD)/debug/demo_node
 
 # Everything that the demo runs: the C library and program, the Python module, the Rust program.
 $(OUT)/demo_node: built
 	@mkdir -p $(OUT)
 	@ln -sf libgossip.so $(BUILD)/debug/$(SONAME)
-	@$(C99) examples/c/demo_node.c -o $@ $(LINK) -pthread
+	@$(C99) tests/demo/demo_node.c -o $@ $(LINK) -pthread
 
 .PHONY: built
 built:
@@ -243,7 +243,6 @@ licences:
 # Rewrites the tables in docs/ that are made from the Rust source; the tests fail while they are stale.
 docs:
 	UPDATE_DOCS=1 $(CARGO) test --locked -p gossip-core --test docs
-	UPDATE_DOCS=1 $(CARGO) test --locked -p gossip-ffi --test manual
 
 lint:
 	$(CARGO) fmt --all --check

@@ -61,7 +61,7 @@ types)
     cd bindings/python
     if have mypy; then
         "$venv/bin/python" -m mypy --strict src
-        MYPYPATH=src "$venv/bin/python" -m mypy --strict tests ../../examples/python/*.py bench.py
+        MYPYPATH=src "$venv/bin/python" -m mypy --strict tests ../../examples/python/*.py ../../tests/demo/demo_node.py bench.py
         (cd ../../bench && MYPYPATH=../bindings/python/src "$venv/bin/python" -m mypy --strict .)
         (cd ../../tests && MYPYPATH=../packaging "$venv/bin/python" -m mypy --strict run.py platforms.py)
         (cd ../../packaging && "$venv/bin/python" -m mypy --strict .)

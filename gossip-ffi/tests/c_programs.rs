@@ -16,14 +16,15 @@ use std::time::Duration;
 
 use gossip_core::{Config, Framing, Gossip, PoolConfig};
 use gossip_interop::{DEADLINE, Event, Release, memberlist_or_skip};
-use support::chatter::{Chatter, standing_seeds_hold, the_registry_works};
+use support::chatter::{Chatter, check_rejoin_example, the_registry_works};
 use support::{has, include_dir, library_dir, root, run, version};
 
 /// Compiles a program, once however many tests want it, and links it to the library. Examples
 /// are in the oldest dialect we promise; the tests need C11's atomics.
 fn compile(source: &str) -> PathBuf {
     static COMPILED: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
-    let dialect = if source.starts_with("examples") { "-std=c99" } else { "-std=c11" };
+    let is_example = source.starts_with("examples") || source.starts_with("tests/demo");
+    let dialect = if is_example { "-std=c99" } else { "-std=c11" };
     let dir = library_dir();
     let name = Path::new(source).file_stem().expect("a source has a name");
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
@@ -334,7 +335,7 @@ fn queues_without_a_leak_or_a_wild_access() {
 #[test]
 fn the_examples_compile_and_the_first_one_runs() {
     if has("cc", "the examples") {
-        compile("examples/c/demo_node.c");
+        compile("tests/demo/demo_node.c");
         let hello = compile("examples/c/hello.c");
 
         let told = run(Command::new(hello).args(["ada", "0"]));
@@ -354,9 +355,9 @@ fn a_cluster_changes_key_and_label_without_losing_a_message() {
 }
 
 #[test]
-fn standing_seeds_find_each_other_again_and_say_why_one_failed() {
-    if has("cc", "the example of standing seeds") {
-        standing_seeds_hold(&compile("examples/c/standing_seeds.c"));
+fn the_rejoin_example_reconnects_and_explains_a_failure() {
+    if has("cc", "the example rejoin") {
+        check_rejoin_example(&compile("examples/c/rejoin.c"));
     }
 }
 
@@ -568,7 +569,7 @@ fn the_demonstration_node_obeys_and_tells_in_json() {
     if !has("cc", "the demonstration node") {
         return;
     }
-    let mut child = Command::new(compile("examples/c/demo_node.c"))
+    let mut child = Command::new(compile("tests/demo/demo_node.c"))
         .arg("ada \"the first\"")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-use support::chatter::{Chatter, standing_seeds_hold, the_registry_works};
+use support::chatter::{Chatter, check_rejoin_example, the_registry_works};
 use support::compile::compile_stale;
 use support::{has, has_header, include_dir, library_dir, root, run};
 
@@ -293,10 +293,10 @@ fn the_chat_tells_who_is_there_and_what_they_say() {
 }
 
 #[test]
-fn standing_seeds_find_each_other_again_and_say_why_one_failed() {
-    if has("g++", "the example of standing seeds") {
-        let source = "examples/cpp/standing_seeds.cpp";
-        standing_seeds_hold(&compile("g++", source, "example-standing-seeds", &["-std=c++17"]));
+fn the_rejoin_example_reconnects_and_explains_a_failure() {
+    if has("g++", "the example rejoin") {
+        let source = "examples/cpp/rejoin.cpp";
+        check_rejoin_example(&compile("g++", source, "example-rejoin", &["-std=c++17"]));
     }
 }
 

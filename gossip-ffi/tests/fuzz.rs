@@ -8,7 +8,7 @@ use std::ffi::{CString, c_void};
 use std::ptr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use gossip::border::status::gossip_status_code_t::*;
+use gossip::boundary::status::gossip_status_code_t::*;
 use gossip::calls::delegate::{gossip_delegate_init, gossip_delegate_t};
 use gossip::calls::node::gossip_register_pool;
 use proptest::prelude::*;

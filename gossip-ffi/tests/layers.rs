@@ -7,7 +7,7 @@ mod imports;
 use imports::{Imports, circles};
 
 /// From the bottom up.
-const FOLDERS: [&str; 3] = ["border", "values", "calls"];
+const FOLDERS: [&str; 3] = ["boundary", "values", "calls"];
 
 #[test]
 fn folders_import_downward_only() {

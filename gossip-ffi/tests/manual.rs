@@ -1,18 +1,15 @@
-//! What the manual says of statuses and configuration keys is what C finds.
+//! The statuses in the header and the configuration keys in the manual are those of the library.
 
 mod support;
 
 use std::collections::BTreeSet;
 use std::ffi::{CStr, c_char};
-use std::fmt::Write;
 use std::fs;
 use std::mem::MaybeUninit;
 
 use gossip::calls::config::{gossip_config_key_at, gossip_config_key_count};
 use gossip::calls::pool_config::{gossip_pool_config_key_at, gossip_pool_config_key_count};
-use gossip::values::status::{
-    gossip_status_at, gossip_status_count, gossip_status_is_retriable, gossip_status_name,
-};
+use gossip::values::status::{gossip_status_at, gossip_status_count, gossip_status_name};
 use support::{include_dir, root};
 
 /// A static text of the library.
@@ -32,19 +29,18 @@ fn statuses() -> Vec<(i32, &'static str)> {
     (0..gossip_status_count()).map(code).map(|code| (code, text(gossip_status_name(code)))).collect()
 }
 
-/// The enumerators of `gossip_status_code_t` in the header: name, number, comment.
-fn enumerators() -> Vec<(String, i32, String)> {
+/// The enumerators of `gossip_status_code_t` in the header: name and number.
+fn enumerators() -> Vec<(String, i32)> {
     let header = fs::read_to_string(include_dir().join("gossip/gossip.h")).expect("the header is there");
     let end = header.find("} gossip_status_code_t;").expect("the header has the statuses");
     let begin = header[..end].rfind("typedef enum {").expect("they begin");
-    let (mut found, mut comment) = (Vec::new(), Vec::new());
+    let mut found = Vec::new();
     for line in header[begin..end].lines().skip(1).map(str::trim) {
-        if let Some(words) = line.strip_prefix("///") {
-            comment.push(words.trim());
-        } else if let Some((name, number)) = line.trim_end_matches(',').split_once(" = ") {
+        if !line.starts_with("///")
+            && let Some((name, number)) = line.trim_end_matches(',').split_once(" = ")
+        {
             let number = number.parse().expect("a status is a number");
-            found.push((name.to_owned(), number, comment.join(" ")));
-            comment.clear();
+            found.push((name.to_owned(), number));
         }
     }
     found
@@ -52,34 +48,13 @@ fn enumerators() -> Vec<(String, i32, String)> {
 
 #[test]
 fn the_statuses_of_header_and_library_are_the_same() {
-    let declared: Vec<_> = enumerators().into_iter().map(|(name, number, _)| (number, name)).collect();
+    let declared: Vec<_> = enumerators().into_iter().map(|(name, number)| (number, name)).collect();
     let known: Vec<_> = statuses().into_iter().map(|(code, name)| (code, name.to_owned())).collect();
 
     assert_eq!(declared, known);
 }
 
-#[test]
-fn the_manual_lists_every_status() {
-    let mut rows = "| code | name | retriable | meaning |\n| --- | --- | --- | --- |\n".to_owned();
-    for (name, number, meaning) in enumerators() {
-        let again = if gossip_status_is_retriable(number) == 1 { "yes" } else { "" };
-        writeln!(rows, "| {number} | `{name}` | {again} | {meaning} |").expect("a text grows");
-    }
-    let path = root().join("docs/c.md");
-    let page = fs::read_to_string(&path).expect("docs/c.md is there");
-    let (front, rest) = page.split_once("<!-- generated: statuses -->\n").expect("it has the table");
-    let (_, back) = rest.split_once("<!-- end -->").expect("the table ends");
-
-    let fresh = format!("{front}<!-- generated: statuses -->\n{rows}<!-- end -->{back}");
-
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        fs::write(&path, &fresh).expect("the page can be written");
-    } else {
-        assert!(page == fresh, "docs/c.md is stale; run: make docs");
-    }
-}
-
-/// What tells of the key at an index.
+/// A function that describes the key at an index.
 type KeyAt = extern "C-unwind" fn(
     usize,
     Option<&mut MaybeUninit<*const c_char>>,

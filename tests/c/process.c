@@ -15,7 +15,7 @@
  * exit and pthread_cancel at any time               exits.c, cancel.c
  * a child may have nodes of its own                the_threads_of_a_child_are_woken
  * nothing happens at load time, nothing stays       loading.c
- * a panic becomes a status                          border.rs: a_panic_becomes_a_status_and_an_error
+ * a panic becomes a status                          entry.rs: a_panic_becomes_a_status_and_an_error
  * threads, descriptors, memory are given back       soak.c, runtime_resources.rs
  */
 #include "check.h"

@@ -15,7 +15,6 @@ ROOT = Path(__file__).resolve().parents[2]
 # Arguments and standard input.
 NEEDS: dict[str, tuple[list[str], str]] = {
     "hello": (["ada", "0"], "\n"),
-    "demo_node": (["ada"], "members\nquit\n"),
     "map": (["ada", "http://ada"], "\n"),
     "chat": (["ada", "0"], "hello\n"),
     "pool": (["ada", "0"], "hello\n/quit\n"),

@@ -56,8 +56,8 @@ impl Chatter {
     }
 }
 
-/// What `examples/c/standing_seeds.c` and its like in C++ promise.
-pub(crate) fn standing_seeds_hold(program: &Path) {
+/// Runs two copies of `examples/c/rejoin.c` or `examples/cpp/rejoin.cpp`, and restarts one.
+pub(crate) fn check_rejoin_example(program: &Path) {
     let free = || {
         let listener = TcpListener::bind("127.0.0.1:0").expect("loopback is there");
         listener.local_addr().expect("it is bound").port().to_string()

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::ffi::{CStr, CString, c_char};
 use std::mem::MaybeUninit;
 
-use gossip::border::failure::gossip_error_t;
-use gossip::border::status::gossip_status_code_t::{self, *};
+use gossip::boundary::failure::gossip_error_t;
+use gossip::boundary::status::gossip_status_code_t::{self, *};
 use gossip::calls::config::*;
 use gossip::calls::pool_config::*;
 use gossip::values::addr::{gossip_addr_format, gossip_addr_parse, gossip_addr_t};

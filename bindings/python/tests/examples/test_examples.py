@@ -85,7 +85,7 @@ def start() -> Iterator[Any]:
 
 
 def test_two_demonstration_nodes_use_everything(start: Any) -> None:
-    a, b, c = (start(str(EXAMPLES / "demo_node.py"), name) for name in "abc")
+    a, b, c = (start(str(ROOT / "tests" / "demo" / "demo_node.py"), name) for name in "abc")
     address = a.event(event="ready", name="a", lang="Python")["addr"]
 
     for name, other in (("b", b), ("c", c)):
@@ -147,14 +147,14 @@ def test_key_rotation_loses_nothing_and_keeps_the_old_key_out(start: Any) -> Non
     assert example.process.wait(DEADLINE) == 0
 
 
-def test_nodes_with_standing_seeds_find_each_other_again(start: Any) -> None:
+def test_the_rejoin_example_reconnects(start: Any) -> None:
     with ExitStack() as stack:
         sockets = [stack.enter_context(socket.socket()) for _ in range(2)]
         for reserved in sockets:
             reserved.bind(("127.0.0.1", 0))
         ports = [str(reserved.getsockname()[1]) for reserved in sockets]
     seeds = [f"127.0.0.1:{port}" for port in ports]
-    program = str(EXAMPLES / "standing_seeds.py")
+    program = str(EXAMPLES / "rejoin.py")
 
     ben = start(program, "ben", ports[1], *seeds)
     assert ben.says("!") == f"! alone; still trying {' '.join(seeds)}"
