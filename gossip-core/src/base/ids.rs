@@ -49,7 +49,7 @@ impl fmt::Display for ListenerId {
     }
 }
 
-/// One TCP conversation of a pool.
+/// One TCP connection of a pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ExchangeId(pub u64);
 

@@ -1,6 +1,6 @@
-//! Locks for long waits. They come from the standard library: `parking_lot` has a table of
-//! waiting threads, which a forked child inherits although it has none of them. Its own threads may get the same
-//! places there, and then never wake.
+//! Locks for long waits. They come from the standard library, because `parking_lot` has a global table of waiting
+//! threads. A forked child inherits that table without the threads, so its own threads may collide with stale entries
+//! and never wake.
 
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Types that all other folders use: time, randomness, ids, names, addresses, counts.
 
 pub mod addr;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod config_error;
 #[doc(hidden)]
 pub mod endpoint;
@@ -13,10 +13,10 @@ pub mod ids;
 pub mod limit;
 #[cfg(feature = "net")]
 pub(crate) mod lock;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod name;
 pub(crate) mod named_enum;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod networks;
 pub(crate) mod printable;
 #[doc(hidden)]
@@ -25,7 +25,7 @@ pub(crate) mod rows;
 #[doc(hidden)]
 pub mod seed;
 pub mod settings;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod time;
 
 #[doc(hidden)]

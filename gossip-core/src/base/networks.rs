@@ -36,16 +36,19 @@ pub struct Networks {
 }
 
 impl Networks {
+    /// Creates the union of `networks`.
     pub fn new(networks: &[IpNet]) -> Self {
         let mut list = IpNet::aggregate(&networks.to_vec());
         list.sort_unstable_by_key(IpNet::network);
         Self { list }
     }
 
+    /// Whether the set has no network.
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
     }
 
+    /// Whether `ip` is in one of the networks.
     pub fn contains(&self, ip: IpAddr) -> bool {
         let after = self.list.partition_point(|network| network.network() <= ip);
         let last = after.checked_sub(1).and_then(|last| self.list.get(last));

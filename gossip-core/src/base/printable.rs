@@ -1,4 +1,4 @@
-//! Texts of other nodes, safe for logs and terminals.
+//! Escapes text from other nodes for logs and terminals.
 
 use std::fmt::{self, Display, Write};
 
@@ -17,17 +17,17 @@ struct Escaping<'a, 'f>(&'a mut fmt::Formatter<'f>);
 
 impl Write for Escaping<'_, '_> {
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        text.split_inclusive(is_unfit).try_for_each(|part| {
-            let unfit = part.chars().next_back().filter(|last| is_unfit(*last));
-            self.0.write_str(part.strip_suffix(is_unfit).unwrap_or(part))?;
+        text.split_inclusive(needs_escape).try_for_each(|part| {
+            let unfit = part.chars().next_back().filter(|last| needs_escape(*last));
+            self.0.write_str(part.strip_suffix(needs_escape).unwrap_or(part))?;
             unfit.map_or(Ok(()), |unfit| write!(self.0, "{}", unfit.escape_default()))
         })
     }
 }
 
-/// Control characters, the line and paragraph separators, and what turns the direction of writing
-/// (Unicode Standard Annex 9).
-pub(crate) fn is_unfit(character: char) -> bool {
+/// Control characters, the line and paragraph separators, and the bidirectional formatting characters (Unicode Standard
+/// Annex 9).
+pub(crate) fn needs_escape(character: char) -> bool {
     character.is_control()
         || matches!(character, '\u{061C}' | '\u{200E}' | '\u{200F}' | '\u{2028}'..='\u{202E}' | '\u{2066}'..='\u{2069}')
 }
@@ -37,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_could_forge_a_line_is_escaped_and_the_rest_stays() {
+    fn only_characters_that_could_forge_a_line_are_escaped() {
         let cases = [
             ("web-1", "web-1"),
             ("", ""),

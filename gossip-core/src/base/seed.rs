@@ -5,6 +5,7 @@ use crate::base::endpoint::{Endpoint, has_port, trimmed};
 /// A seed before its lookup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Seed {
+    /// The name, host and port, without the prefix.
     pub endpoint: Endpoint,
     /// `None` if the host's own addresses are the seeds.
     pub service: Option<ServiceQuery>,

@@ -10,7 +10,7 @@ use crate::base::ids::PoolId;
 
 /// The bytes arrive one by one. A decision never changes, and at the end there always is one.
 pub fn first_bytes(bytes: &[u8]) {
-    let Ok(routes) = crowded() else { return debug_assert!(false, "these owners fit on one port") };
+    let Ok(routes) = all_owners() else { return debug_assert!(false, "these owners fit on one port") };
     let mut decided = None;
     for seen in 0..=bytes.len().min(2 + MAX_LABEL) {
         let seen = bytes.get(..seen).unwrap_or_default();
@@ -27,7 +27,7 @@ pub fn first_bytes(bytes: &[u8]) {
 }
 
 /// A port with every kind of owner.
-fn crowded() -> Result<Routes, RouteError> {
+fn all_owners() -> Result<Routes, RouteError> {
     let mut routes = Routes::default();
     routes.add_pool(PoolId(1), Framing::Prefix)?;
     routes.add_pool(PoolId(2), Framing::Label(b"orders".as_slice().into()))?;

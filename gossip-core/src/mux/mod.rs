@@ -14,8 +14,6 @@
 //!
 //! `WIRE.md` has the complete table. `net/` has the sockets and queues.
 
-// The names say what most items are. Comments give reasons, units and sources.
-#![allow(missing_docs)]
 #![cfg_attr(
     not(test),
     deny(clippy::expect_used, clippy::indexing_slicing, clippy::panic, clippy::unwrap_used)
@@ -25,13 +23,13 @@
 pub mod foreign;
 #[doc(hidden)]
 pub mod fuzz;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod listener;
 #[doc(hidden)]
 pub mod opening;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod prefix;
 #[doc(hidden)]
 pub mod proxy_protocol;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod routes;

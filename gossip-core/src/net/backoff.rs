@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// 5 ms, doubling to 1 s, back to 5 ms after a success, as in Go (`tcpListen`).
+/// A delay that begins at 5 ms, doubles up to 1 s, and is reset by a success, as in Go (`tcpListen`).
 #[derive(Debug, Default)]
 pub(super) struct Backoff(Duration);
 

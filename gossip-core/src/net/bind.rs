@@ -200,7 +200,7 @@ mod tests {
     #[test]
     #[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
     fn a_port_in_use_is_reported_and_nothing_stays_bound() {
-        // An address of its own: on 127.0.0.1 another test may hold the TCP port of that number.
+        // This test needs its own address: on 127.0.0.1, another test may use the TCP port with that number.
         let holder = UdpSocket::bind("127.0.2.8:0").unwrap();
         let in_use = holder.local_addr().unwrap();
 

@@ -1,7 +1,7 @@
 //! The routes and queues of a port's pools and listeners.
 //!
-//! One immutable table, replaced whole when an owner registers or leaves, read without a
-//! lock for each packet and connection.
+//! The table is immutable, so each packet and connection can read it without a lock. It is replaced when a pool or
+//! listener is added or removed.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

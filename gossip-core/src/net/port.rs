@@ -40,12 +40,19 @@ const DEFERRED: Duration = Duration::from_secs(1);
 /// See [`Config`](crate::Config) for the meaning of the fields.
 #[derive(Debug, Clone)]
 pub struct PortConfig {
+    /// The addresses to bind, all with the same port.
     pub bind: Vec<SocketAddr>,
+    /// How long a connection may take to send its first bytes.
     pub sniff_timeout: Duration,
+    /// The limit on connections that are waiting for their first bytes.
     pub max_sniffing: usize,
+    /// The same limit for one source address.
     pub max_sniffing_per_source: usize,
+    /// The default limit on the pending connections of a listener.
     pub listener_backlog: usize,
+    /// The limit on queued datagrams of the application.
     pub packet_queue: usize,
+    /// The requested size of each UDP receive buffer, in bytes.
     pub udp_recv_buffer: usize,
     /// Queued datagrams per pool; more are dropped. Default 1024.
     pub pool_inbox: usize,
@@ -97,11 +104,11 @@ pub struct Port {
 enum PortState {
     /// Dropping the sender signals that the sockets are closed.
     Bound(Bound, Sender<()>),
-    /// Dropping the first sender ends the loops, dropping the second the accepting.
+    /// Dropping the first sender ends the loops. Dropping the second stops accepting.
     Running {
         _stop: watch::Sender<()>,
         accepts: Option<watch::Sender<()>>,
-        /// The first listening socket, if the program still had it when the accepting ended.
+        /// The first listening socket, if the program still had a duplicate when accepting stopped.
         kept: Option<SocketId>,
     },
     Closed,
@@ -365,7 +372,7 @@ impl Port {
         self.ended.recv_timeout(timeout) == Err(crossbeam_channel::RecvTimeoutError::Disconnected)
     }
 
-    /// The first listening socket, if the program has it, too. This port must not have closed it yet.
+    /// The first listening socket, if the program has a duplicate of it. This port must not have closed it yet.
     fn kept(&self) -> Option<SocketId> {
         self.adopted.filter(SocketId::is_shared)
     }
@@ -376,7 +383,7 @@ impl Port {
         self.sender.close();
     }
 
-    /// The loops over `bound`, ready to be run; called inside the runtime.
+    /// Creates the loops for the sockets of `bound`. It must be called inside the runtime.
     fn loops(
         &self,
         bound: Bound,

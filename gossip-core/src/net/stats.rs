@@ -19,7 +19,7 @@ impl Counter {
     }
 }
 
-/// Declares the plain struct that users see and its shared twin, from one list of fields.
+/// Declares, from one list of fields, the plain struct that users see and a struct of atomic counters.
 macro_rules! counters {
     ($(#[$doc:meta])* $plain:ident, $shared:ident { $($(#[$field_doc:meta])* $field:ident,)* }) => {
         $(#[$doc])*

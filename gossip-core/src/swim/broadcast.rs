@@ -14,10 +14,10 @@ use crate::base::name::NodeName;
 /// An empty queue keeps memory for this number of messages.
 const KEPT: usize = 8;
 
-/// The most bytes of messages that share a piece of memory.
+/// The largest size of a buffer that several messages share.
 const CHUNK: usize = 1 << 16;
 
-/// What a new message replaces.
+/// Determines which queued messages a new message replaces.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subject {
     /// The message of the same name.
@@ -50,8 +50,8 @@ impl QueuedUpdate {
     }
 }
 
-/// A storm of joins queues a message for each member. So messages are in one list, and the order and the names
-/// hold their places in it.
+/// Many joins at once queue a message for each member. To save memory, all messages are in one list, and the other
+/// tables hold indexes into it.
 #[derive(Debug, Default)]
 pub struct BroadcastQueue {
     entries: Vec<Option<QueuedUpdate>>,
@@ -110,7 +110,7 @@ impl BroadcastQueue {
         !name.is_empty() && self.names.find(self.keys.hash_one(name), is_same).is_some()
     }
 
-    /// Finishes what a message about `subject` replaces.
+    /// Finishes the messages that a new message about `subject` replaces.
     pub(crate) fn replace(&mut self, subject: &Subject) {
         let is_same =
             |place: &u32| entry(&self.entries, *place).is_some_and(|entry| entry.subject == *subject);
@@ -269,7 +269,7 @@ fn place_of(entries: &[Option<QueuedUpdate>], equal: &VecDeque<u32>, id: u64) ->
 
 #[derive(Debug, Clone, Copy)]
 pub struct Room {
-    /// Bytes for each message besides its own.
+    /// The bytes that each message needs in addition to its own length.
     pub overhead: usize,
     pub limit: usize,
     pub parts: usize,
@@ -282,7 +282,7 @@ mod tests {
     use crate::swim::tests::vectors::{bytes, load};
     use serde_json::{Value, json};
 
-    /// What the recording calls finished entries, by the waiter they were queued with.
+    /// Maps the waiters of finished entries to their names in the recording.
     struct Recording {
         queue: BroadcastQueue,
         labels: Vec<String>,
@@ -346,7 +346,7 @@ mod tests {
             for step in vector["fields"]["steps"].as_array().unwrap() {
                 recording.step(step, transmissions);
 
-                // Go restarts its ids when the queue is empty; ours never restart, so ids are left out.
+                // Go restarts its ids when the queue is empty and this queue doesn't, so ids are not compared.
                 let mut order = step["after"]["order"].clone();
                 for entry in order.as_array_mut().unwrap() {
                     entry.as_object_mut().unwrap().remove("id");
@@ -358,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn a_datagram_takes_what_fits_and_no_more_parts_than_it_may() {
+    fn a_datagram_respects_the_limits_on_bytes_and_parts() {
         for (lens, parts, expected, expected_bytes) in
             [(vec![100, 10], 127, vec![10], 12), (vec![1; 10], 3, vec![1; 3], 9)]
         {

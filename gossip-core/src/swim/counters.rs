@@ -17,8 +17,7 @@ pub struct Counters {
     /// Name conflicts: two running nodes with the same name.
     pub conflicts: u64,
     pub takeovers: u64,
-    /// Addresses asked whether they answer to a name: of lost members, and of names that
-    /// another address claims.
+    /// Address checks of lost members, and of names that another address claims.
     pub inquiries: u64,
     /// Name checks skipped because too many were running.
     pub inquiries_refused: u64,

@@ -1,4 +1,4 @@
-//! What the rules ask of their host: datagrams, streams, events.
+//! The outputs of the rules: datagrams, TCP requests and events.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -30,15 +30,17 @@ pub enum Body {
     Ping { seq: u32, node: NodeName },
     /// A ping with this node's announcement in it, without broadcasts.
     Greeting { seq: u32, node: NodeName },
-    /// A ping of the doctor or of a roll call, without broadcasts. `full`: as large as a datagram of this pool can be.
+    /// A ping of the doctor or of a sweep, without broadcasts. `full`: as large as a datagram of this pool can be.
     Check { seq: u32, node: NodeName, full: bool },
     /// A ping and the suspicion (Lifeguard's buddy system), without broadcasts, so that both fit.
     PingSuspect { seq: u32, node: NodeName, incarnation: u32 },
     /// This node's announcement, for a node that doesn't know this one or has missed its refutation.
     Alive,
-    /// The same after a leave, for the member of this name. Another node may have its address by now.
+    /// This node's announcement when it returns after a leave. It names the receiver, because another node may have
+    /// that address by now.
     Return(NodeName),
-    /// The announcement that this node has of the receiver, which replaces it if it is that of a former process.
+    /// The receiver's own announcement, as this node has stored it. If it describes a former process, the receiver
+    /// replaces it.
     Listed(NodeName),
     /// A suspicion for one node alone. If that is its subject, it responds with an announcement.
     Suspect { node: NodeName, incarnation: u32 },
@@ -50,7 +52,7 @@ pub enum Body {
     WasDead { seq: u32, node: NodeName, incarnation: u32 },
     /// A ping and the message that `forgotten` has left, without broadcasts, so that both fit.
     Forget { seq: u32, forgotten: NodeName, incarnation: u32 },
-    /// Asks a member to ping `node`, and with `nack` to say if that does not answer.
+    /// Asks a member to ping `node`. If `nack` is set, the member also reports a failure.
     IndirectPing { seq: u32, node: Arc<Node>, nack: bool },
     /// `payload` has bytes of the application, if it gives any.
     Ack { seq: u32, payload: Option<Bytes>, start: u64 },
@@ -93,7 +95,7 @@ pub enum Effect {
         existing: Member,
         other: Node,
     },
-    /// A message that may be accepted now.
+    /// An alive message that was held back, and must now be handled again.
     HearAgain(Box<Alive<'static>>),
     /// A lost member answers again.
     Found(Arc<Node>),

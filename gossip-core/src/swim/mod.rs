@@ -2,8 +2,8 @@
 //!
 //! Every node has a table of all nodes (the [`roster`]). In each probe interval it pings one of them, in
 //! random order (`probe`). If no ack comes in time, a few other members ping it too (`responses`), and a
-//! stream is tried. A node that no ping reaches becomes *suspect*, and that is gossiped (`decline`). It
-//! then raises its *incarnation* and announces that it is alive ([`alive`]), which ends the suspicion
+//! stream is tried. A node that no ping reaches becomes *suspect*, and that is gossiped (`transitions`). It
+//! then raises its *incarnation* and announces that it is alive (`alive`), which ends the suspicion
 //! everywhere. A suspect that does not do so until a timeout is dead.
 //!
 //! Gossip sends each message a number of times that grows with the logarithm of the pool's size, the
@@ -11,7 +11,7 @@
 //! nodes also exchange their whole states now and then, and soon after a join (`push_pull`).
 //!
 //! Lifeguard keeps *slow* nodes from suspecting healthy ones: a node whose own probes fail probes more
-//! slowly ([`awareness`]), and a suspicion lasts long unless several nodes confirm it ([`suspicion`]).
+//! slowly ([`awareness`]), and a suspicion lasts long unless several nodes confirm it (`suspicions::timeout`).
 //!
 //! Beyond memberlist:
 //! - A node that leaves notifies every member (`leave`).
@@ -20,10 +20,10 @@
 //! - A node confirms the suspicion of a member that it doesn't list (`unlisted`).
 //! - A member that only others report as dead is pinged first (`reports`).
 //! - A node that only others report is pinged before it becomes a member (`pending`).
-//! - A name may move to another address once the known one does not answer (`takeover`, `check`).
+//! - A name may move to another address once the known one does not answer (`takeover`, `address_check`).
 //! - A node ignores updates that are meant for the former owner of its address (`receivers`).
 //! - A member that restarts before it is missed is reported (`restart`).
-//! - The evidence about each member is stored ([`evidence`]) and explained ([`explanation`]).
+//! - The evidence about each member is stored (`evidence`) and explained (`explanation`).
 //!
 //! [`swim`] contains the shared state. Each folder is a part with private state and its rules. All pings are in one
 //! table (`pings`, `acks`).
@@ -31,8 +31,6 @@
 //! The rules return datagrams and requests as values ([`effect`]). Nothing here
 //! reads a clock, uses the system's randomness, or sends a byte.
 
-// The names say what most items are. Comments give reasons, units and sources.
-#![allow(missing_docs)]
 #![cfg_attr(
     not(test),
     deny(clippy::expect_used, clippy::indexing_slicing, clippy::panic, clippy::unwrap_used)
@@ -45,7 +43,7 @@ pub mod awareness;
 pub mod broadcast;
 #[doc(hidden)]
 pub mod counters;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod diagnosis;
 #[doc(hidden)]
 pub mod effect;

@@ -24,6 +24,7 @@ named! {
 }
 
 impl State {
+    /// The state with this number in a push/pull, or `None` for an unknown number.
     pub const fn from_wire(number: i64) -> Option<Self> {
         match number {
             0 => Some(Self::Alive),
@@ -53,6 +54,7 @@ pub struct Versions {
     pub pmin: u8,
     /// Highest protocol version understood; capabilities are judged by it.
     pub pmax: u8,
+    /// Protocol version spoken.
     pub pcur: u8,
     /// Lowest version of the application's protocol understood.
     pub dmin: u8,
@@ -80,17 +82,17 @@ impl Versions {
     }
 }
 
-/// Application bytes attached to a node. Nil and empty are equal but travel differently.
+/// The application's metadata of a node. Nil and empty are equal, but are encoded differently.
 #[derive(Clone, Default)]
 pub struct Meta(Option<Box<[u8]>>);
 
 impl Meta {
-    /// The bytes; nil counts as empty.
+    /// The bytes, which are empty for nil.
     pub fn as_bytes(&self) -> &[u8] {
         self.0.as_deref().unwrap_or_default()
     }
 
-    /// The wire form, nil kept apart from empty.
+    /// The bytes as they are encoded: `None` for nil.
     pub fn as_blob(&self) -> Option<&[u8]> {
         self.0.as_deref()
     }
@@ -119,10 +121,13 @@ impl fmt::Debug for Meta {
 /// The data that a node has announced. It is immutable: an update creates a new value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Node {
+    /// Its name, which is unique in the pool.
     pub name: NodeName,
+    /// Its advertised address.
     pub addr: NodeAddr,
     /// Bytes of its application, at most 512 from a conforming peer.
     pub meta: Meta,
+    /// The protocol versions that it understands and speaks.
     pub versions: Versions,
 }
 
@@ -141,27 +146,32 @@ impl Node {
 /// A member as seen by this node at one moment. Cheap to clone, safe to keep.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member {
+    /// The data that the member has announced.
     pub node: Arc<Node>,
+    /// Whether it is alive, suspect, dead or has left.
     pub state: State,
     /// The incarnation to which `node` and `state` belong.
     pub incarnation: u32,
 }
 
 impl Member {
+    /// The member's name.
     pub fn name(&self) -> &NodeName {
         &self.node.name
     }
 
+    /// The member's advertised address.
     pub fn addr(&self) -> SocketAddr {
         self.node.addr.socket_addr()
     }
 
+    /// The member's metadata.
     pub fn meta(&self) -> &[u8] {
         self.node.meta.as_bytes()
     }
 }
 
-/// Reads `name (addr)`, as a [`Target`] does.
+/// Formats as `name (addr)`, like a [`Target`].
 impl fmt::Display for Member {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} ({})", self.name(), self.addr())

@@ -1,4 +1,4 @@
-//! What the simulator does to a membership from outside.
+//! Lets the simulator fill the member table directly.
 
 use std::sync::Arc;
 

@@ -309,7 +309,8 @@ impl Roster {
         index.insert_unique(own, position as u32, rehash);
     }
 
-    /// Lets the address of a record lead to it. Unless it `has_answered`, a likelier record at that address stays.
+    /// Indexes a record by its address. Unless it `has_answered`, a record that is more likely to be at that address
+    /// keeps the entry.
     fn claim_addr(&mut self, position: usize, has_answered: bool) {
         let Self { list, addrs, salt, .. } = self;
         let position = position as u32;
@@ -326,7 +327,7 @@ impl Roster {
         }
     }
 
-    /// Returns whether the address of the record led to it.
+    /// Removes a record from the index of addresses, and returns whether it was there.
     fn release_addr(&mut self, position: usize) -> bool {
         let Some(addr) = addr_at(&self.list, position as u32) else { return false };
         let entry = self.addrs.find_entry(hash(self.salt, addr), |&other| other as usize == position);
@@ -424,9 +425,9 @@ mod tests {
 
     #[test]
     fn a_record_and_its_node_fit_the_budget_of_a_member() {
-        // At the worst: the record and an eighth that the list has in advance, the node behind its Arc with a
-        // short name and 32 bytes of metadata, two index entries at their worst load, the member of the view. What
-        // the benchmark measures is the average, which is lower.
+        // The worst case: the record with an eighth of spare capacity, the node in its `Arc` with a short name and 32
+        // bytes of metadata, two index entries at their lowest load factor, and the member in the view. The benchmark
+        // measures the average, which is lower.
         let record = size_of::<Record>() * 9 / 8;
         let index = 2 * (size_of::<u32>() + 1) * 16 / 7;
         let bytes = record + 16 + size_of::<Node>() + 32 + index + size_of::<Member>();

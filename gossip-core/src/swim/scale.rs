@@ -27,7 +27,7 @@ pub fn suspicion_total(confirmations: u32, expected: u32, min: Duration, max: Du
 
 /// How often each broadcast is sent: `mult · ceil(log10(N + 1))`. Go: `retransmitLimit`.
 pub fn retransmit_limit(mult: u32, members: usize) -> u32 {
-    // Asked for with each datagram, so without the C library's logarithm.
+    // This is called for each datagram, so it avoids the floating-point logarithm.
     mult.saturating_mul(members.checked_ilog10().map_or(0, |log| log + 1))
 }
 

@@ -27,7 +27,7 @@ pub struct Tuning {
     pub probe_timeout: Duration,
     pub indirect_checks: usize,
     pub stream_pings: bool,
-    /// The health score stays below.
+    /// The health score stays below this bound.
     pub awareness_max: u32,
     pub suspicion_mult: u32,
     pub suspicion_max_timeout_mult: u32,
@@ -41,7 +41,7 @@ pub struct Tuning {
     /// Zero turns periodic push/pulls off.
     pub push_pull_interval: Duration,
     pub stream_timeout: Duration,
-    /// The application may take so long to admit a node.
+    /// The time within which the application must admit a node.
     pub query_timeout: Duration,
     /// After this time, the name of a dead member may move; zero is never.
     pub dead_node_reclaim: Duration,

@@ -371,5 +371,5 @@ fn a_name_cannot_forge_a_line_of_an_explanation() {
     let text = machine.explain(now, &name).unwrap().to_string();
 
     assert_eq!(text.matches("\nconclusion: ").count(), 1, "{text}");
-    assert!(text.starts_with("b\\nconclusion: all is well (10.0.0.1:7946) is alive"), "{text}");
+    assert!(text.starts_with("b\\nconclusion: all is well (10.0.0.1:7946) has been alive"), "{text}");
 }

@@ -65,7 +65,7 @@ fn a_crashed_member_is_unreachable_and_the_members_that_suspect_it_are_named() {
         assert!(!explanation.accusers.is_empty());
         assert!(explanation.dead_in.unwrap() > Duration::ZERO);
         let text = explanation.to_string();
-        assert!(text.contains("n007 (10.0.0.8:7946) is suspect for"), "{text}");
+        assert!(text.contains("n007 (10.0.0.8:7946) has been suspected for"), "{text}");
         assert!(text.contains("unless it refutes") && text.contains("suspected by"), "{text}");
 
         let bound = bounds::detection(world.tuning(nodes[0]), nodes.len());
@@ -138,10 +138,10 @@ fn a_suspected_node_knows_by_whom_and_others_count_its_refutations() {
 
         let seen = explain(world, a, b);
         assert_eq!(seen.refutations.count, 1, "{seen}");
-        assert!(!seen.accusers.is_empty() && seen.to_string().contains("the last time"), "{seen}");
+        assert!(!seen.accusers.is_empty() && seen.to_string().contains("last suspected by"), "{seen}");
         let own = explain(world, b, b);
         assert!(own.is_self && own.refutations.count >= 1 && !own.accusers.is_empty(), "{own}");
-        assert!(own.to_string().contains("this node refuted suspicions"), "{own}");
+        assert!(own.to_string().contains("this node refuted "), "{own}");
     });
 }
 

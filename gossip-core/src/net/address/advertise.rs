@@ -116,7 +116,7 @@ fn own_addr_among(
     choose(&candidates, bound).ok_or_else(|| cause(&candidates, bound, failure))
 }
 
-/// The addresses from which this host reaches the outside, by family.
+/// The source addresses of the default routes, by family.
 fn default_sources() -> [Option<IpAddr>; 2] {
     OUTSIDE.map(|ip| source_towards(SocketAddr::new(ip, 0)))
 }
@@ -133,8 +133,8 @@ fn candidates(interfaces: &[Interface], outward: &[Option<IpAddr>]) -> Vec<Candi
     interfaces.iter().filter(|interface| interface.is_oper_up()).map(candidate).collect()
 }
 
-/// Whether the interface `name` is a bridge for guests of this host: by the names that container engines
-/// and hypervisors give, or because no port of the bridge is a device.
+/// Whether the interface `name` is a bridge for local containers or virtual machines. Either its name is one that
+/// container engines and hypervisors use, or none of its ports is a device.
 fn is_guest_bridge(name: &str) -> bool {
     const GUESTS: [&str; 14] = [
         "docker", "podman", "virbr", "cni", "lxcbr", "lxdbr", "incusbr", "nerdctl", "kube", "cbr", "flannel",
@@ -144,7 +144,8 @@ fn is_guest_bridge(name: &str) -> bool {
     let of_engine = name
         .strip_prefix("br-")
         .is_some_and(|id| id.len() == 12 && id.bytes().all(|digit| digit.is_ascii_hexdigit()));
-    // Network cards have a device; bonds, VLANs and tunnels have a type. The ports of guests have neither.
+    // Network cards have a device; bonds, VLANs and tunnels have a type. The ports of containers and virtual machines
+    // have neither.
     let leads_out = |port: io::Result<DirEntry>| {
         let port = port.map(|port| Path::new(SYSFS).join(port.file_name()));
         port.is_ok_and(|port| {
@@ -352,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn the_error_says_why_there_is_no_address() {
+    fn the_error_explains_why_there_is_no_address() {
         let only_v6 = [candidate("2600::1/64", true)];
 
         let error = cause(&only_v6, &bound(&[ANY]), None).to_string();

@@ -1,10 +1,8 @@
-//! Looking up names with the servers of a `resolv.conf` file, over TCP.
+//! Looks up names over TCP, with the servers of a `resolv.conf` file.
 //!
-//! Used where a pool names such a file (memberlist: `DNSConfigPath`); otherwise the
-//! system's resolver answers. TCP, because the name of a large service has more addresses
-//! than fit a datagram. Unlike Go, which asks for type ANY and which many servers refuse
-//! (RFC 8482), this asks for A and AAAA, follows the file's search list, and follows
-//! CNAME records.
+//! This is used if a pool names such a file (memberlist: `DNSConfigPath`), and the system's resolver otherwise. It uses
+//! TCP because the addresses of a large service don't fit into a datagram. Go asks for type ANY, which many servers
+//! refuse (RFC 8482). This module asks for A and AAAA, and follows the file's search list and CNAME records.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
@@ -215,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_asked_for_in_the_order_of_the_manual() {
+    fn names_are_queried_in_the_order_of_resolv_conf() {
         let searching = config("search a.example b.example\noptions ndots:2\n");
 
         assert_eq!(names(&searching, "web.a"), ["web.a.a.example", "web.a.b.example", "web.a"]);

@@ -64,7 +64,7 @@ impl Endpoint {
         let slot = LOOKUPS.get().acquire().await.map_err(io::Error::other)?;
         let (sender, found) = oneshot::channel();
         self.ask_in_thread(move |found| {
-            // The receiver is gone when time was up.
+            // The receiver has been dropped if the lookup timed out.
             let _ = sender.send(found);
             drop(slot);
         })?;
@@ -117,7 +117,8 @@ impl Endpoint {
     }
 }
 
-/// A slot and the time that is left. It polls, because tokio's semaphore can't block a thread.
+/// Waits for a permit, and returns it with the remaining time. It polls, because tokio's semaphore can't block a
+/// thread.
 fn wait_for_slot(slots: &Semaphore, mut left: Duration) -> Option<(SemaphorePermit<'_>, Duration)> {
     const STEP: Duration = Duration::from_millis(10);
 
@@ -215,7 +216,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn every_target_carries_the_name_in_front_of_the_slash() {
+    async fn every_target_has_the_name_before_the_slash() {
         for text in ["n1/127.0.0.1", "n1/localhost"] {
             let targets = resolve(text, 7946, None, Duration::from_secs(10)).await.unwrap();
 

@@ -49,7 +49,7 @@ fn try_is_here(ip: IpAddr) -> Option<bool> {
                 || error.raw_os_error() == Some(Errno::AFNOSUPPORT.raw_os_error());
             is_elsewhere.then_some(false)
         }
-        // Hosts that take addresses over from others may bind to any.
+        // With `ip_nonlocal_bind`, as hosts with floating addresses set it, binding to any address succeeds.
         Ok(_) if binds_any(ip) => {
             Some(if_addrs::get_if_addrs().ok()?.iter().any(|interface| interface.ip() == ip))
         }
@@ -79,7 +79,7 @@ pub fn stable(ip: IpAddr) -> IpAddr {
 /// Each line of `table` has the address, interface index, prefix length, scope and flags in hexadecimal, then the name
 /// of the interface.
 fn replace_temporary(ip: Ipv6Addr, table: &str) -> Option<Ipv6Addr> {
-    // Of `IFA_F_*` in linux/if_addr.h.
+    // The values of `IFA_F_*` in linux/if_addr.h.
     const TEMPORARY: u8 = 0x01;
     const UNUSABLE: u8 = 0x08 | 0x20 | 0x40;
 

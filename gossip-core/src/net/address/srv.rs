@@ -106,7 +106,7 @@ pub(in crate::net) async fn lookup(
     }
 }
 
-/// At least one record. As for addresses, the servers of `dns_config` are asked first, and only over TCP.
+/// Returns at least one record. As for addresses, the servers of `dns_config` are asked first, and only over TCP.
 async fn records(
     host: &str,
     dns_config: Option<&str>,

@@ -50,7 +50,7 @@ pub(in crate::net) struct AcceptSocket {
 impl AcceptSocket {
     /// Must be called inside the runtime.
     pub(in crate::net) fn new(listener: Own<TcpListener>, is_shared: bool) -> io::Result<Self> {
-        // On Linux its connections inherit them, which saves four calls for each.
+        // On Linux, accepted connections inherit these options, which saves four system calls for each.
         set_stream_options(&listener)?;
         Ok(Self { listener: readable(listener)?, is_shared })
     }
@@ -232,7 +232,7 @@ mod tests {
     use crate::net::wait::clock::TimeSource;
 
     #[tokio::test]
-    async fn a_connection_whose_task_never_begins_is_left_to_the_next_port() {
+    async fn a_connection_whose_task_never_starts_is_handed_over_to_the_next_port() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let addr = listener.local_addr().unwrap();
         let socket = SocketId::of(&listener);

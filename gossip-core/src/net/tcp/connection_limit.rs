@@ -1,7 +1,7 @@
 //! Limits the connections that are waiting for their first bytes.
 //!
-//! One source may use all free places, because a load balancer opens every connection from the same address. When none
-//! is free, a source above its limit loses its oldest place to a source below it.
+//! One source may use all free slots, because a load balancer opens every connection from the same address. When no
+//! slot is free, a source above its limit loses its oldest slot to a source below its limit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -22,14 +22,14 @@ pub(in crate::net) struct ConnectionLimit {
 #[derive(Debug, Default)]
 struct Inside {
     total: usize,
-    by_source: BTreeMap<IpAddr, Places>,
-    /// The sources above their limit, and how many places each has.
-    crowded: BTreeSet<(usize, IpAddr)>,
+    by_source: BTreeMap<IpAddr, Slots>,
+    /// The sources above their limit, and how many slots each has.
+    over_limit: BTreeSet<(usize, IpAddr)>,
     entered: u64,
 }
 
-/// The places of one source, by their number; dropping a sender evicts the connection.
-type Places = BTreeMap<u64, oneshot::Sender<Infallible>>;
+/// The slots of one source, by their number. Dropping a sender evicts the connection.
+type Slots = BTreeMap<u64, oneshot::Sender<Infallible>>;
 
 /// Why a connection is refused.
 #[derive(Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub(in crate::net) enum Full {
     Source,
 }
 
-/// Frees its place when dropped.
+/// Frees its slot when dropped.
 #[derive(Debug)]
 pub(in crate::net) struct Permit {
     limit: Arc<ConnectionLimit>,
@@ -56,13 +56,13 @@ impl ConnectionLimit {
         self.inside.lock().total
     }
 
-    /// Also returns the source that lost a place, if any.
+    /// Reserves a slot. It also returns the source that lost a slot, if any.
     pub(in crate::net) fn enter(self: &Arc<Self>, source: IpAddr) -> Result<(Permit, Option<IpAddr>), Full> {
         let source = source.to_canonical();
         let mut inside = self.inside.lock();
         let loser = if inside.total < self.limit {
             None
-        } else if inside.by_source.get(&source).map_or(0, Places::len) >= self.limit_per_source {
+        } else if inside.by_source.get(&source).map_or(0, Slots::len) >= self.limit_per_source {
             return Err(Full::Source);
         } else {
             Some(inside.evict(self.limit_per_source).ok_or(Full::Everyone)?)
@@ -70,7 +70,7 @@ impl ConnectionLimit {
         inside.entered += 1;
         inside.total += 1;
         let (number, (holder, evicted)) = (inside.entered, oneshot::channel());
-        inside.change(source, self.limit_per_source, |places| places.insert(number, holder));
+        inside.change(source, self.limit_per_source, |slots| slots.insert(number, holder));
         Ok((Permit { limit: Arc::clone(self), source, number, evicted }, loser))
     }
 }
@@ -78,26 +78,26 @@ impl ConnectionLimit {
 impl Inside {
     /// Evicts the oldest connection of the largest source above `limit`, and returns that source.
     fn evict(&mut self, limit: usize) -> Option<IpAddr> {
-        let (_, source) = *self.crowded.last()?;
-        self.change(source, limit, Places::pop_first);
+        let (_, source) = *self.over_limit.last()?;
+        self.change(source, limit, Slots::pop_first);
         self.total -= 1;
         Some(source)
     }
 
-    /// Changes the places of a source, which may have `limit` of them.
-    fn change<T>(&mut self, source: IpAddr, limit: usize, change: impl FnOnce(&mut Places) -> T) -> T {
-        let places = self.by_source.entry(source).or_default();
-        let before = places.len();
-        let changed = change(places);
-        let count = places.len();
+    /// Changes the slots of a source whose limit is `limit`.
+    fn change<T>(&mut self, source: IpAddr, limit: usize, change: impl FnOnce(&mut Slots) -> T) -> T {
+        let slots = self.by_source.entry(source).or_default();
+        let before = slots.len();
+        let changed = change(slots);
+        let count = slots.len();
         if count == 0 {
             self.by_source.remove(&source);
         }
         if before > limit {
-            self.crowded.remove(&(before, source));
+            self.over_limit.remove(&(before, source));
         }
         if count > limit {
-            self.crowded.insert((count, source));
+            self.over_limit.insert((count, source));
         }
         changed
     }
@@ -113,8 +113,8 @@ impl Drop for Permit {
     fn drop(&mut self) {
         let mut inside = self.limit.inside.lock();
         let limit = self.limit.limit_per_source;
-        let place = inside.change(self.source, limit, |places| places.remove(&self.number));
-        inside.total -= usize::from(place.is_some());
+        let slot = inside.change(self.source, limit, |slots| slots.remove(&self.number));
+        inside.total -= usize::from(slot.is_some());
     }
 }
 
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn one_source_may_have_every_place_and_gives_the_oldest_to_others() {
+    fn one_source_may_use_all_slots_and_loses_its_oldest_to_other_sources() {
         let limit = ConnectionLimit::new(4, 1);
         let [a, mapped_a, b, c] = ips(["10.0.0.1", "::ffff:10.0.0.1", "10.0.0.2", "10.0.0.3"]);
         let mut permits: Vec<_> = [a, mapped_a, a, a].map(|ip| limit.enter(ip).unwrap().0).into();
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn places_are_limited_in_all_and_come_back() {
+    fn slots_are_limited_in_total_and_are_freed() {
         let limit = ConnectionLimit::new(2, 1);
         let [a, b, c] = ips(["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
         let first = limit.enter(a).unwrap();

@@ -17,7 +17,7 @@ use crate::net::bind::{set_reset_on_close, set_stream_options};
 use crate::net::error::{NetError, timed_out};
 use crate::net::wait::clock::TimeSource;
 
-/// An address gets its share of the time that is left, but not less than this.
+/// Each address gets an equal share of the remaining time, but at least this much.
 const LEAST_SHARE: Duration = Duration::from_secs(2);
 
 /// Connects to `to`, `host:port`, trying each of its addresses in turn, and announces the
@@ -44,8 +44,8 @@ pub fn dial(
     Err(attempts.failure(timeout))
 }
 
-/// The same in a task of tokio, whose runtime drives the connection. The name servers in the file `dns_config` are
-/// asked first.
+/// Like [`dial`], but in a tokio task, whose runtime drives the connection. The name servers in the file `dns_config`
+/// are asked first.
 pub(crate) async fn dial_in_task(
     to: &str,
     id: Option<ListenerId>,
@@ -129,8 +129,8 @@ pub(crate) async fn connect(to: SocketAddr) -> io::Result<tokio::net::TcpStream>
     Ok(stream)
 }
 
-/// While no program listens on a port of this host, the system may choose that very port as the source of a connection
-/// to it. The socket is then connected with itself, and keeps the service from starting.
+/// If no program listens on a local port, the kernel may choose that port as the source of a connection to it. The
+/// socket is then connected to itself, and keeps the service from starting.
 fn refuse_self_connection<'s>(stream: impl Into<SockRef<'s>>) -> io::Result<()> {
     let socket = stream.into();
     // A socket that has already been reset has no peer.

@@ -29,7 +29,7 @@ struct KeptConnections {
     watched: bool,
 }
 
-/// A connection without a node.
+/// An accepted connection that waits for the next node.
 #[derive(Debug)]
 pub(in crate::net) struct KeptConnection {
     pub(in crate::net) connection: Accepted,
@@ -39,7 +39,7 @@ pub(in crate::net) struct KeptConnection {
     is_old: bool,
 }
 
-/// Holds the listening socket once the port is closing and a successor is possible.
+/// Holds the id of the listening socket once the port is closing, if another port may take the socket over.
 #[derive(Debug, Default)]
 pub(in crate::net) struct Handover(OnceLock<SocketId>);
 
@@ -49,7 +49,7 @@ impl Handover {
         let _ = self.0.set(socket);
     }
 
-    /// Keeps a connection for the next port; gives it back if none can come.
+    /// Keeps a connection for the next port. Returns the connection if there can be no next port.
     pub(in crate::net) fn keep(
         &self,
         connection: Accepted,

@@ -56,7 +56,7 @@ pub(in crate::net) struct Sniffer {
     pub(in crate::net) owners: Arc<Owners>,
     pub(in crate::net) counters: Arc<Counters>,
     pub(in crate::net) sniff_timeout: Duration,
-    /// How much of it silent connections spend in the kernel (`TCP_DEFER_ACCEPT`).
+    /// The part of `sniff_timeout` that a silent connection spends in the kernel (`TCP_DEFER_ACCEPT`).
     pub(in crate::net) deferred: Duration,
     pub(in crate::net) clock: TimeSource,
     pub(in crate::net) limiter: Mutex<Limiter>,
@@ -87,10 +87,10 @@ impl Sniffer {
             Ok(Some(seen)) if self.check_proxied(seen, peer) && self.may_wait_for_proxied() => {
                 return Some((connection, self.sniff_timeout));
             }
-            Ok(Some(seen)) => match self.judge(seen, Rest::Coming) {
+            Ok(Some(seen)) => match self.route(seen, Rest::Coming) {
                 None => return Some((connection, self.sniff_timeout)),
                 Some(decided) => match connection.stream.take_error() {
-                    Ok(None) => self.settle(connection, decided),
+                    Ok(None) => self.deliver(connection, decided),
                     Ok(Some(broken)) | Err(broken) => Err(broken),
                 },
             },
@@ -122,32 +122,32 @@ impl Sniffer {
     async fn watch_and_settle(&self, unrouted: Unrouted, time_left: Duration) -> io::Result<()> {
         let (Some(stream), peer) = (&unrouted.stream, unrouted.peer) else { return Ok(()) };
         let mut is_bare_header = false;
-        let judge = |seen: &[u8], rest| {
+        let route = |seen: &[u8], rest| {
             is_bare_header = self.check_proxied(seen, peer);
-            self.judge(seen, rest)
+            self.route(seen, rest)
         };
-        let watched = timeout(time_left, watch(stream, judge)).await;
+        let watched = timeout(time_left, watch(stream, route)).await;
         if is_bare_header {
             let has_more =
                 |seen: &[u8], rest| (!self.check_proxied(seen, peer) || rest == Rest::Ended).then_some(());
-            // The route is settled, whatever follows.
+            // The route doesn't depend on the bytes that follow.
             let _ = timeout(PROXIED_WITHIN.min(time_left), watch(stream, has_more)).await;
         }
         let stream = unrouted.release()?;
         match watched {
             Ok(Ok((_, 0))) => Err(io::ErrorKind::UnexpectedEof.into()),
-            Ok(decided) => self.settle(Accepted { stream, peer, is_silent: false }, decided?),
+            Ok(decided) => self.deliver(Accepted { stream, peer, is_silent: false }, decided?),
             Err(_) => {
                 let mut first = [0; PEEK_MAX];
                 let bytes = peek(&stream, &mut first)?.unwrap_or_default();
                 let routing = self.owners.table().routes.judge_stream(bytes, Rest::Ended);
-                self.settle(Accepted { stream, peer, is_silent: bytes.is_empty() }, (routing, bytes.len()))
+                self.deliver(Accepted { stream, peer, is_silent: bytes.is_empty() }, (routing, bytes.len()))
             }
         }
     }
 
     /// The routing and the length of `seen`; `None` if more bytes are needed.
-    fn judge(&self, seen: &[u8], rest: Rest) -> Option<(Routing, usize)> {
+    fn route(&self, seen: &[u8], rest: Rest) -> Option<(Routing, usize)> {
         match self.owners.table().routes.judge_stream(seen, rest) {
             Routing::Undecided => None,
             routing => Some((routing, seen.len())),
@@ -230,8 +230,8 @@ impl Sniffer {
         None
     }
 
-    /// `seen` is the number of bytes that have arrived.
-    fn settle(&self, connection: Accepted, (routing, seen): (Routing, usize)) -> io::Result<()> {
+    /// Passes a connection to its pool or listener. `seen` is the number of bytes that have arrived.
+    fn deliver(&self, connection: Accepted, (routing, seen): (Routing, usize)) -> io::Result<()> {
         if let Routing::Owned { owner, skip } = routing {
             if connection.is_silent {
                 self.note_silent(connection.peer);
@@ -359,11 +359,11 @@ impl Drop for Unrouted {
     }
 }
 
-/// Shows `judge` the first bytes of `stream` whenever there are more of them, until it decides.
+/// Shows `route` the first bytes of `stream` whenever there are more of them, until it decides.
 ///
 /// Bytes that stay in the socket keep it readable, so readiness is cleared by hand: the
 /// next wake-up is the next segment, or the end.
-async fn watch<T>(stream: &TcpStream, mut judge: impl FnMut(&[u8], Rest) -> Option<T>) -> io::Result<T> {
+async fn watch<T>(stream: &TcpStream, mut route: impl FnMut(&[u8], Rest) -> Option<T>) -> io::Result<T> {
     loop {
         // Lets other tasks and the timeout run, even if the socket is always ready.
         consume_budget().await;
@@ -377,7 +377,7 @@ async fn watch<T>(stream: &TcpStream, mut judge: impl FnMut(&[u8], Rest) -> Opti
             let mut first = [0; PEEK_MAX];
             let seen = peek(stream, &mut first)?.ok_or(io::ErrorKind::WouldBlock)?;
             let rest = if ended || seen.is_empty() { Rest::Ended } else { Rest::Coming };
-            judge(seen, rest).ok_or_else(|| io::ErrorKind::WouldBlock.into())
+            route(seen, rest).ok_or_else(|| io::ErrorKind::WouldBlock.into())
         };
         match stream.try_io(Interest::READABLE, look) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
@@ -408,7 +408,7 @@ mod tests {
         let mut client = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         let (server, _) = listener.accept().await.unwrap();
         let looks = Cell::new(Vec::new());
-        let judge = |seen: &[u8], _| {
+        let route = |seen: &[u8], _| {
             let mut so_far = looks.take();
             so_far.push(seen.len());
             looks.set(so_far);
@@ -417,13 +417,13 @@ mod tests {
 
         client.write_all(b"1").unwrap();
         {
-            let mut watching = pin!(watch(&server, judge));
+            let mut watching = pin!(watch(&server, route));
             assert!(timeout(Duration::from_millis(50), &mut watching).await.is_err());
             client.write_all(b"2").unwrap();
             timeout(Duration::from_secs(20), watching).await.expect("the second byte is seen").unwrap();
         }
 
-        // A spinning watch would look thousands of times in between.
+        // A busy loop would peek thousands of times in between.
         let mut looks = looks.take();
         assert!(looks.len() < 10, "{looks:?}");
         looks.dedup();

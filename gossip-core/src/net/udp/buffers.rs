@@ -1,14 +1,12 @@
 //! Packet buffers that return to their free list when dropped.
 //!
-//! Nearly every datagram fits a 2 KiB slot; slots are recycled, so the steady state
-//! allocates nothing. A larger datagram gets a buffer of its exact size and counts as
-//! as many slots as it would fill.
+//! Nearly every datagram fits into a slot of 2 KiB. Slots are reused, so the steady state allocates nothing. A larger
+//! datagram gets a buffer of its exact size, which counts as the number of slots that it would fill.
 //!
-//! Memory is bounded for the whole port, and a stalled owner must not use up the share of
-//! the others: an owner gets a buffer only while it holds fewer slots than are free
-//! (dynamic thresholds, Choudhury and Hahne 1998). So one stalled owner holds at most
-//! half, `n` of them leave one part in `n + 1` to the rest. There are at least twice as many slots as datagrams
-//! may wait in the longest queue.
+//! Memory is limited for the whole port, and a stalled pool or packet receiver must not use up the share of the others.
+//! So each gets a buffer only while it holds fewer slots than are free (dynamic thresholds, Choudhury and Hahne 1998).
+//! One stalled owner then holds at most half of the slots, and `n` of them leave `1 / (n + 1)` free. The number of
+//! slots is at least twice the limit of the longest queue.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -123,7 +121,7 @@ impl Account {
         let slots = bytes.len().div_ceil(SLOT).max(1);
         let held = self.held.load(Relaxed);
         let free = self.buffers.limit().saturating_sub(self.buffers.held.load(Relaxed));
-        // Two sockets may pass here at once and overdraw by one packet each.
+        // Two sockets may get here at once, and exceed the limit by one packet each.
         if free < slots || held >= free {
             return None;
         }

@@ -14,10 +14,10 @@ const GAP_AT_FIRST: Duration = Duration::from_micros(5);
 /// It ends with the first pause in which they arrive further apart than this.
 const GAP_MAX: Duration = Duration::from_micros(8);
 
-/// If a flood ends within so many pauses, its senders probably wait for replies, and pauses slow them down. So there is
-/// none for a while.
+/// If a flood ends within this many pauses, its senders probably wait for replies, and pauses slow them down. Pauses
+/// are then disabled for a while.
 const FEW_PAUSES: u32 = 2;
-const REST: Duration = Duration::from_millis(20);
+const DISABLED_FOR: Duration = Duration::from_millis(20);
 
 /// The bounds of a pause. A shorter one costs more than it saves.
 const PAUSE_MIN: Duration = Duration::from_micros(50);
@@ -33,10 +33,10 @@ pub(in crate::net) struct Coalescing {
     sample: Sample,
     /// The number of pauses in this flood; `None` without one.
     pauses: Option<u32>,
-    rests_until: Time,
+    disabled_until: Time,
 }
 
-/// The datagrams since a moment, and their charge to the receive buffer.
+/// The datagrams since a certain time, and the bytes of the receive buffer that they used.
 #[derive(Debug, Default)]
 struct Sample {
     since: Time,
@@ -47,7 +47,7 @@ struct Sample {
 impl Coalescing {
     /// `recv_buffer` is the socket's `SO_RCVBUF`.
     pub(in crate::net) fn new(recv_buffer: usize) -> Self {
-        Self { room: recv_buffer / 4, sample: Sample::default(), pauses: None, rests_until: Time::ZERO }
+        Self { room: recv_buffer / 4, sample: Sample::default(), pauses: None, disabled_until: Time::ZERO }
     }
 
     /// A datagram of `len` bytes was read at `now`.
@@ -57,7 +57,7 @@ impl Coalescing {
         if self.pauses.is_some() || self.sample.count < SAMPLE {
             return;
         }
-        if now >= self.rests_until && self.pause_for_sample(now, GAP_AT_FIRST).is_some() {
+        if now >= self.disabled_until && self.pause_for_sample(now, GAP_AT_FIRST).is_some() {
             self.pauses = Some(0);
         } else {
             self.sample = Sample { since: now, ..Sample::default() };
@@ -81,7 +81,7 @@ impl Coalescing {
         if pause.is_some() {
             self.pauses = Some(pauses.saturating_add(1));
         } else if pauses <= FEW_PAUSES {
-            self.rests_until = now + REST;
+            self.disabled_until = now + DISABLED_FOR;
         }
         pause
     }

@@ -135,7 +135,7 @@ impl PacketLoop {
         }
     }
 
-    /// Reads the socket until it is empty and no flood goes on.
+    /// Reads the socket until it is empty and any flood has ended.
     async fn receive_flood(
         &self,
         socket: &UdpSocket,
@@ -432,10 +432,10 @@ fn fitness(local: IpAddr, to: IpAddr) -> Option<u32> {
         // The operating system chooses the source by its routes.
         3000
     } else if local.is_loopback() != to.is_loopback() {
-        // Loopback reaches only itself.
+        // A loopback address can only reach loopback.
         0
     } else {
-        // As a source address is chosen among several (RFC 6724, rule 8).
+        // The longest matching prefix wins, as in source address selection (RFC 6724, rule 8).
         1000 + common_bits
     })
 }

@@ -154,7 +154,7 @@ mod tests {
         }
     }
 
-    /// A count of how often a waker wakes, and the waker.
+    /// Returns a waker, and the counter of its wake-ups.
     fn counted() -> (Arc<Count>, Waker) {
         let count = Arc::new(Count::default());
         (Arc::clone(&count), Waker::from(count))

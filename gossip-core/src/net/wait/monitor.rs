@@ -39,9 +39,9 @@ struct Guarded<S> {
     in_a_row: u32,
 }
 
-/// A state that may have something to take.
+/// A state that may have an item to take.
 pub(crate) trait Ready {
-    /// Whether taking would return at once, with an item or with the end.
+    /// Whether taking would return immediately, with an item or because the state is closed.
     fn is_ready(&self) -> bool;
 }
 
@@ -89,7 +89,7 @@ impl<S: Ready> Monitor<S> {
         taken
     }
 
-    /// The same for a task, which waits under `number`.
+    /// Like `take`, for a task that is registered under `number`.
     fn poll_take<T>(
         &self,
         cx: &mut Context<'_>,
@@ -186,20 +186,20 @@ fn wake(tasks: Vec<(u64, Waker)>) {
     }
 }
 
-/// Something that a task takes from a monitor.
+/// A source of items that a task can wait for.
 pub(crate) trait Takeable {
-    /// What the monitor holds.
+    /// The state in the monitor.
     type State: Ready;
-    /// What is taken.
+    /// The type of the items.
     type Item;
 
     fn monitor(&self) -> &Monitor<Self::State>;
 
-    /// Takes the next thing from a state that is ready.
+    /// Takes the next item from a state that is ready.
     fn take_next(state: &mut Self::State) -> Self::Item;
 }
 
-/// A task that takes one thing after another. Dropping it unregisters the task.
+/// Takes items for a task. Dropping it unregisters the task.
 #[derive(Debug)]
 pub(crate) struct Taker<P: Deref<Target: Takeable>> {
     source: P,
@@ -239,7 +239,7 @@ mod tests {
 
     use super::*;
 
-    /// Numbers, and the end of them.
+    /// A queue of numbers that can be closed.
     #[derive(Debug, Default)]
     struct Numbers {
         waiting: VecDeque<u32>,
@@ -265,7 +265,7 @@ mod tests {
     const KINDS: [(&str, Make); 2] = [("of this system", ReadyFd::new), ("portable", ReadyFd::portable)];
 
     #[test]
-    fn a_descriptor_is_readable_exactly_while_something_waits_and_after_the_end() {
+    fn a_descriptor_is_readable_exactly_while_items_are_queued_or_it_is_closed() {
         for (name, make) in KINDS {
             let monitor = Monitor::new(Numbers::default());
             monitor.put(|numbers| numbers.waiting.push_back(1));
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn threads_that_poll_and_threads_that_block_share_everything() {
+    fn polling_and_blocking_threads_together_get_every_item() {
         const EACH: u32 = 10_000;
         let without = ("without a descriptor", None);
         for (name, make) in KINDS.map(|(name, make)| (name, Some(make))).into_iter().chain([without]) {
@@ -317,7 +317,8 @@ mod tests {
                 let takers =
                     [scope.spawn(blocks), scope.spawn(blocks), scope.spawn(polls), scope.spawn(polls)];
                 for number in 0..4 * EACH {
-                    // The race is at the edge between nothing and something; now and then there is more.
+                    // The race occurs when the queue changes between empty and not empty, so it mostly has at most one
+                    // item.
                     while number % 7 != 0 && monitor.look(|numbers| numbers.waiting.len() > 1) {
                         thread::yield_now();
                     }
@@ -357,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn threads_that_poll_and_threads_that_block_are_all_woken_by_the_end() {
+    fn closing_wakes_polling_and_blocking_threads() {
         for (name, make) in KINDS {
             let monitor = Monitor::new(Numbers::default());
             let fd = monitor.readiness_of(make).unwrap();

@@ -109,7 +109,7 @@ impl<T> Queue<T> {
         self.dropped.fetch_add(1, Relaxed);
     }
 
-    /// Takes the oldest item, waiting for one as long as `timeout` says; `None` is for ever.
+    /// Takes the oldest item, and waits up to `timeout` for one. `None` waits without a limit.
     pub(in crate::net) fn take(&self, timeout: Option<Duration>) -> Result<T, WaitError> {
         self.take_if(timeout, |_| Ok(())).map(|Ok::<_, Infallible>(item)| item)
     }
@@ -138,7 +138,7 @@ impl<T> Queue<T> {
         self.close_with(Some);
     }
 
-    /// The same, but first offers `keep` each item, and drops what it gives back.
+    /// Like `close`, but passes each item to `keep` first, and drops the items that `keep` returns.
     pub(in crate::net) fn close_with(&self, keep: impl FnMut(T) -> Option<T>) {
         let queued = self.state.end(|state| {
             state.closed = true;
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn an_item_that_does_not_suit_stays() {
+    fn a_rejected_item_stays_queued() {
         let queue = Queue::new(2);
         queue.put(1).unwrap();
 

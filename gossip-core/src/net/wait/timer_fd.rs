@@ -8,17 +8,18 @@ use tokio::io::unix::AsyncFd;
 
 use crate::base::time::Time;
 
-/// A timer that is set to one time at a time.
+/// A one-shot timer.
 #[derive(Debug)]
 pub(crate) struct TimerFd {
     descriptor: AsyncFd<Own<OwnedFd>>,
-    /// When it fires; never, if it has done so or is not set.
+    /// When it fires, or [`Time::FAR`] if it has fired or is not set.
     set: Time,
 }
 
 #[cfg(target_os = "linux")]
 impl TimerFd {
-    /// `None` if the system has no such timer, or none left. Call it in the runtime whose tasks will wait for it.
+    /// `None` if the system has no such timers, or can't create another. Call it in the runtime whose tasks will wait
+    /// for it.
     pub(crate) fn new() -> Option<Self> {
         use rustix::time::{TimerfdClockId, TimerfdFlags, timerfd_create};
 

@@ -19,14 +19,15 @@ use crate::swim::node::Node;
 use crate::swim::pings::{About, AddressCheck, PingFor};
 use crate::swim::swim::Swim;
 
-/// Pings before an address counts as silent. Lost members and newcomers are pinged again later, so they need fewer.
+/// Pings before an address counts as silent. Lost members and pending members are pinged again later, so they need
+/// fewer.
 const LOST_PINGS: u32 = 2;
 pub(super) const PENDING_PINGS: u32 = 3;
 const CLAIM_PINGS: u32 = 4;
 
 impl Swim {
-    /// Pings the address of a lost member. `Effect::Found` follows if it answers. Unless the attempt `is_thorough`, it
-    /// ends after the first ping.
+    /// Pings the address of a lost member, and emits `Effect::Found` if it responds. Unless `is_thorough` is set, only
+    /// one ping is sent.
     pub fn look_for(&mut self, now: Time, node: Arc<Node>, is_thorough: bool) {
         let seq = self.check_address(now, node, About::Lost);
         if !is_thorough && let Some(check) = self.pings.check(seq) {
@@ -34,7 +35,7 @@ impl Swim {
         }
     }
 
-    /// Checks whether `node` is at its address. Returns the number of the inquiry.
+    /// Checks whether `node` is at its address. Returns the number of the address check.
     pub(super) fn check_address(&mut self, now: Time, node: Arc<Node>, about: About) -> u32 {
         self.counters.inquiries += u64::from(!matches!(about, About::PendingMember(..)));
         let greets = matches!(&about, About::PendingMember(claim, _) if claim.start != 0 || claim.relay != 0);
@@ -85,8 +86,8 @@ impl Swim {
         self.pings.insert(seq, PingFor::AddressCheck(check), Some(now + timeout));
     }
 
-    /// Whether a newcomer has answered only some of the helpers. A member that this node reaches through some of
-    /// the others only would come and go.
+    /// Whether a pending member has responded to only some of the helpers. If this node reached a member through only
+    /// some of the others, the member would flap between alive and dead.
     fn is_partly_reachable(&mut self, seq: u32, from: Option<SocketAddr>) -> bool {
         let Some(check) = self.pings.check(seq) else { return false };
         let is_helper = |helper: &Arc<Node>| Some(helper.addr.socket_addr()) == from;
@@ -95,7 +96,7 @@ impl Swim {
         matches!(check.about, About::PendingMember(..)) && !check.helpers.is_empty()
     }
 
-    /// The address answers to the name, with a datagram of `from`.
+    /// The address has responded to a ping with the name. `from` is the source of the ack.
     pub(in crate::swim) fn check_answered(&mut self, now: Time, seq: u32, from: Option<SocketAddr>) {
         if self.is_partly_reachable(seq, from) {
             return;
@@ -105,7 +106,7 @@ impl Swim {
             About::PendingMember(claim, number) => {
                 self.pending_answered(now, &check.node, claim, number);
             }
-            // Only the known address was asked, so it leads to the node that claims the name.
+            // Only the known address was pinged, so it belongs to the node that claims the name.
             About::Claim(claim)
                 if from == self.addr_of(&claim) && from != Some(check.node.addr.socket_addr()) =>
             {

@@ -12,13 +12,13 @@ use crate::swim::effect::Effect;
 use crate::wire::message::Alive;
 
 /// How long other members may still have a node at its former address.
-pub(super) const OLD_NEWS_FOR: Duration = Duration::from_secs(600);
+pub(super) const STALE_FOR: Duration = Duration::from_secs(600);
 
 /// Former addresses remembered.
 const VACATED_MAX: usize = 1024;
 
-/// The claims that are checked at a time, or were answered lately: of all names, and of one. Invented claims cause no
-/// more pings than these.
+/// The limits on claims that are being checked or were answered recently: in total, and for one name. They bound the
+/// pings that forged claims can cause.
 const CONTESTED_MAX: usize = 64;
 const CONTESTED_OF_NAME_MAX: usize = 8;
 
@@ -35,9 +35,9 @@ pub(super) struct Claims {
 
 #[derive(Debug)]
 pub(super) enum Contest {
-    /// The inquiry of this number runs.
+    /// The address check with this sequence number is running.
     Asked(u32),
-    /// The known address answered lately. The claimant's latest message since then waits.
+    /// The known address responded recently. The claimant's latest message since then is kept for later.
     Answered(Option<Box<Alive<'static>>>),
 }
 
@@ -54,10 +54,11 @@ impl Claims {
         self.contested.len() < CONTESTED_MAX && of_name() < CONTESTED_OF_NAME_MAX
     }
 
-    /// Ends a contest, and returns an effect for each waiting claim whose turn it is.
+    /// Ends the check of a claim, and returns an effect for each queued claim that can now be checked.
     pub(super) fn end(&mut self, claimant: &Claimant) -> Vec<Effect> {
         self.contested.remove(claimant);
-        // A claim may need no check any more. After the last contest, nothing would release those behind it.
+        // A queued claim may no longer need a check. If no check is running, the claims after it would never be
+        // released.
         let room = if self.contested.is_empty() { usize::MAX } else { CONTESTED_MAX - self.contested.len() };
         let next: Vec<_> =
             self.waiting.keys().filter(|name| self.has_room(name)).take(room).cloned().collect();

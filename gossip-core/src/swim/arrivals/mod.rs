@@ -26,14 +26,14 @@ type Claimed = Box<Alive<'static>>;
 #[derive(Debug, Default)]
 struct PendingMembers {
     at: BTreeMap<SocketAddr, PendingMember>,
-    /// Newcomers whose first ping hasn't timed out, in the order of their reports. The first `asked` were pinged.
+    /// Pending members whose first ping hasn't timed out, in the order of their reports. The first `asked` were pinged.
     fresh: BTreeMap<u64, SocketAddr>,
     asked: usize,
     last_asked: u64,
     reported: u64,
-    /// The inquiries whose first ping has timed out, queued for pings over TCP and through other members.
+    /// The address checks whose first ping has timed out, queued for pings over TCP and through other members.
     late: BTreeMap<u64, u32>,
-    /// The newcomers that are being pinged in these ways.
+    /// The pending members that are being pinged in these ways.
     escalated: BTreeSet<u64>,
     /// This node was suspended, and may still be reading the datagrams of that time.
     stale_until: Time,
@@ -52,7 +52,7 @@ struct PendingMember {
 enum PendingStage {
     /// Its encoded announcement. Thousands wait after a join, and a decoded one takes three times the memory.
     Waits(Box<[u8]>),
-    /// The inquiry of this number runs.
+    /// The address check with this sequence number is running.
     Asked(u32),
     /// It did not answer.
     Silent(TimerKey),

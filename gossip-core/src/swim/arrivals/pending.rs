@@ -1,6 +1,6 @@
 //! Makes a node a member only after it has answered.
 //!
-//! The word of other members is not enough. A host that was suspended for an hour still lists members that have left
+//! A report from other members is not enough. A host that was suspended for an hour still lists members that have left
 //! since, and a datagram may be late, or recorded and sent again. Until a node has answered, under its name and at its
 //! address, neither the application nor other members learn of it.
 //!
@@ -11,7 +11,7 @@
 //! that it doesn't know this node, and it gets a fresh one.
 //!
 //! A node that misses its first ping is also pinged over TCP and through other members. An answer through other members
-//! counts only if each of them has got one, because a node that few members reach would come and go. An address that
+//! counts only if each of them has got one, because a node that few members reach would flap. An address that
 //! doesn't answer isn't pinged again for a while.
 //!
 //! A datagram of a node that left may be late, too. So this node pings a node that it knows to be gone, even if that
@@ -40,7 +40,7 @@ use crate::wire::message::{Alive, Dead, Message, Ping, blob_bytes};
 /// Programs filter by log target, so it does not follow the module path.
 const LOG: &str = "gossip_core::swim::arrivals::newcomers";
 
-/// Nodes that are pinged at a time and have not been silent yet.
+/// The limit on pending members whose first ping is outstanding.
 const AT_ONCE: usize = 192;
 
 /// Late nodes that are pinged over TCP and through other members at a time. That costs twenty times as much as a ping,
@@ -51,7 +51,7 @@ const ESCALATED_MAX: usize = 4;
 const SILENT_FOR: Duration = Duration::from_secs(10);
 
 /// How long an answer is valid, in addition to the time in which the application admits the node.
-const ANSWER_HOLDS: Duration = Duration::from_secs(10);
+const ANSWER_VALID_FOR: Duration = Duration::from_secs(10);
 
 /// The number of nodes that are remembered after they left without having been members here.
 const LEFT_MAX: usize = 64;
@@ -60,7 +60,7 @@ impl Swim {
     /// Whether the node of this message has to answer before it is a member. If so, it is pinged, and the message
     /// comes back with `Effect::HearAgain`.
     pub fn has_to_answer(&mut self, now: Time, alive: &Alive<'_>) -> bool {
-        // Most messages are of members.
+        // Most messages are about members.
         if self.roster.get(&alive.node).is_some_and(|record| record.state.is_live()) {
             return false;
         }
@@ -108,7 +108,7 @@ impl Swim {
         true
     }
 
-    /// Whether the node of this message has sent it itself, from `from`, and is not known to have gone since.
+    /// Whether the node has sent this message itself, from `from`, and is not known to have left or failed since.
     pub(crate) fn speaks_for_itself(&self, from: SocketAddr, alive: &Alive<'_>) -> bool {
         let ip = WireIp::from_bytes(blob_bytes(&alive.addr));
         let addr = ip.map(|ip| NodeAddr { ip, port: self.port_or_own(alive.port) });
@@ -156,7 +156,7 @@ impl Swim {
                 _ => None,
             };
             let Some(claim) = claim else {
-                // It has answered otherwise.
+                // It has responded in another way.
                 self.arrivals.pending.fresh.remove(&number);
                 continue;
             };
@@ -170,7 +170,7 @@ impl Swim {
         }
     }
 
-    /// A newcomer has answered, or was silent for the first time: the next one is pinged.
+    /// A pending member has responded, or its first ping has timed out, so the next one can be pinged.
     fn first_ping_ended(&mut self, now: Time, number: u64) {
         if self.arrivals.pending.fresh.remove(&number).is_some() {
             self.arrivals.pending.asked -= 1;
@@ -178,7 +178,7 @@ impl Swim {
         }
     }
 
-    /// A ping of the newcomer `number` has timed out.
+    /// A ping of the pending member `number` has timed out.
     pub(super) fn pending_late(&mut self, now: Time, seq: u32, mut check: AddressCheck, number: u64) {
         let pending = &mut self.arrivals.pending;
         let record = self.roster.get(check.node.name.as_bytes());
@@ -207,7 +207,7 @@ impl Swim {
         self.first_ping_ended(now, number);
     }
 
-    /// The inquiry of a newcomer is over, so others get their turn.
+    /// The address check of a pending member has ended, so queued checks can begin.
     fn check_ended(&mut self, now: Time, number: u64) {
         self.first_ping_ended(now, number);
         let pending = &mut self.arrivals.pending;
@@ -231,12 +231,12 @@ impl Swim {
         self.check_ended(now, number);
     }
 
-    /// The announcement in a ping from `from`, if this node may rely on it. A former member must get an ack first: if
-    /// this node can't reach it, it would come and go. That doesn't apply to a new process.
+    /// The announcement in a ping from `from`, if this node may rely on it. A former member must acknowledge a ping
+    /// first, because it would flap if this node couldn't reach it. That doesn't apply to a new process.
     pub(crate) fn greeting<'a>(&self, now: Time, from: SocketAddr, ping: &'a Ping<'_>) -> Option<Alive<'a>> {
         // Only a node with a running timer notices that it was suspended.
-        let is_watchful = self.roster.len() > 1 && !self.tuning.probe_interval.is_zero();
-        let is_fresh = is_watchful && now >= self.arrivals.pending.stale_until;
+        let notices_suspension = self.roster.len() > 1 && !self.tuning.probe_interval.is_zero();
+        let is_fresh = notices_suspension && now >= self.arrivals.pending.stale_until;
         if ping.alive.is_empty()
             || !is_fresh
             || *ping.node != *self.name.as_bytes()
@@ -263,7 +263,7 @@ impl Swim {
         }
     }
 
-    /// The ack of the inquiry `seq` has a start number, which a node only sends to nodes that it doesn't know.
+    /// The ack of the address check `seq` has a start number, which a node only sends to nodes that it doesn't know.
     pub(in crate::swim) fn announce_to_new_member(&mut self, seq: u32) {
         if !self.has_announced_leave()
             && let Some(AddressCheck { node, about: About::PendingMember(..), .. }) = self.pings.check(seq)
@@ -273,7 +273,7 @@ impl Swim {
         }
     }
 
-    /// A node has become a member, so its answer has served its purpose.
+    /// A pending member has become a member, so its entry is no longer needed.
     pub(in crate::swim) fn pending_accepted(&mut self, addr: SocketAddr) {
         let entry = self.arrivals.pending.at.get(&addr);
         if entry.is_some_and(|entry| matches!(entry.stage, PendingStage::Answered(..))) {
@@ -281,7 +281,8 @@ impl Swim {
         }
     }
 
-    /// A node that isn't a member was reached at this address over a connection. Its state may not tell its `name`.
+    /// A node that isn't a member was reached at this address over TCP. `name` is `None` if its state doesn't identify
+    /// it.
     pub fn introduce(&mut self, now: Time, addr: SocketAddr, name: Option<NodeName>) {
         // Another name at this address waits until the node is a member, or it would pass as that node.
         let next = self.arrivals.pending.at.get_mut(&addr).and_then(|entry| entry.next.take());
@@ -290,13 +291,13 @@ impl Swim {
     }
 
     pub(super) fn note_answer(&mut self, now: Time, addr: SocketAddr, name: Option<NodeName>) {
-        let until = now + self.tuning.query_timeout + ANSWER_HOLDS;
+        let until = now + self.tuning.query_timeout + ANSWER_VALID_FOR;
         let stage = PendingStage::Answered(self.timers.set(until, SwimTimer::PendingEnds(addr)), name);
         self.forget_pending(addr);
         self.arrivals.pending.at.insert(addr, PendingMember { stage, next: None });
     }
 
-    /// The newcomer has answered none of the pings.
+    /// The pending member has answered none of the pings.
     fn pending_silent(&mut self, now: Time, addr: SocketAddr) {
         let entry = self.arrivals.pending.at.get_mut(&addr);
         if let Some(PendingMember { stage: stage @ PendingStage::Asked(_), .. }) = entry {
@@ -318,7 +319,7 @@ impl Swim {
         self.effects.extend(next.map(Effect::HearAgain));
     }
 
-    /// A node leaves: if it was about to become a member, it does not. Its earlier answers no longer count.
+    /// A node has left. If it was pending, it does not become a member, and its earlier responses no longer count.
     pub(in crate::swim) fn pending_left(&mut self, now: Time, leave: &Dead<'_>) {
         let is_it = |name: &NodeName| name.as_bytes() == &*leave.node;
         let known = self.roster.get(&leave.node).map(|record| record.node.addr.socket_addr());
@@ -368,22 +369,22 @@ impl Swim {
         entry.is_some_and(|entry| !matches!(entry.stage, PendingStage::Answered(..)))
     }
 
-    /// How many newcomers have not had the time for an answer yet.
+    /// The number of pending members whose first ping has neither been acknowledged nor timed out.
     pub(in crate::swim) fn newcomers_pending(&self) -> usize {
         self.arrivals.pending.fresh.len()
     }
 
-    /// Whether newcomers wait for their first ping.
+    /// Whether pending members wait for their first ping.
     pub(crate) fn has_unpinged_pending(&self) -> bool {
         self.arrivals.pending.fresh.len() > self.arrivals.pending.asked
     }
 
-    /// How many newcomers other members have reported.
+    /// How many pending members other members have reported.
     pub(crate) fn pending_reported(&self) -> u64 {
         self.arrivals.pending.reported
     }
 
-    /// Whether the first `reported` newcomers have had the time for an answer.
+    /// Whether the first pings of the first `reported` pending members have been acknowledged or have timed out.
     pub(crate) fn are_pending_pinged(&self, reported: u64) -> bool {
         self.arrivals.pending.fresh.first_key_value().is_none_or(|(&number, _)| number > reported)
     }

@@ -22,7 +22,7 @@ use tracing::{debug, info};
 use crate::base::addr::NodeAddr;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::swim::arrivals::claims::{Claimant, Contest, OLD_NEWS_FOR};
+use crate::swim::arrivals::claims::{Claimant, Contest, STALE_FOR};
 use crate::swim::effect::Effect;
 use crate::swim::node::{Node, State, Versions};
 use crate::swim::pings::{About, AddressCheck};
@@ -31,10 +31,10 @@ use crate::swim::swim::{Swim, SwimTimer};
 use crate::wire::message::{Alive, Dead};
 
 /// How long an answer is valid. After that, the latest claim is checked again.
-const ANSWER_HOLDS: Duration = Duration::from_secs(5);
+const ANSWER_VALID_FOR: Duration = Duration::from_secs(5);
 
-/// How long a name may leave an address that did not answer, in addition to the time in which the application admits
-/// the node at its new address.
+/// How long a name may move away from an address that did not respond, in addition to the time in which the application
+/// admits the node at its new address.
 const VACANT_FOR: Duration = Duration::from_secs(10);
 
 /// What an address means for a known name.
@@ -61,7 +61,7 @@ impl Swim {
         match record.state {
             _ if moved_from(*known, self.tuning.query_timeout + VACANT_FOR) => Claim::Takeover,
             // Other members may still hold the node at its former address, even after it has left the pool.
-            _ if moved_from(addr, OLD_NEWS_FOR) => Claim::Contested,
+            _ if moved_from(addr, STALE_FOR) => Claim::Contested,
             State::Left => Claim::Takeover,
             State::Dead if !reclaim.is_zero() && now.since(record.since) > reclaim => Claim::Takeover,
             _ => Claim::Contested,
@@ -112,7 +112,7 @@ impl Swim {
         self.effects.extend(self.arrivals.claims.end(claimant));
     }
 
-    /// The claim that inquiry `seq` is about was repeated, perhaps with a higher incarnation.
+    /// The claim that address check `seq` is about was repeated, perhaps with a higher incarnation.
     fn claim_again(&mut self, seq: u32, alive: &Alive<'_>) {
         if let Some(check) = self.pings.check(seq)
             && matches!(check.about, About::Withdrawn(_, left) if left < alive.incarnation)
@@ -129,7 +129,8 @@ impl Swim {
         }
     }
 
-    /// The inquiry `seq` of this node about its own name has reached this node: its former address still leads here.
+    /// Handles a ping that this node sent to check its own name, and that has come back: its former address still leads
+    /// here.
     pub(in crate::swim) fn own_address_asked(&mut self, now: Time, seq: u32) -> bool {
         let Some(AddressCheck { node, about, .. }) = self.pings.remove_check(seq) else { return false };
 
@@ -155,7 +156,7 @@ impl Swim {
     /// The known address answers to the name, so it keeps the name. The claim may be about a process that has ended.
     pub(crate) fn claim_refuted(&mut self, now: Time, claim: Box<Alive<'static>>) {
         let Some((name, addr)) = self.claimant(&claim) else { return };
-        self.timers.set(now + ANSWER_HOLDS, SwimTimer::AnswerEnds(name.clone(), addr));
+        self.timers.set(now + ANSWER_VALID_FOR, SwimTimer::AnswerEnds(name.clone(), addr));
         // For this node's own name, it is the other address that has answered.
         if name == self.name || !self.tuning.guards.verify_reports {
             self.conflict(now, &claim);
@@ -174,8 +175,8 @@ impl Swim {
         }
     }
 
-    /// The node that claims a name from another address leaves. Nothing is left to be claimed, and if the known
-    /// address is silent, the name has left the pool.
+    /// The node that claims a name from another address has left, so its claim ends. If the known address is silent
+    /// too, the member has left the pool.
     pub(in crate::swim) fn withdraw_claim(&mut self, now: Time, leave: &Dead<'_>) {
         let is_over = |claim: &Alive<'_>| claim.incarnation <= leave.incarnation;
         if *leave.node == *self.name.as_bytes() {
@@ -252,7 +253,7 @@ impl Swim {
         self.arrivals.claims.contested.insert(key, Contest::Asked(seq));
     }
 
-    /// The address that claims the name answers to it, and that of `from` does not.
+    /// The address that claims the name has responded, and the address of `from` has not.
     pub(crate) fn has_moved(&mut self, now: Time, from: &Node, claim: Box<Alive<'static>>) {
         self.end_contest(&claim);
         let is_there = |record: &Record| record.node.addr == from.addr;
@@ -292,7 +293,7 @@ impl Swim {
     /// message is just outdated.
     fn conflict(&mut self, now: Time, alive: &Alive<'_>) {
         let Some(mut other) = self.described(alive) else { return };
-        if self.arrivals.claims.is_vacated(now, &alive.node, other.addr, OLD_NEWS_FOR) {
+        if self.arrivals.claims.is_vacated(now, &alive.node, other.addr, STALE_FOR) {
             return;
         }
         self.counters.conflicts += 1;

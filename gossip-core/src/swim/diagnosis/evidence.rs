@@ -53,7 +53,7 @@ pub struct SuspicionHistory {
     pub(in crate::swim) death: Death,
     /// How often it refuted a suspicion, and when it last did.
     pub(in crate::swim) refuted: (u32, Time),
-    /// Its last known start number, while its record has none.
+    /// Its last known start number, for as long as its record has none.
     pub(in crate::swim) former_start: u64,
     /// Probes that it has acknowledged since then.
     pub(in crate::swim) acks_without_start: u8,
@@ -111,8 +111,11 @@ pub enum StreamPing {
     /// None was sent: disabled, refused by the application, or not understood by the member.
     #[default]
     NotTried,
+    /// It got no response in time.
     Unanswered,
+    /// The member acknowledged it.
     Answered,
+    /// The connection failed, for this reason.
     Failed(String),
 }
 
@@ -120,6 +123,7 @@ pub enum StreamPing {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ProbeEnd {
+    /// It has not ended yet.
     Running,
     /// With a direct ack, after this time: later than `probe_timeout`.
     Late(Duration),

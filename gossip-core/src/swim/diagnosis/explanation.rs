@@ -1,4 +1,4 @@
-//! Why a member is in its state, as data and as text.
+//! Explains the state of a member, as data and as text.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,71 +11,79 @@ use crate::swim::diagnosis::evidence::{Death, ProbeEnd, Silence, StreamPing};
 use crate::swim::node::{Member, State};
 use crate::swim::roster::Record;
 
-/// Why this node has a member in its state, at one moment. Ages are counted back from then.
+/// Why this node lists a member in its current state. All durations are relative to the time of the call.
 ///
-/// As text it has a few lines, with a conclusion at the end.
+/// Its `Display` form has a few lines, and ends with a conclusion.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Explanation {
+    /// The member, in its current state.
     pub member: Member,
+    /// The member is this node.
     pub is_self: bool,
-    /// How long it has been in its state.
+    /// How long the member has been in its state.
     pub since: Duration,
-    /// Since the last ping or ack that came in a datagram from its own address.
+    /// The time since the last ping or ack arrived in a datagram from the member's own address.
     pub heard: Option<Duration>,
-    /// The last probe that it acknowledged itself.
+    /// The last probe that the member acknowledged directly.
     pub acked: Option<Acked>,
-    /// The last probe, perhaps still running, that it did not acknowledge itself within `probe_timeout`.
+    /// The last probe that the member did not acknowledge directly within `probe_timeout`. It may still be running.
     pub silence: Option<UnansweredProbe>,
-    /// The members that share the running or last suspicion, the one that began it first. For this node
-    /// itself: the members that suspected it, the latest first.
+    /// The members that raised or confirmed the current or last suspicion, beginning with the one that raised it. If
+    /// the member is this node: the members that suspected it, the latest first.
     pub accusers: Vec<NodeName>,
-    /// While suspect: time until it is declared dead, if it does not refute.
+    /// For a suspect: the time until it is declared dead, unless it refutes the suspicion.
     pub dead_in: Option<Duration>,
-    /// While suspect: how many more confirmations would each shorten that time.
+    /// For a suspect: how many further confirmations would shorten that time.
     pub more_accusers: u32,
-    /// Once dead: the member that said so.
+    /// For a dead member: the node that declared it dead.
     pub buried_by: Option<NodeName>,
-    /// Once dead: how that was established.
+    /// For a dead member: how its failure was detected.
     pub death: Option<Death>,
+    /// The suspicions that the member has refuted.
     pub refutations: Refutations,
-    /// What the probes show of the network between this node and the member.
+    /// The state of the network between this node and the member, according to the probes.
     pub path: PathState,
     /// The health score of this node; 0 is healthy. With a higher score it probes more slowly.
     pub health: u32,
     /// Several members in a row did not answer: this node may be cut off.
     pub is_isolated: bool,
+    /// The name of this node.
     pub observer: NodeName,
 }
 
+/// A probe that a member acknowledged directly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Acked {
-    /// Since the ack came.
+    /// The time since the ack arrived.
     pub ago: Duration,
-    /// From ping to ack.
+    /// The round-trip time from ping to ack.
     pub rtt: Duration,
 }
 
 /// How often a member has refuted suspicions, as far as this node knows.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Refutations {
+    /// The number of refutations.
     pub count: u32,
-    /// Since it last did.
+    /// The time since the last refutation.
     pub ago: Option<Duration>,
 }
 
 /// A probe without a direct ack in time, and what was tried next.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnansweredProbe {
-    /// Since the ping was sent.
+    /// The time since the ping was sent.
     pub ago: Duration,
     /// How long this node waited for the ack: `probe_timeout`, or less in a short round.
     pub patience: Duration,
     /// Members that were asked to ping it.
     pub asked: Vec<NodeName>,
-    /// Those of them that reported no answer. The others did not report.
+    /// The members in `asked` that sent a nack. The others did not respond.
     pub nacked: Vec<NodeName>,
+    /// The result of the TCP ping.
     pub stream: StreamPing,
+    /// How the probe ended.
     pub end: ProbeEnd,
 }
 
@@ -127,7 +135,8 @@ impl PathState {
             ProbeEnd::Late(_) if acked > silence.ended => Self::Direct,
             ProbeEnd::Late(_) => Self::Slow,
             _ if heard > silence.sent => Self::OneWay,
-            // It answered others or a stream, so its datagrams since the first silence show the fault.
+            // It responded to other members or over TCP, so its datagrams since the first failed probe show that only
+            // one direction works.
             ProbeEnd::Relayed(_) | ProbeEnd::Stream if heard > since => Self::OneWay,
             ProbeEnd::Relayed(_) => Self::Relayed,
             ProbeEnd::Stream => Self::StreamOnly,
@@ -155,11 +164,18 @@ impl fmt::Display for Explanation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { member, since, .. } = self;
         let since = Span(*since);
-        write!(f, "{} is {} for {since}, incarnation {}", Line(member), member.state, member.incarnation)?;
+        write!(f, "{} ", Line(member))?;
+match member.state {
+State::Alive => write!(f, "has been alive for {since}")?,
+State::Suspect => write!(f, "has been suspected for {since}")?,
+State::Dead => write!(f, "was declared dead {since} ago")?,
+State::Left => write!(f, "left {since} ago")?,
+}
+write!(f, ", incarnation {}", member.incarnation)?;
         if let Some(dead_in) = self.dead_in {
-            write!(f, "; dead in {} unless it refutes", Span(dead_in))?;
+            write!(f, "; it will be declared dead in {} unless it refutes", Span(dead_in))?;
             if self.more_accusers > 0 {
-                write!(f, ", sooner if others suspect it too, up to {} more", self.more_accusers)?;
+                write!(f, ", or sooner if others confirm the suspicion (up to {} more)", self.more_accusers)?;
             }
         }
         writeln!(f)?;
@@ -169,7 +185,7 @@ impl fmt::Display for Explanation {
         }
         if self.health > 0 {
             let health = self.health;
-            writeln!(f, "this node's own probes fail, too (health score {health})")?;
+            writeln!(f, "this node's own probes are failing too (health score {health})")?;
         }
         write!(f, "conclusion: {}", self.conclusion())
     }
@@ -181,7 +197,7 @@ impl Explanation {
             match (self.death, *by == self.observer) {
                 (Some(Death::Crash), true) => writeln!(
                     f,
-                    "declared dead by this node: its kernel closed a connection, and accepted no new one"
+                    "declared dead by this node: its kernel closed a connection and accepted no new one"
                 )?,
                 (Some(Death::Crash), false) => writeln!(
                     f,
@@ -198,14 +214,17 @@ impl Explanation {
             }
         }
         if !self.accusers.is_empty() {
-            let when = if self.dead_in.is_some() || self.is_self { "" } else { ", the last time" };
+            let when = if self.dead_in.is_some() || self.is_self { "" } else { "last " };
             let names = Names(&self.accusers, &self.observer);
-            writeln!(f, "suspected by {names}{when}")?;
+            writeln!(f, "{when}suspected by {names}")?;
         }
         let Refutations { count, ago } = self.refutations;
         if let Some(ago) = ago {
-            let verb = if self.is_self { "this node refuted suspicions" } else { "it refuted suspicions" };
-            writeln!(f, "{verb} {count} times, most recently {} ago", Span(ago))?;
+            let who = if self.is_self { "this node" } else { "it" };
+            match count {
+1 => writeln!(f, "{who} refuted a suspicion {} ago", Span(ago))?,
+_ => writeln!(f, "{who} refuted {count} suspicions, the last one {} ago", Span(ago))?,
+}
         }
         Ok(())
     }
@@ -213,9 +232,9 @@ impl Explanation {
     fn write_contact(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.acked {
             Some(Acked { ago, rtt }) => {
-                write!(f, "it last answered our ping {} ago, in {}", Span(ago), Span(rtt))?;
+                write!(f, "it last answered this node's ping {} ago, within {}", Span(ago), Span(rtt))?;
             }
-            None => write!(f, "it has never answered our pings itself")?,
+            None => write!(f, "it has never answered this node's pings directly")?,
         }
         match self.heard {
             Some(heard) => writeln!(f, "; its last datagram arrived {} ago", Span(heard))?,
@@ -223,12 +242,12 @@ impl Explanation {
         }
         let Some(silence) = &self.silence else { return Ok(()) };
         let UnansweredProbe { ago, patience, asked, nacked, stream, end } = silence;
-        write!(f, "our ping of {} ago had no answer in {}", Span(*ago), Span(*patience))?;
+        write!(f, "a ping sent {} ago got no answer within {}", Span(*ago), Span(*patience))?;
         if asked.is_empty() {
             write!(f, "; there was no other member to ask")?;
         } else {
             let observer = &self.observer;
-            write!(f, "; asked to ping it: {}", Names(asked, observer))?;
+            write!(f, "; this node asked {} to ping it", Names(asked, observer))?;
             match (end, nacked.is_empty()) {
                 (ProbeEnd::Relayed(by), _) => write!(f, "; {} got an answer", Line(by))?,
                 (_, true) => write!(f, "; none of them responded")?,
@@ -251,7 +270,7 @@ impl Explanation {
     fn conclusion(&self) -> &'static str {
         if self.is_self {
             return match self.accusers.first() {
-                _ if self.is_isolated => "no member answers this node: it looks cut off",
+                _ if self.is_isolated => "no member answers this node: it may be cut off",
                 Some(_) => {
                     "others get no answer from this node in time: it is slow, or datagrams to it, or its \
                      acks, are lost"
@@ -282,15 +301,15 @@ impl Explanation {
             }
             PathState::Unknown => "nothing is known about the network path yet",
             PathState::Direct if is_suspected => {
-                "it answered our last ping: the members that suspect it cannot reach it, or it went down since"
+                "it answered this node's last ping: the members that suspect it cannot reach it, or it has failed since"
             }
             PathState::Direct => "datagrams go both ways",
             PathState::Slow => "it answers later than probe_timeout: it, this node or the network is slow",
             PathState::OneWay => {
-                "its datagrams reach us, and our pings get no answer: udp from here to there is blocked or lossy"
+                "its datagrams arrive, but pings to it get no answer: udp from here to there is blocked or lossy"
             }
             PathState::Relayed => {
-                "others reach it and we do not: udp between it and this node is blocked or lossy, one way or both"
+                "other members reach it, but this node does not: udp between the two is blocked or lossy, in one or both directions"
             }
             PathState::StreamOnly => {
                 "tcp reaches it and datagrams do not: udp to it is blocked or lossy, from other members too"
@@ -303,7 +322,7 @@ impl Explanation {
     }
 }
 
-/// Names in a sentence, this node marked as such.
+/// Formats a list of names, with "this node" for the second field.
 struct Names<'a>(&'a [NodeName], &'a NodeName);
 
 impl fmt::Display for Names<'_> {

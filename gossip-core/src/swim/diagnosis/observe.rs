@@ -1,4 +1,4 @@
-//! Notes evidence about members, and explains their states with it.
+//! Records evidence about members, and builds explanations from it.
 
 use std::net::SocketAddr;
 

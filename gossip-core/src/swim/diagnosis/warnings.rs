@@ -13,8 +13,8 @@ const LOG: &str = "gossip_core::swim::alarm";
 /// Failed probes in a row after which this node looks isolated, if no member answers anything meanwhile.
 const UNANSWERED: u32 = 3;
 
-/// Refuted suspicions within a minute that are worth a warning.
-const OFTEN: u32 = 3;
+/// The number of refuted suspicions within a minute that causes a warning.
+const REFUTATIONS_TO_WARN: u32 = 3;
 
 /// Answered probes after which it is very unlikely that no member has probed this node in turn.
 const ONE_SIDED: u32 = 14;
@@ -100,7 +100,7 @@ impl Alarms {
     /// This node refuted a suspicion.
     pub(in crate::swim) fn on_refutation(&mut self, now: Time, awareness: &Awareness) {
         let refuted = self.count_refutation(now);
-        if refuted >= OFTEN && !self.address_lost {
+        if refuted >= REFUTATIONS_TO_WARN && !self.address_lost {
             warn_limited!(
                 target: LOG,
                 self.limiter, now, "other members keep suspecting this node",

@@ -1,4 +1,4 @@
-//! Announces this node, and refutes what others say about it.
+//! Announces this node, and refutes wrong updates about it.
 
 use tracing::debug;
 
@@ -43,7 +43,8 @@ impl Swim {
             addr,
             waiter,
         );
-        // A new node pings every member. One that returns knows them already, and gossip alone can skip a member.
+        // A new node pings every member. A returning node doesn't, because it knows them already, and gossip alone can
+        // miss a member.
         if is_return {
             for member in self.pick(GREETED_MAX, |record| record.state.is_live()) {
                 self.post_to(&member, Body::Return(member.name.clone()));

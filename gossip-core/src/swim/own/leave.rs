@@ -40,7 +40,7 @@ impl Swim {
         self.own.has_left = true;
     }
 
-    /// Whether the node tells other members that it has left. Until then it refutes that like any member.
+    /// Whether the node has announced its leave. Until then, it refutes reports of its leave like any member.
     pub(crate) fn has_announced_leave(&self) -> bool {
         self.own.has_left && self.local().is_none_or(|record| !record.state.is_live())
     }
@@ -140,7 +140,8 @@ impl Swim {
         }
     }
 
-    /// Time for an ack. The gossip interval fits the network, and so does a quarter of it.
+    /// How long to wait for an ack. The gossip interval is configured for the network's latency, so this time is
+    /// derived from it.
     fn leave_pause(&self) -> Duration {
         let interval = self.tuning.gossip_interval;
         let interval = if interval.is_zero() { self.tuning.probe_timeout / 2 } else { interval };

@@ -1,4 +1,4 @@
-//! What this node says about itself: announcements, refutations and its leave.
+//! This node's own announcements, refutations and leave.
 
 mod announce;
 mod deaths;

@@ -9,6 +9,7 @@ use crate::swim::swim::Swim;
 use crate::wire::message::{Ack, Nack};
 
 impl Swim {
+    /// Handles an ack that was read from the socket at `received`.
     pub fn hear_ack(&mut self, now: Time, received: Time, from: SocketAddr, ack: &Ack<'_>) {
         // The application and other members can make this node ping any address, even its own.
         if !matches!(
@@ -44,6 +45,7 @@ impl Swim {
         }
     }
 
+    /// Handles a nack: a helper got no response from the member that it was asked to ping.
     pub fn hear_nack(&mut self, now: Time, from: SocketAddr, nack: Nack) {
         match self.pings.get(nack.seq) {
             Some(PingFor::Probe) => self.probe_nacked(from),

@@ -22,11 +22,11 @@ pub(super) enum PingFor {
     EndedProbe(NodeName),
     /// Any ack shows that this node is not isolated.
     Contact,
-    /// Only others say that this member is gone.
+    /// Other members have reported this member as dead or gone.
     Report(NodeName),
     /// This member may have failed together with others.
     Sweep(NodeName),
-    /// Another member asked for it, under its own number.
+    /// An indirect ping for another member, which has its own sequence number for it.
     Member {
         requester: SocketAddr,
         seq: u32,

@@ -20,8 +20,8 @@ pub(super) struct Probes {
     /// A probe is due as soon as the running one ends.
     tick_waiting: bool,
     /// The last probe that was stored as evidence.
-    filed: Option<u32>,
-    /// The current datagram has had a ping.
+    stored: Option<u32>,
+    /// The current datagram has already contained a ping.
     has_ping: bool,
 }
 
@@ -40,12 +40,13 @@ impl Probes {
 struct Probe {
     seq: u32,
     node: Arc<Node>,
-    /// When the probe began. A suspicion under it does not hold after a refutation.
+    /// The member's incarnation when the probe began. If it has refuted a suspicion since, a failure of this probe has
+    /// no effect.
     incarnation: u32,
     sent: Time,
     ends: Time,
 
-    /// What was tried after the direct ack was late.
+    /// The indirect pings, once the direct ack is late.
     indirect: Option<Indirect>,
 }
 

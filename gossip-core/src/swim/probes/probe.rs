@@ -27,7 +27,7 @@ use crate::wire::message::{Ack, blob_bytes};
 
 impl Swim {
     pub(in crate::swim) fn probe_tick(&mut self, now: Time) {
-        // A slow probe of a member that is gone by now would hold up the search for further failures.
+        // A slow probe of a member that has gone meanwhile would delay the detection of further failures.
         let is_pointless = |probe: &mut Probe| {
             self.roster.get(probe.node.name.as_bytes()).is_none_or(|it| !it.state.is_live())
         };
@@ -155,25 +155,25 @@ impl Swim {
         let Indirect { helpers: Helpers { nacks, stream, .. }, nacks_expected, others_asked } = indirect;
         self.counters.probe_duration.time(now.since(probe.sent));
         if *stream == StreamPing::Answered {
-            self.file(now, probe, ProbeEnd::Stream);
+            self.store_silence(now, probe, ProbeEnd::Stream);
             self.counters.probes_saved_by_stream += 1;
             self.change_health(-1);
             self.alarms.on_stream_answer(now, &probe.node);
             self.alarms.on_probe_answered(now, self.addr);
         } else {
-            // A helper that sends no nack may be out of reach: then this node may be the one cut off.
+            // A helper that sends no nack may be unreachable, in which case this node may be the one that is cut off.
             let missing = nacks_expected.saturating_sub(nacks.len());
             let delta = if *nacks_expected > 0 { i32::try_from(missing).unwrap_or(i32::MAX) } else { 1 };
             self.counters.probes_failed += 1;
             debug!(member = %probe.node.name, nacks = nacks.len(), missing, "probe failed");
-            self.file(now, probe, ProbeEnd::Silent);
+            self.store_silence(now, probe, ProbeEnd::Silent);
             let name = &probe.node.name;
             if !self.judge_silence(now, name, probe.incarnation, probe.sent, *others_asked) {
                 self.probes.out_of_turn.push_back(name.clone());
             }
             self.change_health(delta);
             self.alarms.on_silence(now, &probe.node, &self.awareness);
-            self.call_roll_after(now, name);
+            self.begin_sweep_after(now, name);
         }
         self.serve_waiting_tick(now);
     }
@@ -196,16 +196,16 @@ impl Swim {
         self.alarms.on_probe_answered(now, self.addr);
         let rtt = received.since(probe.sent);
         self.counters.probe_duration.time(rtt);
-        // A node may answer from another of its addresses, so an ack of no helper is the node's own.
+        // A node may respond from another of its addresses, so an ack that isn't from a helper counts as direct.
         match probe.indirect.as_ref().map(|indirect| indirect.helpers.at(from)) {
             None => {
                 self.acked_by(now, probe.node.name.as_bytes(), rtt);
                 self.report_ack(&probe.node, rtt, blob_bytes(&ack.payload));
             }
-            Some(Some(helper)) => self.file(now, &probe, ProbeEnd::Relayed(helper.name.clone())),
+            Some(Some(helper)) => self.store_silence(now, &probe, ProbeEnd::Relayed(helper.name.clone())),
             Some(None) => {
                 self.acked_by(now, probe.node.name.as_bytes(), rtt);
-                self.file(now, &probe, ProbeEnd::Late(rtt));
+                self.store_silence(now, &probe, ProbeEnd::Late(rtt));
             }
         }
         self.serve_waiting_tick(now);
@@ -232,7 +232,7 @@ impl Swim {
         }
     }
 
-    /// The stream ping of the probe, roll call or inquiry `seq` was answered.
+    /// The stream ping of the probe, sweep or address check `seq` was answered.
     pub fn stream_ping_answered(&mut self, now: Time, seq: u32) {
         self.stream_ping_ended(seq, StreamPing::Answered);
         self.answered(now);
@@ -264,7 +264,7 @@ impl Swim {
     }
 
     /// Stores a probe without a direct ack in time.
-    fn file(&mut self, now: Time, probe: &Probe, end: ProbeEnd) {
+    fn store_silence(&mut self, now: Time, probe: &Probe, end: ProbeEnd) {
         let Some(silence) = self.silence_of(now, probe, end) else { return };
         if let Some(record) = self.roster.get_mut(probe.node.name.as_bytes()) {
             let acked = record.acked;
@@ -273,7 +273,7 @@ impl Swim {
                 history.silent_since = silence.sent;
             }
             history.silence = Some(silence);
-            if let Some(older) = self.probes.filed.replace(probe.seq) {
+            if let Some(older) = self.probes.stored.replace(probe.seq) {
                 self.pings.remove(older);
             }
             self.pings.insert(probe.seq, PingFor::EndedProbe(probe.node.name.clone()), None);

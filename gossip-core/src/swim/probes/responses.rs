@@ -22,7 +22,7 @@ use crate::wire::message::{IndirectPing, Ping, Source, blob_bytes};
 const RELAYS_MAX: usize = 1024;
 
 impl Swim {
-    /// A ping came; `payload` goes into the ack.
+    /// Handles a ping. `payload` goes into the ack.
     pub fn hear_ping(&mut self, now: Time, from: SocketAddr, ping: &Ping<'_>, payload: Option<Bytes>) {
         if !self.is_first_ping() {
             return;
@@ -56,14 +56,14 @@ impl Swim {
         self.alarms.is_reached = true;
     }
 
-    /// Whether a ping of the rules has reached this node itself. That answers none of their questions.
+    /// Whether this node has received a ping that it sent itself. Such a ping doesn't count as a response.
     fn has_come_back(&mut self, now: Time, seq: u32) -> bool {
         self.own_address_asked(now, seq)
             || matches!(self.pings.get(seq), Some(PingFor::Contact | PingFor::Report(_)))
     }
 
-    /// Whether the datagram has had no ping before this one: nodes put one into each. If hundreds were answered, anyone
-    /// could flood a third host, which the datagram seems to come from.
+    /// Whether this is the first ping in the datagram. Nodes send one in each. If hundreds were answered, a forged
+    /// source address could be used to flood another host.
     fn is_first_ping(&mut self) -> bool {
         let is_first = !std::mem::replace(&mut self.probes.has_ping, true);
         self.counters.datagrams_overflowed += u64::from(!is_first);
@@ -87,6 +87,7 @@ impl Swim {
         if named.ip() == from.ip() || same_family && is_member() { named } else { from }
     }
 
+    /// Handles another member's request to ping a node.
     pub fn hear_indirect_ping(&mut self, now: Time, from: SocketAddr, ping: &IndirectPing<'_>) {
         if !self.is_first_ping() {
             return;
@@ -106,8 +107,8 @@ impl Swim {
         let requester = self.reply_address(from, &ping.source);
         let purpose = PingFor::Member { requester, seq: ping.seq, nack: ping.nack };
         let seq = self.expect_ack(purpose, Some(now + self.tuning.probe_timeout));
-        // Anyone may name any address, and a node that has left answers pings, too. The requester gets a nack, and knows
-        // by it that this node is there.
+        // A request may name any address, and a node that has left still acknowledges pings. The requester gets a nack,
+        // which shows that this node is reachable.
         let target = target.socket_addr();
         let member = self.roster.get(&ping.node).filter(|record| record.state != State::Left);
         let member = member.map(|record| &record.node);

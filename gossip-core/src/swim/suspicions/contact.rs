@@ -39,8 +39,9 @@ const ASKED: usize = 3;
 const LOST_AFTER: u32 = 30;
 
 impl Contact {
-    /// No member answers. Returns when the suspects are declared dead. After failures, probes are up to eight intervals
-    /// apart, so a roll call may have noticed the silence much earlier. But this node may also have been paused since.
+    /// Notes that no member responds, and returns when the suspects will be declared dead. After failures, probes are
+    /// up to eight intervals apart, so a sweep may have noticed the silence much earlier. But this node may also have
+    /// been paused since.
     fn lose(&mut self, now: Time, patience: Duration) -> Time {
         let since = self.unanswered_since.unwrap_or(now);
         let until = (since + patience).max(now + patience / 2);
@@ -98,10 +99,10 @@ impl Swim {
         others_asked: bool,
     ) -> bool {
         match &self.suspicions.contact {
-            contact if contact.lost_until.is_some() => self.silent_like_all(now, name),
+            contact if contact.lost_until.is_some() => self.suspect_locally(now, name),
             contact if contact.back > sent => return false,
-            contact if others_asked && contact.answered < sent => self.silent_like_all(now, name),
-            contact if contact.silent.contains(name) => self.suspect_openly(now, name),
+            contact if others_asked && contact.answered < sent => self.suspect_locally(now, name),
+            contact if contact.silent.contains(name) => self.suspect_and_gossip(now, name),
             _ => {
                 self.repeat_if_unconfirmed(now, name);
                 self.suspect(now, name.as_bytes(), incarnation);
@@ -117,7 +118,7 @@ impl Swim {
         self.answered(now);
     }
 
-    /// The host of a probed or called member refuses the stream ping, so it is in reach.
+    /// The host of a member has refused the TCP ping of a probe or sweep, so the host is reachable.
     pub fn stream_ping_refused(&mut self, now: Time, seq: u32) {
         match self.pings.get(seq) {
             Some(PingFor::Probe) => self.answered(now),
@@ -149,7 +150,7 @@ impl Swim {
     }
 
     /// Suspects a member without gossiping it, because no member answers.
-    fn silent_like_all(&mut self, now: Time, name: &NodeName) {
+    fn suspect_locally(&mut self, now: Time, name: &NodeName) {
         let terms = self.suspicion_terms();
         // A little less than an unconfirmed suspicion, because the silence began before the probe that has failed.
         let patience = (terms.initial() * 9 / 10).max(terms.min).max(self.tuning.probe_interval * LOST_AFTER);
@@ -177,7 +178,7 @@ impl Swim {
             return if now < until { self.postpone(name, until) } else { self.declare_all_dead(now) };
         }
         if self.suspicions.contact.silent.contains(name) {
-            return self.suspect_openly(now, name);
+            return self.suspect_and_gossip(now, name);
         }
         let round = self.awareness.scale(self.tuning.probe_interval.max(self.tuning.probe_timeout));
         let Contact { answered, asked, .. } = self.suspicions.contact;
@@ -206,7 +207,7 @@ impl Swim {
     }
 
     /// Others answer again, but this member does not: it is suspected as usual.
-    pub(super) fn suspect_openly(&mut self, now: Time, name: &NodeName) {
+    pub(super) fn suspect_and_gossip(&mut self, now: Time, name: &NodeName) {
         let was_private = self.suspicions.contact.silent.remove(name);
         if was_private {
             self.drop_suspicion(name.as_bytes());
@@ -222,7 +223,8 @@ impl Swim {
         }
     }
 
-    /// None of the members has answered for long enough, those included that were not probed meanwhile.
+    /// No member has responded for `LOST_AFTER`, so all are declared dead, including those that were not probed
+    /// meanwhile.
     fn declare_all_dead(&mut self, now: Time) {
         let others =
             self.roster.iter().filter(|record| record.state.is_live() && record.node.name != self.name);
@@ -269,7 +271,7 @@ impl Swim {
         info!(silent = self.suspicions.contact.silent.len(), "members respond again");
         self.suspicions.contact.back = now;
         let Self { roster, rng, suspicions: Suspicions { contact, .. }, .. } = self;
-        // Once removed, they are members again as soon as others say that they are alive.
+        // Once their records are removed, any alive message makes them members again.
         let is_void =
             |record: &Record| record.state == State::Dead && contact.silent.contains(&record.node.name);
         if roster.iter().any(is_void) {

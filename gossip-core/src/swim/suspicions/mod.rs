@@ -45,7 +45,7 @@ struct Contact {
     /// When a member last answered, and its address.
     answered: Time,
     by: Option<SocketAddr>,
-    /// When the first round of a roll call ended in which no host responded, unless one has since.
+    /// When the first round of a sweep ended in which no host responded, unless one has since.
     unanswered_since: Option<Time>,
     /// Set while no member answers: when the suspects are declared dead.
     lost_until: Option<Time>,
@@ -58,23 +58,23 @@ struct Contact {
 /// The search for members that have failed together.
 #[derive(Debug, Default)]
 struct Sweep {
-    /// When the current round began. `None` if there is no roll call.
+    /// When the current round began. `None` if there is no sweep.
     round_began: Option<Time>,
     /// Members that haven't responded so far.
     targets: BTreeMap<NodeName, SweepTarget>,
-    /// How many more members are called in the next round.
+    /// How many more members are pinged in the next round.
     wanted: usize,
-    /// A member was silent in addition to the one whose failure began the roll call.
+    /// A member was silent in addition to the one whose failure began the sweep.
     has_found_more: bool,
 }
 
 #[derive(Debug)]
 struct SweepTarget {
-    /// The number of all its pings, so that a late ack counts too.
+    /// The sequence number. All pings to this member share it, so that a late ack counts too.
     seq: u32,
     node: Arc<Node>,
     incarnation: u32,
-    /// Its silence has already caused further members to be called.
+    /// Its silence has already caused further members to be pinged.
     is_missed: bool,
     /// The length of the rounds in which it was silent while other hosts responded.
     silent_for: Duration,

@@ -55,7 +55,7 @@ impl Swim {
             if is_leave {
                 return self.hear_dead(now, dead);
             }
-            // Its turn comes when this suspicion runs out.
+            // The report is checked when this suspicion expires.
             let Dead { incarnation, node, from } = dead.clone();
             self.hear_suspect(now, &Suspect { incarnation, node, from });
             return self.postpone(&name, now + self.tuning.probe_timeout);
@@ -149,7 +149,7 @@ impl Swim {
         match State::from_wire(record.state) {
             Some(State::Alive) => self.hear_alive(now, alive_from(record)),
             Some(State::Left) => self.hear_gone(now, None, &Dead { incarnation, from: node.clone(), node }),
-            Some(State::Suspect | State::Dead) if self.is_of_namesake(record) => {
+            Some(State::Suspect | State::Dead) if self.is_name_at_other_address(record) => {
                 debug!(member = %String::from_utf8_lossy(&node), "suspicion of a second node of that name ignored");
             }
             Some(State::Suspect | State::Dead) => self.suspect(now, &node, incarnation),
@@ -157,8 +157,8 @@ impl Swim {
         }
     }
 
-    /// Whether the record is of a node at another address than the member of its name.
-    fn is_of_namesake(&self, record: &NodeRecord<'_>) -> bool {
+    /// Whether the record describes a node that has a member's name, but another address.
+    fn is_name_at_other_address(&self, record: &NodeRecord<'_>) -> bool {
         let known = self.roster.get(&record.name).filter(|known| known.node.name != self.name);
         let listed = self.described(&alive_from(record));
         self.tuning.guards.verify_reports

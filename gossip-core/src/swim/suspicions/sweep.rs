@@ -1,12 +1,12 @@
 //! Finds members that have failed together.
 //!
 //! Probes find one failure in each interval, and more slowly as the health score rises. Their suspicions last long if
-//! few members are left to confirm them. So a failed probe begins a *roll call*: this node pings a few more members, and
+//! few members are left to confirm them. So a failed probe begins a *sweep*: this node pings a few more members, and
 //! a few more for each of them that is silent. If they all respond, that is the end.
 //!
 //! ```text
 //!  0              probe_timeout                                     round end
-//!  |-- ping all ------|-- some also over TCP and through others ------|-- call more for each new silent one
+//!  |-- ping all ------|-- some also over TCP and through others ------|-- ping more for each new silent one
 //! ```
 //!
 //! Silent members are pinged in every round until they respond. A network partition looks the same as their failure,
@@ -31,17 +31,19 @@ use crate::swim::swim::{Swim, SwimTimer};
 /// Programs filter by log target, so it does not follow the module path.
 const LOG: &str = "gossip_core::swim::suspicions::roll_call";
 
-/// Members that are called for each silent one. A roll call dies out unless more than one member in so many is silent.
+/// Members that are pinged for each silent one. A sweep ends by itself unless more than one in this many members is
+/// silent.
 const FANOUT: usize = 8;
 
-/// Members that are called after a failure that no own probe has found, and in each round while any are silent.
+/// Members that are pinged after a failure that this node's probes did not find, and in each round while any are
+/// silent.
 const FEW: usize = 2;
 
-/// How many nodes of a large pool call members after such a failure, on average.
-const CALLERS: f64 = 64.0;
+/// How many nodes of a large pool begin a sweep after such a failure, on average.
+const SWEEPERS: f64 = 64.0;
 
 /// Members that are pinged in a round.
-const CALLED_MAX: usize = 64;
+const TARGETS_MAX: usize = 64;
 
 /// Members that are pinged over TCP at a time. Each takes a socket.
 const ESCALATED_MAX: usize = 8;
@@ -53,17 +55,17 @@ impl Swim {
     /// A member has crashed, or others suspect it, so this node checks whether more are gone. All members may call this
     /// for the same failure: in a large pool only some of them act.
     pub fn look_for_more_failures(&mut self, now: Time) {
-        if self.may_call_roll() && self.rng.chance(CALLERS / self.roster.len() as f64) {
+        if self.may_call_roll() && self.rng.chance(SWEEPERS / self.roster.len() as f64) {
             self.extend_sweep(now, FEW);
         }
     }
 
     /// The probe of this member has failed.
-    pub(in crate::swim) fn call_roll_after(&mut self, now: Time, name: &NodeName) {
+    pub(in crate::swim) fn begin_sweep_after(&mut self, now: Time, name: &NodeName) {
         if !self.may_call_roll() || self.suspicions.sweep.targets.contains_key(name) {
             return;
         }
-        if self.suspicions.sweep.targets.len() < CALLED_MAX {
+        if self.suspicions.sweep.targets.len() < TARGETS_MAX {
             self.add_to_roll(name, true);
         }
         self.extend_sweep(now, FANOUT);
@@ -82,14 +84,14 @@ impl Swim {
         }
     }
 
-    /// The failure is not the only one, so `count` more members are called. If several are silent, all members are
-    /// called, provided that they fit into one round. A lossy network often makes a single member look silent.
+    /// More than one member has failed, so `count` more are pinged. If several are silent, all members are pinged,
+    /// provided that they fit into one round. A lossy network often makes a single member look silent.
     fn found_more(&mut self, count: usize) {
         let sweep = &mut self.suspicions.sweep;
         let missed = sweep.targets.values().filter(|targets| targets.is_missed).count();
-        let calls_all = self.roster.len() <= CALLED_MAX && missed > 1;
+        let calls_all = self.roster.len() <= TARGETS_MAX && missed > 1;
         sweep.has_found_more = true;
-        sweep.want(if calls_all { CALLED_MAX } else { count });
+        sweep.want(if calls_all { TARGETS_MAX } else { count });
     }
 
     fn add_to_roll(&mut self, name: &NodeName, is_missed: bool) {
@@ -121,7 +123,7 @@ impl Swim {
         for name in self.names_on_roll() {
             self.ping_target(&name);
         }
-        // The round counts only if some host responds, and all the called members may be gone.
+        // The round counts only if some host responds, and all its targets may have failed.
         if self.suspicions.sweep.has_found_more
             && let Some(addr) = self.suspicions.contact.by
         {
@@ -132,7 +134,7 @@ impl Swim {
 
     fn call_more(&mut self) {
         let sweep = &mut self.suspicions.sweep;
-        let count = sweep.wanted.min(CALLED_MAX.saturating_sub(sweep.targets.len()));
+        let count = sweep.wanted.min(TARGETS_MAX.saturating_sub(sweep.targets.len()));
         let is_not_target = |record: &Record| {
             let name = &record.node.name;
             record.state.is_live() && *name != self.name && !sweep.targets.contains_key(name)
@@ -189,7 +191,7 @@ impl Swim {
         }
     }
 
-    /// The host of a called member has refused the connection. That frees a socket for the next member.
+    /// The host of a target has refused the connection. That frees a socket for the next target.
     pub(super) fn sweep_refused(&mut self, now: Time, name: &NodeName) {
         let sweep = &mut self.suspicions.sweep;
         if let Some(targets) = sweep.targets.get_mut(name) {
@@ -204,7 +206,7 @@ impl Swim {
         }
     }
 
-    /// The ping `seq` was answered, which may be that of a called member.
+    /// The ping `seq` was acknowledged. It may belong to the sweep.
     pub(in crate::swim) fn sweep_answered(&mut self, seq: u32) {
         if let Some(PingFor::Sweep(name)) = self.pings.get(seq) {
             let name = name.clone();
@@ -222,7 +224,7 @@ impl Swim {
         self.remove_settled();
         let mut newly_missed = 0;
         for targets in self.suspicions.sweep.targets.values_mut() {
-            // If a lost datagram were enough, a lossy network would keep the roll call going.
+            // If a lost datagram were enough, a lossy network would keep the sweep going.
             if !targets.is_missed && targets.escalated.is_some() {
                 targets.is_missed = true;
                 newly_missed += 1;
@@ -248,7 +250,7 @@ impl Swim {
         self.begin_sweep_round(now);
     }
 
-    /// Removes the members that are gone, or that have announced themselves since they were called.
+    /// Removes the targets that are gone, or that have announced themselves since they were pinged.
     fn remove_settled(&mut self) {
         for name in self.names_on_roll() {
             let Some(targets) = self.suspicions.sweep.targets.get(&name) else { continue };
@@ -283,7 +285,7 @@ impl Swim {
         }
         if !self.is_openly_suspected(name) {
             if silent_for + round + terms.min > patience {
-                self.suspect_openly(now, name);
+                self.suspect_and_gossip(now, name);
             }
             return;
         }
@@ -323,7 +325,7 @@ impl Swim {
 
 impl Sweep {
     fn want(&mut self, more: usize) {
-        self.wanted = (self.wanted + more).min(CALLED_MAX);
+        self.wanted = (self.wanted + more).min(TARGETS_MAX);
     }
 }
 

@@ -28,7 +28,7 @@ const SAMPLE: usize = 256;
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Swim {
-    /// Suspects a node in this node's name.
+    /// Raises a suspicion of a node, with this node as its source.
     pub(super) fn suspect(&mut self, now: Time, name: &[u8], incarnation: u32) {
         let own = self.name.clone();
         let node = Cow::Borrowed(name);
@@ -92,7 +92,7 @@ impl Swim {
     /// does not wait for them.
     pub(crate) fn suspicion_terms(&self) -> Terms {
         // Go also counts nodes that are gone. These confirm nothing.
-        let members = if self.tuning.guards.verify_reports { self.live_about() } else { self.roster.len() };
+        let members = if self.tuning.guards.verify_reports { self.estimate_live() } else { self.roster.len() };
         let wanted = self.tuning.suspicion_mult.saturating_sub(2);
         let others = members.saturating_sub(2);
         let expected = if others < wanted as usize { 0 } else { wanted };
@@ -104,7 +104,7 @@ impl Swim {
     }
 
     /// How many nodes are members, exactly if the table has no more than [`SAMPLE`] records.
-    fn live_about(&self) -> usize {
+    fn estimate_live(&self) -> usize {
         let all = self.roster.len();
         let live = self.roster.iter().take(SAMPLE).filter(|record| record.state.is_live()).count();
         live * all / all.clamp(1, SAMPLE)
@@ -201,7 +201,7 @@ mod tests {
             };
             swim.roster.extend((0..all).map(record).collect(), &mut swim.rng);
 
-            let estimate = swim.live_about();
+            let estimate = swim.estimate_live();
             let live = swim.live();
 
             assert!(estimate.abs_diff(live) <= deviation, "{estimate} for {live} of {all}");

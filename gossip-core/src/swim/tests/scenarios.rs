@@ -17,7 +17,7 @@ use crate::swim::tests::vectors::{bytes, load};
 use crate::swim::updates::alive::alive_from;
 use crate::wire::message::{Blob, Dead, NodeRecord, Suspect, Text};
 
-/// A node named self, as in the recordings, and what a step needs besides.
+/// The state of a replay. The node is named `self`, as in the recordings.
 struct Replay {
     swim: Swim,
     now: Time,
@@ -126,7 +126,7 @@ impl Replay {
                 aged.since = aged.since - Duration::from_millis(step["ms"].as_u64().unwrap());
             }
             "fireSuspicion" => swim.suspicion_end(now, &(&*text(&step["node"])).into()),
-            // Ours removes the timer itself, so there is nothing left to fire.
+            // This library removes the timer, so there is nothing left to fire.
             "fireStale" => assert!(swim.roster.get(&text(&step["node"])).unwrap().suspicion().is_none()),
             "resetNodes" => swim.reap(now),
             "leave" => swim.leave(now, None),
@@ -160,8 +160,8 @@ impl Replay {
         records.iter().map(node).collect()
     }
 
-    /// What waits to be broadcast, sorted. Taking changes the counts of transmissions
-    /// only, which the recordings do not hold.
+    /// The queued broadcasts, sorted. Reading them only changes their counts of transmissions, which the recordings
+    /// don't contain.
     fn queue(&mut self) -> Vec<String> {
         let mut queue = Vec::new();
         let room = Room { overhead: 0, limit: usize::MAX, parts: usize::MAX };
@@ -189,8 +189,8 @@ impl Replay {
     }
 }
 
-/// The recorded queue as this queue has it. Go queues refutations under the address, beside the earlier
-/// announcement; here they replace it.
+/// Converts a recorded queue. Go queues a refutation under the address, in addition to the earlier announcement. Here
+/// it replaces the announcement.
 fn wanted_queue(recorded: &Value) -> Vec<String> {
     let entries: Vec<_> = recorded.as_array().unwrap().iter().collect();
     let refuted = entries.iter().any(|entry| entry["key"] == "10.0.0.1");

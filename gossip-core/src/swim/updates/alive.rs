@@ -27,8 +27,8 @@ const META_ACCEPTED: usize = 4096;
 /// Longest name accepted, in bytes.
 pub(crate) const NAME_ACCEPTED: usize = 1024;
 
-/// No node gives itself so high an incarnation, not even if it announces something in each second of thirty years.
-/// A higher one is made up. If members accepted it, they would ignore the node's real announcements.
+/// No node reaches this incarnation, even if it announces something every second for thirty years. A higher one is
+/// forged. If members accepted it, they would ignore the node's real announcements.
 const INCARNATION_PLAUSIBLE: u32 = 1 << 30;
 
 /// The limit for alive messages. It is higher, so that a node can refute a suspicion at [`INCARNATION_PLAUSIBLE`].
@@ -54,7 +54,7 @@ impl Swim {
                     <= self.roster.get(&alive.node).map_or(INCARNATION_MAX + (1 << 24), next))
     }
 
-    /// Whether a working node could say, as `from`, that `name` is silent or gone under this incarnation.
+    /// Whether a working node named `from` could report `name` as suspect or gone with this incarnation.
     pub(crate) fn is_possible_report(&mut self, name: &[u8], incarnation: u32, from: &[u8]) -> bool {
         let own = self.roster.get(name).map_or(0, |record| record.incarnation);
         let is_plausible =

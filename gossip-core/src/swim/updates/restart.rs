@@ -2,8 +2,8 @@
 //!
 //! Each start of a node has a random number, which is part of its announcements. Random numbers have no order, so
 //! incarnations decide which is the latest: a node that is listed with another number raises its incarnation.
-//! memberlist and older releases drop the number when they pass an announcement on. A copy that still has it
-//! completes the record later.
+//! Nodes without start numbers, such as memberlist, drop the number when they pass an announcement on. A copy that
+//! still has it completes the record later.
 //!
 //! Gossip can miss a member, so a new process announces itself to each. If the member's record of the former process
 //! outranks that announcement, the member sends the record back, and the process responds with a higher incarnation.
