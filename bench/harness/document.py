@@ -9,7 +9,7 @@ from .store import Result
 from .tables import HEADLINE_SAMPLES, THIS_LIBRARY, Row, Table, grouped, line
 
 DOCUMENT = BENCH / "results.md"
-METHOD = BENCH / "method.md"
+INTRO = BENCH / "harness" / "results_intro.txt"
 PICTURES = ROOT / "docs" / "performance"
 
 
@@ -76,7 +76,7 @@ def measured(results: list[Result]) -> str:
 def everything(results: list[Result]) -> str:
     """bench/results.md"""
     tools = "; ".join(dict.fromkeys(result.machine.tools for result in results))
-    parts = ["# Results of `make bench`", METHOD.read_text().strip(), f"Built with {tools}."]
+    parts = ["# Results of `make bench`", INTRO.read_text().strip(), f"Built with {tools}."]
     for result in results:
         table = result.table
         parts += [f"## {table.case}: {table.about}", result.machine.measured(), table.markdown()]

@@ -115,7 +115,7 @@ fn a_field_set_in_code_is_held_to_the_same_bounds() {
 }
 
 #[test]
-fn every_row_says_what_it_means() {
+fn every_key_has_a_description() {
     let words = |name: &str, kind: Kind, unit: &str, about: &str, range: String| {
         assert!(about.len() > 12 && !about.ends_with('.'), "{name}: {about}");
         assert!(!range.is_empty(), "{name}");

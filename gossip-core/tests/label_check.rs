@@ -19,7 +19,7 @@ fn unchecked() -> PoolConfig {
 }
 
 #[test]
-fn without_the_check_a_label_pool_hears_what_has_no_label_and_answers_with_its_own() {
+fn without_the_check_a_label_pool_accepts_unlabelled_traffic_and_responds_with_its_label() {
     let (gossip, pool, _) = started_with("behind", unchecked());
     let client = UdpSocket::bind("127.0.0.1:0").unwrap();
     client.set_read_timeout(Some(PATIENCE)).unwrap();

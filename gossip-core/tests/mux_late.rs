@@ -89,7 +89,7 @@ fn lossy_way(to: SocketAddr, late: usize, accepted: Receiver<()>) -> SocketAddr 
 }
 
 #[test]
-fn a_request_that_the_application_got_is_repeated_and_the_server_says_so() {
+fn a_request_routed_to_the_application_is_repeated_and_the_server_logs_it() {
     for serve in [MAIL, HTTP2, SILENT] {
         let served = served(patient(), serve, 1);
         let (_a, pool, _) = started_with("a", patient());

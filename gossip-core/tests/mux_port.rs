@@ -106,7 +106,7 @@ fn a_port_starts_once() {
 }
 
 #[test]
-fn a_taken_port_is_told_apart_from_other_failures() {
+fn a_port_in_use_is_distinguished_from_other_failures() {
     let host = Host::bind_with(|_| {});
 
     let again = Port::bind(PortConfig { bind: vec![host.addr()], ..PortConfig::default() }).unwrap_err();

@@ -112,7 +112,7 @@ fn a_node_on_both_wildcards_gossips_with_nodes_of_either_family() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
-fn several_addresses_share_one_free_port_which_everyone_is_told() {
+fn several_addresses_share_one_free_port_which_is_advertised() {
     let addrs = ["127.0.0.1", "127.0.3.1", "::1"];
     let (a, pool_a, _) = on("a", &addrs, |_| {});
     let (_b, pool_b, _) = on("b", &["127.0.0.1"], |_| {});
@@ -135,7 +135,7 @@ fn several_addresses_share_one_free_port_which_everyone_is_told() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
-fn an_address_given_explicitly_is_what_others_see_and_reach() {
+fn an_explicit_address_is_advertised_and_reachable() {
     let (a, _, told) = on("a", &["127.0.0.1", "127.0.3.2"], |config| {
         config.advertise_addr = Some(ip("127.0.3.2"));
     });
@@ -165,7 +165,7 @@ fn map_port(outside: UdpSocket, node: SocketAddr) {
 }
 
 #[test]
-fn a_port_given_explicitly_is_what_others_see() {
+fn an_explicit_port_is_advertised() {
     let outside = UdpSocket::bind("127.0.0.1:0").unwrap();
     let expected = outside.local_addr().unwrap();
     let (a, pool_a, _) = on("a", &["127.0.0.1"], |config| config.advertise_port = expected.port());
@@ -181,7 +181,7 @@ fn a_port_given_explicitly_is_what_others_see() {
 }
 
 #[test]
-fn an_ipv4_address_behind_ipv6_is_the_ipv4_address_everywhere() {
+fn a_mapped_ipv4_address_counts_as_ipv4_everywhere() {
     let mapped = ip("::ffff:127.0.0.1");
     let (a, pool_a, told) = on("a", &["::ffff:127.0.0.1"], |config| config.advertise_addr = Some(mapped));
     let (b, pool_b, _) = on("b", &["127.0.0.1"], |_| {});

@@ -165,7 +165,7 @@ fn a_datagram_of_few_bytes_brings_no_more_messages_than_it_could_without_compres
 /// on them: the node holds no more of them than its budget, refuses the others and counts them, and its other pool
 /// notices nothing.
 #[test]
-fn what_unpacks_to_much_takes_no_more_memory_than_there_is_for_it() {
+fn compression_bombs_stay_within_the_memory_budget() {
     let _turn = TURN.lock();
     let (release, undecided) = channel();
     let owner = Arc::new(Undecided(Mutex::new(undecided)));

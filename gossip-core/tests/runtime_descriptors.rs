@@ -59,12 +59,12 @@ fn exhausted() {
 }
 
 #[test]
-fn a_process_without_descriptors_is_told_to_raise_the_limit() {
+fn a_process_without_descriptors_gets_the_hint_to_raise_the_limit() {
     if std::env::var_os(CHILD).is_some() {
         return exhausted();
     }
 
-    let output = with_few_descriptors("a_process_without_descriptors_is_told_to_raise_the_limit");
+    let output = with_few_descriptors("a_process_without_descriptors_gets_the_hint_to_raise_the_limit");
 
     let told = String::from_utf8_lossy(&output.stdout);
     assert!(told.contains("told: warn"), "{told} {}", String::from_utf8_lossy(&output.stderr));

@@ -357,7 +357,7 @@ fn restarts_over_sockets_that_the_program_keeps_lose_no_connection() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
-fn a_node_that_stops_accepting_hands_over_what_it_has_and_leaves_the_rest_to_the_next() {
+fn a_node_that_stops_accepting_delivers_its_connections_and_leaves_the_backlog_to_the_next() {
     let kept = pair("127.0.4.3");
     let addr = kept.0.local_addr().unwrap();
     let (old, listener) = next_node(&kept, Duration::from_millis(300));
@@ -384,7 +384,7 @@ fn a_node_that_stops_accepting_hands_over_what_it_has_and_leaves_the_rest_to_the
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
-fn what_a_node_still_has_after_it_stopped_accepting_goes_to_the_next_too() {
+fn connections_still_queued_after_accepting_stopped_go_to_the_next_node() {
     let kept = pair("127.0.4.4");
     let (old, listener) = next_node(&kept, Duration::from_secs(3));
     let mut client = TcpStream::connect(kept.0.local_addr().unwrap()).unwrap();

@@ -116,7 +116,7 @@ impl Drop for Paused {
 }
 
 #[test]
-fn a_process_with_little_cpu_time_hears_what_it_is_sent() {
+fn a_process_with_little_cpu_time_receives_its_messages() {
     let (gossip, pool) = node("watcher");
     let child = Paused::start(&gossip);
     eventually("it joined", || pool.members().find(b"paused").is_some());

@@ -99,7 +99,7 @@ fn eventually(condition: impl Fn() -> bool) -> bool {
 }
 
 #[test]
-fn the_programs_subscriber_hears_nodes_without_a_sink_and_the_application_always() {
+fn the_programs_subscriber_gets_the_log_of_the_application_and_of_nodes_without_a_sink() {
     let program = Arc::new(Program::default());
     let bind_addr = vec![[127, 0, 0, 1].into()];
     let early = Gossip::new(Config { bind_addr, bind_port: 0, ..Config::default() }).unwrap();

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use crate::parent::now_ms;
 
-/// How long after a fork its child is awaited, in milliseconds. The fork may have failed, or the child may be stopped.
+/// How long the parent waits for a forked child, in milliseconds. The fork may have failed, or the child may be
+/// stopped.
 const START_MS: u64 = 1000;
 
 const STEP: Duration = Duration::from_millis(1);
@@ -16,7 +17,7 @@ const STEP: Duration = Duration::from_millis(1);
 /// The number of children that still have their copies, in memory that is shared with them. Null before the first fork.
 static STARTING: AtomicPtr<AtomicU32> = AtomicPtr::new(ptr::null_mut());
 
-/// Until when they are awaited, by [`now_ms`].
+/// The end of that wait, by [`now_ms`].
 static AWAITED_UNTIL: AtomicU64 = AtomicU64::new(0);
 
 /// Waits up to `timeout` until all children that were just forked have closed the library's file descriptors.

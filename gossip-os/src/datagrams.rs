@@ -65,7 +65,7 @@ pub fn receive(
     let mut senders = [const { MaybeUninit::<sockaddr_storage>::uninit() }; AT_ONCE];
     let mut controls = [const { MaybeUninit::<Control>::uninit() }; AT_ONCE];
     let mut parts = [iovec { iov_base: null_mut(), iov_len: 0 }; AT_ONCE];
-    // SAFETY: a header of zeros is one without an address, bytes or information.
+    // SAFETY: all zeros is a valid header, without an address, buffers or control messages.
     let mut heads: [Head; AT_ONCE] = unsafe { zeroed() };
     let mut places = 0;
     let surroundings = senders.iter_mut().zip(&mut controls).zip(&mut parts);
@@ -84,7 +84,7 @@ pub fn receive(
     let heads = &mut heads[..places];
     let count = fill(socket.as_fd().as_raw_fd(), heads)?;
     for (head, bytes) in heads.iter().zip(room.chunks_exact(LONGEST)).take(count) {
-        // SAFETY: the system has filled what this header names, and all of it is still there.
+        // SAFETY: the kernel has filled the buffers that this header points to, and they are still alive.
         let (from, Ancillary { to, size }) = unsafe { (sender(&head.message), ancillary(&head.message)) };
         let (Some(from), bytes) = (from, &bytes[..head.len as usize]) else { continue };
         match size {
@@ -97,7 +97,7 @@ pub fn receive(
     Ok(count == places)
 }
 
-/// A sandbox has refused recvmmsg(2). It does so as long as the process lives.
+/// Set once a sandbox has refused recvmmsg(2). That lasts for the life of the process.
 #[cfg(target_os = "linux")]
 static REFUSED: AtomicBool = AtomicBool::new(false);
 
@@ -105,7 +105,7 @@ static REFUSED: AtomicBool = AtomicBool::new(false);
 fn fill(socket: RawFd, heads: &mut [Head]) -> io::Result<usize> {
     #[cfg(target_os = "linux")]
     if use_linux() && !REFUSED.load(Relaxed) {
-        // SAFETY: each header names memory that outlives the call, and `Head` is laid out as `mmsghdr`.
+        // SAFETY: each header points to memory that outlives the call, and `Head` has the layout of `mmsghdr`.
         let filled = unsafe {
             let flags = libc::MSG_DONTWAIT as _;
             libc::recvmmsg(socket, heads.as_mut_ptr().cast(), heads.len() as c_uint, flags, null_mut())
@@ -124,7 +124,7 @@ fn fill(socket: RawFd, heads: &mut [Head]) -> io::Result<usize> {
 
 fn one_by_one(socket: RawFd, heads: &mut [Head]) -> io::Result<usize> {
     for (filled, head) in heads.iter_mut().enumerate() {
-        // SAFETY: the header names memory that outlives the call.
+        // SAFETY: the header points to memory that outlives the call.
         match unsafe { libc::recvmsg(socket, &mut head.message, libc::MSG_DONTWAIT) } {
             -1 if filled == 0 => return Err(io::Error::last_os_error()),
             -1 => return Ok(filled),
@@ -138,9 +138,9 @@ fn one_by_one(socket: RawFd, heads: &mut [Head]) -> io::Result<usize> {
 ///
 /// # Safety
 ///
-/// The system has filled the address that `message` names.
+/// The kernel must have filled the address that `message` points to.
 unsafe fn sender(message: &msghdr) -> Option<SocketAddr> {
-    // SAFETY: it is as large and as aligned as the largest address; the family says which one it is.
+    // SAFETY: the buffer has the size and alignment of the largest address, and the family gives its type.
     unsafe {
         match i32::from((*message.msg_name.cast::<sockaddr_storage>()).ss_family) {
             libc::AF_INET => {
@@ -161,7 +161,7 @@ unsafe fn sender(message: &msghdr) -> Option<SocketAddr> {
 /// The contents of the control messages.
 #[derive(Default)]
 struct Ancillary {
-    /// An address of this host that can be answered from.
+    /// The local address from which a reply can be sent.
     to: Option<IpAddr>,
     /// The bytes are several datagrams of this size; the last one may be shorter.
     size: Option<usize>,
@@ -171,10 +171,11 @@ struct Ancillary {
 ///
 /// # Safety
 ///
-/// The system has filled the information that `message` names.
+/// The kernel must have filled the control messages that `message` points to.
 unsafe fn ancillary(message: &msghdr) -> Ancillary {
     let mut ancillary = Ancillary::default();
-    // SAFETY: the system's own functions find the headers in it, and the type of each says what follows.
+    // SAFETY: the `CMSG_*` functions find the headers within the buffer, and the type of each header determines its
+    // data.
     unsafe {
         let mut next = CMSG_FIRSTHDR(message);
         while let Some(header) = next.as_ref() {
@@ -217,7 +218,7 @@ mod tests {
         (one, other)
     }
 
-    /// What one call brings, as length and first byte, and whether more may wait.
+    /// The length and first byte of each datagram that one call returns, and whether more may be pending.
     fn taken(socket: &UdpSocket, sender: &UdpSocket, most: usize) -> (Vec<(usize, Option<u8>)>, bool) {
         let (mut room, mut all) = (vec![0; AT_ONCE * LONGEST], Vec::new());
         let more = receive(socket, &mut room, most, |received| {
@@ -228,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn datagrams_come_whole_in_their_order_and_no_more_than_asked_for() {
+    fn datagrams_arrive_complete_in_order_and_up_to_the_limit() {
         for addr in ["127.0.0.1", "::1"] {
             let (socket, sender) = pair(addr);
             let lens = [3, 0, 1, 9000, 1400];
@@ -277,14 +278,14 @@ mod tests {
     }
 
     #[test]
-    fn without_recvmmsg_they_come_one_by_one() {
+    fn without_recvmmsg_datagrams_are_read_one_by_one() {
         let (socket, sender) = pair("127.0.0.1");
         for len in 1..=3 {
             sender.send_to(&[7; 3][..len], socket.local_addr().unwrap()).unwrap();
         }
         let mut room = [[0_u8; 8]; 4];
         let mut parts = room.each_mut().map(|part| iovec { iov_base: part.as_mut_ptr().cast(), iov_len: 8 });
-        // SAFETY: a header of zeros is one without an address, bytes or information.
+        // SAFETY: all zeros is a valid header, without an address, buffers or control messages.
         let mut heads: [Head; 4] = unsafe { zeroed() };
         for (head, part) in heads.iter_mut().zip(&mut parts) {
             head.message.msg_iov = part;

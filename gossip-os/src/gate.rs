@@ -3,9 +3,9 @@
 use crate::sync::atomic::Ordering::{AcqRel, Acquire, SeqCst};
 use crate::sync::atomic::{AtomicU32, fence};
 
-/// Counts both. Each raises its own count before it reads the other one, with a fence between the two. So of two
-/// that come at once at least one sees the other. The pause gives way. `SeqCst` accesses would do, too, but loom
-/// does not know them.
+/// Counts forks and pauses. Each raises its own count before it reads the other one, with a fence in between. So if
+/// both begin at once, at least one sees the other, and the pause waits. `SeqCst` accesses would work too, but loom
+/// doesn't model them.
 #[derive(Debug)]
 pub(crate) struct Gate {
     /// Threads that have opened a descriptor which is not yet in the table.

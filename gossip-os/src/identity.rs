@@ -7,7 +7,7 @@ use std::os::fd::{AsFd, AsRawFd, RawFd};
 
 use crate::platform::use_linux;
 
-/// The identity of a closed file descriptor, or of a socket that can't be told from others.
+/// The identity of a closed file descriptor, or of a socket that can't be distinguished from others.
 pub(crate) const NONE: u64 = 0;
 
 /// Identifies a socket. All duplicates of its file descriptor have the same id.
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_tell_sockets_apart_but_not_their_duplicates() {
+    fn addresses_distinguish_sockets_but_not_their_duplicates() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut sockets: Vec<OwnedFd> = Vec::new();
         for _ in 0..2 {

@@ -32,7 +32,7 @@ mod table;
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd};
-// Some files take it from here, so that `gossip-core/loom` can give them another one.
+// Some files import `sync` from here, so that `gossip-core/loom` can replace it.
 use std::sync;
 use std::sync::Once;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
@@ -51,7 +51,7 @@ pub use stack::{stack_size, thread, with_stack};
 /// Raised by each fork, in the child.
 static GENERATION: AtomicU32 = AtomicU32::new(0);
 
-/// The process in which something was made: this one, or one that it was forked from.
+/// The process in which a value was created: this one, or one that it was forked from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Origin(u32);
 
@@ -94,7 +94,7 @@ fn above_streams(fd: OwnedFd) -> io::Result<OwnedFd> {
     // SAFETY: the command duplicates an open descriptor and touches no memory.
     match unsafe { libc::fcntl(fd.as_raw_fd(), libc::F_DUPFD_CLOEXEC, libc::STDERR_FILENO + 1) } {
         -1 => Err(io::Error::last_os_error()),
-        // SAFETY: it was made just now, and no other code knows it.
+        // SAFETY: the file descriptor is new, so no other code owns it.
         copy => Ok(unsafe { OwnedFd::from_raw_fd(copy) }),
     }
 }

@@ -35,7 +35,7 @@ impl<T: AsRawFd> Drop for Own<T> {
         }
         let _pause = Pause::begin();
         table::remove(self.inner.as_raw_fd());
-        // SAFETY: it is dropped here alone, and not used afterwards.
+        // SAFETY: it is dropped only here, and not used afterwards.
         unsafe { ManuallyDrop::drop(&mut self.inner) };
     }
 }

@@ -18,8 +18,8 @@ pub(crate) fn may_end() {
     ENDS_BY.store(now_ms() + END_MS, Relaxed);
 }
 
-/// Whether an address that is in use may be free in a moment, because the process that has it forked this one
-/// and is ending. Waits for a part of that moment.
+/// Sleeps briefly and returns true if the parent process may still be exiting. An address that is in use may then
+/// become free.
 pub fn await_parent() -> bool {
     let may_end = now_ms() < ENDS_BY.load(Relaxed);
     if may_end {

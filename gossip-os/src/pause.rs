@@ -19,11 +19,11 @@ const STEP: Duration = Duration::from_micros(50);
 const STEPS: u32 = 20_000;
 
 thread_local! {
-    /// How many pauses this thread has; the outermost counts.
+    /// The number of nested pauses in this thread. Only the outermost one counts.
     static DEPTH: Cell<u32> = const { Cell::new(0) };
 }
 
-/// No thread forks while this lives, so it must be short: a few system calls.
+/// Keeps all threads from forking until it is dropped, so hold it only for a few system calls.
 #[derive(Debug)]
 pub struct Pause {
     origin: Origin,

@@ -36,7 +36,7 @@ pub fn open_runtime<R, W>(
     watch: impl FnOnce(&R, OwnedFd) -> io::Result<W>,
 ) -> io::Result<(R, RuntimeFds)> {
     let _pause = Pause::begin();
-    // Sockets, because each is a file of its own, by which it can be told from others.
+    // Sockets are used because each has its own inode, by which it can be recognised.
     let mut fillers = Fillers(Vec::new());
     let marker = loop {
         let Ok(socket) = UnixDatagram::unbound() else { return Ok((make()?, RuntimeFds::default())) };
@@ -56,7 +56,7 @@ pub fn open_runtime<R, W>(
     Ok((runtime, RuntimeFds(found)))
 }
 
-/// Sockets that take the numbers of closed standard streams for a moment.
+/// Sockets that briefly occupy the numbers of closed standard streams.
 struct Fillers(Vec<(u64, UnixDatagram)>);
 
 impl Drop for Fillers {
@@ -74,7 +74,7 @@ fn inode_of(socket: &OwnedFd) -> io::Result<u64> {
     Ok(fs::File::from(socket.try_clone()?).metadata()?.ino())
 }
 
-/// Every descriptor of the epoll that watches the socket with this number and inode, and what else it
+/// All file descriptors of the epoll that watches the socket with this number and inode, and the other ones that it
 /// watches.
 fn epolls_of(number: RawFd, inode: u64) -> Vec<RawFd> {
     let mut epolls = Vec::new();
@@ -96,7 +96,7 @@ fn epolls_of(number: RawFd, inode: u64) -> Vec<RawFd> {
     epolls.into_iter().chain(watched).collect()
 }
 
-/// What an epoll watches, by a line of its `/proc/self/fdinfo`: number and inode (proc(5)).
+/// Parses a line of an epoll's `/proc/self/fdinfo`: the number and inode of a watched file (proc(5)).
 fn target(line: &str) -> Option<(RawFd, u64)> {
     let mut words = line.strip_prefix("tfd:")?.split_whitespace();
     let number = words.next()?.parse().ok()?;

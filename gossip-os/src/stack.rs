@@ -1,4 +1,4 @@
-//! Threads with the stack that the library needs, whatever the program does with stacks.
+//! Threads with enough stack for the library, whatever stack sizes the program uses.
 
 use std::io;
 use std::panic::resume_unwind;
@@ -65,7 +65,7 @@ pub fn with_stack<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
     })
 }
 
-/// A function of its own, so that its caller does not take the room that `work` needs.
+/// A separate function, so that the caller's frame doesn't include the stack space of `work`.
 #[inline(never)]
 fn here<T>(work: impl FnOnce() -> T) -> T {
     work()

@@ -16,7 +16,7 @@ const PAGES: usize = 1024;
 
 type Page = [AtomicU64; PAGE];
 
-/// Read by the handler in the child, so without a lock; a page stays once it is there.
+/// The fork handler in the child reads it, so it has no lock. Pages are never freed.
 static TABLE: [OnceLock<Box<Page>>; PAGES] = [const { OnceLock::new() }; PAGES];
 
 pub(crate) fn add(fd: RawFd) {

@@ -17,9 +17,9 @@ struct Escaping<'a, 'f>(&'a mut fmt::Formatter<'f>);
 
 impl Write for Escaping<'_, '_> {
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        text.split_inclusive(needs_escape).try_for_each(|part| {
-            let unfit = part.chars().next_back().filter(|last| needs_escape(*last));
-            self.0.write_str(part.strip_suffix(needs_escape).unwrap_or(part))?;
+        text.split_inclusive(is_unfit).try_for_each(|part| {
+            let unfit = part.chars().next_back().filter(|last| is_unfit(*last));
+            self.0.write_str(part.strip_suffix(is_unfit).unwrap_or(part))?;
             unfit.map_or(Ok(()), |unfit| write!(self.0, "{}", unfit.escape_default()))
         })
     }
@@ -27,7 +27,7 @@ impl Write for Escaping<'_, '_> {
 
 /// Control characters, the line and paragraph separators, and the bidirectional formatting characters (Unicode Standard
 /// Annex 9).
-pub(crate) fn needs_escape(character: char) -> bool {
+pub(crate) fn is_unfit(character: char) -> bool {
     character.is_control()
         || matches!(character, '\u{061C}' | '\u{200E}' | '\u{200F}' | '\u{2028}'..='\u{202E}' | '\u{2066}'..='\u{2069}')
 }

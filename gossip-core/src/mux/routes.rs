@@ -25,9 +25,12 @@ pub struct Routes {
     packet_receiver: bool,
 }
 
+/// The receiver of a connection or datagram.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Owner {
+    /// The pool with this id.
     Pool(PoolId),
+    /// The listener with this name.
     Listener(ListenerName),
     /// The packet receiver.
     Packets,
@@ -46,26 +49,32 @@ impl fmt::Display for Owner {
 /// Why bytes cannot be routed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stray {
+    /// They begin with the prefix of this pool, which isn't registered.
     UnknownPool(PoolId),
     /// There is no native listener or packet receiver.
     NoNative,
 }
 
+/// The result of routing the first bytes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Routing {
     /// `skip` bytes are to be removed: 0 or 2.
     Owned {
+        /// The receiver of the bytes.
         owner: Owner,
+        /// The number of bytes to remove first.
         skip: usize,
     },
     /// More bytes are needed.
     Undecided,
+    /// The bytes have no receiver.
     Stray(Stray),
 }
 
 /// Whether more first bytes may come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rest {
+    /// The peer may send more.
     Coming,
     /// The peer has finished sending, or waits for the first bytes of this node.
     Ended,
@@ -75,33 +84,55 @@ pub enum Rest {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RouteError {
+    /// Another pool has this id.
     #[error("pool id {0} is in use")]
     PoolTaken(PoolId),
+    /// Another pool has this label.
     #[error("label \"{}\" is in use by pool {holder}", label.escape_ascii())]
-    LabelTaken { label: Bytes, holder: PoolId },
+    LabelTaken {
+        /// The label.
+        label: Bytes,
+        /// The pool that has it.
+        holder: PoolId,
+    },
+    /// A label of this length is empty or too long.
     #[error("label is {0} bytes, must be 1 to {MAX_LABEL}")]
     LabelLength(usize),
+    /// This pool is already the port's bare pool.
     #[error("pool {0} already handles traffic without a prefix or label; a port can have only one such pool")]
     BareTaken(PoolId),
+    /// Another listener has this name.
     #[error("listener {0} is in use")]
     ListenerTaken(ListenerName),
+    /// Two pools or listeners could claim the same connections.
     #[error("{owner} would take connections of {rival}, which begin with the same bytes")]
-    Ambiguous { owner: Owner, rival: Owner },
+    Ambiguous {
+        /// The pool or listener that was to be registered.
+        owner: Owner,
+        /// The registered one that it conflicts with.
+        rival: Owner,
+    },
+    /// A listener's prefix of this length is empty or too long.
     #[error("listener prefix is {0} bytes, must be 1 to {MAX_PREFIX}")]
     PrefixLength(usize),
+    /// This prefix is reserved for pools.
     #[error("listener prefix {} begins with 0xfe, which is reserved for pools", .0.escape_ascii())]
     ReservedPrefix(Bytes),
+    /// The port already has a packet receiver.
     #[error("the packet receiver is in use; a port can have only one")]
     PacketsTaken,
+    /// This id is reserved for pools.
     #[error("listener id {0:#06x} is reserved for pools (0xfe00 to 0xfeff)")]
     ReservedId(u16),
 }
 
+/// Checks that `id` can be the id of a listener.
 pub fn listener_id(id: u16) -> Result<ListenerId, RouteError> {
     ListenerId::new(id).ok_or(RouteError::ReservedId(id))
 }
 
 impl Routes {
+    /// Registers a pool.
     pub fn add_pool(&mut self, id: PoolId, framing: Framing) -> Result<(), RouteError> {
         self.add_pool_under(id, framing, None)
     }
@@ -144,12 +175,14 @@ impl Routes {
         Ok(())
     }
 
+    /// Removes a pool, if it is registered.
     pub fn remove_pool(&mut self, id: PoolId) {
         self.pools.remove(&id);
         self.openings.retain(|_, owner| *owner != Owner::Pool(id));
         self.bare = self.bare.filter(|holder| *holder != id);
     }
 
+    /// Registers a listener.
     pub fn add_listener(&mut self, name: ListenerName) -> Result<(), RouteError> {
         match &name {
             ListenerName::Native if self.native_listener => Err(RouteError::ListenerTaken(name)),
@@ -167,6 +200,7 @@ impl Routes {
         }
     }
 
+    /// Removes a listener, if it is registered.
     pub fn remove_listener(&mut self, name: &ListenerName) {
         if *name == ListenerName::Native {
             self.native_listener = false;
@@ -174,6 +208,7 @@ impl Routes {
         self.openings.retain(|_, owner| !matches!(owner, Owner::Listener(other) if other == name));
     }
 
+    /// Registers the packet receiver.
     pub fn add_packet_receiver(&mut self) -> Result<(), RouteError> {
         if std::mem::replace(&mut self.packet_receiver, true) {
             Err(RouteError::PacketsTaken)
@@ -182,6 +217,7 @@ impl Routes {
         }
     }
 
+    /// Removes the packet receiver.
     pub fn remove_packet_receiver(&mut self) {
         self.packet_receiver = false;
     }

@@ -19,6 +19,7 @@ named! {
         Suspect = 1 => "suspect",
         /// It did not answer, and did not refute.
         Dead = 2 => "dead",
+        /// It has left the pool on purpose.
         Left = 3 => "left",
     }
 }

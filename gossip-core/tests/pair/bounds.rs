@@ -23,7 +23,7 @@ fn hear(machine: &mut Machine, now: Time, message: &Message<'_>) {
 }
 
 #[test]
-fn an_accuser_without_a_possible_name_is_not_heard() {
+fn a_suspicion_from_an_invalid_name_is_ignored() {
     let mut hosts = joined(2, &PoolConfig::lan(1));
     let (now, machine) = (hosts.now, &mut hosts.list[0].machine);
     let (node, from) = (b"n1".as_slice(), LONG.as_slice());
@@ -77,7 +77,7 @@ fn impossible_facts_are_not_put_to_the_application() {
 }
 
 #[test]
-fn news_that_fits_no_datagram_is_dropped_and_counted() {
+fn an_update_too_large_for_a_datagram_is_dropped_and_counted() {
     let mut hosts = joined(2, &PoolConfig::lan(1));
     let (now, machine) = (hosts.now, &mut hosts.list[0].machine);
     let (node, addr) = ([b'x'; 1000].as_slice(), Some([10, 0, 0, 9].as_slice().into()));

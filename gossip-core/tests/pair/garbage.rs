@@ -49,7 +49,7 @@ fn reason(config: PoolConfig, mut bytes: Vec<u8>) -> Option<&'static str> {
 }
 
 #[test]
-fn what_is_wrong_with_a_datagram_is_counted_by_reason() {
+fn invalid_datagrams_are_counted_by_reason() {
     let mut deep = b"\x08hi".to_vec();
     (0..6).for_each(|_| deep = compressed(&deep));
     let plain: [(&str, &str, Vec<u8>); 11] = [
@@ -71,7 +71,7 @@ fn what_is_wrong_with_a_datagram_is_counted_by_reason() {
 }
 
 #[test]
-fn what_comes_from_another_cluster_is_counted_by_reason() {
+fn traffic_of_another_cluster_is_counted_by_reason() {
     let config = || PoolConfig { label: "dc1".into(), keyring: key(1), ..PoolConfig::lan(1) };
     let ours = Wire { label: "dc1".into(), keyring: key(1), ..Wire::plain() };
     let cases = [

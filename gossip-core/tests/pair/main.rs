@@ -88,7 +88,7 @@ fn every_command_ends_exactly_once() {
 }
 
 #[test]
-fn a_leave_is_heard_as_left_and_a_later_join_returns() {
+fn a_node_is_listed_as_left_after_a_leave_and_can_join_again() {
     let mut hosts = joined(2, &PoolConfig::local(1));
     let now = hosts.now;
     let id = hosts.list[1].machine.leave(now, Some(SECOND * 10)).unwrap();
@@ -155,7 +155,7 @@ fn broadcasts_and_states_reach_the_other_application() {
 
 /// A pool at rest does not wake up for rounds of gossip; the next one waits for news.
 #[test]
-fn a_broadcast_after_a_rest_makes_nothing_overdue() {
+fn a_broadcast_after_an_idle_time_makes_no_timer_overdue() {
     for broadcast_mode in [BroadcastMode::Plain, BroadcastMode::Relay] {
         let mut hosts = joined(2, &PoolConfig { broadcast_mode, ..PoolConfig::wan(1) });
         hosts.run_for(SECOND * 30);
@@ -174,7 +174,7 @@ fn a_broadcast_after_a_rest_makes_nothing_overdue() {
 }
 
 #[test]
-fn what_does_not_fit_is_refused_at_the_call() {
+fn oversized_input_is_refused_at_the_call() {
     let mut hosts = joined(2, &PoolConfig::lan(1));
     let now = hosts.now;
     let machine = &mut hosts.list[0].machine;
@@ -190,7 +190,7 @@ fn what_does_not_fit_is_refused_at_the_call() {
 }
 
 #[test]
-fn metadata_that_fits_no_datagram_is_refused_and_what_fits_is_gossiped() {
+fn metadata_is_gossiped_if_it_fits_a_datagram_and_refused_otherwise() {
     let config = PoolConfig { udp_buffer_size: 512, label: vec![7; 100].into(), ..PoolConfig::local(1) };
     let mut hosts = joined(2, &config);
     let (now, limit) = (hosts.now, hosts.list[0].machine.meta_limit());
@@ -308,7 +308,7 @@ fn after_a_timeout_the_next_one_lies_ahead() {
 }
 
 #[test]
-fn an_older_now_is_taken_for_the_latest_seen() {
+fn an_earlier_time_counts_as_the_latest_one() {
     let mut hosts = joined(2, &PoolConfig::lan(1));
     let machine = &mut hosts.list[0].machine;
     let later = hosts.now + SECOND * 100;
@@ -341,7 +341,7 @@ fn garbage_changes_nothing_but_a_counter() {
 }
 
 #[test]
-fn what_a_leave_or_a_join_overtakes_is_cancelled() {
+fn a_leave_or_a_join_cancels_the_commands_that_it_supersedes() {
     let mut hosts = joined(2, &PoolConfig::local(1));
     let now = hosts.now;
     let machine = &mut hosts.list[0].machine;

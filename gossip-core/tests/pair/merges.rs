@@ -114,7 +114,7 @@ fn why_not_joined(hosts: &mut Hosts, task: TaskId) -> ExchangeError {
 }
 
 #[test]
-fn a_join_between_incompatible_versions_says_who_speaks_what() {
+fn a_join_between_incompatible_versions_reports_the_nodes_and_versions() {
     let speaking = |min, current, max| PoolConfig {
         delegate_protocol_min: min,
         delegate_protocol_max: max,

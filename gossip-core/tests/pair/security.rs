@@ -94,7 +94,7 @@ fn observe(kind: &str) -> [bool; 5] {
 }
 
 #[test]
-fn the_table_in_the_manual_says_what_receivers_do() {
+fn the_table_in_the_manual_matches_the_behaviour_of_receivers() {
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/security.md")).unwrap();
     let table = page.lines().skip_while(|line| !line.starts_with("| message |")).skip(2);
     let rows: Vec<_> = table.take_while(|line| line.starts_with('|')).collect();

@@ -142,7 +142,7 @@ fn source(ip: &[u8], name: &'static str) -> Source<'static> {
 }
 
 #[test]
-fn nothing_is_heard_from_an_address_outside_of_the_allowed_networks() {
+fn traffic_from_outside_the_allowed_networks_is_ignored() {
     let cidrs_allowed = vec!["10.0.0.0/24".parse().unwrap()];
     let mut lone = Lone::among(2, PoolConfig { cidrs_allowed, ..PoolConfig::lan(1) });
     let stranger = SocketAddr::from(([10, 0, 1, 1], 7946));
@@ -167,7 +167,7 @@ fn nothing_is_heard_from_an_address_outside_of_the_allowed_networks() {
 }
 
 #[test]
-fn a_member_outside_of_the_allowed_networks_is_not_believed_in() {
+fn a_member_outside_the_allowed_networks_is_not_listed() {
     let cidrs_allowed = vec!["10.0.0.0/24".parse().unwrap()];
     let mut lone = Lone::among(2, PoolConfig { cidrs_allowed, ..PoolConfig::lan(1) });
 
@@ -323,7 +323,7 @@ fn numbers_of_pings_are_not_to_be_guessed() {
 }
 
 #[test]
-fn a_helper_that_says_no_twice_is_heard_once() {
+fn a_repeated_nack_counts_once() {
     let health_after = |nacks: &[usize]| {
         let mut lone = Lone::among(4, probing());
         let asked = lone.until(|sent| !sent.indirect.is_empty());
@@ -390,7 +390,7 @@ fn nodes_that_start_together_do_not_stay_in_step() {
 }
 
 #[test]
-fn news_of_the_pool_does_not_starve_what_the_application_broadcasts() {
+fn membership_updates_do_not_starve_broadcasts_of_the_application() {
     let config = PoolConfig { push_pull_interval: Duration::ZERO, ..PoolConfig::lan(1) };
     let mut lone = Lone::among(1000, PoolConfig { broadcast_queue_depth: 10, ..config });
     // Too long to fill a gap that the news leaves.
@@ -467,7 +467,7 @@ fn alive_with(incarnation: u32, relay: u8) -> Message<'static> {
 }
 
 #[test]
-fn that_a_member_understands_relays_is_learnt_late_and_forgotten_with_its_next_life() {
+fn support_for_relaying_is_learnt_late_and_reset_by_a_new_announcement() {
     let mut lone = Lone::new(PoolConfig::lan(1));
     let mut deaf_after = |incarnation, relay| {
         lone.hear_from(addr(1), &alive_with(incarnation, relay));
@@ -482,7 +482,7 @@ fn that_a_member_understands_relays_is_learnt_late_and_forgotten_with_its_next_l
 }
 
 #[test]
-fn a_user_message_is_taken_for_an_envelope_only_from_who_understands_them() {
+fn a_user_message_counts_as_an_envelope_only_if_its_sender_relays() {
     let mut lone = Lone::among(1, PoolConfig::lan(1));
     let relayed = b"\xf7rly\x01\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x07\0\0\0\0\0\0\0\x01\x02n1\0hi";
 

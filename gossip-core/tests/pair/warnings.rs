@@ -103,7 +103,7 @@ fn assert_warned(parts: &[&str]) {
 }
 
 #[test]
-fn a_claim_to_ones_own_name_is_told_with_both_addresses_and_once_a_minute() {
+fn a_conflict_with_the_own_name_is_logged_with_both_addresses_once_a_minute() {
     let mut hosts = Hosts::new(&[PoolConfig::lan(1)]);
     let (start, machine) = (hosts.now, &mut hosts.list[0].machine);
     capture::begin();
@@ -136,7 +136,7 @@ fn two_others_of_one_name_are_another_warning() {
 }
 
 #[test]
-fn datagrams_that_are_refused_are_told_with_peer_reason_and_remedy() {
+fn refused_datagrams_are_logged_with_peer_reason_and_hint() {
     let plain = sealed(&Wire::plain());
     let foreign_key = sealed(&Wire { keyring: keyring(8), ..Wire::plain() });
     let foreign_label = sealed(&Wire { label: "dc2".into(), ..Wire::plain() });
@@ -186,7 +186,7 @@ fn each_reason_of_a_refusal_has_its_own_minute() {
 }
 
 #[test]
-fn streams_that_are_refused_are_told_but_not_those_that_merely_end() {
+fn refused_streams_are_logged_but_closed_ones_are_not() {
     let mut hosts = Hosts::new(&[encrypted()]);
     let (now, machine) = (hosts.now, &mut hosts.list[0].machine);
     let mut fail = |why| {
@@ -203,7 +203,7 @@ fn streams_that_are_refused_are_told_but_not_those_that_merely_end() {
 }
 
 #[test]
-fn a_source_outside_the_allowed_networks_is_told() {
+fn a_source_outside_the_allowed_networks_is_logged() {
     let config = PoolConfig { cidrs_allowed: vec!["10.0.0.0/27".parse().unwrap()], ..PoolConfig::lan(1) };
     let mut hosts = Hosts::new(&[config]);
     capture::begin();
@@ -235,7 +235,7 @@ fn a_node_with_a_wrong_advertised_address_is_warned_of_that_and_not_of_a_firewal
 }
 
 #[test]
-fn a_member_that_only_streams_reach_is_told_with_its_address() {
+fn a_member_reachable_only_over_tcp_is_logged_with_its_address() {
     let mut hosts = joined(3, &PoolConfig::local(1));
     hosts.list[2].is_deaf = true;
     capture::begin();
@@ -253,7 +253,7 @@ fn a_member_that_only_streams_reach_is_told_with_its_address() {
 }
 
 #[test]
-fn a_node_without_answers_is_told_that_it_looks_isolated() {
+fn a_node_without_responses_logs_that_it_may_be_isolated() {
     let mut hosts = joined(5, &PoolConfig::local(1));
     hosts.list.truncate(1);
     capture::begin();
@@ -265,7 +265,7 @@ fn a_node_without_answers_is_told_that_it_looks_isolated() {
 }
 
 #[test]
-fn one_dead_member_is_no_reason_to_feel_isolated() {
+fn one_dead_member_causes_no_warning_of_isolation() {
     let mut hosts = joined(5, &PoolConfig::local(1));
     hosts.list.truncate(4);
     capture::begin();
@@ -280,7 +280,7 @@ fn one_dead_member_is_no_reason_to_feel_isolated() {
 }
 
 #[test]
-fn a_node_that_must_refute_often_is_told_that_it_is_slow() {
+fn a_node_that_refutes_often_logs_that_it_is_slow() {
     let mut hosts = joined(2, &PoolConfig::lan(1));
     let now = hosts.now;
     let accuse = |machine: &mut Machine, now, incarnation| {
@@ -299,7 +299,7 @@ fn a_node_that_must_refute_often_is_told_that_it_is_slow() {
 }
 
 #[test]
-fn a_health_score_of_half_its_bound_is_told() {
+fn a_health_score_of_half_its_bound_is_logged() {
     let mut hosts = joined(2, &PoolConfig::lan(1));
     let (now, machine) = (hosts.now, &mut hosts.list[0].machine);
     capture::begin();
@@ -315,7 +315,7 @@ fn a_health_score_of_half_its_bound_is_told() {
 }
 
 #[test]
-fn a_node_beyond_the_limit_is_told() {
+fn a_node_beyond_the_member_limit_is_logged() {
     let mut hosts = Hosts::new(&[PoolConfig { max_members: 2, ..PoolConfig::lan(1) }]);
     let (now, machine) = (hosts.now, &mut hosts.list[0].machine);
     capture::begin();
@@ -335,7 +335,7 @@ fn a_node_beyond_the_limit_is_told() {
 }
 
 #[test]
-fn a_delegate_that_does_not_answer_is_told_with_the_question() {
+fn an_unanswered_question_is_logged_with_its_name() {
     let mut hosts = Hosts::new(&[PoolConfig::local(1), PoolConfig::local(1)]);
     hosts.replace(1, Asks { local_state: true, ..Asks::default() });
     hosts.list[1].machine.set_local_state(Bytes::from_static(b"published")).unwrap();
@@ -348,7 +348,7 @@ fn a_delegate_that_does_not_answer_is_told_with_the_question() {
 }
 
 #[test]
-fn a_question_that_the_end_of_a_probe_cuts_short_is_told_with_its_real_limit() {
+fn a_question_ended_by_its_probe_is_logged_with_its_real_limit() {
     let config = PoolConfig { query_timeout: 10 * SECOND, ..PoolConfig::local(1) };
     let mut hosts = Hosts::new(&[config]);
     hosts.replace(0, Asks { allow_stream_ping: true, ..Asks::default() });
@@ -364,7 +364,7 @@ fn a_question_that_the_end_of_a_probe_cuts_short_is_told_with_its_real_limit() {
 }
 
 #[test]
-fn the_life_of_a_pool_is_told_and_no_key_ever() {
+fn the_life_cycle_of_a_pool_is_logged_without_keys() {
     let mut hosts = Hosts::new(&[PoolConfig::local(1), PoolConfig::local(1)]);
     capture::begin();
 
@@ -390,7 +390,7 @@ fn the_life_of_a_pool_is_told_and_no_key_ever() {
 }
 
 #[test]
-fn members_that_come_and_go_are_told_one_by_one() {
+fn each_join_and_leave_is_logged() {
     capture::begin();
     let mut hosts = joined(3, &PoolConfig::local(1));
     let told = capture::take("DEBUG member joined");

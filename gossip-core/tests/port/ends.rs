@@ -85,7 +85,7 @@ fn reset(stream: TcpStream) {
 }
 
 #[test]
-fn a_connection_that_ends_undecided_is_native_with_what_came() {
+fn a_connection_that_ends_undecided_goes_to_the_native_listener_with_its_bytes() {
     let owners = owners();
 
     for (stage, first) in &UNDECIDED[1..] {

@@ -38,7 +38,7 @@ fn each_protocol_gets_its_connections_with_all_their_bytes() {
 }
 
 #[test]
-fn what_no_owner_begins_with_is_native_at_once() {
+fn unmatched_first_bytes_go_to_the_native_listener_at_once() {
     let host = Host::patient();
     let _owners =
         [host.listen_prefix(b"PRI * HTTP/2.0"), host.listen_prefix(b"\x16\x03"), host.listen(0x0102)];

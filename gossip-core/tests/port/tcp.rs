@@ -214,7 +214,7 @@ fn a_listener_without_accepts_stalls_no_other() {
 }
 
 #[test]
-fn clients_that_say_nothing_take_no_place_from_one_that_speaks() {
+fn silent_clients_do_not_displace_one_that_sends() {
     let host = Host::start_with(|config| {
         config.sniff_timeout = SOON;
         config.listener_backlog = 2;

@@ -278,7 +278,7 @@ fn the_application_sends_from_the_shared_port() {
 }
 
 #[test]
-fn what_a_receiver_would_misread_or_udp_can_not_carry_is_refused() {
+fn reserved_first_bytes_and_oversized_datagrams_are_refused() {
     let host = Host::start();
     let packets = host.port.packets().unwrap();
     let to = host.udp().local_addr().unwrap();
@@ -311,7 +311,7 @@ fn datagrams_leave_from_the_socket_of_their_family() {
 }
 
 #[test]
-fn what_came_before_the_start_is_delivered_after_it() {
+fn datagrams_that_arrive_before_the_start_are_delivered_after_it() {
     let host = Host::bind_with(|_| {});
     let packets = host.port.packets().unwrap();
     host.udp().send(b"early").unwrap();

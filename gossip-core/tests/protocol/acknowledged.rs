@@ -192,7 +192,7 @@ fn a_step_that_a_later_version_asks_for_gets_an_empty_ack() {
 }
 
 #[test]
-fn a_receiver_that_closes_without_a_word_ends_it_without_a_verdict() {
+fn a_receiver_that_closes_without_a_response_ends_the_exchange_without_a_verdict() {
     let mut pair = Pair::new(&Wire::plain(), b"one");
     pair.client.handle_connected(NOW);
     pair.carry();
@@ -259,7 +259,7 @@ fn the_stages_have_their_own_errors() {
 }
 
 #[test]
-fn a_sender_that_gave_up_hears_no_verdict() {
+fn a_sender_that_gave_up_gets_no_verdict() {
     let mut pair = Pair::new(&Wire::plain(), b"one");
     pair.client.handle_connected(NOW);
     pair.carry();

@@ -70,7 +70,7 @@ fn a_queue_that_was_never_used_can_be_pruned_and_asked() {
 }
 
 #[test]
-fn pruning_drops_what_was_sent_most_often_and_finishes_it() {
+fn pruning_finishes_the_messages_that_were_sent_most_often() {
     let mut queue = BroadcastQueue::default();
     for number in 0..3_u64 {
         queue.queue(Subject::Unique, Bytes::from(format!("old {number}")), Some(TaskId(number)));

@@ -22,7 +22,7 @@ use gossip_core::wire::stream::{self, Frame, FrameReader};
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[test]
-fn a_push_pull_tells_both_sides_what_the_other_knows() {
+fn a_push_pull_gives_each_side_the_state_of_the_other() {
     for wire in layer_sets() {
         let opening = Opening::PushPull { join: true, state: state(&["a", "b"], b"from the client") };
         let mut pair = Pair::new(&wire, &wire, opening);
@@ -99,7 +99,7 @@ fn another_label_is_refused_in_silence() {
 }
 
 #[test]
-fn the_ack_of_another_ping_is_no_ack() {
+fn the_ack_of_another_ping_is_not_accepted() {
     let mut exchange = outbound(Wire::plain(), ping("server"));
     exchange.handle_connected(Time::ZERO);
     drain(&mut exchange);
@@ -212,7 +212,7 @@ fn a_push_pull_is_announced_with_its_first_byte_and_may_be_dropped() {
 }
 
 #[test]
-fn a_connection_closed_before_its_first_byte_is_no_failure() {
+fn a_connection_closed_before_its_first_byte_is_not_a_failure() {
     let mut exchange = inbound(Wire { label: Bytes::from_static(b"dc1"), ..Wire::plain() });
 
     exchange.handle_eof(Time::ZERO);
@@ -221,7 +221,7 @@ fn a_connection_closed_before_its_first_byte_is_no_failure() {
 }
 
 #[test]
-fn what_was_wrong_first_is_told_even_if_the_reply_cannot_be_written() {
+fn the_first_error_is_reported_even_if_the_reply_cannot_be_written() {
     let mut exchange = inbound(Wire::plain());
     exchange.handle_bytes(Time::ZERO, b"\x0a\0\0\0\x01");
 
@@ -244,7 +244,7 @@ fn an_encrypted_stream_of_nothing_is_refused_with_an_answer() {
 }
 
 #[test]
-fn what_has_the_size_that_is_allowed_passes_all_layers_even_if_it_does_not_compress() {
+fn the_largest_message_passes_all_layers_even_if_it_does_not_compress() {
     let (seed, mut noise) = (std::cell::Cell::new(1_u64), Vec::with_capacity(USER_MESSAGE_MAX));
     // Xorshift (Marsaglia 2003).
     let next = || {
@@ -323,7 +323,7 @@ fn a_short_message_that_unpacks_to_much_counts_for_much() {
 }
 
 #[test]
-fn what_finds_no_memory_left_is_refused_and_the_rest_has_it_again_in_the_end() {
+fn messages_beyond_the_memory_budget_are_refused_and_the_budget_is_returned() {
     const SIZE: usize = 8_000_000;
     for compression in [false, true] {
         // Less than the worst that so many compressed bytes may become.

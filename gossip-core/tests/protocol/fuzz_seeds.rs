@@ -74,7 +74,7 @@ fn decoders_return_whatever_they_are_given() {
 }
 
 #[test]
-fn what_a_connection_begins_with_has_one_owner() {
+fn any_first_bytes_have_one_owner() {
     let mut rng = Rng::from_seed(5);
     let native = [
         &b"PRI * HTTP/2.0\r\n"[..],
@@ -110,7 +110,7 @@ fn acknowledged_streams_end_whatever_they_are() {
 }
 
 #[test]
-fn envelopes_decode_to_what_they_were() {
+fn envelopes_survive_a_round_trip() {
     let mut rng = Rng::from_seed(3);
     for bytes in &relayed() {
         for _ in 0..2000 {
@@ -121,7 +121,7 @@ fn envelopes_decode_to_what_they_were() {
 }
 
 #[test]
-fn a_machine_keeps_its_promises_whatever_it_hears() {
+fn a_machine_keeps_its_invariants_for_any_input() {
     let mut rng = Rng::from_seed(2);
     let mut recorded: Vec<_> = recorded().into_iter().filter(|bytes| bytes.len() < 2048).collect();
     let relayed = relayed();

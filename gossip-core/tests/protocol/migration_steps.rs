@@ -130,7 +130,7 @@ fn a_step_before_its_time_is_refused() {
 }
 
 #[test]
-fn a_key_is_neither_taken_in_clear_nor_from_who_does_not_hold_it() {
+fn a_key_is_accepted_only_encrypted_and_from_a_sender_that_has_it() {
     let mut node = Node::with_key(1);
     let token = node.ask(key_request(Step::Accept, UNKNOWN), true).token;
 
@@ -159,7 +159,7 @@ fn one_migration_is_obeyed_at_a_time() {
 }
 
 #[test]
-fn the_way_to_encryption_is_shown_by_who_holds_the_key_and_never_leads_back() {
+fn only_a_holder_of_the_key_can_enable_encryption_and_nobody_can_disable_it() {
     let config = PoolConfig {
         keyring: Keyring::new([], Some(key(2))).unwrap(),
         gossip_verify_incoming: false,
@@ -182,7 +182,7 @@ fn the_way_to_encryption_is_shown_by_who_holds_the_key_and_never_leads_back() {
 }
 
 #[test]
-fn what_the_configuration_does_not_allow_is_refused_and_counted() {
+fn steps_that_the_configuration_forbids_are_refused_and_counted() {
     let keyring = Keyring::new([], Some(key(1))).unwrap();
     let mut node =
         Node::of(PoolConfig { keyring, remote_migration: RemoteMigration::Never, ..PoolConfig::lan(1) });
@@ -206,7 +206,7 @@ fn what_the_configuration_does_not_allow_is_refused_and_counted() {
 
 /// The example of the manual, byte for byte.
 #[test]
-fn a_request_stands_in_the_header_of_an_empty_user_message() {
+fn a_request_is_in_the_header_of_an_empty_user_message() {
     let request = StepRequest {
         kind: MigrationKind::Label,
         step: Step::Speak,

@@ -55,7 +55,7 @@ fn the_presets_are_those_of_memberlist() {
 }
 
 #[test]
-fn what_memberlist_takes_and_cannot_work_with_is_refused() {
+fn unworkable_settings_that_memberlist_accepts_are_refused() {
     let lan = || PoolConfig::lan(1);
     let cases = [
         ("protocol_version", PoolConfig { protocol_version: 0, ..lan() }),
@@ -106,7 +106,7 @@ fn loops_may_be_turned_off_as_in_memberlist() {
 }
 
 #[test]
-fn a_configuration_says_its_versions_whether_it_encrypts_and_whom_it_allows() {
+fn a_configuration_reports_its_versions_encryption_and_allowed_networks() {
     let plain = PoolConfig {
         protocol_version: 3,
         delegate_protocol_min: 1,

@@ -315,7 +315,7 @@ fn every_two_bytes_have_one_answer_that_more_bytes_do_not_change() {
 }
 
 #[test]
-fn an_answer_stands_whatever_comes_after_it() {
+fn later_bytes_do_not_change_a_route() {
     const LETTERS: &[u8] = b"SH-1\xFE\xF4\x03dc\x06\x82";
     let mut routes = with_bare_pool();
     let prefixes: [&[u8]; 4] = [b"S", b"SSH-", b"SSH-1", b"-"];
@@ -344,7 +344,7 @@ fn an_answer_stands_whatever_comes_after_it() {
 }
 
 #[test]
-fn what_memberlist_sends_is_taken_for_memberlist() {
+fn traffic_of_memberlist_is_recognised() {
     let mut bare = Routes::default();
     bare.add_pool(PoolId(1), Framing::Bare).unwrap();
     let wires = |file: &str| -> Vec<(String, Vec<u8>)> {
@@ -371,7 +371,7 @@ fn what_memberlist_sends_is_taken_for_memberlist() {
 }
 
 #[test]
-fn what_can_not_be_registered_is_refused_by_name_and_changes_nothing() {
+fn a_refused_registration_names_the_conflict_and_changes_nothing() {
     let mut routes = with_bare_pool();
     let long = Framing::Label(vec![b'x'; 256].into());
     let refused = [
@@ -477,7 +477,7 @@ fn a_prefix_that_another_owner_may_be_meant_by_is_refused() {
 }
 
 #[test]
-fn who_leaves_makes_room_for_another() {
+fn removing_an_owner_frees_its_route() {
     let mut routes = with_bare_pool();
     routes.add_listener(prefix(b"SSH-")).unwrap();
     for id in 7..=10 {
@@ -504,7 +504,7 @@ fn unhex(hex: &str) -> Vec<u8> {
 }
 
 #[test]
-fn a_pool_between_two_labels_owns_what_comes_under_either() {
+fn a_pool_with_two_labels_gets_the_traffic_of_both() {
     let owned = |routes: &Routes, bytes: &[u8]| {
         let verdicts = [routes.judge_stream(bytes, Rest::Coming), routes.judge_datagram(bytes)];
         verdicts.map(|verdict| verdict == Owned { owner: Owner::Pool(PoolId(1)), skip: 0 })

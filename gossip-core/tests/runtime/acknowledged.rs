@@ -253,7 +253,7 @@ fn an_answer_that_comes_twice_counts_once() {
 
 /// Ever new connections, with messages of one ticket and of many, while the application hangs.
 #[test]
-fn what_hostile_peers_hold_is_bounded_and_others_still_get_through() {
+fn hostile_peers_hold_bounded_resources_and_others_still_get_through() {
     const CONNECTIONS: u64 = 600;
     let (a, pool_a, began, release) = stuck("a");
     let connect = |sequence: u64| {

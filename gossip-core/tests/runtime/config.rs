@@ -128,7 +128,7 @@ fn a_pool_that_cannot_work_is_refused_and_its_id_stays_free() {
 }
 
 #[test]
-fn pools_that_could_not_be_told_apart_are_refused() {
+fn indistinguishable_pools_are_refused() {
     let gossip = node("a");
     let labelled = |id, label: &'static str| PoolConfig {
         framing: Framing::Label(Bytes::from_static(label.as_bytes())),

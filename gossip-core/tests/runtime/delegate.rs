@@ -111,7 +111,7 @@ fn a_question_may_be_answered_with_the_help_of_the_api() {
 }
 
 #[test]
-fn a_callback_cannot_shut_down_what_would_wait_for_it() {
+fn a_callback_cannot_call_a_shutdown_that_would_wait_for_it() {
     let (a, _, _) = started("a");
     let (b, context): (_, Later<(Gossip, Pool)>) = (node("b"), Later::default());
     let (sender, results) = channel();

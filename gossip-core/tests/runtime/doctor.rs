@@ -51,7 +51,7 @@ fn tcp_only(to: SocketAddr) -> (SocketAddr, UdpSocket) {
 }
 
 #[test]
-fn a_member_is_explained_in_life_and_death() {
+fn a_member_is_explained_while_alive_and_when_dead() {
     let (a, pool_a, _) = started("a");
     let (b, pool_b, _) = started("b");
     join(&pool_b, &a);
@@ -121,7 +121,7 @@ fn udp_behind_a_firewall_is_found_where_tcp_goes_through() {
 }
 
 #[test]
-fn other_keys_labels_pools_and_protocols_are_told_apart() {
+fn other_keys_labels_pools_and_protocols_are_distinguished() {
     let (plain, pool_plain, _) = started("plain");
     let (one, pool_one, _) = started_with("one", encrypted(1));
     let (two, _pool_two, _) = started_with("two", encrypted(2));

@@ -97,7 +97,7 @@ fn defaulted(pool: &Pool) -> u64 {
 }
 
 #[test]
-fn one_queue_serves_several_pools_of_several_nodes_and_says_which() {
+fn one_queue_serves_pools_of_several_nodes_and_names_the_source() {
     let events = Events::new(256);
     let (a, b) = (node("a"), node("b"));
     for (gossip, tag) in [(&a, 100), (&b, 200)] {
@@ -226,7 +226,7 @@ fn wakers_are_called_by_callback_threads_and_shutdown_waits_for_them() {
 }
 
 #[test]
-fn a_message_says_its_pool_its_sender_and_how_it_came() {
+fn a_message_has_its_pool_sender_and_transport() {
     let (a, _, mut taker) = asking("a", quick(1), Asks::default());
     let (b, pool_b, _) = started("b");
     join(&pool_b, &a);

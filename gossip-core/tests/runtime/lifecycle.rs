@@ -65,7 +65,7 @@ fn before_the_start_every_call_that_needs_it_says_so() {
 }
 
 #[test]
-fn what_came_for_several_pools_before_the_start_reaches_each_of_them() {
+fn traffic_that_arrives_before_the_start_reaches_each_pool() {
     let (gossip, told) = (node("a"), [1, 2, 3].map(|_| Recorder::new()));
     for (id, told) in (1..).zip(&told) {
         gossip.register_pool(quick(id), Some(told.clone())).unwrap();

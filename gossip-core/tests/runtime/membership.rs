@@ -75,7 +75,7 @@ fn a_node_whose_join_timed_out_does_not_become_a_member_later() {
 }
 
 #[test]
-fn a_delegate_that_is_told_of_a_member_finds_it_in_the_list() {
+fn a_delegate_that_is_notified_of_a_member_finds_it_in_the_list() {
     let (a, _, told_a) = started("a");
     let (_b, pool_b, told_b) = started("b");
 
@@ -142,7 +142,7 @@ fn a_node_that_left_may_join_again() {
 }
 
 #[test]
-fn leaving_twice_is_no_error_and_a_lone_node_leaves_at_once() {
+fn leaving_twice_succeeds_and_a_lone_node_leaves_at_once() {
     let (gossip, pool, _) = started("lonely");
 
     pool.leave(PATIENCE).unwrap();
@@ -172,7 +172,7 @@ fn pools_can_be_added_and_ended_while_the_node_runs_and_the_others_notice_nothin
 }
 
 #[test]
-fn a_join_says_what_it_reached_and_what_not() {
+fn a_join_lists_reached_and_failed_seeds() {
     let (a, _, _) = started("a");
     let (_b, pool_b, _) = started("b");
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
@@ -219,7 +219,7 @@ fn a_join_that_reaches_no_seed_is_an_error_that_names_all() {
 }
 
 #[test]
-fn a_join_of_a_port_without_the_pool_says_what_to_compare() {
+fn a_join_of_a_port_without_the_pool_names_the_settings_to_compare() {
     let (a, ..) = started("a");
     let (_b, pool_b, _) = started_with("b", quick(2));
 
@@ -242,7 +242,7 @@ fn members_of_a_view_are_iterated_printed_and_compared_with_text() {
 }
 
 #[test]
-fn a_join_of_no_seeds_reaches_none_and_is_no_error() {
+fn a_join_without_seeds_succeeds_and_reaches_none() {
     let (_a, pool, _) = started("a");
 
     let joined = pool.join::<&str>(&[], PATIENCE).unwrap();
@@ -251,7 +251,7 @@ fn a_join_of_no_seeds_reaches_none_and_is_no_error() {
 }
 
 #[test]
-fn a_ping_says_how_long_it_took_or_that_no_answer_came() {
+fn a_ping_returns_its_round_trip_time_or_fails() {
     let (a, _, _) = started("a");
     let (_b, pool_b, _) = started("b");
     join(&pool_b, &a);

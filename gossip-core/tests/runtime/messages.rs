@@ -47,7 +47,7 @@ fn a_broadcast_after_a_leave_is_an_error_until_the_pool_joins_again() {
 }
 
 #[test]
-fn a_message_tells_who_sent_it_how_and_when() {
+fn a_message_has_its_sender_transport_and_time() {
     let keyring = Keyring::new([], Some(Key::new(&[7; 16]).unwrap())).unwrap();
     let config = PoolConfig { keyring, ..quick(1) };
     let (send, told) = std::sync::mpsc::channel();
@@ -108,7 +108,7 @@ fn messages_to_one_member_go_by_datagram_or_stream() {
 }
 
 #[test]
-fn a_reliable_message_says_that_it_was_taken_or_why_not() {
+fn a_reliable_message_is_accepted_or_fails_with_the_reason() {
     let (a, _, told_a) = started("a");
     let (b, pool_b, _) = started("b");
     join(&pool_b, &a);
@@ -135,7 +135,7 @@ fn a_reliable_message_says_that_it_was_taken_or_why_not() {
 }
 
 #[test]
-fn an_event_queue_takes_what_it_has_room_for() {
+fn an_event_queue_accepts_messages_while_it_has_room() {
     let events = Events::new(1);
     let a = node("a");
     // Nothing else that takes the room.
@@ -219,7 +219,7 @@ fn a_reliable_message_without_a_receiver_is_an_error() {
 }
 
 #[test]
-fn what_does_not_fit_a_packet_is_refused_with_the_limit() {
+fn a_message_too_large_for_a_packet_is_refused_with_the_limit() {
     let gossip = node("a");
     let pool = gossip.register_pool(quick(1), None).unwrap();
     let limit = pool.max_broadcast_size();
@@ -279,7 +279,7 @@ fn a_caller_that_waits_for_room_gets_it_when_broadcasts_have_left() {
 }
 
 #[test]
-fn what_is_accepted_is_sent_however_many_broadcast_at_once() {
+fn accepted_broadcasts_are_sent_however_many_threads_call_at_once() {
     let config = PoolConfig { broadcast_queue_depth: 8, ..quick(1) };
     let (a, _, told_a) = started_with("a", config.clone());
     let (_b, pool_b, _) = started_with("b", config);

@@ -81,7 +81,7 @@ fn datagrams_and_their_bytes_are_counted_at_both_ends() {
 }
 
 #[test]
-fn connections_and_what_they_carried_are_counted_at_both_ends() {
+fn connections_and_their_bytes_are_counted_at_both_ends() {
     let (a, _, told_a) = started_with("a", mute(1));
     let (b, pool_b, _) = started_with("b", PoolConfig { enable_compression: false, ..mute(1) });
     join(&pool_b, &a);
@@ -156,7 +156,7 @@ fn each_reason_to_refuse_a_datagram_has_its_count() {
 }
 
 #[test]
-fn what_a_port_drops_is_counted_by_reason() {
+fn drops_of_a_port_are_counted_by_reason() {
     let gossip = node("a");
     gossip.start().unwrap();
     let datagrams =
@@ -176,7 +176,7 @@ fn what_a_port_drops_is_counted_by_reason() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
-fn what_a_pool_drops_is_counted_by_reason() {
+fn drops_of_a_pool_are_counted_by_reason() {
     let networks = vec!["127.0.0.1/32".parse().unwrap()];
     let (gossip, pool, _) = started_with("a", PoolConfig { cidrs_allowed: networks, ..mute(1) });
     let elsewhere = UdpSocket::bind("127.0.0.2:0").unwrap();
@@ -296,7 +296,7 @@ fn listeners_and_the_receiver_have_lines_of_their_own() {
 }
 
 #[test]
-fn connections_that_say_nothing_yet_are_seen() {
+fn silent_connections_show_in_the_metrics() {
     let (gossip, ..) = started_with("a", mute(1));
     let client = std::net::TcpStream::connect(gossip.local_addr()).unwrap();
 

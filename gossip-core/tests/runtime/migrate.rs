@@ -128,7 +128,7 @@ fn missing(error: Error) -> MigrationReport {
 }
 
 #[test]
-fn a_key_is_rotated_in_one_call_and_every_application_is_told() {
+fn a_key_is_rotated_in_one_call_and_every_application_is_notified() {
     let cluster = Cluster::of(5, &with_key(1));
 
     let report = cluster.while_messages_flow(|| cluster.pool(1).rotate_key(key(2), PATIENCE)).unwrap();
@@ -241,7 +241,7 @@ fn a_node_that_accepts_no_migration_is_named_before_anything_changes() {
 }
 
 #[test]
-fn a_call_that_does_not_block_tells_how_far_it_is() {
+fn a_non_blocking_call_reports_its_progress() {
     let cluster = Cluster::of(3, &with_key(1));
     let (told, news) = mpsc::channel();
     let (done, end) = mpsc::channel();

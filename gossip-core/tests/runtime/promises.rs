@@ -53,7 +53,7 @@ impl Delegate for OneAtATime {
 }
 
 #[test]
-fn notices_of_a_pool_are_told_one_at_a_time() {
+fn notices_of_a_pool_are_delivered_one_at_a_time() {
     const SENDERS: usize = 4;
     const EACH: usize = 25;
     let (a, delegate) = (node("a"), Arc::new(OneAtATime::default()));
@@ -205,7 +205,7 @@ fn a_callback_or_a_list_decides_which_members_are_pinged_over_tcp() {
 }
 
 #[test]
-fn one_delegate_may_serve_several_pools_and_is_told_which() {
+fn one_delegate_may_serve_several_pools_and_gets_their_ids() {
     struct Pools(Mutex<Vec<u8>>);
     impl Delegate for Pools {
         fn notify_msg(&self, message: &UserMessage) {

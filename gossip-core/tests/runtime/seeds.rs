@@ -146,7 +146,7 @@ fn a_queue_is_freed_when_the_program_drops_it_whatever_fills_it() {
 }
 
 #[test]
-fn what_a_node_logs_is_taken_like_other_events_and_takes_no_room_from_them() {
+fn log_records_are_queued_like_events_and_do_not_displace_them() {
     let (gossip, events) = (node("a"), Events::new(4));
     gossip.set_log(LogLevel::Debug, Some(events.log_sink(7))).unwrap();
     // Answers to pings would take the room of messages.

@@ -23,7 +23,7 @@ fn expect_free(addr: SocketAddr) {
 }
 
 #[test]
-fn blocked_threads_are_woken_and_told_that_it_is_closed() {
+fn blocked_threads_are_woken_with_the_error_closed() {
     // Takes connections and never answers.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let seed = silent.local_addr().unwrap().to_string();
@@ -150,7 +150,7 @@ fn notify_shutdown_may_drop_the_last_handle_of_a_node_that_never_started() {
 }
 
 #[test]
-fn shutting_down_again_is_no_error_and_several_threads_may() {
+fn shutdown_may_be_repeated_and_called_from_several_threads() {
     let (gossip, _, _) = started("a");
 
     thread::scope(|scope| {

@@ -29,7 +29,7 @@ impl Delegate for Echo {
 }
 
 #[test]
-fn a_delegate_answers_and_acts_in_each_life_of_its_host() {
+fn a_delegate_answers_and_acts_after_each_start_of_its_host() {
     for_each_seed(20, |world| {
         let (made, handles) = std::sync::mpsc::channel();
         let a = world.spawn(1, &PoolConfig::lan(1))[0];

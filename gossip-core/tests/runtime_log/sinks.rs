@@ -239,7 +239,7 @@ fn two_sinks_that_shut_down_each_others_node_do_not_wait_for_ever() {
 }
 
 #[test]
-fn what_a_sink_logs_in_its_own_thread_does_not_come_back_to_it() {
+fn a_sink_does_not_receive_its_own_records() {
     let (gossip, kept) = (Gossip::new(loopback("a")).unwrap(), Kept::default());
     let (weak, keep) = (Arc::new(OnceLock::<Gossip>::new()), kept.sink());
     let node = Arc::clone(&weak);
@@ -262,7 +262,7 @@ fn what_a_sink_logs_in_its_own_thread_does_not_come_back_to_it() {
 }
 
 #[test]
-fn a_slow_sink_stalls_no_thread_and_is_told_what_it_missed() {
+fn a_slow_sink_stalls_no_thread_and_gets_the_count_of_dropped_records() {
     let (release, stuck) = channel::<()>();
     let (stuck, kept) = (Mutex::new(stuck), Kept::default());
     let (gossip, keep) = (Gossip::new(loopback("slow")).unwrap(), kept.sink());

@@ -159,7 +159,7 @@ fn a_full_listener_and_a_full_packet_receiver_are_logged() {
 }
 
 #[test]
-fn connections_that_say_nothing_are_logged_when_they_are_too_many() {
+fn too_many_silent_connections_are_logged() {
     let config =
         Config { max_sniffing: 1, max_sniffing_per_source: 1, sniff_timeout: PATIENCE, ..loopback("a") };
     let (gossip, kept) = logging(config, LogLevel::Warn);

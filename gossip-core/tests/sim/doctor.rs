@@ -61,7 +61,7 @@ fn diagnose(world: &mut World, doctor: HostId, patient: HostId) -> Diagnosis {
 }
 
 #[test]
-fn a_node_that_joins_after_it_was_examined_is_heard() {
+fn a_node_can_join_after_it_was_examined() {
     for_each_seed(5, |world| {
         let nodes = world.spawn(2, &PoolConfig::lan(1));
         diagnose(world, nodes[0], nodes[1]);
@@ -127,7 +127,7 @@ fn a_healthy_peer_is_found_healthy_and_notices_nothing() {
 }
 
 #[test]
-fn a_stranger_is_examined_by_address_and_stays_one() {
+fn a_non_member_is_examined_by_address_and_does_not_become_a_member() {
     for_each_seed(2, |world| {
         let nodes = world.spawn(2, &quiet());
         let addr = world.addr(nodes[1]);
@@ -170,7 +170,7 @@ fn udp_blocked_between_two_is_distinguished_from_udp_blocked_for_all() {
 }
 
 #[test]
-fn datagrams_that_come_while_ours_are_lost_show_the_direction() {
+fn inbound_datagrams_show_that_only_the_outbound_direction_is_blocked() {
     for_each_seed(4, |world| {
         let nodes = acquainted(world, 3, &quiet());
         let (a, b) = (nodes[0], nodes[1]);
@@ -279,7 +279,7 @@ fn tcp_that_is_blocked_is_found_while_datagrams_go() {
 }
 
 #[test]
-fn the_dead_the_cut_off_and_those_who_are_cut_off_themselves() {
+fn a_dead_member_an_unreachable_member_and_an_isolated_doctor_are_diagnosed() {
     for_each_seed(2, |world| {
         let nodes = acquainted(world, 5, &quiet());
         world.crash(nodes[1]);
@@ -414,7 +414,7 @@ fn it_ends_in_time_and_costs_a_bounded_number_of_packets() {
 }
 
 #[test]
-fn a_member_whose_address_was_examined_under_another_name_is_heard() {
+fn a_member_whose_address_was_examined_under_another_name_is_not_ignored() {
     for_each_seed(2, |world| {
         let nodes = acquainted(world, 2, &PoolConfig::lan(1));
         let mistaken = Target { name: Some("former".into()), addr: world.addr(nodes[1]) };

@@ -101,7 +101,7 @@ fn a_member_can_be_forgotten_just_after_its_crash() {
 }
 
 #[test]
-fn a_living_member_that_is_named_by_mistake_stays() {
+fn a_live_member_that_is_forgotten_by_mistake_stays() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 20, &PoolConfig::lan(1));
         let named = nodes[7];

@@ -95,7 +95,7 @@ fn a_node_that_is_among_its_own_seeds_still_retries_a_busy_one() {
 /// Gossip alone leaves a member out now and then; the periodic push/pulls, which mend that, are
 /// half a minute away.
 #[test]
-fn those_who_join_at_once_know_each_other_soon() {
+fn nodes_that_join_at_once_know_each_other_soon() {
     for_each_seed(40, |world| {
         let nodes = world.spawn(50, &PoolConfig::lan(1));
         for &node in &nodes[1..] {
@@ -108,7 +108,7 @@ fn those_who_join_at_once_know_each_other_soon() {
 
 /// The first of them find no updates for a while, long before the last have come.
 #[test]
-fn those_who_join_within_a_second_know_each_other_soon() {
+fn nodes_that_join_within_a_second_know_each_other_soon() {
     let took = Mutex::new(Vec::new());
     for_each_seed(7, |world| {
         let nodes = world.spawn(200, &PoolConfig::lan(1));
@@ -128,7 +128,7 @@ fn those_who_join_within_a_second_know_each_other_soon() {
 }
 
 #[test]
-fn a_newcomer_among_those_who_rest_exchanges_states_a_few_times() {
+fn a_node_that_joins_an_idle_pool_exchanges_states_a_few_times() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 10, &PoolConfig::lan(1));
         world.run_for(5 * SECOND);
@@ -220,7 +220,7 @@ fn member_updates_are_passed_on_at_once() {
 }
 
 #[test]
-fn a_join_says_who_was_reached_and_who_was_not() {
+fn a_join_reports_reached_and_failed_seeds() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 6, &PoolConfig::lan(1));
         let (crashed, lost) = (nodes[1], nodes[2]);
@@ -286,7 +286,7 @@ fn every_dress_of_the_wire_carries_a_cluster() {
 }
 
 #[test]
-fn strangers_by_label_or_key_never_meet() {
+fn nodes_with_different_labels_or_keys_never_join() {
     let home = PoolConfig { label: b"home".as_slice().into(), keyring: keyring(1, 16), ..PoolConfig::lan(1) };
     let strangers = [
         PoolConfig { label: b"away".as_slice().into(), ..home.clone() },
@@ -371,7 +371,7 @@ fn the_broadcast_queue_is_bounded_and_drains() {
 }
 
 #[test]
-fn a_full_queue_takes_what_replaces_a_broadcast_in_it() {
+fn a_full_queue_accepts_a_broadcast_that_replaces_a_queued_one() {
     for mode in [BroadcastMode::Plain, BroadcastMode::Relay] {
         for_each_seed(1, |world| {
             let config = PoolConfig { broadcast_queue_depth: 3, broadcast_mode: mode, ..PoolConfig::lan(1) };

@@ -125,7 +125,7 @@ fn a_leave_does_not_wait_long_for_a_member_that_has_crashed() {
 }
 
 #[test]
-fn what_was_broadcast_before_a_leave_arrives() {
+fn broadcasts_sent_before_a_leave_arrive() {
     for mode in [BroadcastMode::Plain, BroadcastMode::Relay] {
         let config = PoolConfig { broadcast_mode: mode, ..PoolConfig::lan(1) };
         for_each_seed(50, |world| {

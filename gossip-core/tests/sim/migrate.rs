@@ -475,7 +475,7 @@ fn the_coordinator_may_crash_at_any_moment_and_another_finishes() {
 }
 
 #[test]
-fn a_member_that_does_not_obey_is_named_before_anything_changes_or_passed_over() {
+fn a_member_that_refuses_migration_is_reported_before_any_change_or_skipped() {
     for_each_seed(2, |world| {
         let stubborn = PoolConfig { remote_migration: RemoteMigration::Never, ..encrypted() };
         let mut nodes = cluster(world, 4, &encrypted());
@@ -561,7 +561,7 @@ fn two_migrations_to_different_keys_never_break_the_cluster() {
 }
 
 #[test]
-fn what_cannot_be_is_refused_at_once() {
+fn an_impossible_migration_is_refused_at_once() {
     for_each_seed(1, |world| {
         let nodes = world.spawn(1, &PoolConfig::lan(1));
         let secret = world.spawn(1, &encrypted());

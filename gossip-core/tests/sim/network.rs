@@ -104,7 +104,7 @@ fn a_wide_area_cluster_stays_quiet_and_finds_a_crash() {
 }
 
 #[test]
-fn what_an_encrypted_pool_gets_damaged_is_lost_and_nothing_else() {
+fn an_encrypted_pool_only_drops_corrupted_datagrams() {
     for_each_seed(2, |world| {
         let key = Key::new(&[5; 16]).unwrap();
         let config = PoolConfig { keyring: Keyring::new([], Some(key)).unwrap(), ..PoolConfig::lan(1) };

@@ -170,7 +170,7 @@ fn pings_do_not_bring_back_a_failed_member_that_cannot_be_reached() {
 
 /// Many invented names cause few pings to the address that they are said to have.
 #[test]
-fn made_up_members_flood_nobody() {
+fn forged_members_cause_no_flood() {
     for_each_seed(1, |world| {
         let nodes = acquainted(world, 1);
         let victim = world.spawn(1, &PoolConfig::lan(2))[0];

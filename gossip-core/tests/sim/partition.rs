@@ -67,7 +67,7 @@ fn a_split_heals_by_itself_while_the_dead_are_remembered() {
 }
 
 #[test]
-fn sides_that_have_forgotten_each_other_meet_as_strangers() {
+fn sides_that_have_forgotten_each_other_join_as_new_members() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 24, &PoolConfig::lan(1));
         let (left, right) = nodes.split_at(12);

@@ -49,7 +49,7 @@ fn pools_on_one_port_keep_to_themselves() {
 }
 
 #[test]
-fn what_happens_to_a_process_happens_to_all_its_pools() {
+fn a_fault_of_a_process_affects_all_its_pools() {
     for_each_seed(2, |world| {
         let pools = pools(world);
 

@@ -67,7 +67,7 @@ fn a_connection_that_is_kept_for_the_next_message_is_not_late() {
 }
 
 #[test]
-fn messages_are_acknowledged_over_one_connection_and_say_whose_they_are() {
+fn messages_are_acknowledged_over_one_connection_and_name_their_sender() {
     for_each_seed(2, |world| {
         let (from, to) = two(world, &Script::default());
         let before = world.traffic(from).streams;
@@ -297,7 +297,7 @@ fn resting_connections_close_with_the_keys_and_with_the_member() {
 
 /// Keys are changed while a message is in progress: it arrives, and its connection is not used again.
 #[test]
-fn what_began_under_other_keys_does_not_rest() {
+fn a_connection_opened_under_old_keys_is_not_kept() {
     for_each_seed(1, |world| {
         let script = Script { takes_for: SECOND, ..Script::default() };
         let (from, to) = two(world, &script);
@@ -326,7 +326,7 @@ fn what_began_under_other_keys_does_not_rest() {
 
 /// The same when only the receiver has changed: it closes after its acknowledgement.
 #[test]
-fn a_receiver_closes_what_began_under_other_keys() {
+fn a_receiver_closes_a_connection_opened_under_old_keys() {
     for_each_seed(1, |world| {
         let script = Script { takes_for: SECOND, ..Script::default() };
         let (from, to) = two(world, &script);

@@ -62,7 +62,7 @@ fn a_periodic_push_pull_is_refused_while_the_member_is_still_listed() {
 }
 
 #[test]
-fn gossip_alone_still_tells_a_member_that_it_was_declared_dead() {
+fn gossip_alone_still_notifies_a_member_that_it_was_declared_dead() {
     for_each_seed(10, |world| {
         let config = PoolConfig {
             push_pull_interval: Duration::ZERO,

@@ -124,7 +124,7 @@ fn many_move_at_once() {
 }
 
 #[test]
-fn a_second_node_of_a_name_is_refused_and_told_of() {
+fn a_second_node_of_a_name_is_refused_and_reported() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 10, &PoolConfig::lan(1));
         let first = nodes[4];
@@ -142,7 +142,7 @@ fn a_second_node_of_a_name_is_refused_and_told_of() {
 }
 
 #[test]
-fn a_lossy_network_is_no_reason_to_give_a_name_away() {
+fn a_lossy_network_does_not_move_a_name() {
     for_each_seed(5, |world| {
         let nodes = cluster(world, 10, &PoolConfig::lan(1));
         world.set_quality(Quality::lan().with_loss(0.15));

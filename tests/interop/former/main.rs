@@ -1,4 +1,4 @@
-//! An encrypted pool of current nodes, nodes of an earlier release and a Go node. `run.sh` builds it.
+//! An encrypted pool of current nodes, nodes of the given release and a Go node. `run.sh` builds it.
 
 use current::{Release, eventually, memberlist_or_skip};
 

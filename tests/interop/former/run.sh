@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs an encrypted pool of current nodes, nodes of an earlier release and a Go node: run.sh RELEASE
+# Runs an encrypted pool of current nodes, nodes of the given release and a Go node: run.sh RELEASE
 # RELEASE is a tag or commit of this repository.
 set -eu
 cd "$(dirname "$0")/../../.."

@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wait_that_fails_tells_what_was_heard_and_the_log() {
+    fn a_failed_wait_prints_the_events_and_the_log() {
         let inbox = inbox_with(&[r#"{"event":"msg","data":"other"}"#]);
         inbox.log("a line of log".to_owned());
 

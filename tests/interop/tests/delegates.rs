@@ -89,7 +89,7 @@ fn each_release(test: impl Fn(&Program)) {
 }
 
 #[test]
-fn a_go_node_that_the_application_refuses_is_no_member() {
+fn a_go_node_that_the_application_refuses_is_not_a_member() {
     each_release(|go| {
         let asks = Asks { admit_alive: true, ..Asks::default() };
         let doorkeeper = Arc::new(Doorkeeper { asks, refuses: "bad", ..Doorkeeper::default() });

@@ -250,12 +250,12 @@ fn three(one: Release, other: Release) {
 }
 
 #[test]
-fn we_stand_between_the_oldest_release_and_the_newest() {
+fn a_pool_works_with_the_oldest_and_the_newest_go_release() {
     three(Release::V0_1, Release::V0_7);
 }
 
 #[test]
-fn we_stand_between_the_releases_in_the_middle() {
+fn a_pool_works_with_the_go_releases_in_between() {
     three(Release::V0_5, Release::V0_2);
 }
 

@@ -20,7 +20,7 @@ fn joined(one: &Peer, other: &Peer) {
 }
 
 #[test]
-fn every_release_runs_as_what_it_is_called() {
+fn every_program_runs_the_release_in_its_name() {
     for (release, version) in Release::ALL.into_iter().zip(["v0.1.5", "v0.2.4", "v0.5.4", "v0.6.0", "v0.7.0"])
     {
         let Some(go) = memberlist_or_skip(release) else { return };
@@ -121,7 +121,7 @@ fn a_keyring_is_rotated_in_a_running_cluster() {
 }
 
 #[test]
-fn a_label_lets_in_only_those_who_carry_it() {
+fn a_label_admits_only_nodes_with_that_label() {
     let (Some(one), Some(other)) = (memberlist_or_skip(Release::V0_5), memberlist_or_skip(Release::V0_7))
     else {
         return;
@@ -168,7 +168,7 @@ fn euforia_peers_serve_echo_and_http_beside_gossip() {
 }
 
 #[test]
-fn a_datagram_that_is_no_gossip_reaches_the_program() {
+fn a_datagram_that_is_not_gossip_reaches_the_program() {
     let Some(go) = euforia_or_skip() else { return };
     let peer = go.peer("one").start();
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();

@@ -377,7 +377,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_the_rules_have_done_is_told_before_what_comes_of_it() {
+    fn membership_events_are_emitted_before_their_consequences() {
         let mut context = Context::of(PoolConfig::lan(1));
         context.swim.emit(Effect::Left, b"n0");
 

@@ -165,13 +165,13 @@ impl fmt::Display for Explanation {
         let Self { member, since, .. } = self;
         let since = Span(*since);
         write!(f, "{} ", Line(member))?;
-match member.state {
-State::Alive => write!(f, "has been alive for {since}")?,
-State::Suspect => write!(f, "has been suspected for {since}")?,
-State::Dead => write!(f, "was declared dead {since} ago")?,
-State::Left => write!(f, "left {since} ago")?,
-}
-write!(f, ", incarnation {}", member.incarnation)?;
+        match member.state {
+            State::Alive => write!(f, "has been alive for {since}")?,
+            State::Suspect => write!(f, "has been suspected for {since}")?,
+            State::Dead => write!(f, "was declared dead {since} ago")?,
+            State::Left => write!(f, "left {since} ago")?,
+        }
+        write!(f, ", incarnation {}", member.incarnation)?;
         if let Some(dead_in) = self.dead_in {
             write!(f, "; it will be declared dead in {} unless it refutes", Span(dead_in))?;
             if self.more_accusers > 0 {
@@ -222,9 +222,9 @@ impl Explanation {
         if let Some(ago) = ago {
             let who = if self.is_self { "this node" } else { "it" };
             match count {
-1 => writeln!(f, "{who} refuted a suspicion {} ago", Span(ago))?,
-_ => writeln!(f, "{who} refuted {count} suspicions, the last one {} ago", Span(ago))?,
-}
+                1 => writeln!(f, "{who} refuted a suspicion {} ago", Span(ago))?,
+                _ => writeln!(f, "{who} refuted {count} suspicions, the last one {} ago", Span(ago))?,
+            }
         }
         Ok(())
     }

@@ -92,7 +92,8 @@ impl Swim {
     /// does not wait for them.
     pub(crate) fn suspicion_terms(&self) -> Terms {
         // Go also counts nodes that are gone. These confirm nothing.
-        let members = if self.tuning.guards.verify_reports { self.estimate_live() } else { self.roster.len() };
+        let members =
+            if self.tuning.guards.verify_reports { self.estimate_live() } else { self.roster.len() };
         let wanted = self.tuning.suspicion_mult.saturating_sub(2);
         let others = members.saturating_sub(2);
         let expected = if others < wanted as usize { 0 } else { wanted };

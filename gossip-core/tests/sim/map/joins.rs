@@ -109,7 +109,7 @@ fn a_join_fails_if_the_only_member_with_the_map_crashes() {
 }
 
 #[test]
-fn a_join_says_that_the_map_does_not_fit_and_the_part_is_not_taken_for_the_whole() {
+fn a_join_reports_that_the_map_does_not_fit_and_the_map_counts_as_incomplete() {
     for_each_seed(10, |world| {
         let seed = world.spawn(1, &config())[0];
         let node = world.spawn(1, &PoolConfig { map_size: 1000, ..config() })[0];
@@ -340,7 +340,7 @@ fn a_join_through_another_address_of_the_seed_waits_for_the_map() {
 }
 
 #[test]
-fn a_node_whose_load_has_failed_is_not_taken_for_a_member_with_the_whole_map() {
+fn a_node_whose_load_has_failed_does_not_count_as_having_the_whole_map() {
     for_each_seed(5, |world| {
         let (holder, seed) = holder_and_seed(world);
         let [first, second] = world.spawn(2, &config())[..] else { unreachable!() };

@@ -11,7 +11,7 @@ fn leave_within(world: &mut World, node: HostId, timeout: Duration) -> TaskId {
 }
 
 #[test]
-fn what_a_member_writes_just_before_it_leaves_survives() {
+fn writes_just_before_a_leave_survive() {
     for_each_seed(10, |world| {
         let nodes = pool(world, 4, &config());
         world.crash(nodes[1]);
@@ -40,7 +40,7 @@ fn members_that_leave_together_hand_their_writes_to_the_one_that_stays() {
 }
 
 #[test]
-fn a_member_that_leaves_during_a_hand_over_is_not_taken_for_the_heir() {
+fn a_member_that_leaves_during_a_hand_over_does_not_count_as_its_receiver() {
     for_each_seed(20, |world| {
         let [stays, writer, other] = pool(world, 3, &config())[..] else { unreachable!() };
         world.set_quality(Quality::wan().with_loss(0.0));

@@ -125,7 +125,7 @@ fn a_message_names_its_origin_and_its_forwarder() {
 }
 
 #[test]
-fn what_datagrams_cannot_repair_push_pull_does() {
+fn push_pull_repairs_gaps_that_datagrams_cannot() {
     for_each_seed(2, |world| {
         let config = PoolConfig { push_pull_interval: 5 * SECOND, ..PoolConfig::lan(1) };
         let nodes = pool(world, 5, 0.0, &config);
@@ -206,7 +206,7 @@ fn a_node_that_was_isolated_for_long_passes_on_no_replaced_broadcast() {
 }
 
 #[test]
-fn what_an_isolated_node_broadcasts_reaches_members_that_return_soon() {
+fn broadcasts_of_an_isolated_node_reach_members_that_return_soon() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 2, &PoolConfig::lan(1));
         let guard = world.isolate(nodes[1]);
@@ -341,7 +341,7 @@ fn members_that_have_just_crashed_hold_nothing_up() {
 }
 
 #[test]
-fn in_the_mode_relay_those_who_do_not_understand_get_nothing() {
+fn in_relay_mode_members_without_relaying_get_nothing() {
     for_each_seed(1, |world| {
         let relay = PoolConfig { broadcast_mode: BroadcastMode::Relay, ..PoolConfig::lan(1) };
         let nodes = pool(world, 3, 0.0, &relay);
@@ -359,7 +359,7 @@ fn in_the_mode_relay_those_who_do_not_understand_get_nothing() {
 }
 
 #[test]
-fn a_node_whose_members_relay_nothing_comes_to_rest() {
+fn a_node_whose_members_relay_nothing_becomes_idle() {
     for_each_seed(1, |world| {
         let [relays, plain] = [BroadcastMode::Relay, BroadcastMode::Plain]
             .map(|broadcast_mode| world.spawn(1, &PoolConfig { broadcast_mode, ..PoolConfig::lan(1) })[0]);

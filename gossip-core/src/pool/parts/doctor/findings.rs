@@ -441,7 +441,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_memberlist_says_of_keys_is_understood() {
+    fn key_errors_of_memberlist_are_recognised() {
         let says = |why: Refused| refusal(&why.reply().unwrap());
 
         assert_eq!(says(Refused::NoKey), Finding::KeyMismatch);

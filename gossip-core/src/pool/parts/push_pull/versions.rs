@@ -76,7 +76,7 @@ mod tests {
     const COMMON: Versions = Versions { pmin: 1, pmax: 5, pcur: 2, dmin: 0, dmax: 0, dcur: 0 };
 
     #[test]
-    fn every_live_node_must_understand_what_each_node_speaks() {
+    fn every_live_node_must_understand_the_version_of_each_node() {
         let newer = (Alive, Versions { pmin: 3, pcur: 3, ..COMMON });
         let newer_program = (Alive, Versions { dmin: 2, dmax: 4, dcur: 3, ..COMMON });
         let cases: &[(bool, &[(State, Versions)])] = &[
