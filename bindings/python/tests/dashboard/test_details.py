@@ -35,7 +35,7 @@ def test_why_a_member_failed_is_known_after_the_pool_has_forgotten_it(served: Se
     other.register_pool(pool_config()).join([served.address], timeout=DEADLINE)
     eventually(lambda: name in served.node.pool(1))
     code, told = explain(served, name)
-    assert (code, told["pool"], told["name"]) == (200, 1, name) and "is alive for" in told["text"]
+    assert (code, told["pool"], told["name"]) == (200, 1, name) and "has been alive for" in told["text"]
 
     other.shutdown()
 

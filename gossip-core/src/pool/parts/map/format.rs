@@ -1,4 +1,4 @@
-//! The messages of the map as bytes; `MAP.md` describes them. Numbers are big-endian.
+//! The messages of the map as bytes; `WIRE-MAP.md` describes them. Numbers are big-endian.
 
 use std::time::Duration;
 
