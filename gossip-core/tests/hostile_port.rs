@@ -1,6 +1,6 @@
-//! Several attackers at once on one port, each for a bounded number of operations, while
-//! its owners go on: two pools, an echo by id, one by prefix and a native one, the packet receiver. The
-//! owners notice nothing, nothing is left behind, and the counters say what happened.
+//! Several hostile clients use one port at once, each for a bounded number of operations. The port has two pools, three
+//! echo listeners (by id, by prefix and native) and the packet receiver. They are not disturbed, nothing leaks, and the
+//! counters record what happened.
 
 #![cfg(target_os = "linux")]
 
@@ -41,7 +41,7 @@ const POOL: [u8; 2] = [0xFE, 1];
 /// The first bytes of a label pool's packets.
 const LABEL: &[u8] = b"\xF4\x04blue";
 
-/// Counts what the owner of a pool must never hear, and the messages that it must.
+/// Counts the events that a pool's application must never get, and the messages that it must get.
 #[derive(Debug, Default)]
 struct Owner {
     lost: AtomicUsize,

@@ -1,4 +1,4 @@
-//! A label pool behind something that removes the labels of what comes in, such as a gateway.
+//! A label pool behind a gateway that removes the labels of inbound traffic.
 
 #[path = "runtime/support.rs"]
 #[allow(dead_code, reason = "this binary uses a part")]

@@ -1,8 +1,7 @@
-//! Which file may use which.
+//! Checks the imports between files, and the targets of log records.
 //!
-//! A folder imports only the folders below it: the table is that of the crate's first page.
-//! Files that import each other in a circle can only be read together: there are none.
-//! A build without default features shows that nothing below `net` needs sockets or a runtime.
+//! A folder imports only the folders below it, as the crate's documentation lists them, and no files import each other
+//! in a cycle. A build without default features shows that nothing below `net` needs sockets or a runtime.
 
 mod imports;
 

@@ -35,7 +35,7 @@ fn machine(config: PoolConfig) -> Machine {
         .unwrap()
 }
 
-/// The messages about member `number` that a node hears again and again.
+/// The messages about member `number` that a node receives repeatedly.
 fn alive(number: usize) -> Vec<u8> {
     let name = format!("node-{number:04}.example");
     let SocketAddr::V4(v4) = addr(number) else { unreachable!() };
@@ -93,7 +93,7 @@ fn a_known_member_costs_at_most_256_bytes() {
         drain(&mut machine, now, &mut out);
     }
     assert_eq!(machine.members().count(), MEMBERS + 1);
-    // What is known remains; what waits to be told to others goes out.
+    // Queued updates are sent, so that only the member list remains.
     let mut at = now;
     while machine.stats().broadcasts_queued > 0 {
         at += Duration::from_millis(100);

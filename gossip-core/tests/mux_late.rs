@@ -29,7 +29,7 @@ const HTTP2: Serve = |client| {
     let _ = client.read(&mut [0; 1]);
 };
 
-/// Ends a connection that begins with no word of its own.
+/// Ends a connection that doesn't begin with the application's protocol.
 const SILENT: Serve = |client| drop(client.read(&mut [0; 1]));
 
 fn patient() -> PoolConfig {

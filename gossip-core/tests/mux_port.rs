@@ -1,7 +1,7 @@
-//! The life of a port: binding, starting, closing; and dialing one.
+//! Binding, starting and closing a port, and dialling one.
 //!
-//! No test here starts a process: until it runs its program, a new process holds copies of all sockets, and a port that
-//! another test has closed stays taken.
+//! No test here starts a process. Until it executes its program, a new process holds copies of all sockets, so a port
+//! that another test has closed would stay in use.
 
 #[path = "port/support.rs"]
 mod support;
@@ -29,7 +29,7 @@ fn a_closed_port_is_free_to_be_bound_again() {
     let _sender_outlives_the_port = host.port.sender();
     let client = host.connect(b"GET");
     let server = accept(&native);
-    // The first byte of an id. Of clients that say nothing Linux tells the port later.
+    // The first byte of an id. Linux would hold back a silent client.
     let sniffed = host.connect(&[0xFE]);
 
     host.port.close();

@@ -23,7 +23,7 @@ mod simulator {
     use gossip_core::sim::world::World;
 }
 
-/// Everything else stands at the root.
+/// Everything else is at the root.
 #[allow(unused_imports)]
 mod root {
     use gossip_core::{

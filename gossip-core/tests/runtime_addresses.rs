@@ -1,5 +1,5 @@
-//! Which addresses a node listens on, and which it tells: several, both families at once,
-//! a free port, one given explicitly, IPv4 behind IPv6.
+//! The addresses that a node binds and advertises: several, both families at once, a free port, an explicit one, and
+//! mapped IPv4.
 
 #[path = "runtime/support.rs"]
 #[allow(dead_code, reason = "this binary uses a part")]

@@ -83,7 +83,7 @@ fn an_answer_leaves_from_the_address_that_was_asked_in_both_families() {
         {
             let client = UdpSocket::bind((ip(from), 0)).unwrap();
             client.set_read_timeout(Some(PATIENCE)).unwrap();
-            // From now on it hears nothing from any other address.
+            // From now on it receives nothing from any other address.
             client.connect((ip(asked), gossip.local_addr().port())).unwrap();
             client.send(b"question").unwrap();
             let question = packets.recv(Some(PATIENCE)).unwrap();
@@ -273,7 +273,7 @@ fn a_host_whose_address_changes_advertises_the_new_one() {
         assert_eq!(known(), Some(ip("10.0.0.5")));
 
         run("ip addr del 10.0.0.5/24 dev eth0");
-        // Meanwhile it tells none that only containers reach.
+        // Meanwhile it advertises no address that only containers reach.
         wait_for_loss("10.0.0.5", &warnings);
         assert_eq!(a.advertise_addr().ip(), ip("10.0.0.5"));
         run("ip addr add 10.0.0.6/24 dev eth0");

@@ -1,6 +1,6 @@
-//! What is short and unpacks to much: a node takes no more memory for it than it sets aside.
+//! Compression bombs: a node stays within its memory budget.
 //!
-//! A program of its own, because the memory is that of the whole process.
+//! This is a separate program, because it measures the memory of the whole process.
 
 #![cfg(target_os = "linux")]
 

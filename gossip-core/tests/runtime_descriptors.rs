@@ -1,6 +1,6 @@
-//! A node that runs out of file descriptors says so, and what to do.
+//! A node that runs out of file descriptors logs a warning with a hint.
 //!
-//! Each test is two processes: it starts itself once more with few descriptors.
+//! Each test starts itself again as a child process with a low limit.
 
 #![cfg(unix)]
 

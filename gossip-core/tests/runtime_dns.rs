@@ -25,7 +25,7 @@ struct NameServer {
 }
 
 impl NameServer {
-    /// `None`, and a word about it, where port 53 is not ours to take.
+    /// Prints a note and returns `None` if port 53 can't be bound.
     fn start(address: Ipv4Addr, first_line: &str) -> Option<Self> {
         let listener = match TcpListener::bind((address, 53)) {
             Ok(listener) => listener,

@@ -1,7 +1,7 @@
-//! A node whose process stood still does not take its peers for dead when it goes on.
+//! A node whose process was paused does not declare its peers dead when it resumes.
 //!
-//! The test is two processes: it starts itself once more, with an environment variable
-//! that makes it the one that is stopped and continued.
+//! The test starts itself again as a child process, which it stops and continues. An environment variable selects that
+//! role.
 
 #![cfg(unix)]
 

@@ -82,7 +82,7 @@ fn threads_and_descriptors_are_given_back() {
         let names = thread_names();
         assert!(names.contains("gossip-io-0") && names.contains("gossip-io-1"), "{names:?}");
         for node in &nodes {
-            // With a goodbye, without one, and by the drop of the handle.
+            // With a leave, without one, and by dropping the handle.
             match round {
                 0 => node.leave(PATIENCE).unwrap(),
                 1 => {}

@@ -1,7 +1,7 @@
-//! A node for which the system has too few threads: it starts whole or not at all, and always ends.
+//! If the system has too few threads, a node starts completely or not at all, and can always be shut down.
 //!
-//! The test is several processes: it starts itself with few threads, each time as a user of its own,
-//! because the limit counts the threads of a user and does not hold for root.
+//! The test starts itself again with a low limit on threads. Each child runs as a separate user, because the limit
+//! counts the threads of a user and doesn't apply to root.
 
 #![cfg(target_os = "linux")]
 #![allow(clippy::disallowed_methods, reason = "tests read the clock")]

@@ -1,7 +1,7 @@
-//! A program with a `tracing` subscriber of its own hears every node that has no sink, and
-//! of each event which node and pool it is about.
+//! A program's `tracing` subscriber receives the log of every node without a sink, with the node and pool of each
+//! record.
 //!
-//! A program of its own, because the subscriber is that of the whole process.
+//! This is a separate program, because the subscriber is global.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::{Debug, Write};

@@ -1,7 +1,7 @@
-//! Memory follows the bytes that arrive, never what they claim; and the datagram
-//! pipeline works without any allocation once it is warm.
+//! Memory use depends on the bytes that have arrived, not on the lengths that they claim. The datagram pipeline
+//! allocates nothing after its warm-up.
 //!
-//! One test only: the counters belong to the whole process.
+//! There is only one test, because the counters belong to the whole process.
 
 mod counting;
 

@@ -107,9 +107,9 @@ pub enum RouteError {
     /// Two pools or listeners could claim the same connections.
     #[error("{owner} would take connections of {rival}, which begin with the same bytes")]
     Ambiguous {
-        /// The pool or listener that was to be registered.
+        /// The pool or listener that would get the connections of `rival`.
         owner: Owner,
-        /// The registered one that it conflicts with.
+        /// The other pool or listener.
         rival: Owner,
     },
     /// A listener's prefix of this length is empty or too long.

@@ -1,7 +1,7 @@
-//! Which source file of the crate names which other, read from the text.
+//! Finds the imports between the crate's source files, by reading their text.
 //!
-//! A file is called by its path without `.rs`, a folder's `mod.rs` by the folder. Unit tests
-//! are left out: they may look wherever they need to.
+//! A file is identified by its path without `.rs`, and a `mod.rs` by its folder. Unit tests are ignored, because they
+//! may import anything.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

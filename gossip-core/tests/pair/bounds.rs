@@ -1,4 +1,4 @@
-//! What strangers and faulty peers cannot make a machine hold or send.
+//! Limits on the memory and traffic that non-members and faulty peers can cause.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What the machines of the calling thread log, one line for each event.
+//! Captures the log of the calling thread's machines, one line for each record.
 
 use std::cell::RefCell;
 use std::fmt::{Debug, Write};

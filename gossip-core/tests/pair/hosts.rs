@@ -15,7 +15,7 @@ use gossip_core::pool::own_state::OwnState;
 use gossip_core::swim::node::State;
 use gossip_core::wire::nonce::Nonces;
 
-/// One machine and what it told its host.
+/// One machine and its output.
 pub(crate) struct Host {
     pub(crate) machine: Machine,
     /// Takes and sends nothing any more.

@@ -1,5 +1,5 @@
-//! A few machines on a perfect network in virtual time: what they promise their host,
-//! and what two of them say to each other.
+//! A few machines on a perfect network in virtual time: their contract with the host, and the messages between two of
+//! them.
 
 mod bounds;
 mod capture;
@@ -153,7 +153,7 @@ fn broadcasts_and_states_reach_the_other_application() {
     }
 }
 
-/// A pool at rest does not wake up for rounds of gossip; the next one waits for news.
+/// An idle pool does not wake up for rounds of gossip until there is an update.
 #[test]
 fn a_broadcast_after_an_idle_time_makes_no_timer_overdue() {
     for broadcast_mode in [BroadcastMode::Plain, BroadcastMode::Relay] {

@@ -1,5 +1,4 @@
-//! What a machine believes, answers and sends, seen datagram by datagram: the test plays
-//! all the others.
+//! Checks a machine's state and output datagram by datagram. The test plays all other nodes.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -48,7 +47,7 @@ impl Lone {
         Self { machine, now }
     }
 
-    /// A machine that has heard of `count` others, n1 and so on.
+    /// A machine that lists `count` other members, n1 and so on.
     fn among(count: usize, config: PoolConfig) -> Self {
         let mut lone = Self::new(config);
         (1..=count).for_each(|number| lone.hear_of(number, 1));
@@ -186,7 +185,7 @@ fn invented_names_fill_the_table_to_its_limit_and_no_further() {
     assert_eq!(lone.machine.members().count(), 50);
     assert_eq!(lone.machine.stats().overflows, 951);
 
-    // Known members are still heard, and forgotten ones make room.
+    // Known members are still accepted, and forgotten ones make room.
     lone.hear_of(30, 2);
     assert_eq!(lone.machine.member(b"n30").unwrap().incarnation, 2);
     let (node, from) = (b"n30".as_slice(), b"n30".as_slice());
@@ -218,7 +217,7 @@ fn a_ping_is_not_answered_to_an_address_that_only_the_ping_names() {
 #[test]
 fn a_ping_is_answered_by_the_family_that_it_came_by() {
     let mut lone = Lone::among(2, probing());
-    // n1 tells its IPv4 address, and reaches us from its IPv6 one.
+    // n1 advertises its IPv4 address, and sends from its IPv6 one.
     let named =
         Source { addr: Some([10, 0, 0, 1].as_slice().into()), port: 7946, node: b"n1".as_slice().into() };
     let ping = |seq| {

@@ -1,4 +1,4 @@
-//! What an operator is warned of, how often, and what the warning tells to do.
+//! The warnings for operators: when they are logged, how often, and with which hint.
 
 use std::borrow::Cow;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! What a datagram or a command costs grows with what is in it, not with what the machine knows or holds: otherwise a
-//! small one could keep it from answering pings.
+//! The cost of a datagram or command depends on its size, not on the size of the machine's state. Otherwise a small
+//! input could keep the machine from answering pings.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Owners that come and go while connections and datagrams keep coming: each is served by
-//! who owns it at that moment or turned away, none is left hanging, and all are counted.
+//! Pools and listeners are added and removed under constant traffic. Each connection and datagram is delivered or
+//! refused, none is left hanging, and all are counted.
 
 use std::sync::Barrier;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};

@@ -1,6 +1,5 @@
-//! Connections that end or break, at every stage: before the first byte, inside of what
-//! would name an owner, and when they wait to be accepted. Other connections do
-//! not notice, and each returns its place among the undecided ones.
+//! Connections that close or are reset at every stage: before the first byte, within a prefix, and in the backlog.
+//! Other connections are not affected, and each one frees its sniffing slot.
 
 use std::io::{ErrorKind, Read};
 use std::net::{Shutdown, TcpStream};

@@ -1,5 +1,4 @@
-//! Listeners by prefix: several native protocols on a shared port, told apart by what
-//! their connections begin with.
+//! Listeners by prefix: several native protocols on a shared port, distinguished by their first bytes.
 
 use std::io::Write;
 use std::net::Shutdown;

@@ -162,7 +162,7 @@ pub(crate) fn rest(mut stream: &TcpStream) -> Vec<u8> {
     bytes
 }
 
-/// Whether the other side has closed `stream` without a word.
+/// Whether the other side has closed `stream` without sending anything.
 pub(crate) fn is_closed(mut stream: &TcpStream) -> bool {
     match stream.read(&mut [0; 1]) {
         Ok(0) => true,

@@ -1,4 +1,4 @@
-//! What an operator is warned of when the owners of a port register.
+//! The warnings that are logged when pools and listeners are registered.
 
 use std::fmt::{Debug, Write};
 use std::sync::{Arc, Mutex};

@@ -1,5 +1,5 @@
-//! User messages that are acknowledged, as two exchanges speak them: their bytes, one after the
-//! other on one connection, and what becomes of them when the connection goes.
+//! Acknowledged user messages between two exchanges: their bytes, several messages on one connection, and the result
+//! when the connection breaks.
 
 use std::time::Duration;
 
@@ -32,7 +32,7 @@ fn layer_sets() -> Vec<Wire> {
     ]
 }
 
-/// Both ends of a connection, and what they had to tell.
+/// Both ends of a connection, and their reports.
 struct Pair {
     client: Exchange,
     server: Exchange,
@@ -172,7 +172,7 @@ fn an_empty_message_is_delivered_like_any_other() {
     }
 }
 
-/// It is a user message without payload, and no application is to hear of it.
+/// It is a user message without payload, and must not reach the application.
 #[test]
 fn a_step_that_a_later_version_asks_for_gets_an_empty_ack() {
     let mut plain = vec![8];

@@ -1,4 +1,4 @@
-//! The queue of broadcasts beyond what the recordings of Go hold: what Go loses.
+//! The broadcast queue in cases that the recordings of Go don't cover, because Go loses messages there.
 
 use bytes::Bytes;
 use gossip_core::base::ids::TaskId;

@@ -1,4 +1,4 @@
-//! Two exchanges talking to each other through pieces of bytes, in virtual time.
+//! Two exchanges that receive each other's bytes in pieces, in virtual time.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -378,7 +378,7 @@ fn state_of(user_state: Vec<u8>) -> Vec<u8> {
     plain
 }
 
-/// A client and a server, and what they had to tell.
+/// A client and a server, and their reports.
 struct Pair {
     client: Exchange,
     server: Exchange,

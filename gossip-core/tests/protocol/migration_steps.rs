@@ -1,4 +1,4 @@
-//! What a node does that is asked to take a step of a migration: which requests it obeys, and in which order.
+//! Which requests for migration steps a node accepts, and in which order.
 
 use std::time::Duration;
 
@@ -44,7 +44,7 @@ impl Node {
         Self::of(PoolConfig { keyring, ..PoolConfig::lan(1) })
     }
 
-    /// Asks it as a peer does, and hears the answer.
+    /// Sends the request as a peer does, and reads the response.
     fn ask(&mut self, request: StepRequest, encrypted: bool) -> StepAnswer {
         let id = self.machine.accept(self.now, ([10, 0, 0, 2], 5000).into()).unwrap();
         let news = ExchangeNews::StepAsked { request, encrypted, ticket: ticket() };

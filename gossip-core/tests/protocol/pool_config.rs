@@ -1,4 +1,4 @@
-//! The configuration of a pool: memberlist's numbers, its looks, and what is impossible.
+//! The configuration of a pool: memberlist's defaults, its text form, and invalid values.
 
 use std::net::IpAddr;
 use std::time::Duration;

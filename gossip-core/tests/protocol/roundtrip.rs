@@ -1,5 +1,5 @@
-//! Properties of the codec: what is written is read back, whatever the layers and the
-//! pieces; and no bytes at all make it panic.
+//! Properties of the codec: every message survives a round trip with any layers and any chunking, and no input causes a
+//! panic.
 
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -56,7 +56,7 @@ fn senders_time_out_while_a_callback_is_stuck() {
     let to = member(&pool_b, "a");
 
     assert_eq!(why(pool_b.send_reliable(&to, b"one", SHORT)), ExchangeError::Timeout);
-    // It is behind the first, and its sender hears as much.
+    // It is queued after the first, and its sender learns that.
     let error = pool_b.send_reliable(&to, b"two", SHORT).unwrap_err();
     assert_eq!(error.to_string(), format!("message to {}: no answer in time", to.addr()));
 

@@ -17,7 +17,7 @@ use socket2::{Domain, Socket, Type};
 
 use super::support::*;
 
-/// A node that tells which messages it takes.
+/// A node that reports the messages that it accepts.
 fn receiver() -> (Gossip, Receiver<Bytes>) {
     let (tell, told) = channel();
     let gossip = node("receiver");
@@ -27,7 +27,7 @@ fn receiver() -> (Gossip, Receiver<Bytes>) {
     (gossip, told)
 }
 
-/// Each pool sends as many messages, all at once; whatever fails is told.
+/// Each pool sends as many messages, all at once; failures are reported.
 fn send_all(pools: &[Pool], each: usize, to: &Gossip) -> Vec<String> {
     let (tell, results) = channel();
     let send = |pool: &Pool, text: String| -> Call {
@@ -77,7 +77,7 @@ fn messages_of_many_members_at_once_all_arrive() {
     assert_each_once(&told, 1200);
 }
 
-/// It closes the connection behind the message, and does not hear whether that was taken.
+/// It closes the connection after the message, and does not learn whether that was accepted.
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs more loopback addresses")]
 fn a_thousand_messages_of_memberlist_nodes_at_once_arrive() {

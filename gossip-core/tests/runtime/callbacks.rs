@@ -16,10 +16,10 @@ use gossip_core::{
 
 use super::support::*;
 
-/// What a call gets: enough on a busy machine, and short enough for what waits in vain.
+/// The timeout of a call: long enough for a busy machine, and short enough for calls that time out.
 const SHORT: Duration = Duration::from_millis(300);
 
-/// What a call must not exceed.
+/// The longest that a call may take.
 const TOO_LONG: Duration = Duration::from_secs(20);
 
 /// What callbacks call.

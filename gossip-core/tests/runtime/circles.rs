@@ -11,7 +11,7 @@ use gossip_core::runtime::pool::Pool;
 
 use super::support::*;
 
-/// What a callback ends, told to it when everything exists.
+/// The pool or node that a callback shuts down. It is set once all of them exist.
 type Victim = Arc<OnceLock<Box<dyn Fn() -> Result<(), Error> + Send + Sync>>>;
 
 /// Calls `victim` at its first message, once those of the others have come, too.
@@ -112,7 +112,7 @@ fn a_nested_notify_shutdown_cannot_shut_down_the_pool_of_the_outer_callback() {
     let (results, ended) = channel();
     let a = node("a");
     let (ends_idle, ends_first): (Victim, Victim) = Default::default();
-    // A pool of a node that never runs: the thread that ends it says its goodbye.
+    // A pool of a node that never runs: the thread that ends it delivers its last event.
     let idle = node("idle");
     let idle_pool =
         idle.register_pool(quick(9), Some(Arc::new(Farewell(ends_first.clone(), results.clone())))).unwrap();

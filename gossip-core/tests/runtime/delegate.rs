@@ -1,4 +1,4 @@
-//! What an application may do in its callbacks, and what it can't break.
+//! The calls that are allowed in callbacks, and callbacks that block or panic.
 
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::mpsc::{Receiver, Sender, channel};

@@ -95,7 +95,7 @@ fn another_node_at_the_address_of_a_lost_member_is_left_alone() {
     assert_eq!(pool_a.stats().unwrap().machine.rejoins, 0);
 }
 
-/// Halves that have no key in common hear nothing of each other, as if the network were cut.
+/// Halves that have no key in common can't communicate, as in a network partition.
 #[test]
 fn halves_that_have_forgotten_each_other_become_one_when_the_cut_ends() {
     let keys = [Key::new(&[1; 16]).unwrap(), Key::new(&[2; 16]).unwrap()];

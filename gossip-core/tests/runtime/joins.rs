@@ -1,4 +1,4 @@
-//! What holds when a join returns.
+//! The guarantees of a join that has returned.
 
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::mpsc::{Receiver, Sender, channel};

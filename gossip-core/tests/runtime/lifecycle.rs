@@ -1,4 +1,4 @@
-//! Nodes and pools from first to last: what may be called when, and by how many at once.
+//! The life cycle of nodes and pools: which calls are valid in each state, also from several threads.
 
 use std::io::Write;
 use std::net::{TcpStream, UdpSocket};

@@ -393,7 +393,7 @@ fn metrics_work_in_every_state_and_counters_only_rise() {
     assert!(risen.len() > 20, "{risen:?}");
     let ended = Exposition::read(&pool_b.metrics());
     assert!(ended.value("memberlist_udp_sent", &[ONE]) > 0.0);
-    // The node has no pools any more, and its port still tells what it did.
+    // The node has no pools any more, and its port still has its counters.
     assert!(read(&b).value("gossip_port_datagrams_sent_total", &[]) > 0.0);
 }
 

@@ -14,7 +14,7 @@ use gossip_core::{Gossip, PoolId, QueueStats};
 
 use super::support::*;
 
-/// Notes whether two notices were ever told at the same time.
+/// Notes whether two notices were ever delivered at the same time.
 #[derive(Default)]
 struct OneAtATime {
     inside: AtomicBool,
@@ -73,7 +73,7 @@ fn notices_of_a_pool_are_delivered_one_at_a_time() {
     assert_eq!(delegate.overlaps.load(SeqCst), 0);
 }
 
-/// Notes what was told of others, and what the member list then said of them.
+/// Records the events about other members, and their state in the member list at that time.
 #[derive(Default)]
 struct Looker {
     pool: OnceLock<Pool>,

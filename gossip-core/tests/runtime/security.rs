@@ -1,4 +1,4 @@
-//! Encrypted pools: who gets in, and how keys are changed.
+//! Encrypted pools: which nodes can join, and how keys are changed.
 
 use std::io::Write;
 use std::net::TcpStream;

@@ -1,4 +1,4 @@
-//! The end of a node: who is woken, what is freed, what can be done afterwards.
+//! Shutting a node down: which calls are woken, which resources are freed, and which calls still work.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
@@ -36,7 +36,7 @@ fn blocked_threads_are_woken_with_the_error_closed() {
         let accepting_native = scope.spawn(|| native.accept(None).unwrap_err());
         let receiving = scope.spawn(|| packets.recv(None).unwrap_err());
         let joining = scope.spawn(|| pool.join(&[&seed], PATIENCE).unwrap_err());
-        // The join is under way once its connection stands.
+        // The join is under way once its connection is open.
         let _connection = silent.accept().unwrap();
         gossip.shutdown(PATIENCE).unwrap();
 

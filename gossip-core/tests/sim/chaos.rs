@@ -1,4 +1,4 @@
-//! Everything at once, from the seed; then quiet, and all must be well again.
+//! Random faults of all kinds at once. After they end, the pool must converge.
 
 use std::time::Duration;
 
@@ -46,7 +46,7 @@ fn chaos_with(
         }
         world.resume(node);
     }
-    // Sides that have forgotten each other, and those that came back, need a word.
+    // Sides that have forgotten each other, and those that came back, need a join.
     pools.iter().for_each(|nodes| world.join_all(nodes));
     world.run_until_agreed();
 }

@@ -1,4 +1,4 @@
-//! Leaving, coming back, and being known again.
+//! Nodes that leave and join again.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A process that ends is known to all members at once, and nothing else is taken for that.
+//! All members detect the end of a process at once, and mistake no other fault for it.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! The doctor: each fault of the way to a peer gives its own diagnosis, and nothing comes of
-//! asking.
+//! The doctor: each network fault has its own diagnosis, and a diagnosis has no side effects.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Finding what failed, and only that.
+//! Failed members are detected, and healthy members are not declared dead.
 
 mod together;
 

@@ -52,7 +52,7 @@ fn deaths(world: &World, observer: HostId) -> impl Iterator<Item = &Event> {
     world.app(observer).events.iter().filter(|event| event.news == News::Left(State::Dead))
 }
 
-/// What came of two minutes with slow members.
+/// The results of two minutes with slow members.
 #[derive(Debug)]
 struct Alarms {
     /// Healthy members declared dead, each observer counted.

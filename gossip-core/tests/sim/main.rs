@@ -1,4 +1,4 @@
-//! Scenarios in the simulator. One program for all: to link one for each file takes longer than to run them.
+//! Scenarios in the simulator. They are one program, because linking one for each file takes longer than running them.
 
 mod calls;
 mod chaos;

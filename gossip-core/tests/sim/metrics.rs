@@ -1,4 +1,4 @@
-//! What a machine measures, against a network that is known to the nanosecond.
+//! The metrics of a machine, on a network with exact latencies.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! A whole cluster moves to another key, to encryption, to a label, in one call: nothing is lost or
-//! refused meanwhile, a member that is missing is named, and whatever happens all members understand each other.
+//! One call migrates a whole cluster to another key, to encryption or to a label. No message is lost or refused
+//! meanwhile, missing members are reported, and the members can still communicate after any fault.
 
 use std::time::Duration;
 

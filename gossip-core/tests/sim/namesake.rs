@@ -1,4 +1,4 @@
-//! A second node of a name is refused. Whatever becomes of it, the first one stays a member.
+//! A second node with a member's name is refused, and the first one stays a member in any case.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Networks that lose, delay, double, reorder and damage what they carry.
+//! Networks that lose, delay, duplicate, reorder and corrupt packets.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! What applications send during a scenario, and in the end the account: each message has arrived once, or
-//! its sender knows that it may not have.
+//! Records the messages of a scenario, and checks at its end that each has arrived once, or that its sender got an
+//! error.
 
 use std::sync::{Arc, Mutex};
 
@@ -20,7 +20,7 @@ struct Sent {
     broadcasts: Vec<Broadcast>,
 }
 
-/// A host in one of its lives.
+/// One run of a host's process.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Life(HostId, u32);
 
@@ -76,7 +76,7 @@ impl Outbox {
         let text = format!("broadcast {}", sent.broadcasts.len());
         let up: Vec<_> = pool.iter().copied().filter(|&host| world.is_up(host)).collect();
         let holds = |one, other| world.state(one, other).is_some_and(|state| state.is_live());
-        // One that has just restarted is held alive for its former life, and is not a member yet.
+        // A node that has just restarted is listed because of its former process, and is not a member yet.
         let is_member =
             |&host: &HostId| host != from && holds(host, from) && up.iter().all(|&other| holds(other, host));
         let members = up.iter().copied().filter(is_member).map(|host| Life::of(world, host)).collect();

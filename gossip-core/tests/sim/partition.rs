@@ -1,4 +1,4 @@
-//! A network that falls into parts, and grows together again.
+//! Network partitions, and recovery from them.
 
 use std::time::Duration;
 

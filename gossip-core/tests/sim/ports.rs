@@ -1,4 +1,4 @@
-//! Several pools on the ports of the same hosts: each gets what is its own, by the rules of the real port.
+//! Several pools share the ports of the same hosts, and each gets only its own traffic, by the rules of the real port.
 
 use std::time::Duration;
 

@@ -18,7 +18,7 @@ const MESSAGES: usize = 10;
 /// How long stragglers are waited for.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// What a run came to.
+/// The results of a run.
 #[derive(Debug)]
 struct Measured {
     /// Share of the members that got each message.

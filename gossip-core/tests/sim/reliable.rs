@@ -1,5 +1,5 @@
-//! Reliable messages between nodes running this library: acknowledged, over connections that are used again,
-//! delivered once whatever becomes of those.
+//! Reliable messages between nodes running this library. They are acknowledged, reuse connections, and are delivered
+//! once even if a connection breaks.
 
 use std::cell::Cell;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Applications that answer late, never, or with a refusal: the protocol goes on.
+//! Applications that answer late, never, or with a refusal don't block the protocol.
 
 use std::time::Duration;
 

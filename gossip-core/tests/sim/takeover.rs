@@ -1,7 +1,7 @@
-//! A known name at another address: a node that moved takes its name along at once, a
-//! second node of the name is refused as long as the first one answers.
+//! A known name at another address. A node that has moved keeps its name, and a second node with that name is refused
+//! for as long as the first one responds.
 //!
-//! That no name ever moves away from a process that has it is checked after every event.
+//! The simulator checks after every event that no name moves away from a running process.
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What a Go peer reports, one JSON object a line.
+//! The reports of a Go peer, one JSON object per line.
 
 use std::net::SocketAddr;
 
@@ -10,18 +10,18 @@ use serde::Deserialize;
 pub enum Event {
     /// The program is up.
     Ready {
-        /// Where the peer can be reached, gossip and all else.
+        /// The address of the peer's port.
         addr: SocketAddr,
-        /// The release of the package that the program is about.
+        /// The release of the Go package that the program uses.
         version: String,
     },
-    /// A member came up, the peer itself included.
+    /// A member has joined. The peer reports itself too.
     Join(Member),
-    /// A member left or died; memberlist does not tell which.
+    /// A member has left or died. memberlist does not report which.
     Leave(Member),
     /// A member's metadata changed.
     Update(Member),
-    /// A user message arrived, whichever way it took.
+    /// A user message has arrived, over UDP or TCP.
     Msg {
         /// The message.
         data: String,
@@ -50,12 +50,12 @@ pub enum Event {
         /// 0 is healthy.
         score: u32,
     },
-    /// What `dial` or `http` brought back.
+    /// The result of `dial` or `http`.
     Answer {
         /// The line, or the body.
         data: String,
     },
-    /// A datagram that is no gossip came to the shared port.
+    /// A datagram that isn't gossip has arrived at the shared port.
     Packet {
         /// The sender.
         from: SocketAddr,
@@ -64,14 +64,14 @@ pub enum Event {
     },
     /// A command is done.
     Ok {
-        /// Its first word.
+        /// The name of the command.
         cmd: String,
     },
-    /// A command went wrong.
+    /// A command has failed.
     Error {
-        /// Its first word.
+        /// The name of the command.
         cmd: String,
-        /// Why.
+        /// The error message.
         error: String,
     },
 }

@@ -1,4 +1,4 @@
-//! What a peer has told so far, and waiting for more of it.
+//! Collects the reports of a peer, and waits for further ones.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write;
@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use crate::event::{Event, Member, Report};
 
-/// Filled by the threads that read a program, looked at by the test.
+/// The threads that read a program's output fill it, and the test reads it.
 #[derive(Default)]
 pub(crate) struct Inbox {
     heard: Mutex<Heard>,
     changed: Condvar,
 }
 
-/// Everything heard from one program.
+/// All output of one program.
 #[derive(Default)]
 pub(crate) struct Heard {
     /// Reports that no test has asked for yet, oldest first.
@@ -41,13 +41,13 @@ impl Inbox {
         heard.log.push_back(line);
     }
 
-    /// Nothing more will come: every wait is over.
+    /// The output has ended, so all waits return.
     pub(crate) fn end(&self) {
         self.lock().ended = true;
         self.changed.notify_all();
     }
 
-    /// Waits until `look` finds something; the error tells all that was heard instead.
+    /// Waits until `look` finds something. The error lists all reports that have arrived.
     pub(crate) fn wait<T>(
         &self,
         within: Duration,

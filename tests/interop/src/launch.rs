@@ -1,4 +1,4 @@
-//! How a peer is to be started.
+//! The settings with which a peer is started.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -32,7 +32,7 @@ impl Launch {
         self.with("state", state)
     }
 
-    /// What rides on the peer's answers to probes.
+    /// The payload of the peer's acks.
     pub fn ack(self, payload: &str) -> Self {
         self.with("ack", payload)
     }
@@ -47,32 +47,32 @@ impl Launch {
         self.with("key", &hex(key))
     }
 
-    /// With keys: whether clear text is refused, and whether what is sent is encrypted.
+    /// With keys: whether unencrypted input is refused, and whether output is encrypted.
     pub fn verify(self, incoming: bool, outgoing: bool) -> Self {
         self.with("verify-incoming", &incoming.to_string()).with("verify-outgoing", &outgoing.to_string())
     }
 
-    /// Whether what is sent is compressed; it is if not told otherwise.
+    /// Whether output is compressed. Default: yes.
     pub fn compress(self, compress: bool) -> Self {
         self.with("compress", if compress { "true" } else { "false" })
     }
 
-    /// memberlist's LAN preset in place of its local one, under the same test speed.
+    /// Uses memberlist's LAN preset instead of its local one, with the same short intervals.
     pub fn lan(self) -> Self {
         self.with("preset", "lan")
     }
 
-    /// How often a broadcast is sent (`RetransmitMult`); as in the preset if not told otherwise.
+    /// How often a broadcast is sent (`RetransmitMult`); as in the preset by default.
     pub fn retransmit(self, mult: u32) -> Self {
         self.with("retransmit", &mult.to_string())
     }
 
-    /// How long the dead are remembered (`GossipToTheDeadTime`); as in the preset if not told otherwise.
+    /// How long the dead are remembered (`GossipToTheDeadTime`); as in the preset by default.
     pub fn remember(self, time: Duration) -> Self {
         self.with("remember", &format!("{}ms", time.as_millis()))
     }
 
-    /// The protocol version to speak, 1 to 5; 2 if not told otherwise.
+    /// The protocol version to speak, 1 to 5; 2 by default.
     pub fn protocol(self, version: u8) -> Self {
         self.with("protocol", &version.to_string())
     }
@@ -83,14 +83,14 @@ impl Launch {
         self.with("bind", &addr.ip().to_string()).with("port", &addr.port().to_string())
     }
 
-    /// The pools of an `euforia/gossip` node; 1 and 2 if not told otherwise.
+    /// The pools of an `euforia/gossip` node; 1 and 2 by default.
     pub fn pools(self, ids: &[u8]) -> Self {
         let ids: Vec<String> = ids.iter().map(u8::to_string).collect();
         self.with("pool", &ids.join(","))
     }
 
     /// The id of the echo listener of an `euforia/gossip` node;
-    /// [`ECHO`](Peer::ECHO) if not told otherwise.
+    /// [`ECHO`](Peer::ECHO) by default.
     pub fn mux(self, id: u16) -> Self {
         self.with("mux", &id.to_string())
     }

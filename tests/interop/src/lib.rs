@@ -1,8 +1,6 @@
-//! Clusters of our nodes and real Go peers.
+//! Clusters of Rust nodes and real Go peers.
 //!
-//! A test builds a Go program, starts peers from it and talks to them as to
-//! people at the other end of a cable: tell them to do something, wait until
-//! they have heard something.
+//! A test builds a Go program, starts peers from it, sends them commands and waits for their events.
 //!
 //! ```no_run
 //! use gossip_interop::{Release, memberlist_or_skip};
@@ -17,10 +15,8 @@
 //! alice.wait_message("hello");
 //! ```
 //!
-//! A wait looks first at what was heard earlier, so the order in which a test
-//! asks does not matter, and panics with all that was heard when [`DEADLINE`]
-//! is over. The programs and their language are in `go/peer`. A peer dies with
-//! the last handle to it.
+//! A wait also finds events that arrived earlier, so the order of waits doesn't matter. After [`DEADLINE`] it panics
+//! with all events. The programs and their commands are in `go/peer`. A peer is killed when its last handle is dropped.
 
 mod event;
 mod inbox;
@@ -46,15 +42,13 @@ pub use rust_node::RustNode as Ours;
 pub use rust_node::{RustNode, bare, key, keyring, labelled, own_address, pool, prefixed};
 pub use serve::{http_get, say, serve_echo, serve_http};
 
-/// How long any wait goes on: long enough for a busy machine, because only a
-/// test that fails ever waits for so long.
+/// The limit of every wait. It is long enough for a busy machine, and only a failing test reaches it.
 pub const DEADLINE: Duration = Duration::from_secs(30);
 
-/// Between two looks at what no event announces.
+/// The interval at which conditions without an event are polled.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Waits for a condition that no event announces, such as one inside a node of
-/// ours, and panics when [`DEADLINE`] is over.
+/// Waits for a condition that has no event, such as one inside a Rust node, and panics after [`DEADLINE`].
 #[track_caller]
 pub fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     for _ in 0..DEADLINE.as_millis() / PAUSE.as_millis() {

@@ -1,10 +1,10 @@
-//! A node as tests talk to it, whosever it is; and what any two nodes must be able to do.
+//! The interface that Rust nodes and Go nodes share, and checks that any two nodes must pass.
 
 use std::net::SocketAddr;
 
 use crate::{Peer, RustNode};
 
-/// What can be asked of our nodes and of Go's alike. See [`Peer`] and [`RustNode`].
+/// The operations of both Rust nodes and Go nodes. See [`Peer`] and [`RustNode`].
 pub trait Node {
     /// The node's name.
     fn name(&self) -> String;
@@ -12,9 +12,9 @@ pub trait Node {
     fn addr(&self) -> SocketAddr;
     /// Joins through the member at an address.
     fn join(&self, addr: SocketAddr);
-    /// Leaves and says so.
+    /// Leaves the pool.
     fn leave(&self);
-    /// Changes the metadata and tells the others.
+    /// Changes the metadata and announces it.
     fn set_meta(&self, meta: &str);
     /// Changes the state that goes with the next push/pull.
     fn set_state(&self, state: &str);
@@ -22,13 +22,13 @@ pub trait Node {
     fn send(&self, to: &str, text: &str);
     /// Sends a message over a stream.
     fn send_reliable(&self, to: &str, text: &str);
-    /// Gives a message to gossip.
+    /// Broadcasts a message.
     fn broadcast(&self, text: &str);
-    /// Waits until a member with this address and metadata is among the living.
+    /// Waits until a member with this address and metadata is listed as live.
     fn wait_member(&self, name: &str, addr: SocketAddr);
     /// Waits until a member has this metadata.
     fn wait_meta(&self, name: &str, meta: &str);
-    /// Waits until a member is among the living no more.
+    /// Waits until a member is no longer listed as live.
     fn wait_gone(&self, name: &str);
     /// Waits for a message.
     fn wait_message(&self, text: &str);
@@ -43,21 +43,21 @@ pub fn meet(one: &impl Node, other: &impl Node) {
     know(one, other);
 }
 
-/// Waits until each counts the other among the living, under the right address.
+/// Waits until each lists the other as live, under the right address.
 #[track_caller]
 pub fn know(one: &impl Node, other: &impl Node) {
     one.wait_member(&other.name(), other.addr());
     other.wait_member(&one.name(), one.addr());
 }
 
-/// All that two members have to say to each other, from each side: messages in
-/// datagrams, streams and gossip, metadata, and state in the periodic push/pull.
+/// Checks all traffic between two members, in both directions: messages over UDP and TCP, broadcasts, metadata, and
+/// state in the periodic push/pull.
 #[track_caller]
 pub fn talk(one: &impl Node, other: &impl Node) {
     know(one, other);
     tell(one, other);
     tell(other, one);
-    // Both ways at once: the period of the push/pull is what takes time.
+    // Both directions are tested at once, because waiting for the push/pull takes the most time.
     one.set_state(&format!("state of {}", one.name()));
     other.set_state(&format!("state of {}", other.name()));
     one.wait_state(&format!("state of {}", other.name()));
@@ -81,7 +81,7 @@ fn tell(from: &impl Node, to: &impl Node) {
     to.wait_meta(&from.name(), &text("meta"));
 }
 
-/// Two kinds of node, one vocabulary: each method is the inherent one of that name.
+/// Implements the trait with the inherent methods of the same names.
 macro_rules! speaks {
     ($node:ty) => {
         impl Node for $node {
@@ -147,7 +147,7 @@ macro_rules! speaks {
 speaks!(RustNode);
 speaks!(Peer);
 
-/// The address of a member, in the words of either side.
+/// The address of a member, for both kinds of node.
 trait Addressed {
     fn address(&self) -> SocketAddr;
 }

@@ -1,4 +1,4 @@
-//! A Go peer as tests see it: what to tell it, what to wait for.
+//! Sends commands to a Go peer, and waits for its events.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -49,7 +49,7 @@ impl Peer {
         &self.process.name
     }
 
-    /// Where it can be reached, gossip and all else.
+    /// The address of the peer's port.
     pub fn addr(&self) -> SocketAddr {
         self.addr
     }
@@ -68,13 +68,13 @@ impl Peer {
         self.command(&format!("join {addr}"));
     }
 
-    /// Leaves and says so; the program runs on.
+    /// Leaves the pool. The program keeps running.
     #[track_caller]
     pub fn leave(&self) {
         self.command("leave");
     }
 
-    /// Changes the metadata and tells the others.
+    /// Changes the metadata and announces it.
     #[track_caller]
     pub fn set_meta(&self, meta: &str) {
         self.command(&format!("meta {meta}"));
@@ -98,8 +98,8 @@ impl Peer {
         self.command(&format!("reliable {to} {text}"));
     }
 
-    /// Gives a message to gossip: memberlist's transmit-limited queue, or the
-    /// pool's own `Broadcast` in an `euforia/gossip` node (which reaches one member).
+    /// Broadcasts a message: through memberlist's transmit-limited queue, or with the pool's own `Broadcast` in an
+    /// `euforia/gossip` node (which reaches one member).
     #[track_caller]
     pub fn broadcast(&self, text: &str) {
         let command = if self.pool.is_some() { "broadcast" } else { "queue" };
@@ -164,7 +164,7 @@ impl Peer {
         self.for_answer(&format!("http {addr}"))
     }
 
-    /// Gives any command; see `go/peer` for the language.
+    /// Sends any command. `go/peer` defines them.
     #[track_caller]
     pub fn command(&self, line: &str) {
         if let Err(error) = self.try_command(line) {
@@ -180,7 +180,7 @@ impl Peer {
         }
     }
 
-    /// Kills the program as a power cut would: no member is told.
+    /// Kills the program without notifying any member.
     pub fn kill(&self) {
         self.process.kill();
     }
@@ -195,9 +195,9 @@ impl Peer {
     }
 }
 
-/// Waits. Each panics with all that the peer has told if nothing comes.
+/// Waits. After the deadline, each panics with all the peer's reports.
 impl Peer {
-    /// Waits until the peer counts a member among the living.
+    /// Waits until the peer lists a member as live.
     #[track_caller]
     pub fn wait_member(&self, name: &str) -> Member {
         self.wait_view(&format!("member {name}"), |_| true, name)
@@ -209,7 +209,7 @@ impl Peer {
         self.wait_view(&format!("metadata {meta:?} of {name}"), |member| member.meta == meta, name)
     }
 
-    /// Waits until the peer counts a member among the living no more.
+    /// Waits until the peer no longer lists a member as live.
     #[track_caller]
     pub fn wait_gone(&self, name: &str) {
         let gone = self.process.inbox.wait(DEADLINE, |heard| match heard.member(self.pool, name) {
@@ -242,7 +242,7 @@ impl Peer {
         );
     }
 
-    /// Waits for an event, which is then taken: the next call finds another one.
+    /// Waits for an event and removes it, so that the next call finds another one.
     #[track_caller]
     pub fn expect(&self, within: Duration, mut matches: impl FnMut(&Event) -> bool) -> Event {
         match self.process.inbox.wait(within, |heard| heard.take(self.pool, &mut matches)) {

@@ -1,4 +1,4 @@
-//! A running Go program: its pipes, its end.
+//! Runs a Go program, and reads and writes its pipes.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
@@ -10,12 +10,12 @@ use crate::DEADLINE;
 use crate::event::Event;
 use crate::inbox::Inbox;
 
-/// A program and all it has told. Killed and reaped with its last handle.
+/// A program and its output. It is killed and reaped when its last handle is dropped.
 pub(crate) struct Process {
     pub(crate) name: String,
     pub(crate) inbox: Arc<Inbox>,
     child: Mutex<Child>,
-    /// Held from a command to its answer, which names no more than the command.
+    /// Held from a command until its response, because a response only has the command's name.
     stdin: Mutex<ChildStdin>,
 }
 
@@ -65,7 +65,7 @@ impl Process {
         let word = line.split(' ').next().unwrap_or_default();
         let mut stdin = self.stdin.lock().unwrap_or_else(PoisonError::into_inner);
 
-        // A program that has ended shows in the wait, with its log.
+        // If the program has ended, the wait reports that, with its log.
         let _ = stdin.write_all(format!("{line}\n").as_bytes());
         let answer = self.inbox.wait(DEADLINE, |heard| {
             heard.take(
@@ -79,7 +79,7 @@ impl Process {
         }
     }
 
-    /// Ends the program as a power cut would: no member is told.
+    /// Kills the program without notifying any member.
     pub(crate) fn kill(&self) {
         let mut child = self.child.lock().unwrap_or_else(PoisonError::into_inner);
         // An error means that it has ended already.

@@ -1,7 +1,7 @@
-//! Building the Go programs, once and for all test processes.
+//! Builds the Go programs once for all test processes.
 //!
-//! Where Go or its modules are missing a test skips itself, visibly; in CI
-//! (`CI=true`) that is a failure instead, lest interop go untested unnoticed.
+//! If Go or its modules are missing, a test prints that it is skipped. In CI (`CI=true`) it fails instead, so that
+//! interoperability is always tested.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -19,7 +19,7 @@ use crate::launch::Launch;
 pub enum Release {
     /// v0.1.5: a member that leaves looks dead; no labels.
     V0_1,
-    /// v0.2.4: tells left from dead; no labels.
+    /// v0.2.4: distinguishes left from dead; no labels.
     V0_2,
     /// v0.5.4: labels.
     V0_5,
@@ -74,8 +74,7 @@ impl Program {
     }
 }
 
-/// Why a program can't be had on this machine. (That it doesn't compile is a
-/// failure everywhere.)
+/// Why a program isn't available on this machine. A compile error is always a failure.
 type Missing = String;
 
 #[track_caller]
@@ -98,8 +97,7 @@ fn build_once(binary: &'static str, folder: &str, modfile: &str) -> Result<Progr
     built.entry(binary).or_insert_with(|| build(binary, folder, modfile)).clone()
 }
 
-/// Test processes take turns; Go leaves a binary alone that is up to date, so
-/// the first one builds it for all.
+/// Test processes take turns. Go doesn't rebuild a binary that is up to date, so only the first one builds it.
 fn build(binary: &str, folder: &str, modfile: &str) -> Result<Program, Missing> {
     let binaries = target();
     let path = binaries.join(binary);
@@ -143,7 +141,7 @@ fn target() -> PathBuf {
     folder.canonicalize().unwrap_or_else(|error| panic!("{}: {error}", folder.display()))
 }
 
-/// Ends with the file, so with the process at the latest.
+/// The lock is released when the file is closed, at the latest when the process ends.
 fn take_turn(path: &Path) -> File {
     let file = File::create(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     file.lock().unwrap_or_else(|error| panic!("{}: {error}", path.display()));

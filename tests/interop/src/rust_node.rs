@@ -1,4 +1,4 @@
-//! A node of ours as tests see it: as a [`Peer`](crate::Peer), and with what only the inside shows.
+//! A node running this library, with the interface of a [`Peer`](crate::Peer) and access to its internals.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,7 +12,7 @@ use gossip_core::{
 
 use crate::{DEADLINE, PAUSE, eventually};
 
-/// One pool of a node of ours, and what it was told. Copies of it share the pool.
+/// One pool of a Rust node, and its events. Clones share the pool.
 #[derive(Clone)]
 pub struct RustNode {
     node: Gossip,
@@ -20,7 +20,7 @@ pub struct RustNode {
     told: Arc<Told>,
 }
 
-/// Pulled from the pool's queue of events when a test waits, kept until it asks.
+/// Events that were read from the pool's queue, and that no test has waited for yet.
 struct Told {
     events: Arc<Events>,
     waiting: Mutex<Vec<Notice>>,
@@ -68,7 +68,7 @@ pub fn key(bytes: &[u8]) -> Key {
     Key::new(bytes).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// Life and death.
+/// Start and shutdown.
 impl RustNode {
     /// Starts a node with one pool on a free loopback port.
     #[track_caller]
@@ -96,13 +96,13 @@ impl RustNode {
         Self::in_pool(self.node.clone(), pool)
     }
 
-    /// Leaves this pool and says so; the node runs on.
+    /// Leaves this pool. The node keeps running.
     #[track_caller]
     pub fn leave(&self) {
         self.must("leave", self.pool.leave(DEADLINE));
     }
 
-    /// Ends the node without a goodbye.
+    /// Shuts the node down without leaving.
     #[track_caller]
     pub fn crash(&self) {
         self.must("shutdown", self.node.shutdown(DEADLINE));
@@ -118,9 +118,9 @@ impl RustNode {
     }
 }
 
-/// What a node of ours does. Each is done when the call returns, and panics if it went wrong.
+/// Commands. Each is complete when the call returns, and panics if it fails.
 impl RustNode {
-    /// The node, for what is beside gossip.
+    /// The node, for listeners and datagrams.
     pub fn node(&self) -> &Gossip {
         &self.node
     }
@@ -135,7 +135,7 @@ impl RustNode {
         self.node.node_name().to_string()
     }
 
-    /// Where it can be reached, gossip and all else.
+    /// The address of the node's port.
     pub fn addr(&self) -> SocketAddr {
         self.node.local_addr()
     }
@@ -151,7 +151,7 @@ impl RustNode {
         self.pool.join(&[addr.to_string()], DEADLINE).map(|_| ())
     }
 
-    /// Changes the metadata and tells the others.
+    /// Changes the metadata and announces it.
     #[track_caller]
     pub fn set_meta(&self, meta: &str) {
         self.must("update", self.pool.update_node(meta.as_bytes(), DEADLINE));
@@ -163,7 +163,7 @@ impl RustNode {
         self.must("state", self.pool.set_local_state(state.as_bytes()));
     }
 
-    /// Changes what rides on answers to probes.
+    /// Changes the payload of acks.
     #[track_caller]
     pub fn set_ack(&self, payload: &str) {
         self.must("ack payload", self.pool.set_ack_payload(payload.as_bytes()));
@@ -181,7 +181,7 @@ impl RustNode {
         self.must("send", self.pool.send_reliable(&self.member(to), text.as_bytes(), DEADLINE))
     }
 
-    /// Gives a message to gossip.
+    /// Broadcasts a message.
     #[track_caller]
     pub fn broadcast(&self, text: &str) {
         self.must("broadcast", self.pool.broadcast(text.as_bytes(), DEADLINE));
@@ -202,7 +202,7 @@ impl RustNode {
             .clone()
     }
 
-    /// What of others' traffic could not be read, by reason.
+    /// The counts of inbound traffic that could not be decoded, by reason.
     #[track_caller]
     pub fn all_refused(&self) -> Vec<(&'static str, u64)> {
         let refused = self.must("stats", self.pool.stats()).machine.refused;
@@ -221,9 +221,9 @@ impl RustNode {
     }
 }
 
-/// Waits. Each panics with all that the pool was told if nothing comes.
+/// Waits. After the deadline, each panics with all the pool's events.
 impl RustNode {
-    /// Waits until a member is among the living.
+    /// Waits until a member is listed as live.
     #[track_caller]
     pub fn wait_member(&self, name: &str) -> Member {
         let known = || self.pool.members().find(name.as_bytes()).is_some();
@@ -239,7 +239,7 @@ impl RustNode {
         });
     }
 
-    /// Waits until a member is among the living no more.
+    /// Waits until a member is no longer listed as live.
     #[track_caller]
     pub fn wait_gone(&self, name: &str) {
         eventually(&format!("{}: end of {name}", self.name()), || {
@@ -247,7 +247,7 @@ impl RustNode {
         });
     }
 
-    /// Waits to be told how a member went: dead or left.
+    /// Waits for the event that a member is dead or has left, and returns which.
     #[track_caller]
     pub fn wait_end(&self, name: &str, end: State) {
         self.expect(
@@ -302,7 +302,7 @@ impl RustNode {
         );
     }
 
-    /// Waits for a notice, which is then taken: the next call finds another one.
+    /// Waits for a notice and removes it, so that the next call finds another one.
     #[track_caller]
     pub fn expect(&self, what: &str, mut matches: impl FnMut(&Notice) -> bool) -> Notice {
         for _ in 0..DEADLINE.as_millis() / PAUSE.as_millis() {

@@ -1,5 +1,5 @@
-//! What our nodes serve beside gossip, and its clients: the protocols of the Go node,
-//! a line echo and a web server of one page.
+//! The protocols that Rust nodes serve in addition to gossip, and their clients. They are those of the Go node: a line
+//! echo, and a web server with one page.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -67,7 +67,7 @@ fn serve(listener: Listener, name: &str, answer: fn(&TcpStream, &str) -> io::Res
     thread::spawn(move || {
         while let Ok((stream, _)) = listener.accept(None) {
             let name = name.clone();
-            // A client that breaks off misses the answer, and says so in the test.
+            // If a connection breaks, its client gets no response and fails the test.
             thread::spawn(move || answer(&stream, &name));
         }
     });

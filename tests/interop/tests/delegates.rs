@@ -1,12 +1,12 @@
-//! What the application decides, while real Go nodes knock: who is a member, what is merged,
-//! which state is given; and joins by every form of an address.
+//! Delegates with real Go nodes: which nodes are admitted, which states are merged, and which state is sent. It also
+//! joins by every form of address.
 
 use std::sync::{Arc, Mutex};
 
 use gossip_core::{Asks, Config, Delegate, Error, Gossip, Member, Pool, PoolConfig, UserMessage};
 use gossip_interop::{DEADLINE, Program, Release, bare, eventually, memberlist_or_skip};
 
-/// Refuses what it is told to refuse, and remembers what it was asked and told.
+/// Refuses the configured names, and records its questions and events.
 #[derive(Default)]
 struct Doorkeeper {
     asks: Asks,
@@ -103,7 +103,7 @@ fn a_go_node_that_the_application_refuses_is_not_a_member() {
         eventually("the good one is known", || knows(&pool, "good"));
         eventually("the bad one was asked about", || doorkeeper.has_heard("alive bad?"));
         good.wait_member("ours");
-        // Between the Go nodes there is no such rule, and their talk of each other changes nothing here.
+        // The Go nodes have no such rule, and their gossip about each other changes nothing here.
         good.wait_member("bad");
         good.send_reliable("ours", "hello");
         let hello = format!("hello in pool {} from 127.0.0.1", pool.id());
@@ -112,7 +112,7 @@ fn a_go_node_that_the_application_refuses_is_not_a_member() {
 
         good.leave();
         eventually("its leave is told", || {
-            // 0.1.5 has no such state, and says goodbye as if it had died.
+            // 0.1.5 has no such state, and announces a leave as a death.
             doorkeeper.has_heard("good is Left") || doorkeeper.has_heard("good is Dead")
         });
     });

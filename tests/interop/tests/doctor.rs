@@ -28,7 +28,7 @@ fn a_stock_peer_is_found_healthy_and_answers_full_datagrams() {
             (PoolConfig { keyring: keyring(&[KEY]), ..bare() }, go.peer("go").key(KEY).start()),
         ] {
             let rust = RustNode::start("ours", rust);
-            // Of a stranger nothing is heard but what it answers.
+            // A non-member only sends responses.
             let diagnosis = examine(&rust, &go);
             found(&diagnosis, &[Finding::Healthy], &go);
             assert_eq!(rust.pool().num_members(), 1);

@@ -1,4 +1,4 @@
-//! Our nodes and `euforia/gossip` v0.6.0: pools, listeners and datagrams of one port.
+//! Rust nodes and `euforia/gossip` v0.6.0: pools, listeners and datagrams of one port.
 
 use gossip_core::{PoolConfig, State, dial};
 use gossip_interop::{
@@ -74,7 +74,7 @@ fn answers_to_probes_carry_payloads() {
     go.wait_ack("ours", "payload of ours");
 }
 
-/// The memberlist in the Go node is older than 0.1.6: its goodbyes look like deaths.
+/// The memberlist in the Go node is older than 0.1.6: its leaves look like deaths.
 #[test]
 fn a_node_that_leaves_one_pool_stays_in_the_other() {
     let Some(go) = euforia_or_skip() else { return };
@@ -89,7 +89,7 @@ fn a_node_that_leaves_one_pool_stays_in_the_other() {
     two.leave();
     go.pool(2).wait_gone("ours");
 
-    // Go's memberlist never comes back from a goodbye; ours may.
+    // Go's memberlist can't join again after a leave, but this library can.
     two.join(go.addr());
     know(&two, &go.pool(2));
     one.wait_gone("go");

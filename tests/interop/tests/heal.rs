@@ -1,5 +1,4 @@
-//! Clusters with Go members that fall apart and come together again: what ours do for it,
-//! and how far Go follows.
+//! Clusters with Go members that are partitioned and recover: how Rust nodes reconnect, and how Go nodes react.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -35,7 +34,7 @@ with_old_and_new! {
     a_go_node_that_moved_is_followed_at_once
 }
 
-/// How long the dead are remembered here, by Go and by ours.
+/// How long the dead are remembered here, by both implementations.
 const MEMORY: Duration = Duration::from_secs(1);
 
 /// The local preset sends a plain broadcast twice, which among three can be twice to the same one.
@@ -78,7 +77,7 @@ fn a_go_seed_is_joined_when_it_comes_and_when_it_comes_back(go: &Program, releas
     talk(&rust, &second);
 }
 
-/// Without a seed: it is looked for where it was.
+/// Without a seed, the node reconnects to the member's last address.
 fn a_go_member_that_was_forgotten_is_met_again(go: &Program, release: Release) {
     let home = home(release, 1);
     let rust = RustNode::start("ours", forgetful());

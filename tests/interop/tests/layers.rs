@@ -1,4 +1,4 @@
-//! What goes around messages: compression, encryption, labels. Each with every release that has it.
+//! Compression, encryption and labels, each with every release that supports it.
 
 use gossip_core::PoolConfig;
 use gossip_interop::{
@@ -10,7 +10,7 @@ const KEY_16: &[u8] = &[16; 16];
 const KEY_24: &[u8] = &[24; 24];
 const KEY_32: &[u8] = &[32; 32];
 
-/// Lets a node of ours and one of each release talk; both are set up alike.
+/// Lets a Rust node and one of each release talk; both are set up alike.
 fn talk_with_each(releases: &[Release], rust: PoolConfig, set_up: impl Fn(Launch) -> Launch) {
     for release in releases {
         let Some(go) = memberlist_or_skip(*release) else { return };

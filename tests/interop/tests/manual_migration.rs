@@ -1,7 +1,7 @@
-//! A live cluster of Go nodes and ours moves to encryption, and to a label, and is one all the way.
+//! A running cluster of Go and Rust nodes migrates to encryption and to a label, and stays connected throughout.
 //!
-//! Nodes of ours change while they run. memberlist's configuration is fixed when it starts,
-//! so the Go nodes are restarted, one by one, as their operators would.
+//! Rust nodes change while they run. memberlist's configuration is fixed when it starts, so the Go nodes are restarted
+//! one by one, as their operators would do it.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -50,7 +50,7 @@ fn is_one(rust: &[RustNode], go: &[Peer]) {
         go.iter().for_each(|other| drop(peer.wait_member(other.name())));
         for node in rust {
             peer.wait_member(&node.name());
-            // Under which label a node speaks is known once it has spoken.
+            // A node's label is known once it has sent something.
             let member = node.member(peer.name());
             eventually("it answers", || node.pool().ping(&member, SOON).is_ok());
             talk(node, peer);
@@ -102,7 +102,7 @@ fn a_mixed_cluster_moves_from_no_label_to_one() {
 
         rust.iter().for_each(|node| node.pool().accept_label(b"blue").unwrap());
         is_one(&rust, &go);
-        // The Go nodes can't hear each other until both have moved; ours carry the news.
+        // The Go nodes can't communicate until both have migrated. The Rust nodes pass on their updates.
         for index in 0..go.len() {
             go[index] = restart(&program, &go[index], |go| go.label("blue"));
             meet(&rust[index], &go[index]);
@@ -128,7 +128,7 @@ fn a_node_between_two_labels_keeps_both_halves_together() {
     let go = [program.peer("plain").start(), program.peer("blue").label("blue").start()];
     go.iter().for_each(|peer| meet(&between, peer));
 
-    // They only ever reach each other through us, and yet neither gives the other up.
+    // They reach each other only through the Rust nodes, but neither declares the other dead.
     is_one(std::slice::from_ref(&between), &go);
     let name = go[1].name();
     go[1].kill();

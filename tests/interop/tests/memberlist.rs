@@ -1,4 +1,4 @@
-//! A node of ours among unmodified memberlist nodes, the same with each release.
+//! A Rust node among unmodified memberlist nodes, the same with each release.
 
 use std::net::{Ipv6Addr, SocketAddr};
 
@@ -93,7 +93,7 @@ fn answers_to_probes_carry_payloads(go: &Program, _: Release) {
     go.wait_ack("ours", "payload of ours");
 }
 
-/// Before 0.1.6 a goodbye did not name its sender, so that it looks like a death.
+/// Before 0.1.6 a leave did not name its sender, so that it looks like a death.
 fn end_of_leaver(release: Release) -> State {
     if release == Release::V0_1 { State::Dead } else { State::Left }
 }
@@ -207,7 +207,7 @@ fn a_name_is_given_to_one_only(go: &Program, _: Release) {
     let second = RustNode::start("go", bare());
     meet(&rust, &go);
 
-    // The second node of a name is refused, by us and by Go.
+    // A second node with the same name is refused, by both implementations.
     let _ = second.try_join(rust.addr());
     rust.expect("conflict", |notice| {
         matches!(notice, Notice::Conflict { existing, other }
@@ -218,7 +218,7 @@ fn a_name_is_given_to_one_only(go: &Program, _: Release) {
     know(&rust, &go);
 }
 
-/// Clusters of three: one of us between two releases.
+/// Clusters of three: a Rust node and two Go releases.
 fn three(one: Release, other: Release) {
     let (Some(one), Some(other)) = (memberlist_or_skip(one), memberlist_or_skip(other)) else { return };
     let rust = RustNode::start("ours", bare());

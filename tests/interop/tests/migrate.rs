@@ -1,5 +1,5 @@
-//! A pool with members of memberlist in it moves to another key: those are named before anything
-//! changes, and then seen to by hand, step by step, while all members talk.
+//! A pool with Go members migrates to another key. They are reported before anything changes, and are then migrated by
+//! hand, step by step, while all members communicate.
 
 use std::time::Duration;
 

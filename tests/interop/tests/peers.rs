@@ -1,5 +1,5 @@
-//! Go peers among themselves: proves that peers and harness work, so that a
-//! failure with one of our nodes is about our node.
+//! Go peers among themselves. This shows that the peers and the harness work, so that a failure with a Rust node is due
+//! to that node.
 
 use std::net::UdpSocket;
 

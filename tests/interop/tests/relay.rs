@@ -2,12 +2,12 @@
 
 use gossip_interop::{Release, RustNode, bare, eventually, know, memberlist_or_skip};
 
-/// How many members a node of ours knows that do not understand relayed broadcasts.
+/// How many members a Rust node knows that do not understand relayed broadcasts.
 fn deaf(node: &RustNode) -> u64 {
     node.pool().stats().map_or(u64::MAX, |stats| stats.machine.relay_deaf)
 }
 
-/// How many copies of relayed broadcasts a node of ours has sent.
+/// How many copies of relayed broadcasts a Rust node has sent.
 fn copies(node: &RustNode) -> u64 {
     node.pool().stats().map_or(u64::MAX, |stats| stats.machine.relay_sent)
 }
@@ -29,8 +29,8 @@ fn a_pool_is_plain_while_a_go_node_is_there_and_relays_again_when_it_has_gone() 
     broadcast(&one, "among ourselves");
     assert_eq!(two.wait_origin("among ourselves").as_deref(), Some("ours-1"));
 
-    // Go draws those it gossips to at random and counts how often it sent, not who got it: with the
-    // two sends of its local preset, one in seventy broadcasts reaches but one of two members.
+    // Go picks its targets at random and counts sends, not receivers. With the two sends of its local preset, one in
+    // seventy broadcasts reaches only one of two members.
     let go = program.peer("go").retransmit(10).start();
     go.join(two.addr());
     know(&one, &go);

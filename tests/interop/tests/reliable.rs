@@ -1,4 +1,4 @@
-//! Reliable messages: a Go node closes behind them, one of ours acknowledges them.
+//! Reliable messages: a Go node closes the connection after each, and a Rust node acknowledges them.
 
 use gossip_core::Delivery;
 use gossip_core::pool::config::PoolConfig;

@@ -1,6 +1,6 @@
-//! What Go memberlist was recorded to do with datagrams and connections, done here.
+//! Replays recorded datagrams and connections, and expects the behaviour of Go memberlist.
 //!
-//! The node of the vectors is "node-a"; whatever needs a member list is left to other tests.
+//! The node of the vectors is "node-a". Other tests cover the cases that need a member list.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

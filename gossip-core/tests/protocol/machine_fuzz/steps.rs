@@ -1,4 +1,4 @@
-//! What can happen to a host, as an input says.
+//! The steps that the fuzzer's input can select.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What is gone needs little room, and stays gone.
+//! Deleted entries need little memory, and don't return.
 
 use gossip_core::sim::seed::for_each_seed;
 use gossip_core::{CommandError, State};
