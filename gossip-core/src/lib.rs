@@ -106,6 +106,7 @@ pub use pool::api::map::{MapChange, MapView, Put};
 pub use pool::api::map_entry::{MAP_KEY_MAX, MAP_VALUE_MAX, MapEntry};
 pub use pool::api::readiness::Readiness;
 pub use pool::api::rendezvous::owners;
+pub use pool::api::request::{DEFAULT_SERVE_LIMIT, MAX_REQUEST_LEN, MAX_TOPIC_LEN};
 pub use pool::api::settings::KEYS as POOL_KEYS;
 pub use pool::config::{BroadcastMode, PoolConfig};
 pub use pool::diagnosis::{Check, CheckKind, CheckResult, Diagnosis, Finding};
@@ -144,12 +145,14 @@ pub use runtime::{
     events::delegate::{CallbackFailed, Delegate},
     events::event::{Event, Source},
     events::queue::{EventStream, Events},
+    events::responder::Responder,
     events::subscriber::{SubscribeOptions, Subscriber},
     handles::async_gossip::AsyncGossip,
     handles::dial::{dial, dial_async},
     handles::gossip::Gossip,
     handles::pool::{AsyncPool, Joined, Pool, PoolStats},
     handles::recipient::Recipient,
+    handles::requests::Server,
     log::{LogLevel, LogSink, LogStats, Record},
     threads::interrupt::Interrupt,
     view::View,

@@ -1,6 +1,8 @@
 //! Requests and responses for programs that must not block.
 
-use std::sync::mpsc;
+use std::fmt;
+use std::panic::RefUnwindSafe;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -64,10 +66,27 @@ pub enum Response {
 /// doesn't take back anything that was already sent, such as a leave.
 #[derive(Debug)]
 #[must_use = "dropping a call cancels it"]
-pub struct Call(pub(super) AbortHandle);
+pub struct Call(pub(super) Running);
+
+/// What carries out a call.
+#[derive(Debug)]
+pub(super) enum Running {
+    Task(AbortHandle),
+    /// The pool's driver, without a task.
+    Command(Arc<dyn Cancel>),
+}
+
+/// A command that its caller can give up.
+pub(super) trait Cancel: fmt::Debug + Send + Sync + RefUnwindSafe {
+    /// Cancels it, unless it has ended.
+    fn cancel(&self);
+}
 
 impl Drop for Call {
     fn drop(&mut self) {
-        self.0.abort();
+        match &self.0 {
+            Running::Task(task) => task.abort(),
+            Running::Command(command) => command.cancel(),
+        }
     }
 }

@@ -7,11 +7,13 @@ use thiserror::Error;
 
 use crate::base::config_error::ConfigError;
 use crate::base::ids::PoolId;
+use crate::base::printable::Line;
 use crate::net::error::NetError;
 use crate::pool::api::error::CommandError;
 pub use crate::pool::api::joined::SeedError;
 use crate::pool::api::migration::MigrationReport;
-use crate::pool::exchange::ExchangeError;
+use crate::pool::api::request::RequestError;
+use crate::pool::exchange::{ExchangeError, Refusal};
 
 /// Why a call failed.
 #[derive(Debug, Error)]
@@ -35,13 +37,14 @@ pub enum Error {
     /// The node or pool has been shut down.
     #[error("node or pool is shut down")]
     Closed,
-    /// The timeout expired. A leave, an update or a reliable message may still take effect.
+    /// The timeout expired. A leave, an update, a reliable message or a request may still take effect.
     #[error("timed out after {0:?}")]
     Timeout(Duration),
     /// No seed could be reached. The pool is unchanged.
     #[error("could not join: {}", list(.0))]
     Join(Vec<SeedError>),
-    /// A reliable message did not arrive, or its arrival was not confirmed.
+    /// A reliable message did not arrive, or its arrival was not confirmed. For a request, the link ended before
+    /// the reply.
     #[error("message to {to}: {error}")]
     Send {
         /// The receiver's address.
@@ -49,6 +52,12 @@ pub enum Error {
         /// What went wrong.
         error: ExchangeError,
     },
+    /// The handler of a request has failed with this text, or has dropped the request.
+    #[error("request failed: {text}", text = Line(.0))]
+    RequestFailed(String),
+    /// The handler of a request didn't run, and never will. It is safe to try another member.
+    #[error("member did not take the request: {0}")]
+    RequestNotTaken(Refusal),
     /// A migration is incomplete, and the report says which members block it. The pool keeps working; call again to
     /// continue.
     #[error("migration of the {0}")]
@@ -77,6 +86,20 @@ pub enum Error {
     /// A bug in the library. Please report it.
     #[error("internal error: {0}")]
     Internal(String),
+}
+
+impl Error {
+    /// The error of a request that had this `timeout`.
+    #[doc(hidden)]
+    pub fn of_request(error: RequestError, timeout: Duration) -> Self {
+        match error {
+            RequestError::Failed(text) => Self::RequestFailed(text),
+            RequestError::NotTaken(refusal) => Self::RequestNotTaken(refusal),
+            RequestError::TimedOut => Self::Timeout(timeout),
+            RequestError::Lost(to) => Self::Send { to, error: ExchangeError::Closed },
+            RequestError::Cancelled => Self::Cancelled,
+        }
+    }
 }
 
 fn list(seeds: &[SeedError]) -> String {

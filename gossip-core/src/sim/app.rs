@@ -11,6 +11,7 @@ use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::api::action::{Asks, Notice, Outcome, PeerState, Question, Reply, UserMessage};
 use crate::pool::api::migration::{Migrated, MigrationProgress};
+use crate::pool::api::request::IncomingRequest;
 use crate::pool::exchange::{Refusal, Verdict};
 use crate::sim::network::ports::HostId;
 use crate::swim::node::State;
@@ -222,6 +223,8 @@ pub enum GuestEvent {
     Told { host: HostId, life: u32, notice: Notice },
     /// The application of `host` is asked; answer with [`World::reply`](crate::sim::world::World::reply).
     Asked { host: HostId, life: u32, ask: AskId, question: Question },
+    /// A request has arrived at `host`; use [`World::respond`](crate::sim::world::World::respond).
+    Requested { host: HostId, life: u32, request: IncomingRequest },
     /// An [`alarm`](crate::sim::world::World::alarm) has gone off.
     Alarm(u64),
 }

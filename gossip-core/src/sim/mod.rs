@@ -81,6 +81,7 @@ pub mod report;
 pub mod seed;
 pub mod world;
 
+pub use crate::pool::api::request::{Callee, IncomingRequest, Rejection, RequestError, RequestId};
 pub use crate::pool::core::BroadcastId;
 pub use network::ports::HostId;
 pub use network::{fabric, link};

@@ -82,6 +82,21 @@ impl Cipher {
         };
         opened.is_ok()
     }
+
+    /// Like [`open`](Self::open) without the copy, for a message that only this key can open.
+    pub(super) fn open_or_destroy(
+        &self,
+        nonce: [u8; NONCE_LEN],
+        aad: &[u8],
+        message: &mut [u8],
+        tag: [u8; TAG_LEN],
+    ) -> bool {
+        #[cfg(target_arch = "x86_64")]
+        if let Self::Vaes(cipher) = self {
+            return cipher.open_or_destroy(nonce, aad, message, tag);
+        }
+        self.open(nonce, aad, message, tag, &mut Vec::new())
+    }
 }
 
 #[cfg(test)]

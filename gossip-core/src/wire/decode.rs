@@ -6,7 +6,6 @@ use super::message::{
     PushPullHeader, Suspect, UserHeader,
 };
 use super::msgpack::read::Reader;
-use super::watch::WatchRequest;
 
 /// Reads a message in a datagram, without layers. Its first byte is the type.
 pub fn decode(bytes: &[u8]) -> Result<Message<'_>, Refused> {
@@ -41,17 +40,21 @@ fn decode_death(bytes: &[u8]) -> Result<Message<'_>, Refused> {
     })
 }
 
-/// The key `Watch` of a ping on a stream, if it is there and valid.
-pub(super) fn decode_watch(ping: &[u8]) -> Result<Option<WatchRequest>, Refused> {
-    let mut request = None;
+/// The value of the key `name` in the record of a TCP ping, which memberlist ignores.
+pub(super) fn decode_extension<T>(
+    ping: &[u8],
+    name: &[u8],
+    decode: fn(&[u8]) -> Option<T>,
+) -> Result<Option<T>, Refused> {
+    let mut found = None;
     Reader::new(ping).record(&[], |key, value| {
-        if key != b"Watch" {
+        if key != name {
             return value.skip();
         }
-        request = WatchRequest::decode(&value.text()?);
+        found = decode(&value.text()?);
         Ok(())
     })?;
-    Ok(request)
+    Ok(found)
 }
 
 trait Decode<'a>: Default {

@@ -1,5 +1,6 @@
 //! Writes messages: the type byte, then a record with its keys in ascending order.
 
+use super::link::Hello;
 use super::message::{
     Ack, Alive, Dead, ErrorReply, IndirectPing, Message, MessageType, Nack, NodeRecord, Ping, PushPullHeader,
     Source, Suspect, UserHeader, blob_bytes,
@@ -118,6 +119,12 @@ pub fn encode_crashed(dead: &Dead<'_>, start: u64, out: &mut Vec<u8>) {
 pub fn encode_watch(seq: u32, node: &[u8], request: &WatchRequest, out: &mut Vec<u8>) {
     out.push(MessageType::Ping as u8);
     Writer::record(out, 3).text("Node", node).unsigned("SeqNo", seq).text("Watch", &request.encode());
+}
+
+/// A TCP ping that opens the connection of a link.
+pub fn encode_hello(seq: u32, node: &[u8], hello: &Hello, out: &mut Vec<u8>) {
+    out.push(MessageType::Ping as u8);
+    Writer::record(out, 3).text("Link", &hello.encode()).text("Node", node).unsigned("SeqNo", seq);
 }
 
 /// Without a type byte.

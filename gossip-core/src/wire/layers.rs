@@ -93,7 +93,7 @@ impl Wire {
     }
 
     /// The key that encrypts output.
-    pub(super) fn sealing_key(&self) -> Option<&Key> {
+    pub(crate) fn sealing_key(&self) -> Option<&Key> {
         self.keyring.primary().filter(|_| self.verify_outgoing)
     }
 }

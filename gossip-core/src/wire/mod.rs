@@ -63,6 +63,8 @@ pub mod label;
 pub mod layers;
 #[doc(hidden)]
 pub mod limits;
+#[doc(hidden)]
+pub mod link;
 mod lzw;
 #[doc(hidden)]
 pub mod message;

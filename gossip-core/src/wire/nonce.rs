@@ -29,11 +29,16 @@ impl Nonces {
     #[expect(clippy::should_implement_trait, reason = "it never ends, so adapters make no sense")]
     pub fn next(&mut self) -> [u8; NONCE_LEN] {
         let mut nonce = [0; NONCE_LEN];
-        match &mut self.0 {
-            NonceSource::System(fill) => fill(&mut nonce),
-            NonceSource::Seeded(rng) => rng.fill(&mut nonce),
-        }
+        self.fill(&mut nonce);
         nonce
+    }
+
+    /// Overwrites `bytes` with random ones from the same source.
+    pub(crate) fn fill(&mut self, bytes: &mut [u8]) {
+        match &mut self.0 {
+            NonceSource::System(fill) => fill(bytes),
+            NonceSource::Seeded(rng) => rng.fill(bytes),
+        }
     }
 }
 

@@ -63,6 +63,16 @@ pub fn open(
     payload: &mut [u8],
     spare: &mut Vec<u8>,
 ) -> Result<Range<usize>, Refused> {
+    open_with_key(ring, aad, payload, spare).map(|(message, _)| message)
+}
+
+/// Like [`open`], and also returns the key that fits.
+pub(super) fn open_with_key<'k>(
+    ring: &'k Keyring,
+    aad: &[u8],
+    payload: &mut [u8],
+    spare: &mut Vec<u8>,
+) -> Result<(Range<usize>, &'k Key), Refused> {
     let len = payload.len();
     let version = *payload.first().ok_or(Refused::EncryptedEmpty)?;
     if version > 1 {
@@ -72,14 +82,13 @@ pub fn open(
         return Err(Refused::EncryptedTooShort(len));
     }
     let (nonce, message, tag) = split(payload).ok_or(Refused::EncryptedTooShort(len))?;
-    if !ring.keys().iter().any(|key| key.cipher().open(nonce, aad, message, tag, spare)) {
-        return Err(Refused::NoKey);
-    }
+    let key = ring.keys().iter().find(|key| key.cipher().open(nonce, aad, message, tag, spare));
+    let key = key.ok_or(Refused::NoKey)?;
     let len = match version {
         0 => unpadded(message).ok_or(Refused::Padding)?,
         _ => message.len(),
     };
-    Ok(HEAD_LEN..HEAD_LEN + len)
+    Ok((HEAD_LEN..HEAD_LEN + len, key))
 }
 
 fn split(payload: &mut [u8]) -> Option<([u8; NONCE_LEN], &mut [u8], [u8; TAG_LEN])> {

@@ -11,15 +11,17 @@ use bytes::Bytes;
 
 use super::budget::Reservation;
 use super::compress::{self, Coder};
-use super::decode::{decode_ack, decode_error_reply, decode_ping, decode_user_header, decode_watch};
+use super::decode::{decode_ack, decode_error_reply, decode_extension, decode_ping, decode_user_header};
 use super::error::Refused;
 use super::frame::{ENCRYPT, UNIT_HEAD_LEN, unit_aad};
+use super::keyring::Key;
 use super::label::{self, WhichLabel};
 use super::layers::Wire;
 use super::limits::{
     DECOMPRESSED_MAX, MAP_MESSAGE_MAX, ROWS_MESSAGE_MAX, STREAM_COMPRESSED_MAX, STREAM_RECORD_MAX,
     STREAM_UNIT_MAX, USER_MESSAGE_MAX,
 };
+use super::link::Hello;
 use super::message::{Addressee, MessageType, Ticket, UserHeader, blob_bytes};
 use super::msgpack::scan::Scan;
 use super::push_pull::{RemoteState, StateReader, checked};
@@ -36,6 +38,8 @@ pub enum Frame {
     Ping { seq: u32, node: NodeName },
     /// A ping that asks to keep the connection as a watch.
     Watch { seq: u32, node: NodeName, request: WatchRequest },
+    /// A ping that opens the connection of a link.
+    Hello { seq: u32, node: NodeName, hello: Box<Hello> },
     /// The response to a ping, or to a user message with a ticket. The payload then says why the message was
     /// not accepted; empty if it was.
     Ack { seq: u32, payload: Bytes },
@@ -58,7 +62,7 @@ pub enum Frame {
 impl Frame {
     pub fn message_type(&self) -> MessageType {
         match self {
-            Self::Ping { .. } | Self::Watch { .. } => MessageType::Ping,
+            Self::Ping { .. } | Self::Watch { .. } | Self::Hello { .. } => MessageType::Ping,
             Self::Ack { .. } => MessageType::Ack,
             Self::PushPull(_) => MessageType::PushPull,
             Self::User { .. }
@@ -96,7 +100,8 @@ pub struct FrameReader {
     at: usize,
     /// A layer was removed, so that no more bytes belong to the message.
     is_whole: bool,
-    is_encrypted: bool,
+    /// The key that has decrypted the message.
+    key: Option<Key>,
     kind: Option<MessageType>,
     record_max: usize,
 }
@@ -256,7 +261,12 @@ impl FrameReader {
 
     /// Valid once the message is complete.
     pub fn is_encrypted(&self) -> bool {
-        self.is_encrypted
+        self.key.is_some()
+    }
+
+    /// The key that has decrypted the message.
+    pub(crate) fn key(&self) -> Option<&Key> {
+        self.key.as_ref()
     }
 
     pub fn has_begun(&self) -> bool {
@@ -275,7 +285,7 @@ impl FrameReader {
             front: 0,
             at: 0,
             is_whole: false,
-            is_encrypted: false,
+            key: None,
             kind: None,
             record_max: STREAM_RECORD_MAX,
         }
@@ -332,7 +342,7 @@ impl FrameReader {
         let len = checked(announced.into(), STREAM_UNIT_MAX).ok_or(Refused::UnitTooLong(announced))?;
         let Some(payload) = payload.get_mut(..len) else { return Ok(None) };
         let aad = unit_aad(head, &self.wire.label);
-        let message = seal::open(&self.wire.keyring, &aad, payload, &mut Vec::new())?;
+        let (message, key) = seal::open_with_key(&self.wire.keyring, &aad, payload, &mut Vec::new())?;
         if message.is_empty() {
             return Err(Refused::Empty);
         }
@@ -340,7 +350,7 @@ impl FrameReader {
         self.at += UNIT_HEAD_LEN + message.start;
         self.bytes.truncate(self.at + message.len());
         self.is_whole = true;
-        self.is_encrypted = true;
+        self.key = Some(key.clone());
         Ok(self.inner())
     }
 
@@ -394,7 +404,14 @@ impl FrameReader {
             MessageType::Ping => {
                 let ping = decode_ping(record)?;
                 let node = ping.node.as_ref().into();
-                match decode_watch(record)? {
+                if let Some(hello) = decode_extension(record, b"Link", Hello::decode)? {
+                    return Ok(Some(ReadStep::Found(Frame::Hello {
+                        seq: ping.seq,
+                        node,
+                        hello: hello.into(),
+                    })));
+                }
+                match decode_extension(record, b"Watch", WatchRequest::decode)? {
                     Some(request) => Frame::Watch { seq: ping.seq, node, request },
                     None => Frame::Ping { seq: ping.seq, node },
                 }
@@ -457,7 +474,7 @@ impl FrameReader {
         }
         let share = std::mem::replace(&mut self.share, self.wire.budget.share());
         let bytes = Bytes::from(std::mem::take(&mut self.bytes));
-        Ok(Some(ReadStep::Found(Frame::PushPull(state.finish(bytes, share, self.is_encrypted)))))
+        Ok(Some(ReadStep::Found(Frame::PushPull(state.finish(bytes, share, self.is_encrypted())))))
     }
 
     /// Go answers only what is refused in an outer layer of a request.

@@ -51,13 +51,23 @@ impl Vaes {
     ) -> bool {
         spare.clear();
         spare.extend_from_slice(message);
-        let nonce = Nonce::assume_unique_for_key(nonce);
-        let opened = self.0.open_in_place_separate_tag(nonce, Aad::from(aad), tag.into(), message, 0..);
-        let is_authentic = opened.is_ok();
+        let is_authentic = self.open_or_destroy(nonce, aad, message, tag);
         if !is_authentic {
             message.copy_from_slice(spare);
         }
         is_authentic
+    }
+
+    /// Decrypts `message` in place, and returns whether it is authentic.
+    pub(super) fn open_or_destroy(
+        &self,
+        nonce: [u8; NONCE_LEN],
+        aad: &[u8],
+        message: &mut [u8],
+        tag: [u8; TAG_LEN],
+    ) -> bool {
+        let nonce = Nonce::assume_unique_for_key(nonce);
+        self.0.open_in_place_separate_tag(nonce, Aad::from(aad), tag.into(), message, 0..).is_ok()
     }
 
     /// Writes the expanded form of another key, all zeroes, over this one.

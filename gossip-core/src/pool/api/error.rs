@@ -43,6 +43,15 @@ pub enum CommandError {
     /// This node's address is outside the allowed networks.
     #[error("this node's own address {0} is outside of cidrs_allowed")]
     OwnAddressNotAllowed(std::net::SocketAddr),
+    /// A topic is empty or too long.
+    #[error("topic must have 1 to 255 bytes")]
+    InvalidTopic,
+    /// The limit on the unfinished requests of a topic is 0.
+    #[error("limit of unfinished requests must be at least 1")]
+    InvalidLimit,
+    /// This pool already serves the topic.
+    #[error("topic {0:?} is already served; stop its server first")]
+    TopicServed(String),
     /// The keyring refused the change.
     #[error(transparent)]
     Keyring(#[from] crate::wire::keyring::KeyringError),

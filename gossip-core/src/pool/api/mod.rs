@@ -14,5 +14,6 @@ pub mod migration;
 pub mod readiness;
 #[doc(hidden)]
 pub mod rendezvous;
+pub mod request;
 pub mod settings;
 pub mod stats;

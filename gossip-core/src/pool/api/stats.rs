@@ -56,6 +56,38 @@ pub struct Stats {
     pub messages_not_taken: u64,
     /// Copies of reliable messages that were not delivered because they were, or might have been, repetitions.
     pub messages_repeated: u64,
+    /// The duration of reliable messages over links, including failed ones.
+    pub send_duration: Histogram<Seconds>,
+    /// Requests of this node that got a reply.
+    pub requests_replied: u64,
+    /// Requests of this node whose handler failed.
+    pub requests_failed: u64,
+    /// Requests of this node whose handler never runs.
+    pub requests_not_taken: u64,
+    /// Requests of this node that timed out, lost their link or were cancelled.
+    pub requests_in_doubt: u64,
+    /// The duration of this node's requests to live members, whatever their result.
+    pub request_duration: Histogram<Seconds>,
+    /// Received requests to which the application has replied.
+    pub served_replied: u64,
+    /// Received requests that the application has failed or dropped.
+    pub served_failed: u64,
+    /// Received requests that were refused.
+    pub served_not_taken: u64,
+    /// Received requests to which the application has not responded yet (gauge).
+    pub requests_open: u64,
+    /// Connections that replaced another one while calls were outstanding.
+    pub links_resumed: u64,
+    /// Inbound links that were forgotten early, because there were too many links or unconfirmed results.
+    pub links_overflowed: u64,
+    /// Links on which this node is the caller (gauge).
+    pub links_outbound: u64,
+    /// Links on which this node is the receiver, with or without a connection (gauge).
+    pub links_inbound: u64,
+    /// Bytes of this node's open requests, and of its messages that wait for earlier ones (gauge).
+    pub call_bytes_outbound: u64,
+    /// Bytes of received messages that wait, of unfinished requests and of unconfirmed results (gauge).
+    pub call_bytes_inbound: u64,
     pub steps_taken: u64,
     /// Migration steps that this node refused.
     pub steps_refused: u64,
@@ -249,6 +281,9 @@ impl Stats {
             streams_accepted streams_connected stream_bytes_sent stream_bytes_received streams_failed
             streams_crowded_out sends_acknowledged sends_closed sends_not_taken sends_failed sends_reused sends_retried
             messages_taken messages_not_taken messages_repeated streams_resting messages_open steps_taken steps_refused
+            requests_replied requests_failed requests_not_taken requests_in_doubt served_replied served_failed
+            served_not_taken requests_open links_resumed links_overflowed links_outbound links_inbound
+            call_bytes_outbound call_bytes_inbound
             push_pulls local_state_bytes sources_refused push_pulls_refused merges_incompatible
             merges_refused merges_abandoned asks_expired replies_late verdicts_overflowed
             crash_checks crashes crash_checks_overflowed watches watches_overflowed
@@ -259,9 +294,11 @@ impl Stats {
             map_recent_deletion_bytes map_old_deletion_bytes map_departed_bytes map_forgotten
             merges_waiting exchanges_inbound exchanges_outbound commands_open relays_open relay_deaf relay_kept
             relay_kept_bytes relay_outbox_bytes relay_wanted relay_origins health;
-            refused streams_failed_by push_pull_duration remote_state_size swim broadcast_queue members);
+            refused streams_failed_by send_duration request_duration push_pull_duration remote_state_size swim broadcast_queue members);
         rows.extend(self.swim.rows());
         rows.extend(duration_rows("push_pull_duration", &self.push_pull_duration));
+        rows.extend(duration_rows("send_duration", &self.send_duration));
+        rows.extend(duration_rows("request_duration", &self.request_duration));
         rows.push(("remote_state_size_count".to_owned(), self.remote_state_size.count()));
         rows.push(("remote_state_size_bytes".to_owned(), self.remote_state_size.total()));
         rows.push(("broadcast_queue_count".to_owned(), self.broadcast_queue.count()));

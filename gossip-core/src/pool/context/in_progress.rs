@@ -22,6 +22,8 @@ pub(crate) enum TaskKind {
     Ping,
     Doctor,
     Send,
+    /// A message or a request over a link.
+    Call,
     Migration,
     /// A wait until the node is ready.
     Ready,
@@ -106,11 +108,15 @@ pub(crate) enum Purpose {
     Map,
     /// A comparison of broadcasts.
     Rows,
+    /// Opened by this node for a link.
+    Link,
+    /// Opened by a peer for a link, and a valid frame has arrived.
+    InboundLink,
 }
 
 impl Purpose {
     pub(crate) const fn is_inbound(self) -> bool {
-        matches!(self, Self::Inbound | Self::InboundPushPull)
+        matches!(self, Self::Inbound | Self::InboundPushPull | Self::InboundLink)
     }
 }
 

@@ -143,6 +143,11 @@ impl Context {
         self.now
     }
 
+    /// A random number that this machine chose at its start.
+    pub(crate) fn instance(&self) -> u64 {
+        self.instance
+    }
+
     pub(crate) fn next_id(&mut self) -> u64 {
         self.last_id += 1;
         self.last_id

@@ -22,6 +22,7 @@ pub(crate) enum Timer {
     Map,
     Crashes,
     Startup,
+    Links,
 }
 
 /// Each timer has one deadline, except those that were [added](Self::add).

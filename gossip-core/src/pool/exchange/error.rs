@@ -65,7 +65,7 @@ fn because(reason: &str) -> String {
 /// Whether the receiver's application accepted a message.
 pub type Verdict = Result<(), Refusal>;
 
-/// Why a reliable message was not delivered to the receiver's application.
+/// Why a reliable message or a request was not delivered to the receiver's application.
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
@@ -88,6 +88,30 @@ pub enum Refusal {
     #[error("the message was addressed to an earlier process")]
     #[doc(hidden)]
     Outdated(u64),
+    /// The receiver doesn't serve the topic of the request.
+    #[error("it does not serve this topic")]
+    UnknownTopic,
+    /// The topic has reached its limit of unfinished requests.
+    #[error("it has too many unfinished requests for this topic")]
+    TopicFull,
+    /// The receiver has begun to leave the pool.
+    #[error("it is leaving")]
+    Leaving,
+    /// The timeout expired before the call was written, or before the receiver's application got it.
+    #[error("the timeout expired before it could take the call")]
+    Expired,
+    /// No live member has the name or the address of the request.
+    #[error("it is not a live member")]
+    NoMember,
+    /// The member has no links, for example because it is a Go node.
+    #[error("it does not support requests")]
+    NoLinks,
+    /// No connection to the member could be opened, or the member died before the request was written.
+    #[error("it could not be reached")]
+    Unreachable,
+    /// This node has reached its own limit on the bytes of open calls.
+    #[error("this node already has 64 MiB of calls that are waiting")]
+    Backlog,
 }
 
 impl Refusal {
@@ -99,6 +123,12 @@ impl Refusal {
             Self::Failed => vec![3],
             Self::OtherName => vec![4],
             Self::Outdated(epoch) => [&[5][..], &epoch.to_be_bytes()].concat(),
+            Self::UnknownTopic => vec![6],
+            Self::TopicFull => vec![7],
+            Self::Leaving => vec![8],
+            Self::Expired => vec![9],
+            // These arise at the caller. An application that passes one on hasn't accepted the call.
+            Self::NoMember | Self::NoLinks | Self::Unreachable | Self::Backlog => vec![2],
             Self::Other(byte) => vec![byte],
         }
     }
@@ -112,6 +142,10 @@ impl Refusal {
             (3, _) => Self::Failed,
             (4, _) => Self::OtherName,
             (5, Some(epoch)) => Self::Outdated(u64::from_be_bytes(*epoch)),
+            (6, _) => Self::UnknownTopic,
+            (7, _) => Self::TopicFull,
+            (8, _) => Self::Leaving,
+            (9, _) => Self::Expired,
             (other, _) => Self::Other(other),
         })
     }

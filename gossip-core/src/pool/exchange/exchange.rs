@@ -1,5 +1,7 @@
 //! The exchange itself: what it does with each input, by stage.
 
+mod linking;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,6 +53,8 @@ pub struct Exchange {
     is_map: bool,
     /// The host can keep an inbound connection as a watch.
     allows_watch: bool,
+    /// The host has links.
+    allows_link: bool,
     /// The peer may take this connection for a watch.
     is_watch: bool,
     traffic: Traffic,
@@ -115,7 +119,7 @@ impl Exchange {
     }
 
     /// The connection is established. Queues the request in one piece with its prefix and label.
-    pub fn handle_connected(&mut self, _now: Time) {
+    pub fn handle_connected(&mut self, now: Time) {
         let opening = match std::mem::replace(&mut self.stage, ExchangeStage::Over) {
             ExchangeStage::Connecting(opening) => opening,
             other => return self.stage = other,
@@ -138,6 +142,7 @@ impl Exchange {
                 self.is_watch = true;
                 Expected::Ack { seq, of: AckFor::Watch }
             }
+            Opening::Link { seq, node, hello, since } => self.put_hello(now, seq, &node, *hello, since),
             Opening::User { payload, ticket } => {
                 self.put(true, &stream::encode_user(&payload, Some(&ticket)));
                 Expected::Ack { seq: ticket.seq(), of: AckFor::Message }
@@ -168,6 +173,7 @@ impl Exchange {
             }
             ExchangeInput::Reply(answer) => self.handle_reply(now, &answer),
             ExchangeInput::Finish => self.handle_finish(now),
+            ExchangeInput::Link(input) => self.handle_link_input(now, input),
         }
     }
 
@@ -247,6 +253,7 @@ impl Exchange {
             ExchangeStage::Asking(_) | ExchangeStage::Awaiting(_) | ExchangeStage::Reading => {
                 self.reader.push(chunk)
             }
+            ExchangeStage::Linked(_) => return self.handle_link_bytes(now, chunk),
             // No member sends anything on a watch.
             ExchangeStage::Watching => return self.end(Ok(())),
             // One message in each direction at a time: whatever else comes is ignored.
@@ -280,7 +287,7 @@ impl Exchange {
     pub fn handle_eof(&mut self, _now: Time) {
         match self.stage {
             ExchangeStage::Reading if !self.reader.has_begun() => self.end(Ok(())),
-            ExchangeStage::Idle => self.end(Ok(())),
+            ExchangeStage::Idle | ExchangeStage::Linked(_) => self.end(Ok(())),
             ExchangeStage::Watching => {
                 self.news.push_back(ExchangeNews::HungUp);
                 self.end(Ok(()));
@@ -293,6 +300,7 @@ impl Exchange {
             // The peer has given up: it does not wait for the verdict.
             ExchangeStage::Connecting(_)
             | ExchangeStage::AwaitingVerdict { .. }
+            | ExchangeStage::LinkOffered { .. }
             | ExchangeStage::WatchOffered { .. } => self.end(Err(ExchangeError::Closed)),
             ExchangeStage::Parked { .. }
             | ExchangeStage::Acknowledging
@@ -308,7 +316,8 @@ impl Exchange {
             // The first error is the cause.
             ExchangeStage::Ending(Err(first)) => self.end(Err(first)),
             ExchangeStage::Over => {}
-            ExchangeStage::Idle => self.end(Ok(())),
+            // A link resumes on another connection, so nothing has failed.
+            ExchangeStage::Idle | ExchangeStage::Linked(_) => self.end(Ok(())),
             _ if self.is_idle => self.end(Ok(())),
             _ => self.end(Err(error)),
         }
@@ -370,6 +379,7 @@ impl Exchange {
                 let ending = std::mem::replace(ending, Ok(()));
                 self.end(ending);
             }
+            ExchangeStage::Linked(_) => self.handle_link_written(now),
             _ => {}
         }
     }
@@ -385,7 +395,7 @@ impl Exchange {
 
     /// Bytes to be written now.
     pub fn poll_write(&mut self) -> Option<Bytes> {
-        self.outgoing.take()
+        self.outgoing.take().or_else(|| self.next_link_frame())
     }
 
     /// The next news.
@@ -396,7 +406,7 @@ impl Exchange {
     /// When [`handle_timeout`](Self::handle_timeout) must be called; `None` for a watch, and once over.
     pub fn poll_timeout(&self) -> Option<Time> {
         let is_timed = !matches!(self.stage, ExchangeStage::Watching | ExchangeStage::Over);
-        is_timed.then_some(self.deadline)
+        is_timed.then_some(self.deadline).filter(|deadline| !self.is_link() || *deadline < Time::FAR)
     }
 
     /// The traffic so far. When the exchange has ended or is dropped, pass it to
@@ -465,6 +475,7 @@ impl Exchange {
             gave_up: false,
             is_map: false,
             allows_watch: false,
+            allows_link: false,
             is_watch: false,
             traffic: Traffic::default(),
         }
@@ -505,7 +516,9 @@ impl Exchange {
                 self.stage = ExchangeStage::WatchOffered { seq };
                 self.news.push_back(ExchangeNews::WatchAsked(request));
             }
-            Frame::Ping { seq, node } | Frame::Watch { seq, node, .. }
+            // The caller checks the name, because it knows which of its calls are meant for any node.
+            Frame::Hello { seq, hello, .. } if self.allows_link => self.handle_hello(now, seq, hello),
+            Frame::Ping { seq, node } | Frame::Watch { seq, node, .. } | Frame::Hello { seq, node, .. }
                 if node.is_empty() || node == self.name =>
             {
                 self.deadline = now + self.timeout;
@@ -547,7 +560,7 @@ impl Exchange {
                 self.send_last(&encode_ack(ticket.seq(), None), Ok(()));
             }
             Frame::UnknownStep { ticket: None } => self.end(Ok(())),
-            Frame::Ping { .. } | Frame::Watch { .. } => {
+            Frame::Ping { .. } | Frame::Watch { .. } | Frame::Hello { .. } => {
                 self.traffic.misdirected = true;
                 self.end(Ok(()));
             }
@@ -569,8 +582,13 @@ impl Exchange {
             (Expected::Ack { seq: expected, .. }, Frame::Ack { seq: found, .. }) => {
                 self.end(Err(ExchangeError::WrongSeq { expected, found }));
             }
+            (Expected::Welcome(greeting), Frame::Ack { seq, payload }) => {
+                self.handle_welcome(now, greeting, seq, &payload);
+            }
             (Expected::State, frame) => self.refuse_type(MessageType::PushPull, &frame),
-            (Expected::Ack { .. }, frame) => self.refuse_type(MessageType::Ack, &frame),
+            (Expected::Ack { .. } | Expected::Welcome(_), frame) => {
+                self.refuse_type(MessageType::Ack, &frame)
+            }
         }
     }
 

@@ -33,6 +33,8 @@ mod aliases;
 pub mod error;
 #[allow(clippy::module_inception)]
 pub mod exchange;
+#[doc(hidden)]
+pub mod link;
 pub mod news;
 pub mod own_state;
 mod stage;

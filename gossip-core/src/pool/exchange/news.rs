@@ -5,7 +5,9 @@ use bytes::Bytes;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::exchange::error::{ExchangeError, Verdict};
+use crate::pool::exchange::link::{LinkInput, LinkNews};
 use crate::pool::exchange::own_state::OwnState;
+use crate::wire::link::Hello;
 use crate::wire::message::Ticket;
 use crate::wire::push_pull::RemoteState;
 use crate::wire::step::StepRequest;
@@ -28,6 +30,9 @@ pub enum Opening {
     Rows { message: Bytes, ticket: Ticket },
     /// A TCP ping that asks the peer to keep the connection as a watch.
     Watch { seq: u32, node: NodeName, request: WatchRequest },
+    /// A TCP ping that opens the connection of a link. `since` is when connecting began.
+    #[doc(hidden)]
+    Link { seq: u32, node: NodeName, hello: Box<Hello>, since: Time },
 }
 
 /// An input that a machine has for an [`Exchange`](super::Exchange). Keep this type small: each connection has room for
@@ -44,6 +49,9 @@ pub enum ExchangeInput {
     Reply(Bytes),
     /// For [`handle_finish`](super::Exchange::handle_finish).
     Finish,
+    /// For the connection of a link.
+    #[doc(hidden)]
+    Link(LinkInput),
 }
 
 impl ExchangeInput {
@@ -52,7 +60,7 @@ impl ExchangeInput {
         match self {
             Self::State(state) => state.encoded_len(),
             Self::Message { payload, .. } | Self::Reply(payload) => payload.len(),
-            Self::Verdict { .. } | Self::Finish => 0,
+            Self::Verdict { .. } | Self::Finish | Self::Link(_) => 0,
         }
     }
 }
@@ -95,6 +103,9 @@ pub enum ExchangeNews {
     WatchAnswered(WatchResponse),
     /// The peer has closed a watch with a FIN. The exchange ends next.
     HungUp,
+    /// News from the connection of a link.
+    #[doc(hidden)]
+    Link(LinkNews),
     /// The exchange is complete.
     Finished,
     /// The exchange has failed.

@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
+use crate::base::time::Time;
 use crate::pool::exchange::error::ExchangeError;
+use crate::pool::exchange::link::Channel;
 use crate::pool::exchange::news::Opening;
+use crate::wire::link::Random;
 
 #[derive(Debug)]
 pub(super) enum ExchangeStage {
@@ -27,6 +30,10 @@ pub(super) enum ExchangeStage {
     WatchOffered { seq: u32 },
     /// The connection is a watch. Neither side sends anything more.
     Watching,
+    /// Inbound, the response to a hello with these random bytes is outstanding.
+    LinkOffered { seq: u32, random: Random },
+    /// The connection carries the frames of a link.
+    Linked(Box<Channel>),
     /// The last message is being written; then this is the end.
     Ending(Result<(), ExchangeError>),
     /// It has ended.
@@ -38,6 +45,17 @@ pub(super) enum ExchangeStage {
 pub(super) enum Expected {
     State,
     Ack { seq: u32, of: AckFor },
+    Welcome(Greeting),
+}
+
+/// A hello that has been sent.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Greeting {
+    pub(super) seq: u32,
+    pub(super) random: Random,
+    pub(super) sent: Time,
+    /// How long connecting took.
+    pub(super) connecting: Duration,
 }
 
 /// What an ack is for.

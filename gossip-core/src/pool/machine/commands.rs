@@ -21,6 +21,7 @@ use crate::pool::parts::broadcast;
 use crate::pool::parts::migration::coordinator::Coordinator;
 use crate::swim::diagnosis::explanation::Explanation;
 use crate::swim::effect::Body;
+use crate::wire::limits::USER_MESSAGE_MAX;
 use crate::wire::message::Dead;
 
 /// The longest ack payload. It shares the datagram of every ack with broadcasts.
@@ -191,7 +192,14 @@ impl Machine {
         timeout: Option<Duration>,
     ) -> Result<TaskId, CommandError> {
         self.at(now);
-        self.sending.send(&mut self.context, to, message, timeout)
+        fits("message", message.len(), USER_MESSAGE_MAX)?;
+        self.context.check_name(&to)?;
+        let context = &mut self.context;
+        let timeout = timeout.unwrap_or(context.config.tcp_timeout);
+        Ok(match &mut self.links {
+            Some(links) if links.carries(context, &to) => links.send(context, to, message, timeout),
+            _ => self.sending.send(context, to, message, timeout),
+        })
     }
 
     /// Pings `to` once, directly. Without a timeout it waits for `probe_timeout`.
@@ -323,6 +331,7 @@ impl Machine {
             }
             Some(TaskKind::Doctor) => self.doctor.cancel(context),
             Some(TaskKind::Send) => self.sending.cancel(context, id),
+            Some(TaskKind::Call) => return self.with_links(|links, context| links.cancel(context, id)),
             Some(TaskKind::Ping) => context.swim.cancel_ping(id),
             Some(TaskKind::Leave { .. } | TaskKind::Update | TaskKind::Ready) | None => {}
         }

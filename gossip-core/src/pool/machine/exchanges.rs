@@ -78,6 +78,7 @@ impl Machine {
                 self.tcp_pings.on_ack(context, id);
                 self.with_map(|map, context| map.on_tcp_ack(context, id));
             }
+            ExchangeNews::Link(news) => self.with_links(|links, context| links.on_news(context, id, news)),
             ExchangeNews::Finished => self.exchange_ended(id, None),
             ExchangeNews::Failed(error) => self.exchange_ended(id, Some(error)),
         }
@@ -101,7 +102,9 @@ impl Machine {
     /// the exchange has ended.
     pub fn handle_verdict(&mut self, now: Time, id: ExchangeId, verdict: Verdict) {
         self.at(now);
-        self.receiving.on_verdict(&mut self.context, id, verdict);
+        if !self.links.as_mut().is_some_and(|links| links.on_verdict(&mut self.context, id, verdict)) {
+            self.receiving.on_verdict(&mut self.context, id, verdict);
+        }
     }
 
     /// Closes the inbound connection that has been idle for longest, or returns false. If `is_urgent`, it may also
@@ -317,7 +320,10 @@ impl Machine {
                     self.advance_migration();
                 }
             }
-            Purpose::Inbound | Purpose::InboundPushPull | Purpose::Rows => {}
+            Purpose::Link | Purpose::Inbound | Purpose::InboundLink => {
+                self.with_links(|links, context| links.on_end(context, id, error));
+            }
+            Purpose::InboundPushPull | Purpose::Rows => {}
         }
     }
 

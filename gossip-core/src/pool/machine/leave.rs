@@ -47,6 +47,7 @@ impl Machine {
             self.context.swim.begin_leave();
             self.broadcast.on_leave(&mut self.context, until_announcement);
             self.with_map(|map, context| map.on_leave(context));
+            self.with_links(|links, _| links.on_leave());
         }
         self.end_leaves();
         Ok(id)
@@ -75,6 +76,9 @@ impl Machine {
             return;
         }
         if self.context.swim.is_goodbye_heard() || !self.context.swim.has_peers() {
+            if self.links.as_ref().is_some_and(|links| links.owes_results(self.context.now())) {
+                return;
+            }
             // A node that has left doesn't reconnect, so waiting wouldn't help.
             let has_failed = self.broadcast.is_unwitnessed(&self.context);
             for id in std::mem::take(&mut self.leaves.deadlines).into_keys() {
@@ -107,13 +111,20 @@ impl Machine {
         if self.context.now() < deadline {
             return self.context.timers.set(deadline, Timer::TaskEnd(id));
         }
-        let is_gossiped = self.context.tasks.kind(id) == Some(TaskKind::Leave { gossiped: true });
+        let swim = &self.context.swim;
+        let is_gossiped = self.context.tasks.kind(id) == Some(TaskKind::Leave { gossiped: true })
+            || swim.is_goodbye_heard()
+            || !swim.has_peers();
         let is_unwitnessed = self.broadcast.is_unwitnessed(&self.context);
-        let is_delivered = self.has_delivered() && !is_unwitnessed;
+        let requests = self.links.as_ref().is_some_and(|links| links.owes_replies(self.context.now()));
+        let is_delivered = self.has_delivered() && !is_unwitnessed && !requests;
         if !is_delivered {
             let broadcasts = self.broadcast.is_delivering(&self.context) || is_unwitnessed;
             let map = self.is_handing_over();
-            info!(broadcasts, map, "the leave has timed out before members confirmed this node's data");
+            info!(
+                broadcasts,
+                map, requests, "the leave has timed out before members confirmed this node's data"
+            );
         }
         self.context.finish(id, if is_gossiped && is_delivered { Outcome::Left } else { Outcome::TimedOut });
     }

@@ -7,6 +7,7 @@ mod exchanges;
 mod inbound;
 mod layers;
 mod leave;
+pub(crate) mod links;
 mod map;
 mod outbound;
 #[cfg(feature = "sim")]
@@ -29,6 +30,7 @@ use crate::pool::parts::admission::Admission;
 use crate::pool::parts::broadcast::Broadcast;
 use crate::pool::parts::crashes::Crashes;
 use crate::pool::parts::doctor::Doctor;
+use crate::pool::parts::links::Links;
 use crate::pool::parts::map::SharedMap;
 use crate::pool::parts::messages::receiving::Receiving;
 use crate::pool::parts::messages::sending::Sending;
@@ -86,6 +88,8 @@ pub struct Machine {
     /// `None` unless the host has turned crash detection on.
     crashes: Option<Box<Crashes>>,
     doctor: Doctor,
+    /// `None` unless the host has turned links on.
+    links: Option<Box<Links>>,
     /// `None` without a `map_size`.
     map: Option<Box<SharedMap>>,
     /// The migration that this node is running.
@@ -132,6 +136,7 @@ impl Machine {
             broadcast,
             crashes: None,
             doctor: Doctor::default(),
+            links: None,
             map: None,
             coordinator: None,
             participant: Participant::default(),
@@ -201,6 +206,7 @@ impl Machine {
             Timer::Map => self.with_map(SharedMap::tick),
             Timer::Crashes => self.wake_crashes(),
             Timer::Startup => self.advance_startup(),
+            Timer::Links => self.with_links(|links, _| links.on_timer()),
             Timer::Doctor => self.doctor.tick(context),
             Timer::Migration => {
                 coordinator::tick(context);
@@ -232,6 +238,7 @@ impl Machine {
             self.generation = generation;
             self.sending.close_idle(&mut self.context, None);
             self.receiving.close_idle(&mut self.context);
+            self.with_links(Links::on_layers_changed);
         }
         let action = match &mut self.crashes {
             Some(crashes) => crashes.poll_action(&mut self.context),
@@ -241,6 +248,11 @@ impl Machine {
             Some(Action::Done { id, outcome }) if self.is_startup_join(id) => {
                 self.startup_join_ended(outcome);
                 self.poll_action()
+            }
+            // Another part may have closed a connection on which only a hello has arrived.
+            Some(Action::Drop { id }) => {
+                self.with_links(|links, context| links.on_end(context, id, None));
+                Some(Action::Drop { id })
             }
             action => action,
         }
@@ -269,6 +281,9 @@ impl Machine {
                 Effect::PushPull(_) => map.on_push_pull(context),
                 _ => {}
             }
+        }
+        if let (Some(links), Effect::Left(member) | Effect::Restarted(member)) = (&mut self.links, &effect) {
+            links.on_member_ended(context, member);
         }
         match effect {
             Effect::Joined(member) => {

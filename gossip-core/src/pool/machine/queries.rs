@@ -93,6 +93,9 @@ impl Machine {
         if let Some(crashes) = &self.crashes {
             crashes.fill_gauges(&mut stats);
         }
+        if let Some(links) = &self.links {
+            links.fill_gauges(&mut stats);
+        }
         self.rejoin.fill_gauges(&mut stats);
         for record in swim.roster().iter() {
             if let Some(count) = stats.members.get_mut(record.state as usize) {

@@ -5,6 +5,7 @@ pub(crate) mod admission;
 pub(crate) mod broadcast;
 pub(crate) mod crashes;
 pub(crate) mod doctor;
+pub(crate) mod links;
 pub(crate) mod map;
 pub(crate) mod messages;
 pub(crate) mod migration;

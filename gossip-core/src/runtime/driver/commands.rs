@@ -18,6 +18,11 @@ impl Driver {
             Command::Task { task, timeout, progress, reply } => {
                 self.begin(now, task, timeout, TaskCaller { call, reply, progress })
             }
+            Command::Request { request, timeout, reply } => {
+                if let Some(id) = self.core.machine.request(now, request, timeout) {
+                    self.calls.add_request(id, call, reply);
+                }
+            }
             Command::Broadcast { name, message, timeout, reply } => {
                 let sent = self.core.broadcast(now, name, message, timeout);
                 self.note_queued();
@@ -117,7 +122,7 @@ impl Driver {
         }
         match begun {
             Ok(id) => self.calls.add_task(id, caller),
-            Err(error) => _ = caller.reply.send(Err(error)),
+            Err(error) => caller.reply.send(Err(error)),
         }
     }
 }

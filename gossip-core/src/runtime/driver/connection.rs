@@ -60,6 +60,7 @@ pub(super) struct ConnectionTask {
     instructions: UnboundedReceiver<Box<ExchangeInput>>,
     /// The driver knows that the exchange has ended.
     is_reported: bool,
+    link_reads: Arc<Semaphore>,
     resources: Arc<PoolResources>,
 }
 
@@ -123,10 +124,11 @@ impl ConnectionTask {
         exchange: Exchange,
         request: FirstRequest,
         instructions: UnboundedReceiver<Box<ExchangeInput>>,
+        link_reads: Arc<Semaphore>,
         resources: Arc<PoolResources>,
     ) -> Self {
         let deadline = Deadline::new(resources.clock);
-        Self { id, exchange, request, deadline, instructions, is_reported: false, resources }
+        Self { id, exchange, request, deadline, instructions, is_reported: false, link_reads, resources }
     }
 
     pub(super) async fn connect(&mut self, to: SocketAddr) {
@@ -250,20 +252,26 @@ impl ConnectionTask {
         }
         match event {
             SocketEvent::Instruction(input) => {
-                let is_verdict = matches!(*input, ExchangeInput::Verdict { .. });
+                let is_urgent = matches!(*input, ExchangeInput::Verdict { .. } | ExchangeInput::Link(_));
                 run_blocking(&self.resources.blocking_permits, input.encoded_len(), || {
                     self.exchange.handle_input(now, *input)
                 })
                 .await;
-                if is_verdict {
-                    self.write_verdict(socket, now);
+                if is_urgent && socket.unwritten.is_empty() {
+                    self.write_at_once(socket, now);
                 }
             }
             SocketEvent::Released => {
                 self.is_reported = true;
                 return Break(SocketEnd::Over);
             }
-            SocketEvent::Written(Ok(count)) => self.on_written(socket, now, count),
+            SocketEvent::Written(Ok(count)) => {
+                self.on_written(socket, now, count);
+                // The next frame of a link has been compressed and encrypted meanwhile.
+                if !socket.unwritten.is_empty() {
+                    self.share_thread(socket, now).await;
+                }
+            }
             SocketEvent::Read(Ok(0)) => self.on_eof(socket, now).await,
             SocketEvent::Read(Ok(count)) => self.on_read(socket, now, count).await?,
             SocketEvent::Written(Err(error)) | SocketEvent::Read(Err(error)) => {
@@ -274,11 +282,11 @@ impl ConnectionTask {
         Continue(())
     }
 
-    /// Writes a verdict at once. The driver may end the exchange next, and a normal close without the verdict would
-    /// tell the sender that its message was not accepted.
-    fn write_verdict(&mut self, socket: &mut OpenSocket, now: Time) {
-        let Some(verdict) = self.exchange.poll_write() else { return };
-        socket.unwritten = verdict;
+    /// Writes a verdict or a frame at once. The driver may end the exchange next, and the sender would then not learn
+    /// that its message was accepted.
+    fn write_at_once(&mut self, socket: &mut OpenSocket, now: Time) {
+        let Some(bytes) = self.exchange.poll_write() else { return };
+        socket.unwritten = bytes;
         if let Ok(count) = socket.stream.try_write(&socket.unwritten) {
             self.on_written(socket, now, count);
         }
@@ -286,6 +294,7 @@ impl ConnectionTask {
 
     fn on_written(&mut self, socket: &mut OpenSocket, now: Time, count: usize) {
         socket.unwritten.advance(count);
+        self.exchange.note_time(now);
         if !socket.unwritten.is_empty() {
             self.exchange.handle_partly_written(now, socket.unwritten.len());
         } else if let Some(next) = self.exchange.poll_write() {
@@ -317,21 +326,40 @@ impl ConnectionTask {
             return Continue(());
         }
         self.request = FirstRequest::Settled;
-        run_blocking(&self.resources.blocking_permits, self.exchange.decoded_len(bytes), || {
-            self.exchange.handle_bytes(now, bytes)
-        })
-        .await;
+        if self.exchange.is_link() {
+            self.read_frames(now, bytes).await;
+        } else {
+            run_blocking(&self.resources.blocking_permits, self.exchange.decoded_len(bytes), || {
+                self.exchange.handle_bytes(now, bytes)
+            })
+            .await;
+        }
         if count == socket.chunk.len() && count < CHUNK_MAX {
             socket.chunk = vec![0; 4 * count];
         }
-        socket.worked += self.resources.clock.now().since(now);
+        self.share_thread(socket, now).await;
+        Continue(())
+    }
+
+    /// Passes the frames of a link to the driver, as soon as it has room for them.
+    async fn read_frames(&mut self, now: Time, bytes: &[u8]) {
+        // The semaphore is never closed, so this can't fail.
+        let Ok(permit) = Arc::clone(&self.link_reads).acquire_owned().await else { return };
+        self.exchange.handle_bytes(now, bytes);
+        if let Some(batch) = self.exchange.poll_frames() {
+            let _ = self.resources.inputs.send(Input::Frames(self.id, batch, permit));
+        }
+    }
+
+    /// Yields if the task has worked for long. Its latest step began at `begun`.
+    async fn share_thread(&mut self, socket: &mut OpenSocket, begun: Time) {
+        socket.worked += self.resources.clock.now().since(begun);
         if socket.worked >= LONG_TURN {
             // A task that was woken on this thread cannot move to another one.
             socket.worked = Duration::ZERO;
             self.report();
             yield_now().await;
         }
-        Continue(())
     }
 
     fn repeat_if_late(&mut self, socket: &OpenSocket, now: Time) -> ControlFlow<SocketEnd> {

@@ -77,6 +77,7 @@ impl Driver {
         if self.core.machine.detects_crashes() {
             exchange.allow_watch();
         }
+        exchange.allow_link();
         self.streams.serve(id, exchange, inbound.stream);
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::oneshot::Sender;
 
 use crate::base::addr::Target;
@@ -14,15 +15,18 @@ use crate::pool::api::action::{Outcome, Reply};
 use crate::pool::api::error::CommandError;
 use crate::pool::api::joined::Joined;
 use crate::pool::api::migration::{MigrationProgress, Step};
+use crate::pool::api::request::{OutgoingRequest, Rejection, RequestError, RequestId};
 use crate::pool::core::Task;
 use crate::pool::exchange::traffic::Traffic;
 use crate::pool::exchange::{ExchangeNews, Verdict};
 use crate::pool::machine::Machine;
 use crate::pool::machine::crashes::WatchSignal;
+use crate::runtime::driver::reply::ReplyTo;
 use crate::runtime::error::Error;
 use crate::runtime::events::subscriber::Subscriber;
 use crate::runtime::node::lookup::Resolved;
 use crate::runtime::stats::DriverStats;
+use crate::wire::link::Batch;
 
 /// An input for the driver of a pool.
 pub(crate) enum Input {
@@ -32,6 +36,12 @@ pub(crate) enum Input {
     Stream(InboundStream),
     /// An exchange has made progress or ended.
     News(ExchangeId, ExchangeNews),
+    /// Frames have arrived on the connection of a link. The permit limits how many wait for the driver.
+    Frames(ExchangeId, Batch, OwnedSemaphorePermit),
+    /// The application has responded to a request.
+    Response(RequestId, Result<Bytes, Rejection>),
+    /// The application serves a topic with this queue and this limit, or has stopped serving it.
+    Serve(Arc<str>, Option<(Subscriber, usize)>),
     /// The byte counts of an exchange that has ended.
     Traffic(Traffic),
     /// Another pool of the node has news about a watch.
@@ -65,8 +75,10 @@ pub(crate) enum Command {
         task: Task,
         timeout: Duration,
         progress: Option<Progress>,
-        reply: Sender<Result<Outcome, CommandError>>,
+        reply: ReplyTo<Result<Outcome, CommandError>>,
     },
+    /// A request to a member.
+    Request { request: OutgoingRequest, timeout: Duration, reply: ReplyTo<Result<Bytes, RequestError>> },
     /// A broadcast that waits up to `timeout` for room.
     Broadcast { name: Bytes, message: Bytes, timeout: Duration, reply: Sender<Result<(), CommandError>> },
     /// A function to run on the machine. It sends its own reply.

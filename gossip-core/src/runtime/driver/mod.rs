@@ -16,13 +16,16 @@ mod deadline;
 mod first_request;
 mod inbound;
 pub(crate) mod input;
+mod links;
 pub(crate) mod permits;
 mod publishing;
+pub(crate) mod reply;
 mod seeds;
 mod sleep;
 pub(crate) mod streams;
 mod waiting;
 
+use std::collections::BTreeMap;
 use std::mem;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -43,6 +46,7 @@ use crate::net::udp::pool_inbox::InboxReceiver;
 use crate::pool::api::action::kinds::{EventKind, EventKinds};
 use crate::pool::api::action::{Action, Notice};
 use crate::pool::core::PoolCore;
+use crate::pool::exchange::link::LinkNews;
 use crate::pool::exchange::{Broken, Exchange, ExchangeNews, Opening, Refusal};
 use crate::pool::machine::{Machine, Received};
 use crate::runtime::driver::connection::LONG_TURN;
@@ -51,7 +55,7 @@ use crate::runtime::driver::sleep::Sleep;
 use crate::runtime::driver::streams::Streams;
 use crate::runtime::driver::waiting::WaitingCalls;
 use crate::runtime::entropy;
-use crate::runtime::events::subscriber::PendingNotice;
+use crate::runtime::events::subscriber::{PendingNotice, Subscriber};
 use crate::runtime::node::address::OwnAddress;
 use crate::runtime::node::pool::PoolInner;
 use crate::runtime::node::watches::PoolWatches;
@@ -106,6 +110,8 @@ pub(crate) struct Driver {
     streams: Streams,
     watches: PoolWatches,
     calls: WaitingCalls,
+    /// The queue of each topic that the application serves.
+    servers: BTreeMap<Arc<str>, Subscriber>,
     /// They are cancelled together at the end of the turn, so that one doesn't make room for the next to begin.
     abandoned: Vec<CallId>,
     /// Notices, held back until the view includes their changes.
@@ -165,6 +171,7 @@ impl Driver {
             streams,
             watches,
             calls: WaitingCalls::default(),
+            servers: BTreeMap::new(),
             abandoned: Vec::new(),
             pending_notices: Vec::new(),
             pending_bytes: 0,
@@ -350,6 +357,12 @@ impl Driver {
                 }
                 self.core.machine.handle_exchange(now, id, news);
             }
+            Input::Frames(id, batch, _permit) => {
+                self.streams.exempt_inbound(id);
+                self.core.machine.handle_exchange(now, id, ExchangeNews::Link(LinkNews::Frames(batch)));
+            }
+            Input::Response(id, response) => self.core.machine.respond(now, id, response),
+            Input::Serve(topic, server) => self.set_server(topic, server),
             Input::Traffic(traffic) => return self.core.machine.handle_traffic(traffic),
             Input::Watch(signal) => self.core.machine.handle_watch_signal(now, signal),
             Input::Reply(id, reply) => self.core.machine.handle_reply(now, id, reply),
@@ -408,6 +421,11 @@ impl Driver {
         while self.core.machine.has_crash_work() {
             self.watches.with_table(|table| self.core.machine.serve_crashes(now, table));
             self.drain(now);
+        }
+        self.flush_links(now);
+        if self.stopping {
+            self.core.machine.close_links();
+            self.flush_links(now);
         }
         self.note_queued();
         while let Some((id, result)) = self.core.poll_broadcast() {

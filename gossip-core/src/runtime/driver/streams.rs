@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::net::TcpStream;
+use tokio::sync::Semaphore;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use crate::base::ids::ExchangeId;
@@ -23,6 +24,9 @@ use crate::runtime::node::resources::PoolResources;
 /// The limit on inbound connections that a pool serves at once.
 pub(crate) const INBOUND_MAX: usize = 256;
 
+/// The limit on reads from links that the driver hasn't handled. Without one, fast peers could fill its channel.
+const LINK_READS_MAX: usize = 16;
+
 /// The driver's handles to the connections of a pool.
 pub(crate) struct Streams {
     open: BTreeMap<ExchangeId, StreamHandle>,
@@ -31,13 +35,15 @@ pub(crate) struct Streams {
     outbound: usize,
     /// Each accepted connection holds a clone until its task has had its first turn.
     unread: Arc<()>,
+    /// One permit for each read from a link that may wait for the driver.
+    link_reads: Arc<Semaphore>,
     resources: Arc<PoolResources>,
 }
 
 #[derive(Debug)]
 struct StreamHandle {
     instructions: UnboundedSender<Box<ExchangeInput>>,
-    /// `None` for a watch.
+    /// `None` for a watch, and for the inbound connection of a link.
     counted: Option<Opener>,
 }
 
@@ -49,7 +55,8 @@ enum Opener {
 
 impl Streams {
     pub(crate) fn new(resources: Arc<PoolResources>) -> Self {
-        Self { open: BTreeMap::new(), inbound: 0, outbound: 0, unread: Arc::default(), resources }
+        let link_reads = Arc::new(Semaphore::new(LINK_READS_MAX));
+        Self { open: BTreeMap::new(), inbound: 0, outbound: 0, unread: Arc::default(), link_reads, resources }
     }
 
     /// Whether one more inbound connection may be served.
@@ -105,6 +112,13 @@ impl Streams {
         self.uncount(counted);
     }
 
+    /// The same for a link, if a peer has opened its connection.
+    pub(crate) fn exempt_inbound(&mut self, id: ExchangeId) {
+        if self.open.get(&id).is_some_and(|held| matches!(held.counted, Some(Opener::Peer))) {
+            self.exempt(id);
+        }
+    }
+
     /// Ends an exchange and closes its connection.
     pub(crate) fn close(&mut self, id: ExchangeId) {
         let counted = self.open.remove(&id).and_then(|held| held.counted);
@@ -132,6 +146,13 @@ impl Streams {
                 FirstRequest::Made(Bytes::new())
             }
         };
-        ConnectionTask::new(id, exchange, request, receiver, Arc::clone(&self.resources))
+        ConnectionTask::new(
+            id,
+            exchange,
+            request,
+            receiver,
+            Arc::clone(&self.link_reads),
+            Arc::clone(&self.resources),
+        )
     }
 }

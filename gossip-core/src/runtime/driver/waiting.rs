@@ -3,16 +3,20 @@
 use std::collections::BTreeMap;
 use std::mem;
 
+use bytes::Bytes;
 use tokio::sync::oneshot::Sender;
 
 use crate::base::ids::TaskId;
 use crate::pool::api::action::Outcome;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::migration::MigrationProgress;
+use crate::pool::api::request::RequestError;
 use crate::pool::core::{BroadcastId, PoolCore};
 use crate::runtime::driver::input::{CallId, Progress};
+use crate::runtime::driver::reply::ReplyTo;
 
-pub(crate) type TaskReply = Sender<Result<Outcome, CommandError>>;
+pub(crate) type TaskReply = ReplyTo<Result<Outcome, CommandError>>;
+pub(crate) type RequestReply = ReplyTo<Result<Bytes, RequestError>>;
 pub(crate) type BroadcastReply = Sender<Result<(), CommandError>>;
 
 /// The calls that wait for a pool. The pool reports the end of each exactly once.
@@ -21,8 +25,10 @@ pub(crate) struct WaitingCalls {
     calls: BTreeMap<CallId, Awaited>,
     tasks: BTreeMap<TaskId, TaskCaller>,
     broadcasts: BTreeMap<BroadcastId, (CallId, BroadcastReply)>,
+    requests: BTreeMap<TaskId, (CallId, RequestReply)>,
     /// Held back until the member list shows the outcome.
     done: Vec<(TaskReply, Outcome)>,
+    replied: Vec<(RequestReply, Result<Bytes, RequestError>)>,
 }
 
 enum Awaited {
@@ -46,6 +52,18 @@ impl WaitingCalls {
     pub(crate) fn add_broadcast(&mut self, id: BroadcastId, call: CallId, reply: BroadcastReply) {
         self.calls.insert(call, Awaited::Broadcast(id));
         self.broadcasts.insert(id, (call, reply));
+    }
+
+    pub(crate) fn add_request(&mut self, id: TaskId, call: CallId, reply: RequestReply) {
+        self.calls.insert(call, Awaited::Task(id));
+        self.requests.insert(id, (call, reply));
+    }
+
+    pub(crate) fn end_request(&mut self, id: TaskId, result: Result<Bytes, RequestError>) {
+        if let Some((call, reply)) = self.requests.remove(&id) {
+            self.calls.remove(&call);
+            self.replied.push((reply, result));
+        }
     }
 
     pub(crate) fn progress(&self, id: TaskId, progress: MigrationProgress) {
@@ -83,13 +101,16 @@ impl WaitingCalls {
 
     /// Whether outcomes are held back.
     pub(crate) fn are_done(&self) -> bool {
-        !self.done.is_empty()
+        !self.done.is_empty() || !self.replied.is_empty()
     }
 
     /// Sends the outcomes that were held back.
     pub(crate) fn answer(&mut self) {
         for (reply, outcome) in mem::take(&mut self.done) {
-            let _ = reply.send(Ok(outcome));
+            reply.send(Ok(outcome));
+        }
+        for (reply, result) in mem::take(&mut self.replied) {
+            reply.send(result);
         }
     }
 }

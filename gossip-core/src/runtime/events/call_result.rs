@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::net::TcpStream;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::base::ids::PoolId;
@@ -11,7 +12,8 @@ use crate::pool::api::readiness::Readiness;
 use crate::runtime::call::{Call, Response};
 use crate::runtime::error::Error;
 
-/// The result of [`Events::call`](crate::Events::call), [`Events::dial`](crate::Events::dial) or
+/// The result of [`Events::call`](crate::Events::call), [`Events::request`](crate::Events::request),
+/// [`Events::dial`](crate::Events::dial) or
 /// [`Events::wait_ready`](crate::Events::wait_ready).
 #[derive(Debug)]
 #[non_exhaustive]
@@ -26,6 +28,8 @@ pub struct CallResult {
     pub connection: Option<TcpStream>,
     /// The result of a successful `wait_ready`.
     pub readiness: Option<Readiness>,
+    /// The reply to a successful `request`.
+    pub reply: Option<Bytes>,
     /// Whether the timeout had expired when the call ended.
     pub is_late: bool,
     /// Frees the slot when the result is dropped.
@@ -58,6 +62,7 @@ pub(crate) enum CallValue {
     Response(Response),
     Connection(TcpStream),
     Readiness(Readiness),
+    Reply(Bytes),
 }
 
 pub(crate) type CallOutcome = Result<CallValue, Error>;
@@ -125,12 +130,24 @@ impl OpenCalls {
 impl OpenCall {
     fn end(self, outcome: CallOutcome, is_late: bool) -> Ended {
         let Self { tag, pool, slot, call } = self;
-        let (result, connection, readiness) = match outcome {
-            Ok(CallValue::Response(response)) => (Ok(response), None, None),
-            Ok(CallValue::Connection(connection)) => (Ok(Response::Done), Some(connection), None),
-            Ok(CallValue::Readiness(readiness)) => (Ok(Response::Done), None, Some(readiness)),
-            Err(error) => (Err(error), None, None),
+        let result = Ok(Response::Done);
+        let mut ended = CallResult {
+            tag,
+            pool,
+            result,
+            connection: None,
+            readiness: None,
+            reply: None,
+            is_late,
+            _slot: slot,
         };
-        (CallResult { tag, pool, result, connection, readiness, is_late, _slot: slot }, call)
+        match outcome {
+            Ok(CallValue::Response(response)) => ended.result = Ok(response),
+            Ok(CallValue::Connection(connection)) => ended.connection = Some(connection),
+            Ok(CallValue::Readiness(readiness)) => ended.readiness = Some(readiness),
+            Ok(CallValue::Reply(reply)) => ended.reply = Some(reply),
+            Err(error) => ended.result = Err(error),
+        }
+        (ended, call)
     }
 }

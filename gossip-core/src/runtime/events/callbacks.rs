@@ -55,6 +55,8 @@ pub(crate) const BYTES_MAX: usize = 64 << 20;
 pub(crate) struct Callbacks {
     /// Dropped when the pool ends.
     delegate: Mutex<Option<Arc<dyn Delegate>>>,
+    /// See [`Delegate::callback_scope`].
+    scope: fn(&mut dyn FnMut()),
     /// `None` if there is no delegate, or if event queues replace it.
     wants: Option<EventKinds>,
     /// The last counters of the delegate's own queue.
@@ -85,6 +87,7 @@ impl Callbacks {
         resources: &Arc<PoolResources>,
     ) -> Arc<Self> {
         Arc::new(Self {
+            scope: delegate.as_ref().map_or(|run| run(), |delegate| delegate.callback_scope()),
             delegate: Mutex::new(delegate),
             wants,
             last_queue: Mutex::default(),
@@ -265,6 +268,10 @@ impl Callbacks {
     }
 
     fn run_notices(&self) {
+        (self.scope)(&mut || self.deliver_notices());
+    }
+
+    fn deliver_notices(&self) {
         while let Some((notice, exchange)) = self.notices.next(|queue| queue.pop()?.into_notice()) {
             let is_last = matches!(notice, Notice::Ended);
             match (notice, exchange) {

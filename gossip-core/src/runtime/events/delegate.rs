@@ -45,6 +45,13 @@ pub trait Delegate: Send + Sync {
         EventKinds::ALL
     }
 
+    /// A function that surrounds each run of notifications on a callback thread. It must call its argument once. Read
+    /// once, at registration.
+    #[doc(hidden)]
+    fn callback_scope(&self) -> fn(&mut dyn FnMut()) {
+        |run| run()
+    }
+
     /// A member joined or came back. Also called for this node when it starts.
     fn notify_join(&self, member: &Member) {}
 

@@ -2,11 +2,12 @@
 
 use crate::base::ids::{ExchangeId, PoolId};
 use crate::base::name::NodeName;
-use crate::pool::api::action::{Notice, Question};
+use crate::pool::api::action::{Notice, Question, UserMessage};
 use crate::pool::api::map::MapChange;
 use crate::pool::api::migration::MigrationKind;
 use crate::runtime::events::answer::Answer;
 use crate::runtime::events::call_result::CallResult;
+use crate::runtime::events::responder::Responder;
 use crate::runtime::log::record::Record;
 use crate::swim::node::Member;
 
@@ -44,6 +45,15 @@ pub enum Event {
     },
     /// A call that [`Events::call`](crate::Events::call) began has ended.
     Result(CallResult),
+    /// A request has arrived for a topic that the pool [serves](crate::Pool::serve).
+    Requested {
+        /// The pool, and the tag given to [`serve`](crate::Pool::serve).
+        source: Source,
+        /// The data of the request, and its caller.
+        message: UserMessage,
+        /// Use this to respond. Dropping it fails the request.
+        responder: Responder,
+    },
 }
 
 /// Where an event comes from.
@@ -108,7 +118,8 @@ impl Event {
             Self::Told { source, notice } => notice.keep(*source),
             Self::Asked { .. } => Keep::IfRoom,
             Self::Logged { .. } => Keep::IfRoomSeparately,
-            Self::Overflow { .. } | Self::Result(_) => Keep::Always,
+            // Results and requests have their own limits.
+            Self::Overflow { .. } | Self::Result(_) | Self::Requested { .. } => Keep::Always,
         }
     }
 

@@ -92,6 +92,17 @@ impl Events {
         }
     }
 
+    /// Returns the oldest event. It waits up to `timeout` for one; `None` waits for ever.
+    pub fn take_one(&self, timeout: Option<Duration>) -> Result<Event, WaitError> {
+        self.state.take(timeout, |state| {
+            state.queue.pop().ok_or(if state.queue.is_closed() {
+                WaitError::Closed
+            } else {
+                WaitError::Timeout
+            })
+        })
+    }
+
     /// Waits for the next event, on any executor. Fails once the queue is closed and empty. It is cancel-safe, and
     /// yields to other tasks regularly even if the queue is never empty.
     pub async fn next(&self) -> Result<Event, WaitError> {

@@ -6,12 +6,13 @@ use std::sync::{Arc, Weak};
 
 use crate::base::ids::{ExchangeId, PoolId};
 use crate::pool::api::action::kinds::{EventKind, EventKinds};
-use crate::pool::api::action::{Asks, Notice, Question};
+use crate::pool::api::action::{Asks, Notice, Question, UserMessage};
 use crate::pool::exchange::{Refusal, Verdict};
 use crate::runtime::events::answer::Answer;
 use crate::runtime::events::backlog::Backlog;
 use crate::runtime::events::event::{Event, Source};
 use crate::runtime::events::queue::{Events, Waker};
+use crate::runtime::events::responder::Responder;
 
 /// The options of [`Pool::subscribe`](crate::Pool::subscribe).
 ///
@@ -129,6 +130,19 @@ impl Subscriber {
     pub(crate) fn ask(&self, pool: PoolId, question: Question, answer: Answer) -> Option<Arc<Waker>> {
         let source = self.source(pool);
         self.fill(|queue| queue.push(Event::Asked { source, question, answer }))?.1
+    }
+
+    /// Queues a request unless the queue is closed or gone. Returns whether it did, and the waker to call.
+    pub(crate) fn request(
+        &self,
+        message: UserMessage,
+        responder: impl FnOnce() -> Responder,
+    ) -> (bool, Option<Arc<Waker>>) {
+        let source = self.source(message.pool);
+        let push = |queue: &mut Backlog| {
+            !queue.is_closed() && queue.push(Event::Requested { source, message, responder: responder() })
+        };
+        self.fill(push).unwrap_or_default()
     }
 
     /// Closes the queue.

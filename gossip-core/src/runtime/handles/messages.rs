@@ -37,11 +37,11 @@ interruptible!(
     /// An IP address is tried first, then a member's name; neither blocks. Anything else is a host name, which resolves
     /// to the first address of a family that this node listens on.
     pub async fn look_up(&self, text: &str, timeout: Duration) -> Result<(Target, Duration), Error> {
-        let deadline = self.0.resources.clock.now() + timeout;
-        let lookup = self.0.lookup();
-        if let Some(member) = lookup.member(text) {
+        if let Some(member) = self.0.member_named(text) {
             return Ok((member, timeout));
         }
+        let deadline = self.0.resources.clock.now() + timeout;
+        let lookup = self.0.lookup();
         let endpoint = Endpoint::parse(text, lookup.default_port)?;
         if let Some(addr) = endpoint.literal() {
             return Ok((Target { name: endpoint.name, addr }, timeout));
@@ -75,8 +75,9 @@ interruptible!(
 
     /// Sends a message over TCP and waits until it has arrived. It is delivered at most once.
     ///
-    /// A node running this library acknowledges the message when its callback has returned or its event queue holds it,
-    /// and keeps the connection for a few seconds. A Go node closes the connection instead; see [`Delivery`].
+    /// A node running this library acknowledges the message when its callback has returned or its event queue holds it.
+    /// A Go node closes the connection instead; see [`Delivery`]. Messages to a member with links arrive in the order of
+    /// the calls, even if the connection has to be replaced.
     ///
     /// The message was not delivered if `timeout` is zero, or if the [`ExchangeError`](crate::ExchangeError) is
     /// `Connect`, `ConnectTimeout` or `NotTaken` (the receiver's queue is full, it accepts no messages, or its callback

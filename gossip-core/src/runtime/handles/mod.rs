@@ -1,6 +1,6 @@
 //! The types that applications hold. They send commands to a driver and wait for its replies.
 //!
-//! `pool` defines `Pool` and `AsyncPool`; `joining`, `messages`, `keys` and `map` add the functions for their subjects.
+//! `pool` defines `Pool` and `AsyncPool`; `joining`, `messages`, `requests`, `keys` and `map` add the functions for their subjects.
 
 #[macro_use]
 mod forms;
@@ -17,3 +17,4 @@ mod pool_calls;
 mod queued_calls;
 mod readiness;
 pub(crate) mod recipient;
+pub(crate) mod requests;

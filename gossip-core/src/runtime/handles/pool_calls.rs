@@ -1,11 +1,17 @@
-//! Runs each request as a task of the node.
+//! Calls that return at once, and report their results to a function.
 
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use crate::runtime::call::{Call, Request, Response};
+use bytes::Bytes;
+
+use crate::base::addr::Target;
+use crate::pool::core::Task;
+use crate::runtime::call::{Call, Request, Response, Running};
+use crate::runtime::driver::input::Command;
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool};
+use crate::runtime::node::outcome::OutcomeReader;
 
 impl Pool {
     /// Begins `request` and returns at once. Requests reach the pool in the order of the calls, except joins, `Doctor`
@@ -20,8 +26,32 @@ impl Pool {
         timeout: Duration,
         done: impl FnOnce(Result<Response, Error>) + Send + 'static,
     ) -> Result<Call, Error> {
+        let request = match request {
+            Request::SendReliable(to, message) => return self.call_send(to, message, timeout, done),
+            Request::SendReliableTo(text, message) => match self.shared().member_named(&text) {
+                Some(to) => return self.call_send(to, message, timeout, done),
+                None => Request::SendReliableTo(text, message),
+            },
+            other => other,
+        };
         let pool = self.to_async();
         self.begin(async move { answer(&pool, request, timeout).await }, done)
+    }
+
+    /// A reliable message needs no task, which would cost more than the message.
+    fn call_send(
+        &self,
+        to: Target,
+        message: Bytes,
+        timeout: Duration,
+        done: impl FnOnce(Result<Response, Error>) + Send + 'static,
+    ) -> Result<Call, Error> {
+        let task = Task::Send(to, message);
+        let reader = OutcomeReader::new(&task, timeout);
+        self.shared().call(
+            |reply| Command::Task { task, timeout, progress: None, reply },
+            move |result| done(result.and_then(|outcome| reader.read(&outcome?))),
+        )
     }
 
     /// Runs `work` on the node's threads; `done` is called as by [`call`](Self::call).
@@ -42,7 +72,7 @@ impl Pool {
             };
             done.report(result);
         });
-        Ok(Call(call.abort_handle()))
+        Ok(Call(Running::Task(call.abort_handle())))
     }
 }
 

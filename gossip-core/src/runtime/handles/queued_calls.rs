@@ -8,6 +8,8 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use crate::base::time::Time;
 use crate::runtime::call::{Call, Request};
 use crate::runtime::error::Error;
@@ -15,6 +17,7 @@ use crate::runtime::events::backlog::Backlog;
 use crate::runtime::events::call_result::{CallOutcome, CallValue, OpenCalls};
 use crate::runtime::events::queue::{Events, put_results};
 use crate::runtime::handles::pool::Pool;
+use crate::runtime::handles::recipient::Recipient;
 use crate::runtime::node::resources::PoolResources;
 use crate::runtime::threads::wait_group::WaitGuard;
 
@@ -58,6 +61,24 @@ impl Events {
     ) -> Result<(), Error> {
         self.begin(pool, timeout, tag, |reply| {
             pool.call(request, timeout, move |result| reply.give(result.map(CallValue::Response)))
+        })
+    }
+
+    /// Begins [`Pool::request`] and returns at once, like [`call`](Self::call). On success the result is
+    /// `Response::Done`, and [`CallResult::reply`](crate::CallResult::reply) holds the reply.
+    pub fn request(
+        self: &Arc<Self>,
+        pool: &Pool,
+        to: impl Into<Recipient>,
+        topic: &str,
+        data: impl Into<Bytes>,
+        timeout: Duration,
+        tag: u64,
+    ) -> Result<(), Error> {
+        self.begin(pool, timeout, tag, |reply| {
+            pool.call_request(to, topic, data, timeout, move |result| {
+                reply.give(result.map(CallValue::Reply))
+            })
         })
     }
 

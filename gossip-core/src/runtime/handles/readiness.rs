@@ -6,6 +6,7 @@ use crate::pool::api::readiness::Readiness;
 use crate::pool::core::Task;
 use crate::runtime::call::Call;
 use crate::runtime::driver::input::Command;
+use crate::runtime::driver::reply::ReplyTo;
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool};
 
@@ -20,7 +21,12 @@ interruptible!(
     /// Like [`join`](Self::join), it also waits for [`merge_remote_state`](crate::Delegate::merge_remote_state).
     pub async fn wait_ready(&self, timeout: Duration) -> Result<Readiness, Error> {
         let deadline = self.0.resources.clock.now() + timeout;
-        let command = |reply| Command::Task { task: Task::Ready, timeout, progress: None, reply };
+        let command = |reply| Command::Task {
+            task: Task::Ready,
+            timeout,
+            progress: None,
+            reply: ReplyTo::Channel(reply),
+        };
         let readiness = Readiness::of(&self.0.request(command).await??).ok_or(Error::Cancelled)?;
         if readiness == Readiness::Joined {
             self.await_merges(deadline).await;

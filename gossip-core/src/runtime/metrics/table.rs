@@ -55,6 +55,24 @@ const POOL: &[Metric] = &[
         repeated: machine.messages_repeated,
     }, "Reliable messages received from nodes that expect an acknowledgement: taken, not taken, or repeated and not delivered again."),
     metric!(pool Counter gossip_pool_reliable_reused_total machine.sends_reused, "Reliable messages sent on a connection that had been kept open."),
+    metric!(pool Histogram gossip_pool_reliable_duration_seconds machine.send_duration, "Time from the call until the result, for reliable messages over links."),
+    metric!(pool Counter gossip_pool_requests_sent_total by outcome {
+        replied: machine.requests_replied, failed: machine.requests_failed,
+        not_taken: machine.requests_not_taken, in_doubt: machine.requests_in_doubt,
+    }, "Requests made, by result: replied, failed, not taken, or in doubt."),
+    metric!(pool Histogram gossip_pool_request_duration_seconds machine.request_duration, "Time from the call until the result, for requests to live members."),
+    metric!(pool Counter gossip_pool_requests_received_total by outcome {
+        replied: machine.served_replied, failed: machine.served_failed, not_taken: machine.served_not_taken,
+    }, "Requests received, by result: replied, failed, or not taken."),
+    metric!(pool Gauge gossip_pool_requests_unfinished machine.requests_open, "Received requests that the program has not responded to."),
+    metric!(pool Gauge gossip_pool_links by direction {
+        outbound: machine.links_outbound, inbound: machine.links_inbound,
+    }, "Links for reliable messages and requests."),
+    metric!(pool Gauge gossip_pool_link_bytes by direction {
+        outbound: machine.call_bytes_outbound, inbound: machine.call_bytes_inbound,
+    }, "Bytes of waiting messages, open requests and unconfirmed results."),
+    metric!(pool Counter gossip_pool_links_resumed_total machine.links_resumed, "Connections that replaced another one while calls were outstanding."),
+    metric!(pool Counter gossip_pool_links_forgotten_total machine.links_overflowed, "Inbound links that were forgotten early, because of a limit."),
     metric!(pool Counter gossip_pool_migration_steps_total by outcome {
         taken: machine.steps_taken, refused: machine.steps_refused,
     }, "Steps of migrations to another key, to encryption or to another label that this node took or refused."),

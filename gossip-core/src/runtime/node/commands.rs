@@ -1,7 +1,9 @@
 //! Sends commands to the driver of a pool, and waits for their replies.
 
-use std::sync::Arc;
+use std::panic::RefUnwindSafe;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
@@ -10,8 +12,9 @@ use crate::base::time::Time;
 use crate::pool::api::error::CommandError;
 use crate::pool::core::Task;
 use crate::pool::machine::Machine;
-use crate::runtime::call::Response;
+use crate::runtime::call::{Call, Cancel, Response, Running};
 use crate::runtime::driver::input::{CallId, Command, Input, Progress};
+use crate::runtime::driver::reply::ReplyTo;
 use crate::runtime::error::Error;
 use crate::runtime::node::outcome::OutcomeReader;
 use crate::runtime::node::pool::PoolInner;
@@ -58,8 +61,52 @@ impl PoolInner {
         progress: Option<Progress>,
     ) -> impl Future<Output = Result<Response, Error>> {
         let reader = OutcomeReader::new(&task, timeout);
-        let pending = PendingReply::begin(self, |reply| Command::Task { task, timeout, progress, reply });
+        let pending =
+            PendingReply::begin(self, |reply| Command::Task { task, timeout, progress, reply: reply.into() });
         async move { reader.read(&pending?.answer().await??) }
+    }
+
+    /// Sends a command whose result the driver passes to `done`. Unless this function fails, `done` is called exactly
+    /// once.
+    pub(crate) fn call<T>(
+        self: &Arc<Self>,
+        command: impl FnOnce(ReplyTo<T>) -> Command,
+        done: impl FnOnce(Result<T, Error>) + Send + 'static,
+    ) -> Result<Call, Error> {
+        self.running(|_| ())?;
+        let call = CallId(self.calls.fetch_add(1, Relaxed));
+        let open =
+            Arc::new(OpenCommand { pool: Arc::downgrade(self), call, has_ended: AtomicBool::new(false) });
+        let ending = Arc::clone(&open);
+        let reply = ReplyTo::callback(move |result: Option<T>| {
+            ending.has_ended.store(true, Relaxed);
+            done(result.ok_or_else(|| ending.pool.upgrade().map_or(Error::Closed, |pool| pool.closed())));
+        });
+        // If the driver has ended meanwhile, the command is dropped, which calls `done`.
+        let _ = self.resources.inputs.send(Input::Command(call, command(reply)));
+        Ok(Call(Running::Command(open)))
+    }
+}
+
+/// A command whose result goes to a callback.
+#[derive(Debug)]
+struct OpenCommand {
+    pool: Weak<PoolInner>,
+    call: CallId,
+    has_ended: AtomicBool,
+}
+
+/// It has no state that a panic could leave half changed.
+impl RefUnwindSafe for OpenCommand {}
+
+impl Cancel for OpenCommand {
+    fn cancel(&self) {
+        if !self.has_ended.load(Relaxed)
+            && let Some(pool) = self.pool.upgrade()
+        {
+            // A driver that has ended has nothing to abandon.
+            let _ = pool.resources.inputs.send(Input::Abandon(self.call));
+        }
     }
 }
 

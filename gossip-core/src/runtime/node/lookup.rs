@@ -46,10 +46,7 @@ pub(crate) struct Lookup {
 impl Lookup {
     /// The live member named `text`. An IP address is never read as a name, so a member cannot redirect it.
     pub(crate) fn member(&self, text: &str) -> Option<Target> {
-        if Endpoint::read(text, self.default_port).is_ok_and(|endpoint| endpoint.literal().is_some()) {
-            return None;
-        }
-        [text, text.trim()].iter().find_map(|name| self.members.find(name.as_bytes())).map(Target::from)
+        member_named(&self.members, text)
     }
 
     /// Resolves `endpoint` to an address for which this node has a socket, if possible of the family that it advertises.
@@ -206,4 +203,14 @@ impl Resolved {
         }
         Ok(Joined { reached: tried.reached, failed, untried })
     }
+}
+
+/// The live member with the name `text`, unless that is an IP address.
+pub(crate) fn member_named(members: &View, text: &str) -> Option<Target> {
+    let member = [text, text.trim()].iter().find_map(|name| members.find(name.as_bytes()))?;
+    // An address has a colon or three dots. Reading other text as an endpoint would allocate for every message.
+    let may_be_address = text.contains(':') || text.matches('.').count() >= 3;
+    let is_address =
+        may_be_address && Endpoint::read(text, 1).is_ok_and(|endpoint| endpoint.literal().is_some());
+    (!is_address).then(|| member.into())
 }

@@ -16,6 +16,7 @@ pub(crate) mod outcome;
 pub(crate) mod pool;
 mod pool_stats;
 pub(crate) mod resources;
+pub(crate) mod topics;
 pub(crate) mod watches;
 
 use std::mem;
@@ -312,7 +313,9 @@ impl NodeInner {
         machine.share_phases(self.phase_seed);
         // Leave half of the file descriptors to the program.
         let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-        machine.set_sends_max(usize::try_from(descriptors / 2).unwrap_or(usize::MAX));
+        let descriptors = usize::try_from(descriptors).unwrap_or(usize::MAX);
+        machine.set_sends_max(descriptors / 2);
+        machine.use_links(descriptors);
         Ok(machine)
     }
 

@@ -20,6 +20,7 @@ use tokio::sync::Semaphore;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::JoinSet;
 
+use crate::base::addr::Target;
 use crate::base::ids::PoolId;
 use crate::net::port::PoolPort;
 use crate::net::stats::PoolCounters;
@@ -37,8 +38,9 @@ use crate::runtime::events::callbacks::Callbacks;
 use crate::runtime::events::delegate::Delegate;
 use crate::runtime::events::subscriber::Subscriber;
 use crate::runtime::events::subscribers::Subscribers;
-use crate::runtime::node::lookup::Lookup;
+use crate::runtime::node::lookup::{Lookup, member_named};
 use crate::runtime::node::resources::PoolResources;
+use crate::runtime::node::topics::Topics;
 use crate::runtime::stats::DriverStats;
 use crate::runtime::threads::callers::ShutdownWait;
 use crate::runtime::threads::wait_group::{GRACE, WaitGuard};
@@ -57,6 +59,7 @@ pub(crate) struct PoolInner {
     pub(crate) permits: BroadcastPermits,
     pub(crate) callbacks: Arc<Callbacks>,
     pub(crate) subscribers: Subscribers,
+    pub(crate) topics: Topics,
     pub(crate) port_counters: Arc<PoolCounters>,
     pools: Weak<Pools>,
     /// Room for datagrams of the application that are on their way to the driver.
@@ -125,6 +128,7 @@ impl PoolInner {
             broadcast_limit: AtomicUsize::new(0),
             permits: BroadcastPermits::default(),
             subscribers: Subscribers::new(subscribers),
+            topics: Topics::default(),
             port_counters,
             pools,
             datagrams: Semaphore::new(DATAGRAMS_MAX),
@@ -248,9 +252,19 @@ impl PoolInner {
         tasks.join_next().await.and_then(Result::ok).unwrap_or_else(|| Err(self.closed()))
     }
 
+    /// The live member with the name `text`, unless that is an IP address.
+    pub(crate) fn member_named(&self, text: &str) -> Option<Target> {
+        member_named(&self.view.load(), text)
+    }
+
+    /// The port of an address that names none.
+    pub(crate) fn default_port(&self) -> u16 {
+        self.resources.port.local_addrs().first().map_or(self.resources.identity.addr.port, SocketAddr::port)
+    }
+
     pub(crate) fn lookup(&self) -> Lookup {
         let bound = self.resources.port.local_addrs().to_vec();
-        let default_port = bound.first().map_or(self.resources.identity.addr.port, SocketAddr::port);
+        let default_port = self.default_port();
         let dns_config = Some(self.config.config().dns_config_path.clone()).filter(|path| !path.is_empty());
         Lookup { default_port, bound, dns_config, members: self.view.load_full() }
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use bytes::Bytes;
 use tokio::sync::Semaphore;
 use tokio::sync::mpsc::UnboundedSender;
 use tracing::debug;
@@ -12,10 +13,12 @@ use crate::base::time::Time;
 use crate::net::port::Port;
 use crate::net::scope::Scope;
 use crate::pool::api::action::Reply;
+use crate::pool::api::request::{Rejection, RequestId};
 use crate::pool::machine::Identity;
 use crate::runtime::clock::Clock;
 use crate::runtime::driver::input::Input;
 use crate::runtime::events::answer::Asker;
+use crate::runtime::events::responder::RequestReceiver;
 use crate::runtime::node::address::LatestCheck;
 use crate::runtime::node::watches::NodeWatches;
 use crate::runtime::stats::RuntimeCounters;
@@ -75,5 +78,15 @@ impl Asker for PoolResources {
 
     fn count_default(&self) {
         self.counters.questions_defaulted.raise();
+    }
+}
+
+impl RequestReceiver for PoolResources {
+    fn time(&self) -> Option<Time> {
+        (!self.inputs.is_closed()).then(|| self.clock.now())
+    }
+
+    fn respond(&self, id: RequestId, response: Result<Bytes, Rejection>) -> bool {
+        self.inputs.send(Input::Response(id, response)).is_ok()
     }
 }

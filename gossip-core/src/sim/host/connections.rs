@@ -81,6 +81,7 @@ impl Host {
         let Some(PoolCore { machine, .. }) = &mut self.core else { return };
         let Some(connection) = self.connections.get_mut(&id) else { return };
         let mut failed = false;
+        connection.exchange.note_time(fabric.now);
         loop {
             let mut wrote = false;
             while let Some(bytes) = connection.exchange.poll_write() {
@@ -107,7 +108,7 @@ impl Host {
             self.connections.remove(&id);
             return if resets { fabric.abort(stream, side) } else { fabric.close(stream, side) };
         }
-        if connection.exchange.is_idle() {
+        if connection.exchange.is_idle() || connection.exchange.is_link() {
             connection.begun = fabric.now;
         }
         let due = connection.exchange.poll_timeout();
@@ -147,6 +148,9 @@ impl Host {
         let mut exchange = Exchange::inbound(fabric.now, wire, self.next_nonces(), name, timeout);
         if allows_watch {
             exchange.allow_watch();
+        }
+        if self.has_links {
+            exchange.allow_link();
         }
         exchange.handle_bytes(fabric.now, first);
         fabric.adopt(stream, id);

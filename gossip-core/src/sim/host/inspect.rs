@@ -87,9 +87,11 @@ impl Host {
         let round = tuning.probe_interval * tuning.awareness_max;
         let patience = (timeout * 3 + self.pool.config().query_timeout * 2).max(round + LATENESS);
         for (id, connection) in &self.connections {
-            // An exchange that rests waits for the next message, and takes no time. A watch has no deadline.
+            // An idle exchange waits for the next message. A link or a watch may stay open for any time.
             let limit = (connection.begun + patience).max(connection.deadline + timeout);
-            if !connection.exchange.is_idle() && connection.exchange.poll_timeout().is_some() && now > limit {
+            let exchange = &connection.exchange;
+            if !exchange.is_idle() && !exchange.is_link() && exchange.poll_timeout().is_some() && now > limit
+            {
                 return Some(format!("{id:?} ({:?}) should have ended by {limit:?}", connection.side));
             }
         }

@@ -10,11 +10,13 @@ mod inspect;
 mod watches;
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+
+use bytes::Bytes;
 
 use crate::base::addr::Target;
 use crate::base::ids::{AskId, ExchangeId, PoolId, TaskId};
@@ -26,8 +28,10 @@ use crate::pool::api::check::CheckedPool;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::joined::Joined;
 use crate::pool::api::labels::Labels;
+use crate::pool::api::request::{IncomingRequest, RequestError};
 use crate::pool::core::{BroadcastId, PoolCore, Task};
-use crate::pool::exchange::Exchange;
+use crate::pool::exchange::{Exchange, ExchangeInput};
+use crate::pool::machine::links::LinkAction;
 use crate::pool::machine::{Identity, Machine, Received};
 use crate::sim::app::{App, GuestEvent, Program, Script};
 use crate::sim::checks::map::MapObserver;
@@ -52,6 +56,9 @@ pub(crate) struct Host {
     pub(crate) wants: EventKinds,
     /// An application that is called directly. It replaces the script.
     pub(crate) program: Option<Box<dyn Program>>,
+    /// Whether its next start has links, and the limit on file descriptors that they then assume.
+    pub(crate) has_links: bool,
+    pub(crate) descriptors: usize,
     /// `None` while it is down.
     pub(crate) core: Option<PoolCore>,
     pub(crate) calls: HostCalls,
@@ -96,6 +103,11 @@ pub(crate) struct HostCalls {
     /// The results of broadcasts that have waited for room.
     pub(crate) broadcasts: BTreeMap<BroadcastId, Result<(), CommandError>>,
     pub(crate) seeds_tried: Vec<Joined>,
+    /// The results of its requests.
+    pub(crate) replies: BTreeMap<TaskId, Result<Bytes, RequestError>>,
+    /// The topics that it serves, and the requests that the scenario hasn't taken.
+    pub(crate) topics: BTreeSet<String>,
+    pub(crate) requests: Vec<IncomingRequest>,
     /// By the task of their join.
     attempts: BTreeMap<TaskId, SeedAttempt>,
 }
@@ -124,6 +136,8 @@ impl Host {
             app: App::default(),
             script,
             wants: EventKinds::ALL,
+            has_links: true,
+            descriptors: DESCRIPTORS,
             core: None,
             calls: HostCalls::default(),
             life: 0,
@@ -177,6 +191,9 @@ impl Host {
         match machine {
             Ok(mut machine) => {
                 machine.report_details();
+                if self.has_links {
+                    machine.use_links(self.descriptors);
+                }
                 machine.detect_crashes(self.watcher());
                 self.core = Some(PoolCore::new(Box::new(machine)));
             }
@@ -386,7 +403,12 @@ impl Host {
                 self.act(fabric, action);
             } else if let Some((id, result)) = core.poll_broadcast() {
                 self.calls.broadcasts.insert(id, result);
-            } else if !core.retry_broadcasts(fabric.now) && !self.serve_crashes(fabric) {
+            } else if let Some(action) = core.machine.poll_link_action() {
+                self.act_for_link(fabric, action);
+            } else if !core.machine.flush_links(fabric.now)
+                && !core.retry_broadcasts(fabric.now)
+                && !self.serve_crashes(fabric)
+            {
                 break;
             }
         }
@@ -472,6 +494,26 @@ impl Host {
                     Some(attempt) => self.end_attempt(fabric.now, attempt, &outcome),
                     None => _ = self.app.outcomes.insert(id, outcome),
                 }
+            }
+        }
+    }
+
+    fn act_for_link(&mut self, fabric: &mut Fabric, action: LinkAction) {
+        match action {
+            LinkAction::Give(id, input) => self.instruct(fabric, id, ExchangeInput::Link(input)),
+            LinkAction::Requested(request) if self.script.guest.is_some() => {
+                fabric.guest_events.push_back(GuestEvent::Requested {
+                    host: self.id,
+                    life: self.life,
+                    request,
+                });
+            }
+            LinkAction::Requested(request) => self.calls.requests.push(request),
+            LinkAction::Replied(id, result) => {
+                if self.tasks.remove(&id).is_none() {
+                    self.fail_invariant(format!("{id:?} has ended ({result:?}), but was not in progress"));
+                }
+                self.calls.replies.insert(id, result);
             }
         }
     }
@@ -619,6 +661,8 @@ impl Host {
     }
 }
 
+/// The usual limit on the file descriptors of a process.
+const DESCRIPTORS: usize = 1024;
 /// Timers fire up to this late, as those of a runtime do.
 pub(crate) const LATENESS: Duration = Duration::from_millis(1);
 /// What label, encryption and message types can add to a datagram of the application.

@@ -6,6 +6,7 @@ pub(crate) mod delegate;
 mod faults;
 mod map;
 mod queries;
+mod requests;
 
 use std::cell::Cell;
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Reliable messages of this node, and the connections that it keeps for the next one.
+//! Reliable messages to nodes without links, and the connections that it keeps for the next one.
 //!
 //! Every message has a ticket. A node running this library acknowledges the message when its application has accepted
 //! it. A Go node closes the connection normally when its delegate has returned. After an acknowledgement the connection
@@ -21,12 +21,10 @@ use crate::base::addr::Target;
 use crate::base::ids::{ExchangeId, TaskId};
 use crate::base::time::Time;
 use crate::pool::api::action::{Action, Delivery, Outcome};
-use crate::pool::api::error::{CommandError, fits};
 use crate::pool::context::{Context, Purpose, TaskKind, Timer};
 use crate::pool::exchange::{ExchangeError, Opening, Refusal, Verdict};
 use crate::pool::parts::messages::turns::{EACH_MAX, Turns};
 use crate::swim::roster::Record;
-use crate::wire::limits::USER_MESSAGE_MAX;
 use crate::wire::message::{Addressee, Ticket};
 
 /// The most idle connections.
@@ -114,6 +112,11 @@ impl Sending {
         self.idle.len()
     }
 
+    /// How many connections it has, including idle ones.
+    pub(crate) fn connections(&self) -> usize {
+        self.running.len() + self.idle.len()
+    }
+
     /// Limits the total number of messages in progress.
     pub(crate) fn set_max(&mut self, max: usize) {
         self.turns.set_max(max);
@@ -124,17 +127,28 @@ impl Sending {
         context: &mut Context,
         to: Target,
         message: Bytes,
-        timeout: Option<Duration>,
-    ) -> Result<TaskId, CommandError> {
-        fits("message", message.len(), USER_MESSAGE_MAX)?;
-        context.check_name(&to)?;
+        timeout: Duration,
+    ) -> TaskId {
         // Once the message is in progress, its exchange enforces the deadline, because it knows at which stage it
         // failed.
         let task = context.begin(TaskKind::Send, None);
-        let ticket = context.next_ticket();
-        let timeout = timeout.unwrap_or(context.config.tcp_timeout);
-        let sent = context.now();
         let deadline = context.now() + timeout;
+        self.take_over(context, task, to, message, deadline);
+        task
+    }
+
+    /// Sends the message of a task that has begun, for example on a link that its receiver doesn't support.
+    pub(crate) fn take_over(
+        &mut self,
+        context: &mut Context,
+        task: TaskId,
+        to: Target,
+        message: Bytes,
+        deadline: Time,
+    ) {
+        context.tasks.insert(task, TaskKind::Send);
+        let ticket = context.next_ticket();
+        let sent = context.now();
         let addr = to.addr;
         let pending = PendingMessage {
             task,
@@ -153,7 +167,6 @@ impl Sending {
         if let Some(Place::Queued(_)) = self.places.get(&task) {
             context.timers.set(deadline, Timer::TaskEnd(task));
         }
-        Ok(task)
     }
 
     /// Sends the messages whose turn it is.
@@ -450,10 +463,10 @@ mod tests {
             let mut sending = Sending::default();
             let to = Target::from(SocketAddr::from(([10, 0, 0, 2], 7946)));
             let running = |sending: &Sending| *sending.running.keys().next().unwrap();
-            sending.send(&mut context, to.clone(), "one".into(), None).unwrap();
+            sending.send(&mut context, to.clone(), "one".into(), Duration::from_secs(10));
             sending.on_verdict(&mut context, running(&sending), Ok(()));
 
-            sending.send(&mut context, to, "two".into(), None).unwrap();
+            sending.send(&mut context, to, "two".into(), Duration::from_secs(10));
             sending.on_end(&mut context, running(&sending), on_kept);
             sending.on_end(&mut context, running(&sending), Some(on_new));
 
@@ -469,8 +482,8 @@ mod tests {
         let mut sending = Sending::default();
         let to = Target::from(SocketAddr::from(([10, 0, 0, 2], 7946)));
         let mut send = |timeout| {
-            let timeout = Some(Duration::from_secs(timeout));
-            sending.send(&mut context, to.clone(), "one".into(), timeout).unwrap()
+            let timeout = Duration::from_secs(timeout);
+            sending.send(&mut context, to.clone(), "one".into(), timeout)
         };
         let tasks: Vec<_> = (0..41).map(|number| send(if number < 40 { 60 } else { 1 })).collect();
         let actions: Vec<_> = std::iter::from_fn(|| context.poll_action()).collect();

@@ -1,0 +1,108 @@
+//! Requests as a host of the machine sees them, and the ways in which they fail.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::base::addr::Target;
+use crate::base::name::NodeName;
+use crate::base::time::Time;
+use crate::pool::api::action::UserMessage;
+use crate::pool::api::error::{CommandError, fits};
+use crate::pool::exchange::Refusal;
+use crate::wire::link::{REQUEST_MAX, TOPIC_MAX};
+
+/// The longest request or reply, in bytes.
+pub const MAX_REQUEST_LEN: usize = REQUEST_MAX;
+
+/// The longest topic, in bytes.
+pub const MAX_TOPIC_LEN: usize = TOPIC_MAX;
+
+/// The usual limit on the unfinished requests of a topic.
+pub const DEFAULT_SERVE_LIMIT: usize = 1024;
+
+/// A request that this node is about to make.
+#[derive(Debug, Clone)]
+pub struct OutgoingRequest {
+    pub(crate) to: Callee,
+    pub(crate) topic: Bytes,
+    pub(crate) data: Bytes,
+}
+
+/// The member that gets a request.
+#[derive(Debug, Clone)]
+pub enum Callee {
+    /// The live member with this name, wherever it is.
+    Named(NodeName),
+    /// The live member at this address.
+    At(SocketAddr),
+}
+
+impl From<Target> for Callee {
+    fn from(target: Target) -> Self {
+        target.name.map_or(Self::At(target.addr), Self::Named)
+    }
+}
+
+impl OutgoingRequest {
+    /// Fails if the topic or the data has an invalid length.
+    pub fn new(to: Callee, topic: &str, data: Bytes) -> Result<Self, CommandError> {
+        check_topic(topic)?;
+        fits("request", data.len(), MAX_REQUEST_LEN)?;
+        Ok(Self { to, topic: Bytes::copy_from_slice(topic.as_bytes()), data })
+    }
+}
+
+/// Checks the arguments with which a program serves a topic.
+pub fn check_service(topic: &str, limit: usize) -> Result<(), CommandError> {
+    check_topic(topic)?;
+    if limit == 0 { Err(CommandError::InvalidLimit) } else { Ok(()) }
+}
+
+fn check_topic(topic: &str) -> Result<(), CommandError> {
+    if (1..=MAX_TOPIC_LEN).contains(&topic.len()) { Ok(()) } else { Err(CommandError::InvalidTopic) }
+}
+
+/// Identifies a request that the application has not finished.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct RequestId(pub u64);
+
+/// A request for the application, which must respond to it once.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct IncomingRequest {
+    /// The id for the response.
+    pub id: RequestId,
+    /// The topic, which this node serves.
+    pub topic: Arc<str>,
+    /// The data and the caller.
+    pub message: UserMessage,
+    /// When the caller stops waiting.
+    pub deadline: Time,
+}
+
+/// Why the application has no reply to a request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Rejection {
+    /// The handler has failed, with this text.
+    Failed(String),
+    /// The handler didn't run, and never will.
+    NotTaken(Refusal),
+}
+
+/// Why a request of this node has no reply.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RequestError {
+    /// The handler has failed, with this text.
+    Failed(String),
+    /// The handler didn't run, and never will.
+    NotTaken(Refusal),
+    /// The timeout has expired. The handler runs at most once, perhaps later.
+    TimedOut,
+    /// The link to the member at this address has ended. The handler runs at most once, perhaps later.
+    Lost(SocketAddr),
+    /// The caller has given up. The handler runs at most once, perhaps later.
+    Cancelled,
+}

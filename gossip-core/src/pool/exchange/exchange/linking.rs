@@ -1,0 +1,153 @@
+//! The handshake of a link, after which the exchange passes everything to its [`Channel`].
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::{Exchange, encode_ack};
+use crate::base::name::NodeName;
+use crate::base::time::Time;
+use crate::pool::exchange::error::ExchangeError;
+use crate::pool::exchange::link::{Channel, Handshake, LinkInput, LinkNews, Welcomed};
+use crate::pool::exchange::news::ExchangeNews;
+use crate::pool::exchange::stage::{ExchangeStage, Expected, Greeting};
+use crate::wire::encode::encode_hello;
+use crate::wire::error::Refused;
+use crate::wire::link::{Hello, Random, Welcome};
+
+impl Exchange {
+    /// Lets the peer of an inbound exchange open a link. Otherwise its hello gets an ordinary ack.
+    #[cfg(any(feature = "net", feature = "sim"))]
+    pub(crate) fn allow_link(&mut self) {
+        self.allows_link = true;
+    }
+
+    /// Whether the connection carries the frames of a link.
+    pub(crate) fn is_link(&self) -> bool {
+        matches!(self.stage, ExchangeStage::Linked(_))
+    }
+
+    pub(super) fn put_hello(
+        &mut self,
+        now: Time,
+        seq: u32,
+        node: &NodeName,
+        hello: Hello,
+        since: Time,
+    ) -> Expected {
+        let random = self.random();
+        let mut plain = Vec::new();
+        encode_hello(seq, node.as_bytes(), &Hello { random, ..hello }, &mut plain);
+        self.put(true, &plain);
+        Expected::Welcome(Greeting { seq, random, sent: now, connecting: now.since(since) })
+    }
+
+    pub(super) fn handle_hello(&mut self, now: Time, seq: u32, hello: Box<Hello>) {
+        self.deadline = now + self.timeout;
+        self.stage = ExchangeStage::LinkOffered { seq, random: hello.random };
+        let encrypted = self.reader.is_encrypted();
+        self.news.push_back(ExchangeNews::Link(LinkNews::Hello { hello, encrypted }));
+    }
+
+    pub(super) fn handle_welcome(&mut self, now: Time, greeting: Greeting, seq: u32, payload: &[u8]) {
+        if seq != greeting.seq {
+            return self.end(Err(ExchangeError::WrongSeq { expected: greeting.seq, found: seq }));
+        }
+        if payload.is_empty() {
+            self.news.push_back(ExchangeNews::Link(LinkNews::Unsupported));
+            return self.end(Ok(()));
+        }
+        let Some(welcome) = Welcome::decode(payload).filter(|welcome| welcome.echo == greeting.random) else {
+            return self.end(Err(Refused::RecordForm.into()));
+        };
+        // A busy host makes either of the two longer than the path.
+        let rtt = now.since(greeting.sent).min(greeting.connecting);
+        let Welcome { echo, random, link, highest, name } = welcome;
+        let welcomed = Welcomed { link, highest, name, encrypted: self.reader.is_encrypted(), rtt };
+        self.news.push_back(ExchangeNews::Link(LinkNews::Welcomed(welcomed.into())));
+        self.begin_link(now, [echo, random], Some(rtt));
+    }
+
+    pub(super) fn handle_link_input(&mut self, now: Time, input: LinkInput) {
+        match (&mut self.stage, input) {
+            (&mut ExchangeStage::LinkOffered { seq, random: echo }, LinkInput::Welcome { link, highest }) => {
+                let random = self.random();
+                let welcome = Welcome { echo, random, link, highest, name: self.name.clone() };
+                self.put(false, &encode_ack(seq, Some(&welcome.encode())));
+                self.begin_link(now, [echo, random], None);
+            }
+            (ExchangeStage::Linked(channel), input) => {
+                channel.handle_input(now, input);
+                self.deadline = channel.deadline();
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn handle_link_bytes(&mut self, now: Time, chunk: &[u8]) {
+        let ExchangeStage::Linked(channel) = &mut self.stage else { return };
+        match channel.handle_bytes(now, chunk) {
+            Ok(batch) => {
+                self.deadline = channel.deadline();
+                self.news.extend(batch.map(|batch| ExchangeNews::Link(LinkNews::Frames(batch))));
+                if channel.have_both_ended() {
+                    self.end(Ok(()));
+                }
+            }
+            Err(why) => self.end(Err(why.into())),
+        }
+    }
+
+    /// The next news, if it consists of frames.
+    #[cfg(feature = "net")]
+    pub(crate) fn poll_frames(&mut self) -> Option<crate::wire::link::Batch> {
+        match self.news.pop_front()? {
+            ExchangeNews::Link(LinkNews::Frames(batch)) => Some(batch),
+            other => {
+                self.news.push_front(other);
+                None
+            }
+        }
+    }
+
+    pub(super) fn handle_link_written(&mut self, now: Time) {
+        let ExchangeStage::Linked(channel) = &mut self.stage else { return };
+        if channel.handle_written(now) {
+            self.end(Ok(()));
+        }
+    }
+
+    pub(super) fn next_link_frame(&mut self) -> Option<Bytes> {
+        let ExchangeStage::Linked(channel) = &mut self.stage else { return None };
+        let frame = channel.next_frame()?;
+        self.deadline = channel.deadline();
+        self.traffic.sent += frame.len() as u64;
+        Some(frame.into())
+    }
+
+    /// Notes the time at which a frame of a link was written, before the host polls the next one.
+    #[cfg(any(feature = "net", feature = "sim"))]
+    pub(crate) fn note_time(&mut self, now: Time) {
+        if let ExchangeStage::Linked(channel) = &mut self.stage {
+            channel.note_time(now);
+        }
+    }
+
+    fn begin_link(&mut self, now: Time, randoms: [Random; 2], rtt: Option<Duration>) {
+        let handshake = Handshake { wire: self.reader.wire(), peer_key: self.reader.key(), randoms, rtt };
+        match Channel::new(now, &handshake, self.timeout) {
+            Some(channel) => {
+                self.deadline = channel.deadline();
+                self.stage = ExchangeStage::Linked(channel);
+                self.reader.next();
+            }
+            None => self.end(Err(Refused::NoKey.into())),
+        }
+    }
+
+    fn random(&mut self) -> Random {
+        let mut random = Random::default();
+        self.nonces.fill(&mut random);
+        random
+    }
+}

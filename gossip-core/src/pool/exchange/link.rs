@@ -1,0 +1,219 @@
+//! The connection of a link after its handshake. It carries frames in both directions at once.
+//!
+//! Either side may close it at any time, because the link resumes on another connection. It closes in an orderly way
+//! only so that a long record needn't be sent again: both sides finish the record in transit, and mark their last frame.
+
+use std::time::Duration;
+
+use crate::base::name::NodeName;
+use crate::base::time::Time;
+use crate::wire::error::Refused;
+use crate::wire::keyring::Key;
+use crate::wire::layers::Wire;
+use crate::wire::link::{Batch, Direction, FrameCipher, Hello, LinkReader, LinkWriter, Random};
+
+/// From this round-trip time on, a peer isn't on the local network, and long records are compressed.
+const DISTANT: Duration = Duration::from_millis(2);
+
+/// The receiver closes a connection after this time without a frame. A caller that is idle closes it earlier, and one
+/// that is waiting sends frames.
+const SILENCE_MAX: Duration = Duration::from_secs(20);
+
+/// What the machine has for the connection of a link.
+#[derive(Debug)]
+pub enum LinkInput {
+    /// Accepts the hello.
+    Welcome {
+        /// The id of the link.
+        link: u64,
+        /// The number of the last call that has arrived on it.
+        highest: u64,
+    },
+    /// Records and flags to write.
+    Send(Batch),
+    /// Drops the call with this number, unless it has been written completely.
+    Cancel(u64),
+    /// Closes the connection after the records in transit.
+    Close {
+        /// Waits until the peer has closed too. Otherwise a reset may discard the end of what was written.
+        lingers: bool,
+    },
+}
+
+/// What the connection of a link reports.
+#[derive(Debug, Clone)]
+pub enum LinkNews {
+    /// A caller has connected. The exchange waits for [`LinkInput::Welcome`].
+    Hello {
+        /// Its hello.
+        hello: Box<Hello>,
+        /// Whether the hello and the calls are encrypted.
+        encrypted: bool,
+    },
+    /// The receiver has accepted the hello.
+    Welcomed(Box<Welcomed>),
+    /// The receiver has sent an ordinary ack, so it has no links. The exchange ends next.
+    Unsupported,
+    /// Valid frames have arrived.
+    Frames(Batch),
+}
+
+/// What a caller learns from a welcome.
+#[derive(Debug, Clone)]
+pub struct Welcomed {
+    /// The id of the link.
+    pub link: u64,
+    /// The number of the last call that has arrived on it.
+    pub highest: u64,
+    /// The receiver's name.
+    pub name: NodeName,
+    /// Whether the welcome and the results are encrypted.
+    pub encrypted: bool,
+    /// The round-trip time of the handshake.
+    pub rtt: Duration,
+}
+
+/// The frames of one connection.
+#[derive(Debug)]
+pub(super) struct Channel {
+    reader: LinkReader,
+    writer: LinkWriter,
+    is_caller: bool,
+    is_closing: bool,
+    lingers: bool,
+    /// The last frame is written.
+    is_flushed: bool,
+    /// The time of the latest input.
+    now: Time,
+    deadline: Time,
+    /// How long the connection may make no progress while it is closing.
+    timeout: Duration,
+}
+
+/// What both sides know when the welcome is sent or has arrived.
+pub(super) struct Handshake<'a> {
+    pub(super) wire: &'a Wire,
+    /// The key with which the peer has encrypted its hello or welcome.
+    pub(super) peer_key: Option<&'a Key>,
+    /// The random bytes of the hello and of the welcome.
+    pub(super) randoms: [Random; 2],
+    /// The round-trip time, if this node is the caller.
+    pub(super) rtt: Option<Duration>,
+}
+
+impl Channel {
+    /// `None` if no cipher can be made of a key.
+    pub(super) fn new(now: Time, handshake: &Handshake<'_>, timeout: Duration) -> Option<Box<Self>> {
+        let &Handshake { wire, peer_key, randoms, rtt } = handshake;
+        let is_caller = rtt.is_some();
+        let (outgoing, incoming) = if is_caller {
+            (Direction::Calls, Direction::Results)
+        } else {
+            (Direction::Results, Direction::Calls)
+        };
+        let cipher = |key: Option<&Key>, direction| match key {
+            Some(key) => FrameCipher::derive(key, &wire.label, randoms, direction).map(Some),
+            None => Some(None),
+        };
+        let mut writer = LinkWriter::new(cipher(wire.sealing_key(), outgoing)?, wire.compression);
+        if rtt.is_some_and(|rtt| rtt >= DISTANT) {
+            writer.set_distant();
+        }
+        Some(Box::new(Self {
+            reader: LinkReader::new(cipher(peer_key, incoming)?, incoming, &wire.budget),
+            writer,
+            is_caller,
+            is_closing: false,
+            lingers: false,
+            is_flushed: false,
+            now,
+            deadline: if is_caller { Time::FAR } else { now + timeout },
+            timeout,
+        }))
+    }
+
+    pub(super) fn handle_input(&mut self, now: Time, input: LinkInput) {
+        self.now = now;
+        match input {
+            LinkInput::Send(mut batch) => {
+                if self.is_closing {
+                    batch.records.clear();
+                }
+                self.writer.push(batch);
+            }
+            LinkInput::Cancel(number) => self.writer.cancel(number),
+            LinkInput::Close { lingers } => self.close(lingers),
+            LinkInput::Welcome { .. } => {}
+        }
+    }
+
+    /// Returns the contents of the frames that `chunk` completes.
+    pub(super) fn handle_bytes(&mut self, now: Time, chunk: &[u8]) -> Result<Option<Batch>, Refused> {
+        self.now = now;
+        let was_within_record = self.reader.is_within_record();
+        let Some(batch) = self.reader.push(now, chunk)? else { return Ok(None) };
+        // Otherwise a caller that doesn't read could make the receiver queue results without limit.
+        if batch.confirmed > self.writer.framed() {
+            return Err(Refused::RecordRange);
+        }
+        if self.reader.is_distant() {
+            self.writer.set_distant();
+        }
+        if self.reader.has_ended() {
+            self.close(false);
+        }
+        if !self.is_closing && !self.is_caller {
+            self.deadline = now + SILENCE_MAX;
+        } else if self.is_closing && was_within_record {
+            self.deadline = now + self.timeout;
+            self.end_after_record();
+        }
+        Ok(Some(batch))
+    }
+
+    #[cfg(any(feature = "net", feature = "sim"))]
+    pub(super) fn note_time(&mut self, now: Time) {
+        self.now = now;
+    }
+
+    /// All frames that were taken are written. Returns whether the connection can be closed.
+    pub(super) fn handle_written(&mut self, now: Time) -> bool {
+        self.now = now;
+        self.is_flushed = self.writer.has_ended();
+        self.writer.is_exhausted() || (self.is_flushed && !self.lingers) || self.have_both_ended()
+    }
+
+    /// Whether both sides have written their last frame.
+    pub(super) fn have_both_ended(&self) -> bool {
+        self.is_flushed && self.reader.has_ended()
+    }
+
+    pub(super) fn next_frame(&mut self) -> Option<Vec<u8>> {
+        let frame = self.writer.next_frame(self.now)?;
+        // Full frames belong to the record in transit. Others only respond to the peer, which could go on for ever.
+        if self.is_closing && self.writer.is_within_record() {
+            self.deadline = self.now + self.timeout;
+        }
+        Some(frame)
+    }
+
+    pub(super) fn deadline(&self) -> Time {
+        self.deadline
+    }
+
+    fn close(&mut self, lingers: bool) {
+        if !std::mem::replace(&mut self.is_closing, true) {
+            self.lingers = lingers;
+            self.deadline = self.now + self.timeout;
+            self.reader.ignore_new_records();
+            self.writer.drop_waiting();
+        }
+        self.end_after_record();
+    }
+
+    fn end_after_record(&mut self) {
+        if !self.reader.is_within_record() || self.reader.has_ended() {
+            self.writer.end();
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! The commands and outputs of links. Only the runtime and the simulator turn them on.
+//!
+//! Such a host adds one step to the machine's contract. Before it sleeps, it calls `flush_links`. While that returns
+//! true, it drains the machine and `poll_link_action`, and calls it again.
+
+// Without a host in this crate, nothing turns links on.
+#![cfg_attr(not(any(feature = "net", feature = "sim")), allow(dead_code))]
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::base::ids::TaskId;
+use crate::base::time::Time;
+use crate::pool::api::request::{OutgoingRequest, Rejection, RequestId};
+use crate::pool::context::Context;
+use crate::pool::machine::Machine;
+pub(crate) use crate::pool::parts::links::LinkAction;
+use crate::pool::parts::links::Links;
+
+impl Machine {
+    /// Turns links on. `descriptors` is the limit on the file descriptors of the process.
+    pub(crate) fn use_links(&mut self, descriptors: usize) {
+        self.links = Some(Box::new(Links::new(descriptors)));
+    }
+
+    /// Makes a request, which ends with a [`LinkAction::Replied`]. The result is `None` if links are off.
+    pub(crate) fn request(
+        &mut self,
+        now: Time,
+        request: OutgoingRequest,
+        timeout: Duration,
+    ) -> Option<TaskId> {
+        self.at(now);
+        Some(self.links.as_mut()?.request(&mut self.context, request, timeout))
+    }
+
+    /// Accepts up to `limit` unfinished requests for `topic`. A limit of 0 stops that.
+    pub(crate) fn serve(&mut self, topic: &str, limit: usize) {
+        self.with_links(|links, _| links.serve(topic, limit));
+    }
+
+    /// Reports the application's response to a [`LinkAction::Requested`].
+    pub(crate) fn respond(&mut self, now: Time, id: RequestId, response: Result<Bytes, Rejection>) {
+        self.at(now);
+        self.with_links(|links, context| links.respond(context, id, response));
+    }
+
+    /// Confirms the results that this node has received, because the pool is about to end.
+    #[cfg(feature = "net")]
+    pub(crate) fn close_links(&mut self) {
+        self.with_links(Links::on_stop);
+    }
+
+    /// Writes the calls and results that have gathered, and returns false if there was nothing to do.
+    pub(crate) fn flush_links(&mut self, now: Time) -> bool {
+        if !self.links.as_ref().is_some_and(|links| links.has_changed()) {
+            return false;
+        }
+        self.at(now);
+        let taken = self.sending.connections();
+        self.with_links(|links, context| links.flush(context, taken));
+        true
+    }
+
+    /// The next thing for the host to do for links.
+    pub(crate) fn poll_link_action(&mut self) -> Option<LinkAction> {
+        self.links.as_mut()?.poll_action()
+    }
+
+    pub(super) fn with_links(&mut self, act: impl FnOnce(&mut Links, &mut Context)) {
+        let Some(links) = &mut self.links else { return };
+        act(links, &mut self.context);
+        while let Some((task, call)) = links.poll_fallback() {
+            self.sending.take_over(&mut self.context, task, call.to, call.data, call.deadline);
+        }
+    }
+}

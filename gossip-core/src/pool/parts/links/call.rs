@@ -1,0 +1,51 @@
+//! A message or a request of this node.
+
+use std::fmt;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::base::addr::Target;
+use crate::base::time::Time;
+use crate::wire::link::{Head, LinkRecord};
+
+/// The limit on the bytes of a pool's waiting messages, and separately on those of its requests, in each direction.
+pub(super) const BYTES_MAX: usize = 64 << 20;
+
+/// What a call or a result counts towards such a limit, besides its data.
+pub(super) const OVERHEAD: usize = 256;
+
+pub(crate) struct Call {
+    pub(crate) to: Target,
+    /// `None` for a message.
+    pub(super) topic: Option<Bytes>,
+    pub(crate) data: Bytes,
+    pub(super) begun: Time,
+    pub(crate) deadline: Time,
+    /// `None` until the call is handed to a connection. From then on, the receiver may have it.
+    pub(super) number: Option<u64>,
+    /// The bytes that it counts towards [`BYTES_MAX`].
+    pub(super) charge: usize,
+}
+
+impl Call {
+    pub(super) fn new(now: Time, to: Target, topic: Option<Bytes>, data: Bytes, timeout: Duration) -> Self {
+        Self { to, topic, data, begun: now, deadline: now + timeout, number: None, charge: 0 }
+    }
+
+    pub(super) fn is_request(&self) -> bool {
+        self.topic.is_some()
+    }
+
+    pub(super) fn record(&self, number: u64) -> LinkRecord {
+        let head = Head::Call { topic: self.topic.clone(), deadline: self.deadline };
+        LinkRecord { number, head, data: self.data.clone() }
+    }
+}
+
+/// Without the data, which does not belong in a log.
+impl fmt::Debug for Call {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Call").field("to", &self.to).field("number", &self.number).finish_non_exhaustive()
+    }
+}

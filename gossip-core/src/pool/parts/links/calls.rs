@@ -1,0 +1,164 @@
+//! The open calls of a pool, and the result that a caller gets when one ends.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+
+use crate::base::ids::TaskId;
+use crate::base::time::Time;
+use crate::pool::api::action::{Delivery, Outcome};
+use crate::pool::api::request::RequestError;
+use crate::pool::exchange::{ExchangeError, Refusal};
+use crate::pool::parts::links::call::{BYTES_MAX, Call};
+use crate::pool::parts::links::output::{Env, LinkAction};
+use crate::wire::link::Status;
+
+/// Why a call ends.
+#[derive(Debug, Clone)]
+pub(super) enum Ending {
+    Done(Bytes),
+    Failed(Bytes),
+    /// The receiver has refused the call, or it was never written.
+    Refused(Refusal),
+    TimedOut {
+        /// Whether the link had a connection.
+        connected: bool,
+    },
+    /// The link has ended, or could not be opened because of this error.
+    Broken(ExchangeError),
+    Cancelled,
+}
+
+impl Ending {
+    pub(super) fn of_result(status: Status, data: Bytes) -> Self {
+        match status {
+            Status::Done => Self::Done(data),
+            Status::Failed => Self::Failed(data),
+            Status::NotTaken => Self::Refused(Refusal::decode(&data).unwrap_or(Refusal::Other(0))),
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Calls {
+    open: BTreeMap<TaskId, Call>,
+    deadlines: BTreeSet<(Time, TaskId)>,
+    /// The charges of messages, and of requests.
+    bytes: [usize; 2],
+    last_number: u64,
+}
+
+impl Calls {
+    /// Whether the limit on bytes allows another call of this kind. The last one may exceed it.
+    pub(super) fn has_room_for(&self, call: &Call) -> bool {
+        let [messages, requests] = self.bytes;
+        (if call.is_request() { requests } else { messages }) < BYTES_MAX
+    }
+
+    pub(super) fn insert(&mut self, task: TaskId, call: Call) {
+        *self.bytes_of(&call) += call.charge;
+        self.deadlines.insert((call.deadline, task));
+        self.open.insert(task, call);
+    }
+
+    pub(super) fn remove(&mut self, task: TaskId) -> Option<Call> {
+        let call = self.open.remove(&task)?;
+        *self.bytes_of(&call) -= call.charge;
+        self.deadlines.remove(&(call.deadline, task));
+        Some(call)
+    }
+
+    pub(super) fn get(&self, task: TaskId) -> Option<&Call> {
+        self.open.get(&task)
+    }
+
+    /// Gives the pool's next number to a call that is written for the first time.
+    pub(super) fn number(&mut self, task: TaskId) -> Option<(u64, &Call)> {
+        let call = self.open.get_mut(&task)?;
+        self.last_number += 1;
+        call.number = Some(self.last_number);
+        if !call.is_request() {
+            let [messages, _] = &mut self.bytes;
+            *messages -= std::mem::take(&mut call.charge);
+        }
+        Some((self.last_number, call))
+    }
+
+    pub(super) fn first_deadline(&self) -> Option<(Time, TaskId)> {
+        self.deadlines.first().copied()
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes.iter().sum()
+    }
+
+    fn bytes_of(&mut self, call: &Call) -> &mut usize {
+        let [messages, requests] = &mut self.bytes;
+        if call.is_request() { requests } else { messages }
+    }
+}
+
+/// Reports the end of a call to its caller, and counts it.
+pub(super) fn finish(env: &mut Env<'_>, task: TaskId, call: &Call, ending: Ending) {
+    let took = env.context.now().since(call.begun);
+    if call.is_request() {
+        env.context.stats.request_duration.time(took);
+        return finish_request(env, task, request_result(call, ending));
+    }
+    let outcome = message_outcome(call, ending);
+    let stats = &mut env.context.stats;
+    stats.send_duration.time(took);
+    match outcome {
+        Outcome::Sent(_) => stats.sends_acknowledged += 1,
+        Outcome::Failed(ExchangeError::NotTaken(_)) => stats.sends_not_taken += 1,
+        Outcome::Failed(_) => stats.sends_failed += 1,
+        _ => {}
+    }
+    env.context.finish(task, outcome);
+}
+
+pub(super) fn refuse_request(env: &mut Env<'_>, task: TaskId, refusal: Refusal) {
+    finish_request(env, task, Err(RequestError::NotTaken(refusal)));
+}
+
+fn finish_request(env: &mut Env<'_>, task: TaskId, result: Result<Bytes, RequestError>) {
+    let stats = &mut env.context.stats;
+    match result {
+        Ok(_) => stats.requests_replied += 1,
+        Err(RequestError::Failed(_)) => stats.requests_failed += 1,
+        Err(RequestError::NotTaken(_)) => stats.requests_not_taken += 1,
+        Err(_) => stats.requests_in_doubt += 1,
+    }
+    env.context.tasks.remove(task);
+    env.output.actions.push_back(LinkAction::Replied(task, result));
+}
+
+fn request_result(call: &Call, ending: Ending) -> Result<Bytes, RequestError> {
+    let is_written = call.number.is_some();
+    Err(match ending {
+        Ending::Done(reply) => return Ok(reply),
+        Ending::Failed(text) => RequestError::Failed(String::from_utf8_lossy(&text).into_owned()),
+        Ending::Refused(refusal) => RequestError::NotTaken(refusal),
+        Ending::TimedOut { .. } if is_written => RequestError::TimedOut,
+        Ending::Broken(_) if is_written => RequestError::Lost(call.to.addr),
+        Ending::TimedOut { .. } => RequestError::NotTaken(Refusal::Expired),
+        Ending::Broken(_) => RequestError::NotTaken(Refusal::Unreachable),
+        Ending::Cancelled => RequestError::Cancelled,
+    })
+}
+
+/// The errors are those of a message on a connection of its own, so that programs can treat both alike.
+fn message_outcome(call: &Call, ending: Ending) -> Outcome {
+    let is_written = call.number.is_some();
+    Outcome::Failed(match ending {
+        Ending::Done(_) => return Outcome::Sent(Delivery::Acknowledged),
+        Ending::Cancelled => return Outcome::Cancelled,
+        Ending::Failed(_) => ExchangeError::NotTaken(Refusal::Failed),
+        Ending::Refused(refusal) => ExchangeError::NotTaken(refusal),
+        Ending::TimedOut { connected: false } if !is_written => ExchangeError::ConnectTimeout,
+        Ending::TimedOut { .. } => ExchangeError::Timeout,
+        // An error of connecting would tell the program that the message has not arrived.
+        Ending::Broken(_) if is_written => ExchangeError::Closed,
+        Ending::Broken(error) => error,
+    })
+}

@@ -1,0 +1,352 @@
+//! The links on which this node is the receiver: their connections, the numbers that they have seen, and the results
+//! that their callers haven't confirmed.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use crate::base::ids::ExchangeId;
+use crate::base::name::NodeName;
+use crate::base::time::Time;
+use crate::pool::api::action::UserMessage;
+use crate::pool::api::stats::Stats;
+use crate::pool::context::Purpose;
+use crate::pool::exchange::link::LinkInput;
+use crate::pool::parts::links::call::OVERHEAD;
+use crate::pool::parts::links::dispatch::{Arrival, Dispatch, LinkResult, Source};
+use crate::pool::parts::links::output::Env;
+use crate::wire::link::{Batch, Head, Hello, LinkRecord};
+
+/// How many links without a connection are remembered, and for how long.
+const DETACHED_MAX: usize = 16_384;
+const DETACHED_FOR: Duration = Duration::from_secs(60);
+
+/// How many connections may be closing to make room for others.
+const CLOSING_MAX: usize = 16;
+
+/// The limit on stored results, which only callers that never confirm them can reach.
+const RESULTS_MAX: usize = 1 << 20;
+
+/// A caller that waits for a result sends a frame at least twice in this time.
+const PRESENT_FOR: Duration = Duration::from_secs(3);
+
+/// The instance of a caller, and the address that it has dialled.
+type LinkKey = (u64, SocketAddr);
+
+#[derive(Debug, Default)]
+pub(super) struct Inbound {
+    links: BTreeMap<u64, ServedLink>,
+    ids: BTreeMap<LinkKey, u64>,
+    /// The links that need a frame.
+    changed: BTreeSet<u64>,
+    /// The links without a connection, by the time since then: those that never had a valid frame, and the others.
+    detached: [BTreeSet<(Time, u64)>; 2],
+    connections: BTreeMap<ExchangeId, ServedConnection>,
+    /// How many links have a current connection, and the limit on that.
+    current: usize,
+    current_max: usize,
+    stored: usize,
+    stored_bytes: usize,
+}
+
+#[derive(Debug)]
+struct ServedLink {
+    key: LinkKey,
+    caller: NodeName,
+    /// The number of the last call.
+    highest: u64,
+    /// The connection on which the latest valid frame has arrived. It gets the results.
+    current: Option<ExchangeId>,
+    /// All its connections. One without a valid frame may come from a recorded hello.
+    connections: BTreeSet<ExchangeId>,
+    /// When its last connection ended.
+    detached: Time,
+    /// When its last valid frame arrived.
+    heard: Option<Time>,
+    results: VecDeque<StoredResult>,
+    /// How many results the caller has confirmed on the current connection.
+    confirmed: u64,
+    /// How many of the stored results the current connection has got.
+    handed: usize,
+}
+
+#[derive(Debug)]
+struct StoredResult {
+    record: LinkRecord,
+    /// Whether a leave waits for its confirmation.
+    delays_leave: bool,
+}
+
+#[derive(Debug)]
+struct ServedConnection {
+    link: u64,
+    peer: SocketAddr,
+    encrypted: bool,
+    is_closing: bool,
+}
+
+impl Inbound {
+    pub(super) fn new(connections_max: usize) -> Self {
+        Self { current_max: connections_max.max(1), ..Self::default() }
+    }
+
+    pub(super) fn stored_bytes(&self) -> usize {
+        self.stored_bytes
+    }
+
+    /// Finds or creates the link of a caller, and welcomes it. Until a valid frame arrives, the connection counts like
+    /// any other on which no message has arrived.
+    pub(super) fn on_hello(&mut self, env: &mut Env<'_>, id: ExchangeId, hello: Hello, encrypted: bool) {
+        let generation = env.context.layers.generation();
+        let Some(stream) = env.context.inbound(id) else { return };
+        if stream.generation != generation {
+            return env.context.close(id);
+        }
+        let peer = stream.peer;
+        let key = (hello.instance, hello.dialled);
+        let link_id = *self.ids.entry(key).or_insert_with(|| {
+            let [a, b, c, d, e, f, g, h, ..] = env.context.nonces.next();
+            u64::from_be_bytes([a, b, c, d, e, f, g, h])
+        });
+        let link = self.links.entry(link_id).or_insert_with(|| ServedLink::new(key, hello.from));
+        for detached in &mut self.detached {
+            detached.remove(&(link.detached, link_id));
+        }
+        link.connections.insert(id);
+        self.connections.insert(id, ServedConnection { link: link_id, peer, encrypted, is_closing: false });
+        env.give(id, LinkInput::Welcome { link: link_id, highest: link.highest });
+    }
+
+    pub(super) fn on_frames(
+        &mut self,
+        env: &mut Env<'_>,
+        id: ExchangeId,
+        batch: Batch,
+        dispatch: &mut Dispatch,
+    ) {
+        let Some(&ServedConnection { link: link_id, peer, encrypted, .. }) = self.connections.get(&id) else {
+            return;
+        };
+        if self.links.get(&link_id).is_some_and(|link| link.current != Some(id)) {
+            self.make_current(env, link_id, id);
+        }
+        let Some(link) = self.links.get_mut(&link_id) else { return };
+        let now = env.context.now();
+        link.heard = Some(now);
+        let count =
+            usize::try_from(batch.confirmed.saturating_sub(link.confirmed)).unwrap_or(0).min(link.handed);
+        link.confirmed += count as u64;
+        link.handed -= count;
+        self.stored -= count;
+        self.stored_bytes -= link.results.drain(..count).map(|result| result.bytes()).sum::<usize>();
+        if batch.asks {
+            self.changed.insert(link_id);
+        }
+        let member = env.context.swim.roster().get(link.caller.as_bytes());
+        let sender = member.filter(|record| record.state.is_live()).map(|record| record.node.name.clone());
+        let pool = env.context.config.id;
+        for LinkRecord { number, head, data } in batch.records {
+            let Head::Call { topic, deadline } = head else { continue };
+            if number <= link.highest {
+                env.context.stats.messages_repeated += u64::from(topic.is_none());
+                continue;
+            }
+            link.highest = number;
+            let sender = sender.clone();
+            let message = UserMessage {
+                pool,
+                bytes: data,
+                from: peer,
+                sender,
+                reliable: true,
+                encrypted,
+                at: now,
+                origin: None,
+            };
+            let source = Source::Link { link: link_id, number };
+            dispatch.on_call(env, Arrival { source, topic, deadline, message }, self.stored_bytes);
+        }
+    }
+
+    /// The first valid frame has arrived on `id`, so the caller has given up its older connections.
+    fn make_current(&mut self, env: &mut Env<'_>, link_id: u64, id: ExchangeId) {
+        let Some(link) = self.links.get(&link_id) else { return };
+        let replaced: BTreeSet<_> = link.connections.range(..id).copied().chain(link.current).collect();
+        for older in replaced {
+            self.abort(env, older);
+        }
+        if self.current >= self.current_max {
+            self.make_room(env);
+        }
+        let Some(link) = self.links.get_mut(&link_id) else { return };
+        link.current = Some(id);
+        link.confirmed = 0;
+        link.handed = 0;
+        self.current += 1;
+        if !link.results.is_empty() {
+            self.changed.insert(link_id);
+        }
+        if let Some(stream) = env.context.streams.get_mut(&id) {
+            stream.purpose = Purpose::InboundLink;
+        }
+    }
+
+    /// Closes the connection that has been quiet for longest. Its caller resumes on another one if it needs to.
+    fn make_room(&mut self, env: &mut Env<'_>) {
+        let quietest = |is_closing: bool| {
+            let current = self.connections.iter().filter_map(|(id, connection)| {
+                let link = self.links.get(&connection.link).filter(|link| link.current == Some(*id))?;
+                (connection.is_closing == is_closing).then_some((link.heard, *id))
+            });
+            current.min().map(|(_, id)| id)
+        };
+        let (open, closing) = (quietest(false), quietest(true));
+        if let Some(closing) = closing.filter(|_| self.current >= self.current_max + CLOSING_MAX) {
+            self.abort(env, closing);
+        }
+        if let Some(open) = open {
+            env.context.stats.streams_crowded_out += 1;
+            self.close(env, open);
+        }
+    }
+
+    /// Closes all connections after the records in transit.
+    pub(super) fn close_all(&mut self, env: &mut Env<'_>) {
+        for id in self.connections.keys().copied().collect::<Vec<_>>() {
+            self.close(env, id);
+        }
+    }
+
+    fn close(&mut self, env: &mut Env<'_>, id: ExchangeId) {
+        if let Some(connection) = self.connections.get_mut(&id).filter(|connection| !connection.is_closing) {
+            connection.is_closing = true;
+            env.give(id, LinkInput::Close { lingers: true });
+        }
+    }
+
+    fn abort(&mut self, env: &mut Env<'_>, id: ExchangeId) {
+        env.context.close(id);
+        self.on_end(env.context.now(), id);
+    }
+
+    /// An exchange has ended. Returns false if it wasn't the connection of a link.
+    pub(super) fn on_end(&mut self, now: Time, id: ExchangeId) -> bool {
+        let Some(connection) = self.connections.remove(&id) else { return false };
+        let Some(link) = self.links.get_mut(&connection.link) else { return true };
+        link.connections.remove(&id);
+        self.current -= usize::from(link.current.take_if(|current| *current == id).is_some());
+        if link.connections.is_empty() {
+            link.detached = now;
+            let [unused, used] = &mut self.detached;
+            (if link.heard.is_some() { used } else { unused }).insert((now, connection.link));
+        }
+        true
+    }
+
+    /// Stores the result of a call until its caller confirms it.
+    pub(super) fn store(&mut self, env: &mut Env<'_>, link_id: u64, number: u64, result: LinkResult) {
+        let Some(link) = self.links.get_mut(&link_id) else { return };
+        let record = LinkRecord { number, head: Head::Result(result.status), data: result.data };
+        // Messages and refusals may go on after a leave has begun, and it would never end.
+        let stored =
+            StoredResult { record, delays_leave: result.is_response || !env.context.swim.has_left() };
+        self.stored += 1;
+        self.stored_bytes += stored.bytes();
+        link.results.push_back(stored);
+        self.changed.insert(link_id);
+        if self.stored > RESULTS_MAX
+            && let Some((&largest, _)) = self.links.iter().max_by_key(|(_, link)| link.results.len())
+        {
+            env.context.stats.links_overflowed += 1;
+            self.forget(env, largest);
+        }
+    }
+
+    pub(super) fn ask_for_confirmations(&mut self) {
+        self.changed
+            .extend(self.links.iter().filter(|(_, link)| !link.results.is_empty()).map(|(id, _)| *id));
+    }
+
+    /// Whether a caller that is present has results to confirm before this node leaves.
+    pub(super) fn awaits_confirmations(&self, now: Time) -> bool {
+        let awaits =
+            |link: &ServedLink| link.is_present(now) && link.results.iter().any(|result| result.delays_leave);
+        self.links.values().any(awaits)
+    }
+
+    pub(super) fn is_caller_present(&self, link_id: u64, now: Time) -> bool {
+        self.links.get(&link_id).is_some_and(|link| link.is_present(now))
+    }
+
+    /// Writes new results, and forgets links. Returns when there is more to do.
+    pub(super) fn flush(&mut self, env: &mut Env<'_>) -> Time {
+        while let Some(link_id) = self.changed.pop_first() {
+            let Some(link) = self.links.get_mut(&link_id) else { continue };
+            let Some(current) = link.current else { continue };
+            let records = link.results.range(link.handed..).map(|result| result.record.clone()).collect();
+            link.handed = link.results.len();
+            let asks = env.context.swim.has_left() && link.handed > 0;
+            env.give(current, LinkInput::Send(Batch { asks, confirmed: 0, records }));
+        }
+        while self.detached.iter().map(BTreeSet::len).sum::<usize>() > DETACHED_MAX
+            && let Some(&(_, link_id)) = self.detached.iter().flatten().next()
+        {
+            env.context.stats.links_overflowed += 1;
+            self.forget(env, link_id);
+        }
+        loop {
+            let oldest = self.detached.iter().filter_map(BTreeSet::first).min();
+            match oldest {
+                Some(&(since, link_id)) if since + DETACHED_FOR <= env.context.now() => {
+                    self.forget(env, link_id)
+                }
+                _ => return oldest.map_or(Time::FAR, |(since, _)| *since + DETACHED_FOR),
+            }
+        }
+    }
+
+    fn forget(&mut self, env: &mut Env<'_>, link_id: u64) {
+        for id in self.links.get(&link_id).map(|link| link.connections.clone()).unwrap_or_default() {
+            self.abort(env, id);
+        }
+        let Some(link) = self.links.remove(&link_id) else { return };
+        self.ids.remove(&link.key);
+        for detached in &mut self.detached {
+            detached.remove(&(link.detached, link_id));
+        }
+        self.stored -= link.results.len();
+        self.stored_bytes -= link.results.iter().map(StoredResult::bytes).sum::<usize>();
+    }
+
+    pub(super) fn fill_gauges(&self, stats: &mut Stats) {
+        stats.links_inbound = self.links.len() as u64;
+        stats.call_bytes_inbound += self.stored_bytes as u64;
+    }
+}
+
+impl ServedLink {
+    fn new(key: LinkKey, caller: NodeName) -> Self {
+        Self {
+            key,
+            caller,
+            highest: 0,
+            current: None,
+            connections: BTreeSet::new(),
+            detached: Time::ZERO,
+            heard: None,
+            results: VecDeque::new(),
+            confirmed: 0,
+            handed: 0,
+        }
+    }
+
+    fn is_present(&self, now: Time) -> bool {
+        self.heard.is_some_and(|heard| now < heard + PRESENT_FOR)
+    }
+}
+
+impl StoredResult {
+    fn bytes(&self) -> usize {
+        self.record.data.len() + OVERHEAD
+    }
+}

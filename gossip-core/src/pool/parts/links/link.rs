@@ -1,0 +1,305 @@
+//! One link at its caller: the order of its calls, and the frames that its connection gets.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::base::ids::{ExchangeId, TaskId};
+use crate::base::name::NodeName;
+use crate::base::time::Time;
+use crate::pool::exchange::Refusal;
+use crate::pool::exchange::link::{LinkInput, Welcomed};
+use crate::pool::parts::links::call::Call;
+use crate::pool::parts::links::calls::{Calls, Ending, finish};
+use crate::pool::parts::links::output::Env;
+use crate::pool::parts::links::silence::Silence;
+use crate::wire::link::{Batch, Head};
+
+/// The limits on a link's messages that are written and not acknowledged. A single message may be longer.
+const WINDOW: Amount = Amount { count: 256, bytes: 4 << 20 };
+
+/// Results are confirmed with the next call, or after this time.
+const CONFIRM_WITHIN: Duration = Duration::from_millis(100);
+
+#[derive(Debug)]
+pub(super) struct Link {
+    /// The name and the start number of the member that the latest hello was for.
+    pub(super) member: (NodeName, u64),
+    /// The latest welcome.
+    welcome: Option<Welcomed>,
+    pub(super) connection: Option<Connection>,
+    /// A connection without a welcome yet, and the generation of the layers with which it began.
+    pub(super) attempt: Option<(ExchangeId, u64)>,
+    /// How many attempts and connections have ended since the last result.
+    pub(super) failures: u32,
+    /// No attempt begins before this time.
+    pub(super) paused_until: Time,
+    /// Its place in the queue of links that wait for a file descriptor.
+    pub(super) place: Option<u64>,
+    /// When it is to be looked at again, at the latest.
+    pub(super) due: Time,
+    /// When its last call ended.
+    pub(super) idle_since: Time,
+    pub(super) silence: Silence,
+    /// The calls that haven't been written, in the order in which they were made.
+    messages: BTreeSet<TaskId>,
+    requests: BTreeSet<TaskId>,
+    /// The calls that have been written, by number.
+    written: BTreeMap<u64, TaskId>,
+    all_messages: Amount,
+    written_messages: Amount,
+}
+
+/// A connection that the receiver has welcomed.
+#[derive(Debug)]
+pub(super) struct Connection {
+    pub(super) id: ExchangeId,
+    pub(super) since: Time,
+    pub(super) is_closing: bool,
+    /// How many results have arrived on it.
+    results: u64,
+    /// When it needs a frame, even without a call.
+    frame_due: Time,
+    /// The written calls from this number on must be written again.
+    repeat_from: Option<u64>,
+}
+
+#[derive(Debug, Default, Clone, Copy)]
+struct Amount {
+    count: usize,
+    bytes: usize,
+}
+
+impl Amount {
+    /// Whether the window has room for `call` beside these messages.
+    fn admits(self, call: &Call) -> bool {
+        self.count == 0 || (self.count < WINDOW.count && self.bytes + call.data.len() <= WINDOW.bytes)
+    }
+
+    fn add(&mut self, call: &Call) {
+        self.count += 1;
+        self.bytes += call.data.len();
+    }
+
+    fn subtract(&mut self, call: &Call) {
+        self.count -= 1;
+        self.bytes -= call.data.len();
+    }
+}
+
+impl Link {
+    pub(super) fn new(member: (NodeName, u64)) -> Self {
+        Self {
+            member,
+            welcome: None,
+            connection: None,
+            attempt: None,
+            failures: 0,
+            paused_until: Time::ZERO,
+            place: None,
+            due: Time::FAR,
+            idle_since: Time::ZERO,
+            silence: Silence::default(),
+            messages: BTreeSet::new(),
+            requests: BTreeSet::new(),
+            written: BTreeMap::new(),
+            all_messages: Amount::default(),
+            written_messages: Amount::default(),
+        }
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.messages.is_empty() && self.requests.is_empty() && self.written.is_empty()
+    }
+
+    /// Whether the receiver may have calls whose results are outstanding.
+    pub(super) fn has_written(&self) -> bool {
+        !self.written.is_empty()
+    }
+
+    /// Whether a new message would have to wait until earlier ones are acknowledged.
+    pub(super) fn would_delay(&self, message: &Call) -> bool {
+        !self.all_messages.admits(message)
+    }
+
+    /// Whether `id` is its connection.
+    pub(super) fn uses(&self, id: ExchangeId) -> bool {
+        self.connection.as_ref().is_some_and(|connection| connection.id == id)
+    }
+
+    /// The calls that haven't been written.
+    pub(super) fn waiting(&self) -> Vec<TaskId> {
+        self.messages.union(&self.requests).copied().collect()
+    }
+
+    pub(super) fn written(&self) -> Vec<TaskId> {
+        self.written.values().copied().collect()
+    }
+
+    pub(super) fn add(&mut self, task: TaskId, call: &Call) {
+        if call.is_request() {
+            self.requests.insert(task);
+        } else {
+            self.messages.insert(task);
+            self.all_messages.add(call);
+        }
+    }
+
+    /// Removes a call from this link and from the pool's table.
+    pub(super) fn remove(&mut self, now: Time, calls: &mut Calls, task: TaskId) -> Option<Call> {
+        let call = calls.remove(task)?;
+        match call.number {
+            Some(number) => _ = self.written.remove(&number),
+            None if call.is_request() => _ = self.requests.remove(&task),
+            None => _ = self.messages.remove(&task),
+        }
+        if !call.is_request() {
+            self.all_messages.subtract(&call);
+            if call.number.is_some() {
+                self.written_messages.subtract(&call);
+            }
+        }
+        self.idle_since = now;
+        Some(call)
+    }
+
+    /// Ends a call for a reason other than its result.
+    pub(super) fn end(&mut self, env: &mut Env<'_>, calls: &mut Calls, task: TaskId, ending: Ending) {
+        let Some(call) = self.remove(env.context.now(), calls, task) else { return };
+        if let (Some(number), Some(connection)) = (call.number, &self.connection) {
+            env.give(connection.id, LinkInput::Cancel(number));
+        }
+        finish(env, task, &call, ending);
+    }
+
+    pub(super) fn end_all(
+        &mut self,
+        env: &mut Env<'_>,
+        calls: &mut Calls,
+        tasks: Vec<TaskId>,
+        ending: &Ending,
+    ) {
+        for task in tasks {
+            self.end(env, calls, task, ending.clone());
+        }
+    }
+
+    /// Whether the receiver that has sent `welcome` knows what was written before.
+    pub(super) fn is_continued_by(&self, welcome: &Welcomed) -> bool {
+        self.welcome.as_ref().is_some_and(|earlier| earlier.link == welcome.link)
+    }
+
+    /// Uses the connection `id` from now on.
+    pub(super) fn connect(&mut self, now: Time, id: ExchangeId, welcome: Welcomed) {
+        let repeat_from = Some(welcome.highest.saturating_add(1));
+        // The receiver sends nothing on a connection until it has received a frame.
+        self.connection =
+            Some(Connection { id, since: now, is_closing: false, results: 0, frame_due: now, repeat_from });
+        self.silence.on_welcome(now, welcome.rtt, self.has_written());
+        self.welcome = Some(welcome);
+    }
+
+    /// Ends the calls whose results have arrived on the connection.
+    pub(super) fn on_frames(&mut self, env: &mut Env<'_>, calls: &mut Calls, batch: Batch) {
+        let now = env.context.now();
+        let Some(connection) = &mut self.connection else { return };
+        connection.results += batch.records.len() as u64;
+        if batch.asks {
+            connection.frame_due = now;
+        } else if !batch.records.is_empty() {
+            connection.frame_due = connection.frame_due.min(now + CONFIRM_WITHIN);
+        }
+        for record in batch.records {
+            let Head::Result(status) = record.head else { continue };
+            self.failures = 0;
+            self.silence.on_result();
+            // The call may have ended before: at its timeout, or with this result on an earlier connection.
+            if let Some(&task) = self.written.get(&record.number)
+                && let Some(call) = self.remove(now, calls, task)
+            {
+                finish(env, task, &call, Ending::of_result(status, record.data));
+            }
+        }
+        self.silence.on_frame(now, self.has_written());
+    }
+
+    /// Hands the connection everything that it may write now. Returns when there is more to do.
+    pub(super) fn write(&mut self, env: &mut Env<'_>, calls: &mut Calls) -> Time {
+        let now = env.context.now();
+        let Some(mut connection) = self.connection.take() else { return Time::FAR };
+        let mut batch =
+            Batch { asks: self.silence.must_ask(now), confirmed: connection.results, records: Vec::new() };
+        if !connection.is_closing && !self.silence.is_silent() {
+            if let Some(first) = connection.repeat_from.take() {
+                self.repeat(env, calls, first, &mut batch);
+            }
+            while let Some(task) = self.next_call(calls) {
+                self.write_call(env, calls, task, connection.since, &mut batch);
+            }
+        }
+        if batch.asks || !batch.records.is_empty() || connection.frame_due <= now {
+            connection.frame_due = Time::FAR;
+            env.give(connection.id, LinkInput::Send(batch));
+        }
+        let due = connection.frame_due.min(self.silence.due());
+        self.connection = Some(connection);
+        due
+    }
+
+    /// Closes the connection after the records in transit, and returns false if there is none to close.
+    pub(super) fn close(&mut self, env: &mut Env<'_>) -> bool {
+        let lingers = self.has_written();
+        let Some(connection) = self.connection.as_mut().filter(|connection| !connection.is_closing) else {
+            return false;
+        };
+        connection.is_closing = true;
+        connection.frame_due = Time::FAR;
+        env.give(connection.id, LinkInput::Send(Batch { confirmed: connection.results, ..Batch::default() }));
+        env.give(connection.id, LinkInput::Close { lingers });
+        true
+    }
+
+    /// Writes the calls from the number `first` on again.
+    fn repeat(&self, env: &mut Env<'_>, calls: &Calls, first: u64, batch: &mut Batch) {
+        for (number, task) in self.written.range(first..) {
+            if let Some(call) = calls.get(*task) {
+                env.context.stats.sends_retried += u64::from(!call.is_request());
+                batch.records.push(call.record(*number));
+            }
+        }
+    }
+
+    /// The oldest call that may be written. Requests pass messages that wait for the window.
+    fn next_call(&self, calls: &Calls) -> Option<TaskId> {
+        let fits = |task: &&TaskId| calls.get(**task).is_some_and(|call| self.written_messages.admits(call));
+        self.messages.first().filter(fits).into_iter().chain(self.requests.first()).min().copied()
+    }
+
+    fn write_call(
+        &mut self,
+        env: &mut Env<'_>,
+        calls: &mut Calls,
+        task: TaskId,
+        since: Time,
+        batch: &mut Batch,
+    ) {
+        if calls.get(task).is_some_and(|call| self.is_misdirected(call)) {
+            return self.end(env, calls, task, Ending::Refused(Refusal::OtherName));
+        }
+        self.messages.remove(&task);
+        self.requests.remove(&task);
+        let Some((number, call)) = calls.number(task) else { return };
+        self.written.insert(number, task);
+        if !call.is_request() {
+            self.written_messages.add(call);
+            env.context.stats.sends_reused += u64::from(call.begun >= since);
+        }
+        self.silence.on_call(env.context.now(), call.deadline.since(call.begun));
+        batch.records.push(call.record(number));
+    }
+
+    /// Whether another node has the address of the call's receiver. For messages, only encrypted pools check this.
+    fn is_misdirected(&self, call: &Call) -> bool {
+        let (Some(welcome), Some(name)) = (&self.welcome, &call.to.name) else { return false };
+        (call.is_request() || welcome.encrypted) && !name.is_empty() && *name != welcome.name
+    }
+}

@@ -1,0 +1,41 @@
+//! What links have for the host of the machine.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+
+use crate::base::ids::{ExchangeId, TaskId};
+use crate::pool::api::request::{IncomingRequest, RequestError};
+use crate::pool::context::Context;
+use crate::pool::exchange::link::LinkInput;
+use crate::pool::parts::links::call::Call;
+
+/// One thing that the host of a machine with links must do. Other hosts never see these.
+#[derive(Debug)]
+pub(crate) enum LinkAction {
+    /// Pass this input to the exchange.
+    Give(ExchangeId, LinkInput),
+    /// Pass this request to the application, and report its response with `Machine::respond`.
+    Requested(IncomingRequest),
+    /// A request of this node has ended, exactly once for each `TaskId`.
+    Replied(TaskId, Result<Bytes, RequestError>),
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Output {
+    pub(super) actions: VecDeque<LinkAction>,
+    /// Messages that must be sent without a link.
+    pub(super) fallbacks: VecDeque<(TaskId, Call)>,
+}
+
+/// What the parts of links need besides their own state.
+pub(super) struct Env<'a> {
+    pub(super) context: &'a mut Context,
+    pub(super) output: &'a mut Output,
+}
+
+impl Env<'_> {
+    pub(super) fn give(&mut self, id: ExchangeId, input: LinkInput) {
+        self.output.actions.push_back(LinkAction::Give(id, input));
+    }
+}

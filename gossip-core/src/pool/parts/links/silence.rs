@@ -1,0 +1,92 @@
+//! Notices that the connection of a link has gone silent.
+//!
+//! A NAT that has forgotten a connection drops its packets without a sign, and a frozen process doesn't read them. So
+//! a caller that has heard nothing for half of its patience asks for a response. After the other half, the connection
+//! counts as silent.
+
+use std::time::Duration;
+
+use crate::base::time::Time;
+
+/// The patience is a quarter of the shortest timeout, within these bounds.
+const PATIENCE: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(3)];
+
+/// The patience is at least this many round trips.
+const ROUND_TRIPS_MIN: u32 = 4;
+
+/// How often the patience doubles at most.
+const DOUBLINGS_MAX: u32 = 4;
+
+#[derive(Debug, Default)]
+pub(super) struct Silence {
+    stage: Stage,
+    /// The shortest timeout of the calls that have been written since the link was idle.
+    timeout: Option<Duration>,
+    rtt: Duration,
+    /// How many connections were replaced since the last result. On a slow path, a frame may need more time than the
+    /// patience allows, and each replacement sends its record again from the start.
+    replacements: u32,
+}
+
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    /// No response is outstanding.
+    #[default]
+    Idle,
+    Waiting(Time),
+    Asked(Time),
+    Silent,
+}
+
+impl Silence {
+    pub(super) fn is_silent(&self) -> bool {
+        self.stage == Stage::Silent
+    }
+
+    /// A call has been written.
+    pub(super) fn on_call(&mut self, now: Time, timeout: Duration) {
+        self.timeout = Some(self.timeout.map_or(timeout, |shortest| shortest.min(timeout)));
+        if self.stage == Stage::Idle {
+            self.stage = Stage::Waiting(now);
+        }
+    }
+
+    /// A frame has arrived. `is_waiting` says whether calls are still without a result.
+    pub(super) fn on_frame(&mut self, now: Time, is_waiting: bool) {
+        self.stage = if is_waiting { Stage::Waiting(now) } else { Stage::Idle };
+        self.timeout.take_if(|_| !is_waiting);
+    }
+
+    pub(super) fn on_result(&mut self) {
+        self.replacements = 0;
+    }
+
+    /// The link has a new connection.
+    pub(super) fn on_welcome(&mut self, now: Time, rtt: Duration, is_waiting: bool) {
+        self.replacements += u32::from(self.is_silent());
+        self.rtt = rtt;
+        self.on_frame(now, is_waiting);
+    }
+
+    /// Advances the time, and returns whether the caller must ask for a response now.
+    pub(super) fn must_ask(&mut self, now: Time) -> bool {
+        if now < self.due() {
+            return false;
+        }
+        let asks = matches!(self.stage, Stage::Waiting(_));
+        self.stage = if asks { Stage::Asked(now) } else { Stage::Silent };
+        asks
+    }
+
+    /// When [`must_ask`](Self::must_ask) has something to do.
+    pub(super) fn due(&self) -> Time {
+        let [shortest, longest] = PATIENCE;
+        let wanted = self.timeout.map_or(longest, |timeout| timeout / 4);
+        let patience = wanted.max(self.rtt * ROUND_TRIPS_MIN).clamp(shortest, longest);
+        match self.stage {
+            Stage::Waiting(since) => since + patience / 2,
+            Stage::Asked(since) => since + patience / 2 * (1 << self.replacements.min(DOUBLINGS_MAX)),
+            Stage::Idle | Stage::Silent => Time::FAR,
+        }
+    }
+}

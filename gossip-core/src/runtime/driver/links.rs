@@ -1,0 +1,56 @@
+//! The part of the driver that carries out what links need: frames for connections, and requests for event queues.
+
+use std::sync::Arc;
+
+use crate::base::time::Time;
+use crate::pool::api::request::{IncomingRequest, Rejection};
+use crate::pool::exchange::{ExchangeInput, Refusal};
+use crate::pool::machine::links::LinkAction;
+use crate::runtime::driver::Driver;
+use crate::runtime::events::responder::Responder;
+use crate::runtime::events::subscriber::Subscriber;
+
+impl Driver {
+    /// Runs once in a turn, so that its calls and results share frames.
+    pub(super) fn flush_links(&mut self, now: Time) {
+        while self.core.machine.flush_links(now) {
+            self.drain(now);
+            while let Some(action) = self.core.machine.poll_link_action() {
+                match action {
+                    LinkAction::Give(id, input) => self.streams.instruct(id, ExchangeInput::Link(input)),
+                    LinkAction::Requested(request) => self.queue_request(now, request),
+                    LinkAction::Replied(id, result) => self.calls.end_request(id, result),
+                }
+            }
+        }
+    }
+
+    /// Passes the requests for `topic` to a queue, up to a limit, or stops that.
+    pub(super) fn set_server(&mut self, topic: Arc<str>, server: Option<(Subscriber, usize)>) {
+        self.core.machine.serve(&topic, server.as_ref().map_or(0, |(_, limit)| *limit));
+        match server {
+            Some((queue, _)) => self.servers.insert(topic, queue),
+            None => self.servers.remove(&topic),
+        };
+    }
+
+    fn queue_request(&mut self, now: Time, request: IncomingRequest) {
+        // The handler must find its caller in the member list, and events that came before must be queued before.
+        if !self.pending_notices.is_empty() || self.published_version != self.core.machine.version() {
+            self.publish(now);
+            self.deliver();
+        }
+        let IncomingRequest { id, topic, message, deadline } = request;
+        let responder =
+            || Responder::new(id, Arc::clone(&topic), deadline, Arc::clone(&self.shared.resources));
+        let queued = self.servers.get(&topic).map(|queue| queue.request(message, responder));
+        let (is_queued, waker) = queued.unwrap_or_default();
+        if let Some(waker) = waker {
+            self.shared.callbacks.wake(waker);
+        }
+        if !is_queued {
+            self.set_server(topic, None);
+            self.core.machine.respond(now, id, Err(Rejection::NotTaken(Refusal::UnknownTopic)));
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! The response to a request, which any thread may give.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::base::time::Time;
+use crate::pool::api::error::CommandError;
+use crate::pool::api::request::{MAX_REQUEST_LEN, Rejection, RequestId};
+use crate::pool::exchange::Refusal;
+use crate::runtime::error::Error;
+
+/// The pool that has received a request.
+pub(crate) trait RequestReceiver: Send + Sync {
+    /// The pool's time, or `None` after its end.
+    fn time(&self) -> Option<Time>;
+
+    /// Returns false if the pool has ended.
+    fn respond(&self, id: RequestId, response: Result<Bytes, Rejection>) -> bool;
+}
+
+/// Responds to one request. You can keep it, and move it to another thread. None of its functions blocks.
+///
+/// The request counts towards the limit of its topic until you respond. If you drop the responder instead, the request
+/// fails. After the pool's end, responses return [`Error::Closed`].
+pub struct Responder {
+    id: RequestId,
+    topic: Arc<str>,
+    deadline: Time,
+    /// `None` once the response has been given.
+    pool: Option<Arc<dyn RequestReceiver>>,
+}
+
+impl Responder {
+    pub(crate) fn new(
+        id: RequestId,
+        topic: Arc<str>,
+        deadline: Time,
+        pool: Arc<impl RequestReceiver + 'static>,
+    ) -> Self {
+        Self { id, topic, deadline, pool: Some(pool) }
+    }
+
+    /// The topic of the request.
+    pub fn topic(&self) -> &str {
+        &self.topic
+    }
+
+    /// How long the caller will still wait. It is zero after the pool's end.
+    pub fn time_left(&self) -> Duration {
+        let now = self.pool.as_ref().and_then(|pool| pool.time());
+        now.map_or(Duration::ZERO, |now| self.deadline.since(now))
+    }
+
+    /// Sends the reply. If it is longer than [`MAX_REQUEST_LEN`], both this call and the request fail.
+    pub fn reply(mut self, data: impl Into<Bytes>) -> Result<(), Error> {
+        let data = data.into();
+        let size = data.len();
+        self.respond(Ok(data))?;
+        if size > MAX_REQUEST_LEN {
+            return Err(CommandError::TooLarge { what: "reply", size, limit: MAX_REQUEST_LEN }.into());
+        }
+        Ok(())
+    }
+
+    /// Fails the request. The caller gets [`Error::RequestFailed`] with the first 4 KiB of `text`.
+    pub fn fail(mut self, text: &str) -> Result<(), Error> {
+        self.respond(Err(Rejection::Failed(text.to_owned())))
+    }
+
+    /// Returns a request that the program hasn't acted on, for example because it is stopping. The caller gets
+    /// [`Error::RequestNotTaken`], and can safely try another member.
+    pub fn decline(mut self) -> Result<(), Error> {
+        let refusal = if self.time_left().is_zero() { Refusal::Expired } else { Refusal::UnknownTopic };
+        self.respond(Err(Rejection::NotTaken(refusal)))
+    }
+
+    fn respond(&mut self, response: Result<Bytes, Rejection>) -> Result<(), Error> {
+        if self.pool.take().is_some_and(|pool| pool.respond(self.id, response)) {
+            Ok(())
+        } else {
+            Err(Error::Closed)
+        }
+    }
+}
+
+impl Drop for Responder {
+    fn drop(&mut self) {
+        if self.pool.is_some() {
+            let _ = self.respond(Err(Rejection::Failed("the handler dropped the request".to_owned())));
+        }
+    }
+}
+
+impl fmt::Debug for Responder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Responder").field("topic", &self.topic).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,170 @@
+//! Requests to other members, and the topics that this node serves.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::base::endpoint::Endpoint;
+use crate::pool::api::request::{Callee, OutgoingRequest, check_service};
+use crate::runtime::call::Call;
+use crate::runtime::driver::input::Command;
+use crate::runtime::error::Error;
+use crate::runtime::events::queue::Events;
+use crate::runtime::handles::pool::{AsyncPool, Pool};
+use crate::runtime::handles::recipient::Recipient;
+use crate::runtime::node::pool::PoolInner;
+
+interruptible!(
+    /// Sends a request to a live member, which may be this node, and returns its reply. The member must
+    /// [serve](Self::serve) the topic. As text, `to` is the member's name or its address.
+    ///
+    /// The handler runs at most once. The error says what happened:
+    ///
+    /// | error | the handler |
+    /// | --- | --- |
+    /// | [`Error::RequestFailed`] | has failed, or has dropped the request |
+    /// | [`Error::RequestNotTaken`], [`Error::Command`] | never runs, so you can safely try another member |
+    /// | any other | may have run, or may run later |
+    ///
+    /// The requests of one pool to one member reach its queue in the order of the calls. A topic has 1 to 255 bytes,
+    /// and a request or a reply at most 1 MiB.
+    pub async fn request(
+        &self,
+        to: impl Into<Recipient>,
+        topic: &str,
+        data: impl Into<Bytes>,
+        timeout: Duration,
+    ) -> Result<Bytes, Error> {
+        let request = self.outgoing(to.into(), topic, data.into())?;
+        let result =
+            self.0.request(|reply| Command::Request { request, timeout, reply: reply.into() }).await?;
+        result.map_err(|error| Error::of_request(error, timeout))
+    }
+);
+
+immediate!(
+    /// Serves the requests for `topic`: each becomes an [`Event::Requested`](crate::Event::Requested) with this `tag`
+    /// in `events`. The queue's capacity doesn't apply to them. Instead, requests are not taken while `limit` of them
+    /// have no response yet; [`DEFAULT_SERVE_LIMIT`](crate::DEFAULT_SERVE_LIMIT) suits most programs.
+    ///
+    /// Serving ends when you drop the result, or close or drop the queue. You can still respond to the requests that
+    /// were taken. Call it before the node starts, and no request finds the topic unserved.
+    ///
+    /// ```
+    /// # use gossip_core::{Config, Error, Gossip, PoolConfig};
+    /// # use std::{thread, time::Duration};
+    /// use gossip_core::{DEFAULT_SERVE_LIMIT, Event, Events};
+    ///
+    /// # fn main() -> Result<(), Error> {
+    /// # let config = Config { name: "ada".into(), bind_addr: vec![[127, 0, 0, 1].into()], bind_port: 0, ..Config::default() };
+    /// # let node = Gossip::new(config)?;
+    /// # let pool = node.register_pool(PoolConfig::local(1), None)?;
+    /// # node.start()?;
+    /// let requests = Events::new(1);
+    /// let _server = pool.serve("upper", DEFAULT_SERVE_LIMIT, &requests, 0)?;
+    /// thread::spawn(move || {
+    ///     while let Ok(Event::Requested { message, responder, .. }) = requests.take_one(None) {
+    ///         let _ = responder.reply(message.bytes.to_ascii_uppercase());
+    ///     }
+    /// });
+    /// assert_eq!(pool.request("ada", "upper", "hello", Duration::from_secs(10))?, "HELLO");
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn serve(&self, topic: &str, limit: usize, events: &Arc<Events>, tag: u64) -> Result<Server, Error> {
+        check_service(topic, limit)?;
+        match self.0.running(|_| ()) {
+            Ok(()) | Err(Error::NotStarted) => {}
+            Err(error) => return Err(error),
+        }
+        let topic = topic.into();
+        let number = self.0.topics.serve(&self.0.resources.inputs, &topic, limit, events, tag)?;
+        Ok(Server { pool: Some(Arc::clone(&self.0)), topic, number })
+    }
+
+    /// Stops serving `topic`, as dropping its [`Server`] does. Returns false if the topic wasn't served.
+    pub fn stop_serving(&self, topic: &str) -> bool {
+        self.0.topics.stop(&self.0.resources.inputs, topic, None)
+    }
+);
+
+impl AsyncPool {
+    fn outgoing(&self, to: Recipient, topic: &str, data: Bytes) -> Result<OutgoingRequest, Error> {
+        let to = match to {
+            Recipient::Target(target) => target.into(),
+            Recipient::Text(text) => self.callee(&text),
+        };
+        Ok(OutgoingRequest::new(to, topic, data)?)
+    }
+
+    /// Reads text as [`look_up`](Self::look_up) does, but never as a host name, so that a member that is gone costs no
+    /// time.
+    fn callee(&self, text: &str) -> Callee {
+        if let Some(member) = self.0.member_named(text) {
+            return member.into();
+        }
+        match Endpoint::parse(text, self.0.default_port()).map(|endpoint| (endpoint.literal(), endpoint.name))
+        {
+            Ok((Some(_), Some(name))) => Callee::Named(name),
+            Ok((Some(addr), None)) => Callee::At(addr),
+            _ => Callee::Named(text.into()),
+        }
+    }
+}
+
+impl Pool {
+    /// Begins [`request`](Self::request) and returns at once. `done` is called as by [`call`](Self::call).
+    pub fn call_request(
+        &self,
+        to: impl Into<Recipient>,
+        topic: &str,
+        data: impl Into<Bytes>,
+        timeout: Duration,
+        done: impl FnOnce(Result<Bytes, Error>) + Send + 'static,
+    ) -> Result<Call, Error> {
+        let request = self.0.outgoing(to.into(), topic, data.into())?;
+        self.shared().call(
+            |reply| Command::Request { request, timeout, reply },
+            move |result| {
+                done(result.and_then(|reply| reply.map_err(|error| Error::of_request(error, timeout))))
+            },
+        )
+    }
+}
+
+/// Serves a topic until it is dropped; see [`Pool::serve`].
+#[must_use = "dropping a server stops serving its topic"]
+pub struct Server {
+    /// `None` if it was detached.
+    pool: Option<Arc<PoolInner>>,
+    topic: Arc<str>,
+    number: u64,
+}
+
+impl Server {
+    /// The topic that it serves.
+    pub fn topic(&self) -> &str {
+        &self.topic
+    }
+
+    /// Keeps serving the topic until [`Pool::stop_serving`], the end of the queue, or the end of the pool.
+    pub fn detach(mut self) {
+        self.pool = None;
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        if let Some(pool) = &self.pool {
+            pool.topics.stop(&pool.resources.inputs, &self.topic, Some(self.number));
+        }
+    }
+}
+
+impl fmt::Debug for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Server").field("topic", &self.topic).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,74 @@
+//! Requests between simulated hosts.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::base::ids::TaskId;
+use crate::pool::api::error::CommandError;
+use crate::pool::api::request::{
+    Callee, IncomingRequest, OutgoingRequest, Rejection, RequestError, RequestId, check_service,
+};
+use crate::sim::network::ports::HostId;
+use crate::sim::world::World;
+
+impl World {
+    /// Makes a request like `Pool::request`. It has a [result](Self::request_result) within `timeout`.
+    pub fn request(
+        &mut self,
+        from: HostId,
+        to: impl Into<Callee>,
+        topic: &str,
+        data: impl Into<Bytes>,
+        timeout: Duration,
+    ) -> Result<TaskId, CommandError> {
+        let request = OutgoingRequest::new(to.into(), topic, data.into())?;
+        let begun = self.hosts[from.index()].begin(&mut self.fabric, Some(timeout), |core, now| {
+            core.machine.request(now, request, timeout).ok_or(())
+        });
+        self.inspect(from);
+        Ok(begun.unwrap_or_else(|()| self.fail(&format!("{} has no links", self.name(from)))))
+    }
+
+    /// The result of a request that the host has made since its start, once it has ended.
+    pub fn request_result(&self, from: HostId, task: TaskId) -> Option<&Result<Bytes, RequestError>> {
+        self.hosts[from.index()].calls.replies.get(&task)
+    }
+
+    /// Like [`request_result`](Self::request_result), but the host then forgets the result.
+    pub fn take_request_result(&mut self, from: HostId, task: TaskId) -> Option<Result<Bytes, RequestError>> {
+        self.hosts[from.index()].calls.replies.remove(&task)
+    }
+
+    /// Cancels a request or a reliable message, unless it has ended.
+    pub fn cancel_call(&mut self, from: HostId, task: TaskId) {
+        self.command(from, |machine, _| machine.abandon(task));
+    }
+
+    /// Serves `topic` until the host goes down, with at most `limit` unfinished requests. A guest gets them as events;
+    /// otherwise use [`take_requests`](Self::take_requests).
+    pub fn serve(&mut self, host: HostId, topic: &str, limit: usize) -> Result<(), CommandError> {
+        check_service(topic, limit)?;
+        if !self.hosts[host.index()].calls.topics.insert(topic.to_owned()) {
+            return Err(CommandError::TopicServed(topic.to_owned()));
+        }
+        self.command(host, |machine, _| machine.serve(topic, limit));
+        Ok(())
+    }
+
+    /// Stops serving `topic`. The host can still respond to the requests that it has taken.
+    pub fn stop_serving(&mut self, host: HostId, topic: &str) {
+        self.hosts[host.index()].calls.topics.remove(topic);
+        self.command(host, |machine, _| machine.serve(topic, 0));
+    }
+
+    /// The requests that have arrived at the host since the last call of this function, oldest first.
+    pub fn take_requests(&mut self, host: HostId) -> Vec<IncomingRequest> {
+        std::mem::take(&mut self.hosts[host.index()].calls.requests)
+    }
+
+    /// Responds to a request that the host has got since its start.
+    pub fn respond(&mut self, host: HostId, id: RequestId, response: Result<Bytes, Rejection>) {
+        self.command(host, |machine, now| machine.respond(now, id, response));
+    }
+}

@@ -1,0 +1,23 @@
+//! The format of links, which carry reliable messages and requests. `gossip-core/LINKS.md` specifies it.
+//!
+//! ```text
+//!   caller                                   receiver
+//!     | ping with a hello -------------------->  |    handshake.rs; with the pool's layers
+//!     | <------------------ ack with a welcome   |
+//!     | frames with calls -------------------->  |    writer.rs, reader.rs, cipher.rs
+//!     | <----------------- frames with results   |
+//! ```
+
+mod cipher;
+mod handshake;
+mod reader;
+mod record;
+#[cfg(test)]
+mod tests;
+mod writer;
+
+pub use cipher::{Direction, FrameCipher};
+pub use handshake::{Hello, Random, Welcome};
+pub use reader::LinkReader;
+pub use record::{Batch, Head, LinkRecord, REQUEST_MAX, Status, TOPIC_MAX};
+pub use writer::LinkWriter;

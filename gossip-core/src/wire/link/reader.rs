@@ -1,0 +1,196 @@
+//! Reads frames that arrive in chunks, and joins their pieces into records.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::base::time::Time;
+use crate::wire::budget::{Budget, Reservation};
+use crate::wire::compress::Coder;
+use crate::wire::error::Refused;
+use crate::wire::limits::{TAG_LEN, USER_MESSAGE_MAX};
+use crate::wire::link::cipher::{Direction, FrameCipher};
+use crate::wire::link::record::{BODY_MAX, Batch, Head, LinkRecord, REQUEST_MAX, Status, flag, kind};
+
+/// The buffer of a record begins with at most this capacity. Beyond that, it grows with the bytes that arrive.
+const RESERVED_MAX: usize = 256 * 1024;
+
+/// The reading half of a link's connection. After an error, the connection must be closed.
+#[derive(Debug)]
+pub struct LinkReader {
+    cipher: Option<FrameCipher>,
+    /// The start of a frame that is incomplete.
+    buffer: Vec<u8>,
+    records: Records,
+}
+
+/// The state that lasts from one frame's body to the next.
+#[derive(Debug)]
+struct Records {
+    direction: Direction,
+    partial: Option<Partial>,
+    /// The memory of `partial`.
+    memory: Reservation,
+    accepts_new: bool,
+    /// The flags of all frames so far.
+    flags: u8,
+}
+
+/// A record of which more pieces will come.
+#[derive(Debug)]
+struct Partial {
+    number: u64,
+    head: Head,
+    len: usize,
+    data: Vec<u8>,
+}
+
+impl LinkReader {
+    /// A reader for `direction`, whose frames are encrypted if it has a `cipher`. Long records take their memory from
+    /// `budget`.
+    pub fn new(cipher: Option<FrameCipher>, direction: Direction, budget: &Budget) -> Self {
+        let records =
+            Records { direction, partial: None, memory: budget.share(), accepts_new: true, flags: 0 };
+        Self { cipher, buffer: Vec::new(), records }
+    }
+
+    /// Adds received bytes, and returns the contents of the frames that they complete.
+    pub fn push(&mut self, now: Time, chunk: &[u8]) -> Result<Option<Batch>, Refused> {
+        self.buffer.extend_from_slice(chunk);
+        let mut batch = None;
+        let mut rest = self.buffer.as_mut_slice();
+        while let Some((length, after)) = rest.split_first_chunk_mut::<4>() {
+            let len = u32::from_be_bytes(*length) as usize;
+            if len > BODY_MAX + TAG_LEN {
+                return Err(Refused::RecordTooLong(BODY_MAX + TAG_LEN));
+            }
+            if after.len() < len {
+                break;
+            }
+            let length = *length;
+            let (frame, after) = std::mem::take(&mut rest).split_at_mut(length.len() + len);
+            rest = after;
+            let frame = frame.get_mut(length.len()..).unwrap_or_default();
+            let body = match &mut self.cipher {
+                Some(cipher) => cipher.open(&length, frame).ok_or(Refused::NoKey)?,
+                None => frame,
+            };
+            self.records.read(now, Fields(body), batch.get_or_insert_default())?;
+        }
+        let left = rest.len();
+        self.buffer.drain(..self.buffer.len() - left);
+        Ok(batch)
+    }
+
+    /// Ignores all records that begin from now on.
+    pub fn ignore_new_records(&mut self) {
+        self.records.accepts_new = false;
+    }
+
+    /// Whether a record has begun, and is not complete yet.
+    pub fn is_within_record(&self) -> bool {
+        self.records.partial.is_some()
+    }
+
+    /// Whether the peer has sent its last frame.
+    pub fn has_ended(&self) -> bool {
+        self.records.flags & flag::LAST != 0
+    }
+
+    /// Whether the peer has found that the round trip is long.
+    pub fn is_distant(&self) -> bool {
+        self.records.flags & flag::DISTANT != 0
+    }
+}
+
+impl Records {
+    fn read(&mut self, now: Time, mut body: Fields<'_>, batch: &mut Batch) -> Result<(), Refused> {
+        let [flags] = body.array()?;
+        self.flags |= flags;
+        batch.asks |= flags & flag::ASKS != 0;
+        batch.confirmed = u64::from_be_bytes(body.array()?);
+        let mut coder = None;
+        let mut unpacked = Vec::new();
+        let mut room = BODY_MAX;
+        while !body.0.is_empty() {
+            let [first] = body.array()?;
+            // A new record replaces an incomplete one, which its caller has given up.
+            let mut partial = match (first & !kind::COMPRESSED, self.partial.take()) {
+                (kind::MORE, Some(partial)) => partial,
+                _ if !self.accepts_new => return Ok(()),
+                (kind, _) => self.head(kind, now, &mut body)?,
+            };
+            let len = u16::from_be_bytes(body.array()?);
+            let mut piece = body.take(len.into())?;
+            if first & kind::COMPRESSED != 0 {
+                coder.get_or_insert_with(Coder::default).decompress(piece, room, &mut unpacked)?;
+                piece = &unpacked;
+            }
+            room = room.checked_sub(piece.len()).ok_or(Refused::DecompressedTooLarge(BODY_MAX))?;
+            let have = partial.data.len() + piece.len();
+            if have > partial.len {
+                return Err(Refused::RecordTooLong(partial.len));
+            }
+            let is_complete = have == partial.len;
+            if !self.memory.cover(if is_complete { 0 } else { have }) {
+                return Err(Refused::TooMuchHeld);
+            }
+            if have > partial.data.capacity() {
+                let capacity = (2 * have).max(RESERVED_MAX).min(partial.len);
+                partial.data.reserve_exact(capacity - partial.data.len());
+            }
+            partial.data.extend_from_slice(piece);
+            if is_complete {
+                let Partial { number, head, data, .. } = partial;
+                batch.records.push(LinkRecord { number, head, data: data.into() });
+            } else {
+                self.partial = Some(partial);
+            }
+        }
+        Ok(())
+    }
+
+    fn head(&self, kind: u8, now: Time, body: &mut Fields<'_>) -> Result<Partial, Refused> {
+        let max = match (self.direction, kind) {
+            (Direction::Calls, kind::MESSAGE) => USER_MESSAGE_MAX,
+            (Direction::Calls, kind::REQUEST) | (Direction::Results, kind::RESULT) => REQUEST_MAX,
+            _ => return Err(Refused::UnknownType(kind)),
+        };
+        let number = u64::from_be_bytes(body.array()?);
+        let len = u32::from_be_bytes(body.array()?) as usize;
+        if len > max {
+            return Err(Refused::RecordTooLong(max));
+        }
+        let head = if kind == kind::RESULT {
+            Head::Result(match body.array()? {
+                [0] => Status::Done,
+                [1] => Status::Failed,
+                [2] => Status::NotTaken,
+                _ => return Err(Refused::RecordRange),
+            })
+        } else {
+            let deadline = now + Duration::from_millis(u32::from_be_bytes(body.array()?).into());
+            let topic = if kind == kind::REQUEST {
+                let [len] = body.array()?;
+                Some(Bytes::copy_from_slice(body.take(len.into())?))
+            } else {
+                None
+            };
+            Head::Call { topic, deadline }
+        };
+        Ok(Partial { number, head, len, data: Vec::new() })
+    }
+}
+
+/// The part of a body that hasn't been read.
+struct Fields<'a>(&'a [u8]);
+
+impl<'a> Fields<'a> {
+    fn take(&mut self, len: usize) -> Result<&'a [u8], Refused> {
+        self.0.split_off(..len).ok_or(Refused::RecordTruncated)
+    }
+
+    fn array<const N: usize>(&mut self) -> Result<[u8; N], Refused> {
+        self.take(N)?.try_into().map_err(|_| Refused::RecordTruncated)
+    }
+}

@@ -1,0 +1,213 @@
+//! Queues records, and cuts them into frames when the connection can take one.
+
+use std::collections::VecDeque;
+
+use crate::base::time::Time;
+use crate::wire::compress::Coder;
+use crate::wire::limits::TAG_LEN;
+use crate::wire::link::cipher::FrameCipher;
+use crate::wire::link::record::{BODY_MAX, Batch, Head, LinkRecord, TOPIC_MAX, flag, kind};
+use crate::wire::lzw::may_shrink;
+
+/// The bytes of a frame's length field.
+const LENGTH_LEN: usize = 4;
+
+/// The bytes of a frame's flags and its count of confirmed results.
+const FRONT_LEN: usize = 9;
+
+/// The most bytes before the data of a piece, without a topic.
+const HEAD_MAX: usize = 22;
+
+/// Shorter pieces aren't compressed.
+const COMPRESSED_MIN: usize = 1024;
+
+/// An empty queue keeps at most this capacity.
+const QUEUE_KEPT: usize = 256;
+
+/// The writing half of a link's connection.
+#[derive(Debug, Default)]
+pub struct LinkWriter {
+    cipher: Option<FrameCipher>,
+    allows_compression: bool,
+    queue: VecDeque<LinkRecord>,
+    /// How many bytes of the first record's data are in earlier frames, if it has begun.
+    begun: Option<usize>,
+    /// A frame is written even if no record is queued.
+    is_due: bool,
+    asks: bool,
+    confirmed: u64,
+    is_distant: bool,
+    is_ending: bool,
+    has_ended: bool,
+    /// How many records have been framed completely.
+    framed: u64,
+}
+
+impl LinkWriter {
+    /// A writer whose frames are encrypted if it has a `cipher`.
+    pub fn new(cipher: Option<FrameCipher>, allows_compression: bool) -> Self {
+        Self { cipher, allows_compression, ..Self::default() }
+    }
+
+    /// Notes that the peer is beyond the local network. On a LAN, compression takes longer than it saves.
+    pub fn set_distant(&mut self) {
+        self.is_distant = true;
+    }
+
+    /// Queues a batch. An empty one gives an empty frame.
+    pub fn push(&mut self, batch: Batch) {
+        self.is_due = true;
+        self.asks |= batch.asks;
+        self.confirmed = batch.confirmed;
+        self.queue.extend(batch.records);
+    }
+
+    /// Drops a call, or the rest of it, unless it has been framed completely. Calls are queued in the order of their
+    /// numbers.
+    pub fn cancel(&mut self, number: u64) {
+        if let Ok(place) = self.queue.binary_search_by_key(&number, |record| record.number) {
+            self.queue.remove(place);
+            self.begun.take_if(|_| place == 0);
+        }
+    }
+
+    /// Drops the records that have not begun.
+    pub fn drop_waiting(&mut self) {
+        self.queue.truncate(usize::from(self.begun.is_some()));
+    }
+
+    /// Marks the frame that empties the queue as the last.
+    pub fn end(&mut self) {
+        self.is_ending = true;
+        self.is_due = true;
+    }
+
+    /// Whether a record has begun, and is not framed completely yet.
+    pub fn is_within_record(&self) -> bool {
+        self.begun.is_some()
+    }
+
+    /// Whether the last frame has been taken.
+    pub fn has_ended(&self) -> bool {
+        self.has_ended
+    }
+
+    /// Whether the key allows no more frames.
+    pub fn is_exhausted(&self) -> bool {
+        self.cipher.as_ref().is_some_and(FrameCipher::is_exhausted)
+    }
+
+    /// How many records have been framed completely.
+    pub fn framed(&self) -> u64 {
+        self.framed
+    }
+
+    /// The next frame, with as much of the queue as fits.
+    pub fn next_frame(&mut self, now: Time) -> Option<Vec<u8>> {
+        if self.has_ended || self.is_exhausted() || (!self.is_due && self.queue.is_empty()) {
+            return None;
+        }
+        let mut frame = Vec::with_capacity(self.frame_len_at_most());
+        frame.extend([0; LENGTH_LEN + 1]);
+        frame.extend(self.confirmed.to_be_bytes());
+        let is_full = self.append_pieces(now, &mut frame);
+        self.is_due = false;
+        self.has_ended = self.is_ending && self.queue.is_empty();
+        if self.queue.is_empty() {
+            self.queue.shrink_to(QUEUE_KEPT);
+        }
+        // The responses to full frames show that a long record is making progress.
+        let asks = std::mem::take(&mut self.asks) || is_full;
+        let flags = [(asks, flag::ASKS), (self.has_ended, flag::LAST), (self.is_distant, flag::DISTANT)];
+        let tag_len = if self.cipher.is_some() { TAG_LEN } else { 0 };
+        let (length, body) = frame.split_first_chunk_mut::<LENGTH_LEN>()?;
+        *length = ((body.len() + tag_len) as u32).to_be_bytes();
+        *body.first_mut()? = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, bit)| bit).sum();
+        if let Some(cipher) = &mut self.cipher {
+            let tag = cipher.seal(length, body);
+            frame.extend(tag);
+        }
+        Some(frame)
+    }
+
+    fn frame_len_at_most(&self) -> usize {
+        let mut body = FRONT_LEN;
+        for record in &self.queue {
+            body += HEAD_MAX + topic_of(record).len() + record.data.len();
+            if body >= BODY_MAX {
+                break;
+            }
+        }
+        LENGTH_LEN + body.min(BODY_MAX) + TAG_LEN
+    }
+
+    /// Appends pieces of the queued records, and returns whether the frame is full.
+    fn append_pieces(&mut self, now: Time, frame: &mut Vec<u8>) -> bool {
+        let compresses = self.allows_compression && self.is_distant;
+        let mut coder = None;
+        // Pieces count with their length before compression, which limits the reader's work for a frame.
+        let mut room = BODY_MAX - FRONT_LEN;
+        while let Some(record) = self.queue.front() {
+            if room <= HEAD_MAX + TOPIC_MAX {
+                return true;
+            }
+            let start = frame.len();
+            match self.begun {
+                Some(_) => frame.push(kind::MORE),
+                None => append_head(record, now, frame),
+            }
+            room -= frame.len() - start + size_of::<u16>();
+            let offset = self.begun.unwrap_or(0);
+            let end = record.data.len().min(offset + room);
+            let piece = record.data.get(offset..end).unwrap_or_default();
+            room -= piece.len();
+            // Each piece is compressed on its own, so that its length says nothing about another call's data.
+            let mut packed = Vec::new();
+            let is_packed = compresses
+                && piece.len() > COMPRESSED_MIN
+                && may_shrink(piece)
+                && coder.get_or_insert_with(Coder::default).compress(piece, piece.len() - 1, &mut packed);
+            if let Some(first) = frame.get_mut(start).filter(|_| is_packed) {
+                *first |= kind::COMPRESSED;
+            }
+            let data = if is_packed { &packed } else { piece };
+            frame.extend((data.len() as u16).to_be_bytes());
+            frame.extend_from_slice(data);
+            self.begun = Some(end).filter(|end| *end < record.data.len());
+            if self.begun.is_none() {
+                self.queue.pop_front();
+                self.framed += 1;
+            }
+        }
+        false
+    }
+}
+
+fn topic_of(record: &LinkRecord) -> &[u8] {
+    match &record.head {
+        Head::Call { topic: Some(topic), .. } => topic,
+        _ => &[],
+    }
+}
+
+fn append_head(record: &LinkRecord, now: Time, frame: &mut Vec<u8>) {
+    frame.push(match record.head {
+        Head::Call { topic: None, .. } => kind::MESSAGE,
+        Head::Call { topic: Some(_), .. } => kind::REQUEST,
+        Head::Result(_) => kind::RESULT,
+    });
+    frame.extend(record.number.to_be_bytes());
+    frame.extend((record.data.len() as u32).to_be_bytes());
+    match &record.head {
+        Head::Result(status) => frame.push(*status as u8),
+        Head::Call { topic, deadline } => {
+            // Rounded up, so that the receiver doesn't give up before the caller.
+            let left = deadline.as_nanos().saturating_sub(now.as_nanos()).div_ceil(1_000_000);
+            frame.extend(u32::try_from(left).unwrap_or(u32::MAX).to_be_bytes());
+            if let Some(topic) = topic {
+                frame.push(topic.len() as u8);
+                frame.extend_from_slice(topic);
+            }
+        }
+    }
+}
