@@ -81,6 +81,7 @@ impl Router {
                         content: Content::Question(ask, question),
                     });
                 }
+                GuestEvent::Requested { .. } => {}
                 GuestEvent::Alarm(number) => {
                     self.outbox.push(Item { host: 0, life: 0, content: Content::Alarm(number) })
                 }
