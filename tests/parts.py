@@ -34,7 +34,8 @@ PARTS = {
 
 # The programs that take long by themselves, in seconds.
 LONG = {
-    "c_programs": 90,
+    "c_programs": 60,
+    "valgrind": 120,
     "cpp_programs": 60,
     "sanitizers": 60,
     "doctor": 100,
@@ -137,12 +138,7 @@ def rust_jobs(programs: Sequence[Program]) -> Iterator[Job]:
     for program in programs:
         part = parts.get(program.folder.name, "core")
         job = Job(part, program.name, [program.path], program.folder, environment, LONG.get(program.name, 1))
-        if program.name == "c_programs":
-            # Valgrind runs one program at a time, so it gets a job of its own.
-            yield replace(job, name="valgrind", command=[program.path, "without_a_leak"])
-            yield replace(job, command=[program.path, "--skip", "without_a_leak"])
-        else:
-            yield job
+        yield job
         if part == "core" and program.name in PORTABLE:
             command: list[str | Path] = [program.path, *PORTABLE[program.name]]
             switched = {**environment, "GOSSIP_TEST_PORTABLE": "1"}

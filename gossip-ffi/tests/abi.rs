@@ -5,7 +5,7 @@
 //! new library: raise the minor version (from 1.0 the major version) and `GOSSIP_ABI_VERSION`, then run `make abi`.
 //! Each release also renews the baseline.
 //!
-//! That the library is what the header says is shown by `c_programs.rs` and `layout.rs`.
+//! That the library is what the header says is shown by `exports.rs` and `layout.rs`.
 
 mod support;
 

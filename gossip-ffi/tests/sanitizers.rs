@@ -4,7 +4,7 @@
 //! What is instrumented is the C side and, by the allocator that both share, the heap: a C
 //! program that uses what it freed or leaks a handle is caught, and so is a callback that
 //! races with its program. The Rust side can't be instrumented by a stable compiler; valgrind
-//! looks at it in `c_programs.rs`.
+//! looks at it in `valgrind.rs`.
 
 mod support;
 

@@ -1,4 +1,4 @@
-/* The end of a node, and what runs where until then.
+/* Shutting a node down, and freeing it.
  *
  * The promise                                       is shown by
  * ------------------------------------------------  -------------------------------------------------
@@ -11,21 +11,15 @@
  * it waits for callbacks, then runs destroy, once   no_callback_runs_after_shutdown; lifecycle.c
  * it times out, goes on, may be called again        a_shutdown_that_timed_out_goes_on; lifecycle.c
  * after OK the port is free                         the_port_is_free_at_once
- * from its own callback refused, of every kind      a_shutdown_from_a_question_is_refused; lifecycle.c
- * from a callback of another node possible          a_callback_can_end_another_node
+ * from a callback                                   callback_threads.c; lifecycle.c
  * a callback that waits for a lock which the        lifecycle.c: a_stuck_callback_makes_shutdown_time_out_...
  *   thread in shutdown holds: TIMEOUT, no deadlock
  * free waits for running callbacks                  free_waits_for_a_running_callback
- * a wait that takes long is told                    a_free_that_waits_for_a_callback_is_logged,
- *                                                   a_free_that_waits_for_the_log_is_told_on_standard_error
+ * a long wait is logged                             a_free_that_waits_for_a_callback_is_logged,
+ *                                                   a_free_that_waits_for_the_log_is_reported_on_standard_error
  * free of its own node from a callback is deferred  lifecycle.c: a_callback_can_free_its_own_node
  * free while others are blocked in accept           port.c: the_end_wakes_those_who_wait
  * free in any order                                 handles_can_be_freed_in_any_order
- *
- * notifications in order, questions beside them     a_slow_notification_delays_no_question
- * a question has a deadline                         a_question_without_an_answer_has_a_deadline
- * every function may be called from a callback      callbacks_may_call_what_blocks; lifecycle.c
- * no callback on the stack of a call                a_callback_can_end_another_node, callbacks_may_call_what_blocks
  */
 #include "check.h"
 
@@ -135,7 +129,7 @@ static void *join_silence(void *argument)
     return NULL;
 }
 
-/* A peer that lets itself be connected to and says nothing. */
+/* A peer that accepts connections and never responds. */
 static int open_silence(char *text, size_t cap)
 {
     struct sockaddr_in addr = {.sin_family = AF_INET};
@@ -182,7 +176,7 @@ static void blocked_calls_are_woken(void)
     close(silence);
 }
 
-/* ---- several who end it ------------------------------------------------------------ */
+/* ---- concurrent shutdowns ---------------------------------------------------------- */
 
 static void *shut_down(void *node)
 {
@@ -352,170 +346,6 @@ static void no_callback_runs_after_shutdown(void)
     }
 }
 
-struct questions {
-    gossip_t *own, *other;
-    gossip_pool_t *other_pool;
-    pthread_mutex_t lock;
-    atomic_int asked, told, shutdown, other_shutdown, ping;
-    _Atomic long told_by, asked_by;
-    atomic_int stuck;
-};
-
-static int32_t shut_down_when_asked(void *user_data, int32_t join, gossip_buffer_t *out)
-{
-    struct questions *questions = user_data;
-
-    (void)join;
-    questions->shutdown = gossip_shutdown(questions->own, -1, NULL);
-    questions->asked_by = thread_id();
-    questions->asked++;
-    EXPECT(GOSSIP_OK, gossip_buffer_append(out, "state", 5));
-    return GOSSIP_CB_DONE;
-}
-
-static void a_shutdown_from_a_question_is_refused(void)
-{
-    struct questions questions = {.own = open_node("asked"), .shutdown = 1};
-    gossip_delegate_t delegate = {
-        .struct_size = sizeof delegate, .user_data = &questions, .local_state = shut_down_when_asked};
-    gossip_t *other = open_node("asking");
-    gossip_pool_t *pool = open_pool(questions.own, 1, &delegate), *other_pool = open_pool(other, 1, NULL);
-
-    OK(gossip_start(questions.own, &err));
-    OK(gossip_start(other, &err));
-    join_two(other_pool, pool, questions.own);
-    CHECK(questions.asked >= 1 && questions.shutdown == GOSSIP_ERR_DEADLOCK);
-    CHECK(gossip_is_running(questions.own) && questions.asked_by != thread_id());
-    gossip_free(questions.own);
-    gossip_free(other);
-    gossip_pool_free(pool);
-    gossip_pool_free(other_pool);
-}
-
-static void end_the_other(void *user_data, const gossip_member_t *member)
-{
-    struct questions *questions = user_data;
-
-    (void)member;
-    questions->told_by = thread_id();
-    questions->other_shutdown = gossip_shutdown(questions->other, PATIENCE_MS, NULL);
-    questions->told++;
-}
-
-static void a_callback_can_end_another_node(void)
-{
-    struct questions questions = {.other = open_node("other"), .other_shutdown = 1};
-    gossip_delegate_t delegate = {
-        .struct_size = sizeof delegate, .user_data = &questions, .notify_join = end_the_other};
-    gossip_t *node = open_node("node");
-    gossip_pool_t *pool = open_pool(node, 1, &delegate);
-
-    OK(gossip_start(questions.other, &err));
-    OK(gossip_start(node, &err));
-    EVENTUALLY(questions.told == 1);
-    CHECK(questions.other_shutdown == GOSSIP_OK && questions.told_by != thread_id());
-    gossip_free(node);
-    gossip_free(questions.other);
-    gossip_pool_free(pool);
-}
-
-static void stay_in_the_notification(void *user_data, const gossip_member_t *member)
-{
-    struct questions *questions = user_data;
-
-    (void)member;
-    questions->told++;
-    pthread_mutex_lock(&questions->lock);
-    pthread_mutex_unlock(&questions->lock);
-}
-
-static int32_t answer(void *user_data, int32_t join, gossip_buffer_t *out)
-{
-    struct questions *questions = user_data;
-
-    (void)join;
-    (void)out;
-    questions->asked++;
-    if (questions->stuck) {
-        pthread_mutex_lock(&questions->lock);
-        pthread_mutex_unlock(&questions->lock);
-    }
-    return GOSSIP_CB_DONE;
-}
-
-/* Another node joins while a notification, or the answer to its question, does not come. */
-static void joins_although(int stuck_in_the_question)
-{
-    struct questions questions = {.lock = PTHREAD_MUTEX_INITIALIZER, .stuck = stuck_in_the_question};
-    gossip_delegate_t delegate = {
-        .struct_size = sizeof delegate,
-        .user_data = &questions,
-        .notify_join = stuck_in_the_question ? NULL : stay_in_the_notification,
-        .local_state = answer,
-    };
-    gossip_t *node = open_node("node"), *other = open_node("other");
-    gossip_pool_config_t *config = fast_pool(1);
-    gossip_pool_t *pool, *other_pool = open_pool(other, 1, NULL);
-
-    OK(gossip_pool_config_set(config, "query_timeout_ms", "50", &err));
-    OK(gossip_register_pool(node, config, &delegate, &pool, &err));
-    gossip_pool_config_free(config);
-    pthread_mutex_lock(&questions.lock);
-    OK(gossip_start(node, &err));
-    OK(gossip_start(other, &err));
-    EVENTUALLY(stuck_in_the_question || questions.told == 1);
-    /* A question is skipped if its time is up before its thread runs. Then the other node joins again. */
-    EVENTUALLY((join_two(other_pool, pool, node), questions.asked >= 1));
-    CHECK(stuck_in_the_question || questions.told == 1);
-    pthread_mutex_unlock(&questions.lock);
-    gossip_free(node);
-    gossip_free(other);
-    gossip_pool_free(pool);
-    gossip_pool_free(other_pool);
-}
-
-static void a_slow_notification_delays_no_question(void)
-{
-    joins_although(0);
-}
-
-static void a_question_without_an_answer_has_a_deadline(void)
-{
-    joins_although(1);
-}
-
-static void ping_who_joined(void *user_data, const gossip_member_t *member)
-{
-    struct questions *questions = user_data;
-
-    if (strcmp(gossip_member_name(member, NULL), "joining") != 0)
-        return;
-    questions->told_by = thread_id();
-    questions->ping = gossip_pool_ping(questions->other_pool, member, PATIENCE_MS, NULL, NULL);
-    questions->told++;
-}
-
-static void callbacks_may_call_what_blocks(void)
-{
-    struct questions questions = {.ping = 1};
-    gossip_delegate_t delegate = {
-        .struct_size = sizeof delegate, .user_data = &questions, .notify_join = ping_who_joined};
-    gossip_t *node = open_node("node"), *other = open_node("joining");
-    gossip_pool_t *other_pool = open_pool(other, 1, NULL);
-
-    questions.other_pool = open_pool(node, 1, &delegate);
-    OK(gossip_start(node, &err));
-    OK(gossip_start(other, &err));
-    join_two(questions.other_pool, other_pool, other);
-    EVENTUALLY(questions.told == 1);
-    CHECK(questions.ping == GOSSIP_OK);
-    CHECK(questions.told_by != thread_id()); /* not on the stack of the join */
-    gossip_free(node);
-    gossip_free(other);
-    gossip_pool_free(questions.other_pool);
-    gossip_pool_free(other_pool);
-}
-
 /* ---- free -------------------------------------------------------------------------- */
 
 static void handles_can_be_freed_in_any_order(void)
@@ -553,7 +383,7 @@ static void handles_can_be_freed_in_any_order(void)
 
 /* The callback waits for something that the thread which frees the node would do next. */
 struct stuck {
-    atomic_int entered, is_told;
+    atomic_int entered, is_logged;
 };
 
 static void wait_for_the_log(void *user_data, const gossip_member_t *member)
@@ -562,13 +392,13 @@ static void wait_for_the_log(void *user_data, const gossip_member_t *member)
 
     (void)member;
     stuck->entered = 1;
-    EVENTUALLY(stuck->is_told);
+    EVENTUALLY(stuck->is_logged);
 }
 
 static void look_for_the_warning(void *user_data, const gossip_record_t *record)
 {
     if (strcmp(gossip_record_message(record), "shutdown is waiting for a callback") == 0)
-        ((struct stuck *)user_data)->is_told = 1;
+        ((struct stuck *)user_data)->is_logged = 1;
 }
 
 /* It takes the three seconds after which the library complains. */
@@ -584,7 +414,7 @@ static void a_free_that_waits_for_a_callback_is_logged(void)
     OK(gossip_start(node, &err));
     EVENTUALLY(stuck.entered);
     gossip_free(node);
-    CHECK(stuck.is_told);
+    CHECK(stuck.is_logged);
     gossip_pool_free(pool);
 }
 
@@ -596,8 +426,8 @@ static void wait_for_standard_error(void *user_data, const gossip_record_t *reco
     CHECK(poll(&output, 1, PATIENCE_MS) == 1);
 }
 
-/* The log can't say it of its own callback. */
-static void a_free_that_waits_for_the_log_is_told_on_standard_error(void)
+/* The log's own callback is blocked, so the warning can't go to the log. */
+static void a_free_that_waits_for_the_log_is_reported_on_standard_error(void)
 {
     int ends[2];
     char text[200] = "";
@@ -617,7 +447,7 @@ int main(void)
 
     start_watchdog();
     if (child == 0) {
-        a_free_that_waits_for_the_log_is_told_on_standard_error();
+        a_free_that_waits_for_the_log_is_reported_on_standard_error();
         return 0;
     }
     a_free_that_waits_for_a_callback_is_logged();
@@ -630,11 +460,6 @@ int main(void)
     free_waits_for_a_running_callback();
     a_shutdown_that_timed_out_goes_on();
     no_callback_runs_after_shutdown();
-    a_shutdown_from_a_question_is_refused();
-    a_callback_can_end_another_node();
-    a_slow_notification_delays_no_question();
-    a_question_without_an_answer_has_a_deadline();
-    callbacks_may_call_what_blocks();
     handles_can_be_freed_in_any_order();
     return 0;
 }

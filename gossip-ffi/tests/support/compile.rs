@@ -1,14 +1,41 @@
-//! Compiles programs as make does: what is newer than its sources is left as it is.
+//! Compiles the programs that the tests run.
 
+use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
-use crate::support::run;
+use crate::support::{include_dir, library_dir, root, run};
 
-/// Has `compiler`, which makes `program` and gets no `-o`, do so, unless the same command has made it and no file that
-/// it was made of has changed since.
+/// Compiles a C program once, however many tests need it, and links it to the library. Examples
+/// use the oldest supported dialect; the tests need C11's atomics.
+pub(crate) fn compile_c(source: &str) -> PathBuf {
+    static COMPILED: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
+    let is_example = source.starts_with("examples") || source.starts_with("tests/demo");
+    let dialect = if is_example { "-std=c99" } else { "-std=c11" };
+    let dir = library_dir();
+    let name = Path::new(source).file_stem().expect("a source has a name");
+    // Each test program has its own folder, because they run at the same time.
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(concat!(env!("CARGO_CRATE_NAME"), "-bin"));
+    fs::create_dir_all(&folder).expect("the folder can be made");
+    let program = folder.join(name);
+    let mut compiled = COMPILED.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(other) = compiled.get(&program) {
+        assert_eq!(source, other, "two programs of one name");
+        return program;
+    }
+    let mut cc = Command::new("cc");
+    cc.args([dialect, "-g", "-Wall", "-Wextra", "-Wconversion", "-pedantic", "-Werror"]);
+    cc.arg("-I").arg(include_dir()).arg(root().join(source)).arg("-o").arg(&program);
+    cc.arg("-L").arg(dir).args(["-lgossip", "-pthread"]);
+    run(cc.arg(format!("-Wl,-rpath,{}", dir.display())));
+    compiled.insert(program.clone(), source.to_owned());
+    program
+}
+
+/// Runs `compiler` with `-o program`, unless the same command has made it and its sources are unchanged.
 pub(crate) fn compile_stale(compiler: &mut Command, program: &Path) {
     let beside =
         |suffix: &str| program.with_file_name(format!("{}.{suffix}", program.file_name().unwrap().display()));

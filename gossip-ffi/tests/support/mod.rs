@@ -71,9 +71,10 @@ pub(crate) fn library_dir() -> &'static Path {
         assert!(build.status().expect("cargo runs").success(), "the library does not build");
         assert!(dir.join("libgossip.so").exists(), "{} holds no libgossip.so", dir.display());
         let soname = format!("libgossip.so.{}.{}", version("MAJOR"), version("MINOR"));
+        // An existing link stays, because other test programs may be loading the library through it.
         let link = dir.join(soname);
-        let _ = fs::remove_file(&link);
-        std::os::unix::fs::symlink("libgossip.so", &link).expect("the folder takes a link");
+        let made = std::os::unix::fs::symlink("libgossip.so", &link);
+        assert!(link.exists(), "{}: {made:?}", link.display());
         dir
     })
 }

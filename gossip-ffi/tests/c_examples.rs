@@ -1,0 +1,254 @@
+//! Runs the C examples, and the code in `docs/c.md`.
+//!
+//! A missing tool is reported and its tests are skipped. With `CI=true` they fail.
+
+mod support;
+
+use std::fs;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use gossip_core::{Config, Framing, Gossip, PoolConfig};
+use gossip_interop::{DEADLINE, Event, Release, memberlist_or_skip};
+use support::chatter::{Chatter, check_rejoin_example, the_registry_works};
+use support::compile::compile_c;
+use support::{has, root, run};
+
+#[test]
+fn the_registry_example_works() {
+    if has("cc", "the example of the map") {
+        the_registry_works(&compile_c("examples/c/map.c"));
+    }
+}
+
+#[test]
+fn the_examples_compile_and_the_first_one_runs() {
+    if has("cc", "the examples") {
+        compile_c("tests/demo/demo_node.c");
+        let hello = compile_c("examples/c/hello.c");
+
+        let told = run(Command::new(hello).args(["ada", "0"]));
+
+        assert!(told.contains("ada"), "{told}");
+    }
+}
+
+#[test]
+fn a_cluster_changes_key_and_label_without_losing_a_message() {
+    if has("cc", "the example of key rotation") {
+        let told = run(&mut Command::new(compile_c("examples/c/key_rotation.c")));
+
+        assert_eq!(told.matches("none lost").count(), 2, "{told}");
+        assert_eq!(told.matches("3 of 3").count(), 6, "{told}");
+    }
+}
+
+#[test]
+fn the_rejoin_example_reconnects_and_explains_a_failure() {
+    if has("cc", "the example rejoin") {
+        check_rejoin_example(&compile_c("examples/c/rejoin.c"));
+    }
+}
+
+#[test]
+fn the_code_in_the_manual_compiles_and_its_program_runs() {
+    if !has("cc", "the programs in the manual") {
+        return;
+    }
+    let manual = fs::read_to_string(root().join("docs/c.md")).expect("docs/c.md is there");
+    // loops.rs checks the fragment for libuv.
+    let blocks = manual.split("```c\n").skip(1).filter_map(|rest| rest.split("```").next());
+    let blocks: Vec<_> = blocks.filter(|block| !block.contains("uv_")).collect();
+    assert!(blocks.len() > 4, "only {} blocks found", blocks.len());
+    let headers = ["gossip/gossip.h", "string.h", "sys/socket.h", "unistd.h"];
+    let includes = headers.map(|header| format!("#include <{header}>\n")).concat();
+    let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join("manual.c");
+    // One block is the event loop, and the others add functions to it.
+    fs::write(&source, format!("#define _GNU_SOURCE\n{includes}{}", blocks.concat()))
+        .expect("it can be written");
+    let program = compile_c(source.to_str().expect("the path is text"));
+
+    let mut ada = Chatter::start(&program, &["ada", "0"]);
+    let addr = ada.hears("ada joined at ").split_off("ada joined at ".len());
+    ada.hears("message: hello");
+    let mut bob = Chatter::start(&program, &["bob", "0", &addr]);
+    // One greeting is bob's own.
+    bob.hears("message: hello");
+    bob.hears("message: hello");
+    bob.obeys_sigterm();
+    ada.hears("bob is gone: left");
+    ada.obeys_sigterm();
+}
+
+#[test]
+fn the_chat_prints_every_line_once() {
+    if !has("cc", "the chat") {
+        return;
+    }
+    let program = compile_c("examples/c/chat.c");
+    let mut ada = Chatter::start(&program, &["ada", "0"]);
+    let addr = ada.hears("* ada is here, at ").split_off("* ada is here, at ".len());
+    let mut bob = Chatter::start(&program, &["bob", "0", &addr]);
+    bob.hears("* ada is here");
+    ada.hears("* bob is here");
+
+    // Copies of the first line would come before the second, and be found instead of it.
+    for text in ["hello, ada", "and again", "and a third time"] {
+        bob.says(&format!("{text}\n"));
+        let heard = ada.hears("bob ");
+        assert!(heard.ends_with(text), "{heard}");
+    }
+    ada.says("hello, bob\n");
+    assert!(bob.hears("ada ").ends_with("hello, bob"));
+    ada.ends();
+    bob.ends();
+}
+
+/// Other programs of the cluster may send any bytes.
+#[test]
+fn the_chat_forwards_a_binary_message_once() {
+    if !has("cc", "the chat") {
+        return;
+    }
+    let program = compile_c("examples/c/chat.c");
+    let mut ada = Chatter::start(&program, &["ada", "0"]);
+    let addr = ada.hears("* ada is here, at ").split_off("* ada is here, at ".len());
+    let mut bob = Chatter::start(&program, &["bob", "0", &addr]);
+    bob.hears("* ada is here");
+    let bind_addr = vec![[127, 0, 0, 1].into()];
+    let node =
+        Gossip::new(Config { name: "odd".into(), bind_addr, bind_port: 0, ..Config::default() }).unwrap();
+    let framing = Framing::Bare;
+    let pool = node.register_pool(PoolConfig { framing, ..PoolConfig::lan(1) }, None).unwrap();
+    node.start().unwrap();
+    pool.join(&[addr], DEADLINE).unwrap();
+    bob.hears("* odd is here");
+
+    pool.broadcast(b"odd\0 1 text", DEADLINE).unwrap();
+    bob.hears("odd");
+
+    // Copies would come between these.
+    for number in 2..5 {
+        pool.broadcast(format!("odd {number} text").as_bytes(), DEADLINE).unwrap();
+        assert_eq!(bob.hears("odd"), format!("odd {number} text"));
+    }
+}
+
+/// What `examples/c/chat.c` promises: a memberlist program may be a seed, or join.
+#[test]
+fn the_chat_works_with_a_stock_memberlist_program() {
+    if !has("cc", "the chat with memberlist") {
+        return;
+    }
+    let Some(go) = memberlist_or_skip(Release::V0_6) else { return };
+    let program = compile_c("examples/c/chat.c");
+    let mut ada = Chatter::start(&program, &["ada", "0"]);
+    let addr = ada.hears("* ada is here, at ").split_off("* ada is here, at ".len());
+    let go = go.peer("go").start();
+    let hears = |text: &str| {
+        let said = |event: &Event| matches!(event, Event::Msg { data } if data.ends_with(text));
+        go.expect(DEADLINE, said);
+    };
+
+    go.join(addr.parse().expect("the chat tells its address"));
+    ada.hears("* go is here");
+    go.wait_member("ada");
+    let mut bob = Chatter::start(&program, &["bob", "0", &go.addr().to_string()]);
+    bob.hears("* go is here");
+    ada.hears("* bob is here");
+    go.wait_member("bob");
+
+    ada.says("hello, go\n");
+    hears(" hello, go");
+    bob.says("from the other\n");
+    hears(" from the other");
+    go.broadcast("go 1 hello, all");
+    assert_eq!(ada.hears("go "), "go 1 hello, all");
+    assert_eq!(bob.hears("go "), "go 1 hello, all");
+    ada.ends();
+    go.wait_gone("ada");
+    go.wait_member("bob");
+    bob.ends();
+    go.wait_gone("bob");
+}
+
+#[test]
+fn the_demo_node_runs_commands_and_prints_json() {
+    if !has("cc", "the demonstration node") {
+        return;
+    }
+    let mut child = Command::new(compile_c("tests/demo/demo_node.c"))
+        .arg("ada \"the first\"")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("it starts");
+    let mut input = child.stdin.take().expect("it listens");
+    let mut lines = BufReader::new(child.stdout.take().expect("it talks")).lines();
+    let mut told = |event: &str| {
+        let marked = format!("{{\"event\":\"{event}\"");
+        let found = lines.find(|line| line.as_ref().is_ok_and(|line| line.starts_with(&marked)));
+        found.unwrap_or_else(|| panic!("it never told of {event}")).expect("it is text")
+    };
+
+    let ready = told("ready");
+    let addr = ready.split("\"addr\":\"").nth(1).and_then(|rest| rest.split('"').next()).expect("an address");
+    let commands = format!("members\nmux {addr} hello there\nhttp {addr}\ndatagram {addr} one\n");
+    input.write_all(commands.as_bytes()).expect("it listens");
+
+    let name = "ada \\\"the first\\\"";
+    assert!(
+        told("members").contains(&format!("{{\"name\":\"{name}\",\"addr\":\"{addr}\",\"state\":\"alive\""))
+    );
+    assert!(told("mux").contains(&format!("{name} echoes: hello there")));
+    assert!(told("http").contains(&format!("hello from {name} (C)")));
+    assert!(told("datagram").contains(&format!("{name} got: one")));
+    input.write_all(b"quit\n").expect("it listens");
+    assert!(child.wait().expect("it ends").success());
+}
+
+#[test]
+fn the_event_loop_chats_serves_and_answers_in_one_thread() {
+    if !has("cc", "the event loop") {
+        return;
+    }
+    let program = compile_c("examples/c/event_loop.c");
+    let mut ada = Chatter::start(&program, &["ada", "0"]);
+    let addr = ada.hears("* ada is here, at ").split_off("* ada is here, at ".len());
+    let mut bob = Chatter::start(&program, &["bob", "0", &addr]);
+    bob.hears("* ada is here");
+    ada.hears("* bob is here");
+
+    bob.says("hello, ada\nand again\n");
+    ada.hears("bob: hello, ada");
+    ada.hears("bob: and again");
+    ada.says("hello, bob\n");
+    bob.hears("ada: hello, bob");
+    bob.says("/tell ada only for you\n");
+    ada.hears("bob: only for you");
+    bob.hears("* delivered");
+    bob.says("/who ada\n");
+    assert_eq!([bob.hears("ada"), bob.hears("bob")], ["ada", "bob"]);
+    bob.says("/doctor ada\n");
+    bob.hears("* diagnosis");
+
+    let mut connection = TcpStream::connect(&addr).expect("the port accepts");
+    connection.write_all(&0x0101_u16.to_be_bytes()).expect("it reads");
+    let mut who = String::new();
+    connection.read_to_string(&mut who).expect("it answers and closes");
+    assert_eq!(who, "ada\nbob\n");
+
+    let socket = std::net::UdpSocket::bind("127.0.0.1:0").expect("there is a port");
+    socket.set_read_timeout(Some(Duration::from_secs(20))).expect("it is a socket");
+    socket.send_to(b"four", &addr).expect("it is sent");
+    let mut answer = [0; 100];
+    let len = socket.recv(&mut answer).expect("it is answered");
+    assert_eq!(answer[..len], *b"ada got 4 bytes");
+
+    bob.obeys_sigterm();
+    ada.hears("* bob is gone: left");
+    ada.ends();
+}
