@@ -34,7 +34,10 @@ SUITES = ("core", "manual", "c", "python")
 PACKAGES = ["--locked", "-p", "gossip-core", "-p", "gossip-os", "-p", "gossip-ffi", "-p", "gossip-python"]
 
 # The tests of the compiled module. The others need packages with binaries, or test code that is pure Python.
-BINDING_TESTS = ("config", "events", "listeners", "membership", "messages", "port")
+BINDING_TESTS = (
+    *("api/test_config.py", "api/test_events.py", "api/test_membership.py", "api/test_messages.py"),
+    *("servers/test_listeners.py", "servers/test_port.py"),
+)
 
 # Unoptimised code under qemu is about a hundred times slower, so the tests of load, deadlines and large simulations stay
 # with `make test`. These are the core's test programs that run here, with their filters.
@@ -141,7 +144,7 @@ def python_jobs(target: Target, library: Path) -> Iterator[Job]:
     # pytest is pure Python, so the copy for the local machine works.
     path = os.pathsep.join(map(str, [package, *TARGET.glob("venv/lib/*/site-packages")]))
     variables = {"PYTHONPATH": path, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    files = [f"tests/test_{name}.py" for name in BINDING_TESTS]
+    files = [f"tests/{name}" for name in BINDING_TESTS]
     pytest = ["-m", "pytest", "-q", "--assert=plain", "-o", "pythonpath=", *files]
     yield Job("python", "binding", [python, *pytest], ROOT / "bindings/python", variables)
 
