@@ -97,7 +97,7 @@ fn a_panic_in_any_function_is_a_status_and_the_end_of_its_node_alone() {
     let (source, binary) = (folder.join("panics.c"), folder.join("panics"));
     fs::write(&source, program).expect("the folder takes a file");
     let dir = library_dir();
-    let mut build = Command::new(env!("CARGO"));
+    let mut build = support::cargo();
     // Together, as the library itself.
     build.args(["build", "--quiet", "--locked", "--lib", "-p", "gossip-panics", "-p", "gossip-ffi"]);
     build.args(["-p", "gossip-python", "-p", "gossip-examples"]).current_dir(root());

@@ -54,6 +54,19 @@ pub(crate) fn run(command: &mut Command) -> String {
     text(&output.stdout)
 }
 
+/// Cargo, without the variables that `cargo test` sets for a test. The build script of ring reads them, so with them
+/// the whole library would be built again, and once more by the next command.
+pub(crate) fn cargo() -> Command {
+    let mut cargo = Command::new(env!("CARGO"));
+    for (name, _) in std::env::vars_os() {
+        let prefixes = ["CARGO_MANIFEST_", "CARGO_PKG_", "OUT_DIR"];
+        if prefixes.iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
+            cargo.env_remove(name);
+        }
+    }
+    cargo
+}
+
 /// The folder that holds the library, freshly built, under the names it is linked and loaded by.
 pub(crate) fn library_dir() -> &'static Path {
     static DIR: OnceLock<PathBuf> = OnceLock::new();
@@ -61,7 +74,7 @@ pub(crate) fn library_dir() -> &'static Path {
         // The test stands in target/PROFILE/deps.
         let test = std::env::current_exe().expect("the test knows where it is");
         let dir = test.parent().and_then(Path::parent).expect("it stands in a target folder").to_owned();
-        let mut build = Command::new(env!("CARGO"));
+        let mut build = cargo();
         // Together, so that cargo takes the library that it has built (TOGETHER in the Makefile).
         build.args(["build", "--quiet", "--locked", "--lib", "-p", "gossip-ffi", "-p", "gossip-python"]);
         build.args(["-p", "gossip-examples"]).current_dir(root());
