@@ -245,6 +245,13 @@ static inline void join_two(const gossip_pool_t *pool, const gossip_pool_t *othe
     EVENTUALLY(num_members(pool) == 2 && num_members(other) == 2);
 }
 
+/* Ends a member so that only probes can find out. gossip_free alone counts as a crash, which the others
+ * notice at once. */
+static inline void go_silent(gossip_t *node)
+{
+    OK(gossip_shutdown(node, PATIENCE_MS, &err));
+}
+
 /* Called first: nothing here may hang the build. */
 static inline void start_watchdog(void)
 {

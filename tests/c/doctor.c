@@ -153,7 +153,7 @@ static void a_member_that_is_gone_is_explained(struct scene *scene)
     const char *name = NULL;
     int32_t number;
 
-    OK(gossip_shutdown(scene->there, PATIENCE_MS, &err)); /* so that only probes find it */
+    go_silent(scene->there);
     gossip_free(scene->there);
     EVENTUALLY(path_to(scene->pool, "there") == GOSSIP_PATH_CUT);
     OK(gossip_pool_explain(scene->pool, "there", 5, &why, &err));

@@ -96,6 +96,7 @@ static void a_restart_is_reported(const gossip_delegate_t *delegate)
     bob = start_bob_on(sockets);
     join_two(bob.pool, ada.pool, ada.node);
     CHECK(restarts == 0);
+    go_silent(bob.node); /* after a crash, it would have only 5 s to return */
     free_peer(bob);
     bob = start_bob_on(sockets);
     join_two(bob.pool, ada.pool, ada.node);
@@ -120,7 +121,7 @@ static int suspect_events(int is_selected, const gossip_delegate_t *delegate)
         OK(gossip_pool_config_set_queue_events(config, UINT64_MAX, &err));
     struct peer ada = start_peer(open_node("ada"), config, delegate), bob = start_peer(open_node("bob"), fast_pool(1), NULL);
     join_two(ada.pool, bob.pool, bob.node);
-    OK(gossip_shutdown(bob.node, PATIENCE_MS, &err)); /* a crash would need no suspicion */
+    go_silent(bob.node);
     free_peer(bob);
     EVENTUALLY(num_members(ada.pool) == 1);
     OK(gossip_shutdown(ada.node, PATIENCE_MS, &err));

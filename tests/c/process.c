@@ -356,6 +356,7 @@ static void peers_that_vanish_raise_no_sigpipe(void)
     other_pool = open_pool(other, 1, NULL);
     OK(gossip_start(other, &err));
     join_two(pool, other_pool, other);
+    go_silent(other);
     gossip_free(other);
     gossip_pool_free(other_pool);
     for (int i = 0; i < 20; i++)

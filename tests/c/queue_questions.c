@@ -171,7 +171,7 @@ static int refuses_a_tcp_ping_in_time(gossip_queue_t *questions)
 }
 
 /* A member that does not answer datagrams may be pinged over TCP, if the program says so. */
-static void a_silent_member_is_pinged_over_tcp_only_with_leave(void)
+static void a_silent_member_is_pinged_over_tcp_only_if_allowed(void)
 {
     gossip_queue_t *questions = open_queue(ROOMY);
     gossip_t *asked = open_node("asked"), *silent = open_node("silent");
@@ -187,7 +187,8 @@ static void a_silent_member_is_pinged_over_tcp_only_with_leave(void)
     OK(gossip_start(asked, &err));
     OK(gossip_start(silent, &err));
     join_two(asked_pool, silent_pool, silent);
-    gossip_free(silent); /* without a word */
+    go_silent(silent);
+    gossip_free(silent);
     for (int attempt = 1; !refuses_a_tcp_ping_in_time(questions); attempt++)
         CHECK(attempt < 6);
     EVENTUALLY(counted(asked_pool, "probes_failed") > 0);
@@ -207,6 +208,7 @@ static void a_silent_member_dies_although_no_question_is_answered(void)
     OK(gossip_start(asked, &err));
     OK(gossip_start(silent, &err));
     join_two(asked_pool, silent_pool, silent);
+    go_silent(silent);
     gossip_free(silent);
     gossip_event_t *event = await(questions, GOSSIP_EVENT_LEAVE);
     CHECK(is_member(gossip_event_member(event), "silent"));
@@ -220,7 +222,7 @@ static void a_silent_member_dies_although_no_question_is_answered(void)
 int main(void)
 {
     start_watchdog();
-    a_silent_member_is_pinged_over_tcp_only_with_leave();
+    a_silent_member_is_pinged_over_tcp_only_if_allowed();
     a_silent_member_dies_although_no_question_is_answered();
     questions_are_answered_from_the_queue();
     a_question_that_is_freed_has_its_default_at_once();

@@ -216,7 +216,7 @@ static int a_silent_member_is_pinged_over_tcp(int spared)
     join_two(from, to, green);
     EXPECT(GOSSIP_OK, gossip_local_addr(green, &bound));
     addr.sin_port = htons(bound.port);
-    OK(gossip_shutdown(green, PATIENCE_MS, &err)); /* so that only probes find it */
+    go_silent(green);
     gossip_free(green);
     gossip_pool_free(to);
     int fd = socket(AF_INET, SOCK_STREAM, 0), on = 1;
