@@ -43,7 +43,8 @@ fn compile(compiler: &str, source: &str, name: &str, flags: &[&str]) -> PathBuf 
     let dir = library_dir();
     let program = program_dir().join(name);
     let mut command = Command::new(compiler);
-    command.arg("-g").args(WARNINGS).args(flags).arg("-I").arg(include_dir());
+    // Full debug information would add half to the time of each compilation.
+    command.arg("-g1").args(WARNINGS).args(flags).arg("-I").arg(include_dir());
     command.arg(root().join(source)).arg("-L").arg(dir).args(["-lgossip", "-pthread"]);
     compile_stale(command.arg(format!("-Wl,-rpath,{}", dir.display())), &program);
     program
@@ -85,8 +86,15 @@ fn the_shared_map() {
 }
 
 #[test]
-fn lifetime() {
+fn lifetime_also_under_valgrind() {
     passes("lifetime", &[]);
+    if has("g++", "lifetime under valgrind") && has("valgrind", "lifetime under valgrind") {
+        let mut valgrind = Command::new("valgrind");
+        valgrind.args(["--quiet", "--error-exitcode=9", "--leak-check=full"]);
+        run(valgrind
+            .arg("--errors-for-leak-kinds=definite,indirect")
+            .arg(program_dir().join("lifetime-g++")));
+    }
 }
 
 #[test]
@@ -102,16 +110,6 @@ fn the_port() {
 #[test]
 fn without_exceptions_and_type_information() {
     passes("plain", &["-fno-exceptions", "-fno-rtti"]);
-}
-
-#[test]
-fn lifetime_without_a_leak_or_a_wild_access() {
-    if has("g++", "lifetime under valgrind") && has("valgrind", "lifetime under valgrind") {
-        let program = compile("g++", "tests/cpp/lifetime.cpp", "lifetime-valgrind", &["-std=c++17"]);
-        let mut valgrind = Command::new("valgrind");
-        valgrind.args(["--quiet", "--error-exitcode=9", "--leak-check=full"]);
-        run(valgrind.arg("--errors-for-leak-kinds=definite,indirect").arg(program));
-    }
 }
 
 /// The sanitizers look into the C++ side; that they are there is shown by a program that is
