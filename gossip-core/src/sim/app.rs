@@ -1,4 +1,4 @@
-//! The application of a simulated node: answers by script, remembers what it was told.
+//! The application of a simulated node. It answers questions according to a script, and records its events.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::swim::node::State;
 
 /// Application code that a host calls directly, such as a delegate.
 pub(crate) trait Program: std::fmt::Debug + Send {
-    /// Begins a life of the host, and returns the questions that it answers.
+    /// Called at each start of the host. Returns the questions that the program answers.
     fn start(&mut self, life: u32) -> Asks;
     fn crash(&mut self);
     fn tell(&self, notice: &Notice);
@@ -26,33 +26,33 @@ pub(crate) trait Program: std::fmt::Debug + Send {
     fn ask(&self, id: AskId, question: Question, deadline: Time);
 }
 
-/// How an application behaves. A question without a habit is not asked at all.
+/// The behaviour of an application. A question whose field is `None` is not asked.
 #[derive(Debug, Clone, Default)]
 pub struct Script {
-    /// When asked for the state of a push/pull: grants [`state`](Self::state), or refuses
-    /// by giving an empty one.
+    /// The answer when asked for the state of a push/pull. `Grants` returns [`state`](Self::state), and `Refuses` an
+    /// empty state.
     pub local_state: Option<Habit>,
-    /// When asked whether a node may be a member.
+    /// The answer when asked whether a node may be a member.
     pub admit_alive: Option<Habit>,
-    /// When asked whether to merge with the members of another cluster.
+    /// The answer when asked whether to merge with the members of another cluster.
     pub admit_merge: Option<Habit>,
-    /// When asked whether a silent node may be pinged over TCP.
+    /// The answer when asked whether a silent node may be pinged over TCP.
     pub allow_stream_ping: Option<Habit>,
-    /// Nodes that it refuses as members, whatever the habit.
+    /// Nodes that it always refuses as members, regardless of `admit_alive`.
     pub refused: BTreeSet<NodeName>,
     /// If set, reliable messages are refused for this reason.
     pub takes_none: Option<Refusal>,
     /// How long it takes to acknowledge a reliable message.
     pub takes_for: Duration,
-    /// What it gives to others in push/pulls.
+    /// The state that it sends in push/pulls.
     pub state: Bytes,
-    /// The application is a [guest](crate::sim::guest) that wants to be asked these: what it
-    /// is told and asked waits in the world, and the habits don't count.
+    /// If set, the application is a [guest](crate::sim::guest) that answers these questions. Its events and questions
+    /// are queued in the world, and the other answers of the script are ignored.
     pub guest: Option<Asks>,
 }
 
 impl Script {
-    /// The questions it wants to be asked.
+    /// The questions that the application answers.
     pub fn asks(&self) -> Asks {
         self.guest.unwrap_or_else(|| Asks {
             local_state: self.local_state.is_some(),
@@ -62,7 +62,7 @@ impl Script {
         })
     }
 
-    /// The answer to a question and how long it takes to find; `None` for none ever.
+    /// The answer to a question and its delay, or `None` if the application never answers.
     pub(crate) fn consider(&self, rng: &mut Rng, question: &Question) -> Option<(Duration, Reply)> {
         let habit = match question {
             Question::LocalState { .. } => self.local_state,
@@ -87,53 +87,61 @@ impl Script {
     }
 }
 
-/// How an application treats one kind of question.
+/// How an application answers one kind of question.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Habit {
-    /// Says yes after a wait between the two.
+    /// Agrees after a random delay.
     Grants {
+        /// The shortest delay.
         least: Duration,
+        /// The longest delay.
         most: Duration,
     },
-    /// Says no after a wait between the two.
+    /// Refuses after a random delay.
     Refuses {
+        /// The shortest delay.
         least: Duration,
+        /// The longest delay.
         most: Duration,
     },
+    /// Never answers.
     Ignores,
 }
 
-/// What an application was told of one node.
+/// A membership event that an application has received.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberEvent {
+    /// When it was received.
     pub at: Time,
+    /// The node that it is about.
     pub name: NodeName,
+    /// What has happened to the node.
     pub news: News,
 }
 
-/// What happened to a node.
+/// The kind of a membership event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum News {
-    /// It joined, or came back.
+    /// The node joined, or joined again.
     Joined,
-    /// It died, or left.
+    /// The node died or left.
     Left(State),
-    /// It has new metadata.
+    /// The node has new metadata.
     Updated(Bytes),
-    /// Another claimed its name.
+    /// Another node claimed its name.
     Conflict,
 }
 
-/// What an application was told of its node's connection to the others.
+/// An event about the node's connection to the other members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Connectivity {
-    /// It reaches no member.
+    /// No member is reachable.
     Isolated,
-    /// It reaches one again, or lost members are back.
+    /// A member is reachable again, or lost members are back.
     Healed {
         /// Lost members that came back.
         returned: usize,
-        /// Those that are still missing.
+        /// Lost members that are still missing.
         missing: usize,
     },
 }
@@ -145,14 +153,15 @@ pub use Connectivity as Company;
 pub struct App {
     /// Membership changes, including this node's own.
     pub events: Vec<MemberEvent>,
-    /// When it was told that broadcasts are lost.
+    /// When it was notified that broadcasts were lost.
     pub broadcasts_lost: Vec<Time>,
     /// When it learned that it had been declared dead.
     pub declared_dead: Vec<Time>,
-    /// When it was told to be isolated or healed.
+    /// The events *isolated* and *healed*, with their times.
     pub connectivity: Vec<(Time, Connectivity)>,
+    /// The user messages that it has received.
     pub messages: Vec<UserMessage>,
-    /// The states of other applications it got in push/pulls.
+    /// The states of other applications that it received in push/pulls.
     pub states: Vec<Bytes>,
     /// The same states with their senders.
     pub peer_states: Vec<PeerState>,
@@ -160,23 +169,24 @@ pub struct App {
     pub restarted: Vec<(Time, NodeName)>,
     /// The members that became suspect.
     pub suspected: Vec<(Time, NodeName)>,
-    /// The steps of migrations that its node took.
+    /// The migration steps that its node has completed.
     pub migrated: Vec<Migrated>,
     /// The progress of migrations that this node coordinates.
     pub progress: Vec<MigrationProgress>,
     /// How many probes of this node were answered directly.
     pub pings: u64,
+    /// How many questions it was asked.
     pub questions: u64,
     pub(crate) outcomes: BTreeMap<TaskId, Outcome>,
 }
 
 impl App {
-    /// What it was told of the node `name`.
+    /// The membership events about the node `name`.
     pub fn news_of(&self, name: &NodeName) -> Vec<News> {
         self.events.iter().filter(|event| event.name == *name).map(|event| event.news.clone()).collect()
     }
 
-    /// Whether it got a user message of these bytes.
+    /// Whether it has received a user message with these bytes.
     pub fn got(&self, message: &[u8]) -> bool {
         self.messages.iter().any(|got| got.bytes == message)
     }
@@ -205,7 +215,7 @@ impl App {
             Notice::DeclaredDead => return self.declared_dead.push(at),
             Notice::BroadcastsLost => return self.broadcasts_lost.push(at),
             Notice::Migrated(migrated) => return self.migrated.push(migrated),
-            // Nothing is dropped here, and the end is the test's own doing.
+            // The simulator drops no events, and a scenario knows when it has stopped a pool.
             Notice::SeedsTried(_)
             | Notice::BroadcastRoom
             | Notice::Entry(_)
@@ -216,15 +226,38 @@ impl App {
     }
 }
 
-/// Something that a guest has to deal with before time goes on.
+/// An event that a guest must fetch before virtual time advances.
 #[derive(Debug)]
 pub enum GuestEvent {
-    /// The application of `host` is told, in this of its lives.
-    Told { host: HostId, life: u32, notice: Notice },
-    /// The application of `host` is asked; answer with [`World::reply`](crate::sim::world::World::reply).
-    Asked { host: HostId, life: u32, ask: AskId, question: Question },
+    /// An event for the application of `host`.
+    Told {
+        /// The host.
+        host: HostId,
+        /// The host's start count at that time; see [`World::life`](crate::sim::World::life).
+        life: u32,
+        /// The event.
+        notice: Notice,
+    },
+    /// A question for the application of `host`. Answer it with [`World::reply`](crate::sim::world::World::reply).
+    Asked {
+        /// The host.
+        host: HostId,
+        /// The host's start count at that time; see [`World::life`](crate::sim::World::life).
+        life: u32,
+        /// The id for the answer.
+        ask: AskId,
+        /// The question.
+        question: Question,
+    },
     /// A request has arrived at `host`; use [`World::respond`](crate::sim::world::World::respond).
-    Requested { host: HostId, life: u32, request: IncomingRequest },
+    Requested {
+        /// The host.
+        host: HostId,
+        /// The host's start count at that time; see [`World::life`](crate::sim::World::life).
+        life: u32,
+        /// The request.
+        request: IncomingRequest,
+    },
     /// An [`alarm`](crate::sim::world::World::alarm) has gone off.
     Alarm(u64),
 }

@@ -1,7 +1,6 @@
-//! How long the protocol may take, from its numbers alone.
+//! Upper bounds for the protocol's timing, computed from the configuration.
 //!
-//! The formulas are written here once more (behaviour 6, 10, 11), so that a mistake in
-//! the rules does not hide in the expectation.
+//! The formulas are written here a second time, so that a mistake in the rules doesn't also change the expected values.
 
 use std::time::Duration;
 
@@ -14,25 +13,24 @@ pub fn suspicion(tuning: &Tuning, nodes: usize) -> (Duration, Duration) {
     (least, least * tuning.suspicion_max_timeout_mult)
 }
 
-/// The time in which a broadcast reaches everybody who can be reached: `2 log2(n)`
-/// rounds are what relayed messages need, with room for the queue it waits in.
+/// The time in which a broadcast reaches every reachable member. Relayed messages need `2 log2(n)` rounds, and the rest
+/// is a margin for queueing.
 pub fn spread(tuning: &Tuning, nodes: usize) -> Duration {
     tuning.gossip_interval * (8 + 2 * log2(nodes))
 }
 
-/// The time in which everybody finds that a node has crashed, in an otherwise healthy
-/// network: a member probes it, the suspicion runs out at the latest after its longest
-/// time, and the word spreads.
+/// The time in which all members detect a crash in an otherwise healthy network: a member probes the node, the
+/// suspicion expires after its maximum timeout, and the death is gossiped.
 ///
-/// Each of the others picks it with chance `1/n` in each interval, so that all miss it
-/// `k` times in a row with chance `e^-k`; 14 misses are one in a million.
+/// Each member probes the node with probability `1/n` in each interval, so all miss it `k` times in a row with
+/// probability `e^-k`. For 14 intervals that is one in a million.
 pub fn detection(tuning: &Tuning, nodes: usize) -> Duration {
     tuning.probe_interval * 15 + suspicion(tuning, nodes).1 + spread(tuning, nodes)
 }
 
-/// The time in which all views agree once faults have ended: the slowest node, doubting
-/// itself as much as it may, finds what is still wrong, suspicions run out or are
-/// refuted, and each node has exchanged its state with a few others.
+/// The time in which all member lists agree once the faults have ended. It allows a node with the worst health score to
+/// probe the remaining failures, suspicions to expire or be refuted, and each node to exchange its state with a few
+/// others.
 pub fn agreement(tuning: &Tuning, nodes: usize) -> Duration {
     let probing = tuning.probe_interval * 15 * tuning.awareness_max;
     let exchanging = tuning.push_pull_interval * 4 * push_pull_scale(nodes);

@@ -24,12 +24,12 @@ pub use crate::sim::report::Failure;
 use crate::sim::world::World;
 
 impl World {
-    /// Starts a host with a guest that wants to be asked `asks`.
+    /// Starts a host with a guest that answers the questions in `asks`.
     pub fn spawn_guest(&mut self, name: NodeName, pool: CheckedPool, asks: Asks) -> HostId {
         self.add(None, Some(name), pool, Script { guest: Some(asks), ..Script::default() })
     }
 
-    /// From its next life on, the guest of `host` wants to be asked `asks`.
+    /// Sets the questions that the guest of `host` answers, from the host's next start on.
     pub fn set_asks(&mut self, host: HostId, asks: Asks) {
         self.hosts[host.index()].script.guest = Some(asks);
     }
@@ -39,8 +39,8 @@ impl World {
         self.hosts[host.index()].wants = wants;
     }
 
-    /// Lets time pass until `end`, but stops when a guest has heard something, and after
-    /// so many events. Returns whether `end` was reached.
+    /// Runs until `end`, but stops when an event is queued for a guest, or after `events` events. Returns whether `end`
+    /// was reached.
     pub fn run_some(&mut self, end: Time, events: usize) -> bool {
         for _ in 0..events {
             if !self.fabric.guest_events.is_empty() {
@@ -55,13 +55,12 @@ impl World {
         false
     }
 
-    /// The next thing that a guest has heard, in the order in which things happened.
+    /// Removes and returns the oldest event that is queued for a guest.
     pub fn hear(&mut self) -> Option<GuestEvent> {
         self.fabric.guest_events.pop_front()
     }
 
-    /// Answers a question at once. An answer that comes too late, or from an earlier life,
-    /// is as good as none.
+    /// Answers a question at once. The answer is ignored if it is too late, or if the host has restarted since `life`.
     pub fn reply(&mut self, host: HostId, life: u32, ask: AskId, reply: Reply) {
         let answer = HostReply::Reply(ask, reply);
         self.fabric.schedule_at(self.fabric.now, host, HostInput::Answer { life, answer });
@@ -73,12 +72,12 @@ impl World {
         self.fabric.schedule_at(self.fabric.now, host, HostInput::Answer { life, answer });
     }
 
-    /// Lets [`GuestEvent::Alarm`] with this number be heard after `delay`.
+    /// Queues a [`GuestEvent::Alarm`] with this number after `delay`.
     pub fn alarm(&mut self, delay: Duration, number: u64) {
         self.after(delay, move |world| world.fabric.guest_events.push_back(GuestEvent::Alarm(number)));
     }
 
-    /// Runs a command that completes later, or says why it was refused.
+    /// Begins a command that completes later, or returns why it was refused.
     pub fn begin(
         &mut self,
         host: HostId,
@@ -90,14 +89,14 @@ impl World {
         result
     }
 
-    /// Sends a message in a datagram to wherever.
+    /// Sends a message in a datagram to any address.
     pub fn send_to(&mut self, from: HostId, to: &Target, message: &[u8]) -> Result<(), CommandError> {
         let longest = &mut self.hosts[from.index()].longest_sent;
         *longest = message.len().max(*longest);
         self.command(from, |machine, _| machine.send(to, message))
     }
 
-    /// The same world, whose failures are for [`Failure::catch`] and are not reported.
+    /// Makes failures unwind as values for [`Failure::catch`], without printing them.
     #[must_use]
     pub fn quiet(mut self) -> Self {
         self.quiet = true;
@@ -106,9 +105,10 @@ impl World {
 }
 
 impl Failure {
-    /// Runs a part of a scenario in a [`quiet`](World::quiet) world. A panic remains one.
+    /// Runs a part of a scenario in a [`quiet`](World::quiet) world, and returns its failure. Other panics are not
+    /// caught.
     pub fn catch<T>(run: impl FnOnce() -> T) -> Result<T, Self> {
-        // A world that has failed is only looked at.
+        // After a failure the world is only read, so unwinding can't lead to further harm.
         panic::catch_unwind(AssertUnwindSafe(run)).map_err(|payload| match payload.downcast::<Self>() {
             Ok(failure) => *failure,
             Err(payload) => panic::resume_unwind(payload),
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn time_stands_still_until_the_guest_has_heard_all() {
+    fn time_does_not_advance_while_a_guest_has_queued_events() {
         let (mut world, [a, b]) = guests(1, Asks::default());
         world.join(a, b);
         let end = Time::ZERO + Duration::from_secs(2);
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_is_a_value_and_says_seed_and_time() {
+    fn a_failure_is_a_value_with_seed_and_time() {
         let (world, [a, _]) = guests(4, Asks::default());
         let mut world = world.quiet();
 

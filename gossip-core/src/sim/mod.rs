@@ -18,23 +18,22 @@
 //! });
 //! ```
 //!
-//! A test is one call of [`seed::for_each_seed`]. Inside, a [`world::World`] takes
+//! A test is one call of [`seed::for_each_seed`], which passes it a [`world::World`]. Its functions are in five groups:
 //!
-//! - **the scene**: `spawn`, `spawn_with` (an [`app::Script`] for the application), `set_dns`, `set_quality`
-//!   of links ([`link::Quality`]), `rule` ([`fabric::Rule`], in force until its guard is dropped),
-//!   `after` for what is planned, `spawn_beside` for several pools on one port, `spawn_crowd` for thousands;
-//! - **commands**: `join`, `add_seeds`, `leave`, `update`, `send`, `broadcast`, `broadcast_within` (which waits for
-//!   room), and any other of the machine through `command` and `task`;
-//! - **faults** (`world/faults.rs`): `partition`, `cut`, `cut_one_way`, `isolate`, `block_datagrams`, `limit_datagrams`,
-//!   `crash`, `kill`, `restart`, `restart_elsewhere`, `pause`, `resume`;
-//! - **time**: `run_for`, `run_until` a condition holds, `run_until_agreed`;
-//! - and lets itself be **looked at** (`world/queries.rs`): beliefs, agreement, what applications were
-//!   told, how commands ended, a [`report::Report`]. How long something may take is
-//!   computed from the tuning ([`bounds`]).
+//! - **Setup**: `spawn`, `spawn_with` (an [`app::Script`] for the application), `spawn_beside` (several pools on one
+//!   port), `spawn_crowd` (thousands of hosts), `set_dns`, `set_quality` ([`link::Quality`]), `rule` (a
+//!   [`fabric::Rule`], until its guard is dropped) and `after` (schedules an action).
+//! - **Commands**: `join`, `add_seeds`, `leave`, `update`, `send`, `broadcast` and `broadcast_within` (which waits for
+//!   room). `command` and `task` run any other command of the machine.
+//! - **Faults**: `partition`, `cut`, `cut_one_way`, `isolate`, `block_datagrams`, `limit_datagrams`, `crash`, `kill`,
+//!   `restart`, `restart_elsewhere`, `pause` and `resume`.
+//! - **Time**: `run_for`, `run_until` and `run_until_agreed`. [`bounds`] computes deadlines from the configuration.
+//! - **Queries**: `state`, `converged`, `agreed`, `app` (the events of an application), `outcome` (the result of a
+//!   command) and `report` (a [`report::Report`]).
 //!
 //! `World::spawn_delegate` runs a Rust application's delegate. Other languages use [`guest`].
 //!
-//! # What is always checked
+//! # Invariants
 //!
 //! After every event, the simulator checks the affected host (`checks/`): incarnations never decrease and only their
 //! owner raises them, no node lists itself as dead, no name moves away from a running process or into another pool,
@@ -42,7 +41,7 @@
 //! each task ends once. After time has passed, it checks that no exchange or task is overdue or forgotten. Scenarios
 //! don't need to repeat these checks.
 //!
-//! # One seed
+//! # Repeating a run
 //!
 //! A run depends only on its seed and its scenario: there is no clock, thread or iteration over a hash table. Machines,
 //! links and applications each have their own child seed. A failure prints the command that repeats it:
@@ -54,7 +53,7 @@
 //!
 //! `GOSSIP_SIM_SEEDS=1000` runs every scenario with the seeds below 1000, `GOSSIP_SIM_FIRST=5000` with those from 5000 on.
 //!
-//! # How it is built
+//! # Structure
 //!
 //! ```text
 //!   world/      the API for scenarios: calls, faults, queries
@@ -65,9 +64,6 @@
 //!     |
 //!   network/    links, virtual TCP, ports, and the queue of future events
 //! ```
-
-// The names say what most items are. Comments give reasons, units and sources.
-#![allow(missing_docs)]
 
 pub mod app;
 pub mod bounds;

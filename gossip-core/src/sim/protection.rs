@@ -1,4 +1,4 @@
-//! Nodes that go without a part of what keeps the living from being taken for dead: how the parts are measured.
+//! Starts nodes without some of the defences against false positives, to measure the effect of each.
 
 use crate::pool::api::config::PoolConfig;
 use crate::sim::app::Script;
@@ -6,21 +6,22 @@ use crate::sim::network::ports::HostId;
 use crate::sim::world::World;
 use crate::swim::tuning::Guards;
 
-/// The parts of Lifeguard (arXiv 1707.00788), and what this library adds to them.
+/// The parts of Lifeguard (arXiv 1707.00788), and this library's own checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Protection {
     /// LHA-Probe: a node whose probes fail probes more slowly.
     pub probe: bool,
-    /// LHA-Suspicion: a suspicion lasts longer until others share it.
+    /// LHA-Suspicion: a suspicion lasts longer until other members confirm it.
     pub suspicion: bool,
-    /// The buddy system: a ping to a suspect tells it of the suspicion.
+    /// The buddy system: a ping to a suspect includes the suspicion.
     pub buddy: bool,
-    /// What memberlist has not: a node asks before it believes silence or others.
+    /// The checks that memberlist lacks: a node verifies the reports of other members, and that it isn't isolated
+    /// itself.
     pub doubt: bool,
 }
 
 impl World {
-    /// Starts `count` hosts that have only these parts.
+    /// Starts `count` hosts that use only the enabled defences.
     pub fn spawn_protected(&mut self, count: usize, config: &PoolConfig, by: Protection) -> Vec<HostId> {
         let mut pool = self.checked(config);
         if !by.probe {

@@ -1,9 +1,9 @@
-//! Where the randomness of a run comes from, and a hash over the run.
+//! The random numbers of a run, and its fingerprint.
 //!
-//! A world has one seed; hosts, links and applications get children of it that depend
-//! on nothing but their numbers, so that one more host does not change the others.
+//! A world has one seed. Each host, link and application gets a child seed that depends only on its number, so adding a
+//! host doesn't change the random numbers of the others.
 
-/// Whose randomness a child seed feeds.
+/// The user of a child seed.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum SeedPurpose {
     Machine = 1,
@@ -14,26 +14,26 @@ pub(crate) enum SeedPurpose {
     Lateness = 6,
 }
 
-/// The child of `seed` for a purpose and two numbers (host and life, or both ends of a link).
+/// Derives a child seed from a purpose and two numbers: a host and its start count, or both ends of a link.
 pub(crate) fn child(seed: u64, purpose: SeedPurpose, first: u64, second: u64) -> u64 {
-    [purpose as u64, first, second].into_iter().fold(scatter(seed), |state, word| scatter(state ^ word))
+    [purpose as u64, first, second].into_iter().fold(mix(seed), |state, word| mix(state ^ word))
 }
 
 /// SplitMix64: neighbouring inputs give unrelated outputs.
-fn scatter(word: u64) -> u64 {
+fn mix(word: u64) -> u64 {
     let mut word = word.wrapping_add(0x9E37_79B9_7F4A_7C15);
     word = (word ^ (word >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
     word = (word ^ (word >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
     word ^ (word >> 31)
 }
 
-/// A running hash: equal runs have equal fingerprints. Not for adversaries.
+/// A running hash of all events: equal runs have equal fingerprints. It is not cryptographic.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Fingerprint(u64);
 
 impl Fingerprint {
     pub(crate) fn value(self) -> u64 {
-        scatter(self.0)
+        mix(self.0)
     }
 
     pub(crate) fn word(&mut self, word: u64) {
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fingerprint_sees_every_byte_and_every_length() {
+    fn a_fingerprint_depends_on_every_byte_and_every_length() {
         let print = |parts: &[&[u8]]| {
             let mut fingerprint = Fingerprint::default();
             for part in parts {

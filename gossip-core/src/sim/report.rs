@@ -1,4 +1,4 @@
-//! What a run cost and how well it went: plain data, comparable between runs.
+//! The statistics of a run, as plain data that can be compared between runs.
 
 use std::fmt;
 use std::time::Duration;
@@ -7,61 +7,66 @@ use crate::base::time::Time;
 use crate::sim::network::fabric::Traffic;
 use crate::sim::network::ports::HostId;
 
-/// A run, summed up.
+/// The statistics of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Report {
+    /// The seed of the run.
     pub seed: u64,
+    /// The number of hosts.
     pub hosts: usize,
     /// Virtual time that has passed.
     pub elapsed: Duration,
     /// Time that hosts were up, summed over all hosts.
     pub uptime: Duration,
+    /// The number of events that the simulator has run.
     pub events: u64,
     /// A hash over all events: equal runs have equal fingerprints.
     pub fingerprint: u64,
-    /// Each crash and who found it when, in the order of crashing.
+    /// The crashes in their order, with the times until they were detected.
     pub detections: Vec<Detection>,
-    /// Suspicions of nodes that were up and awake, each observer counted.
+    /// Suspicions of nodes that were running and not paused, counted once for each observer.
     pub suspicions: u64,
-    /// Nodes that were up and awake but declared dead, each observer counted.
+    /// Nodes that were declared dead although they were running and not paused, counted once for each observer.
     pub false_alarms: u64,
-    /// What all hosts sent together.
+    /// The total traffic of all hosts.
     pub traffic: Traffic,
 }
 
-/// A crash and who found it when.
+/// A crash, and how long the other hosts took to detect it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Detection {
+    /// The host that crashed.
     pub host: HostId,
+    /// When it crashed.
     pub at: Time,
-    /// From the crash until another declared it dead, shortest first.
+    /// For each host that declared the node dead, the time since the crash, shortest first.
     pub after: Vec<Duration>,
 }
 
 impl Detection {
-    /// Until the first declared it dead.
+    /// The time until the first host declared the node dead.
     pub fn first(&self) -> Option<Duration> {
         self.after.first().copied()
     }
 
-    /// Until half of those who ever did had declared it dead.
+    /// The median of the times in `after`.
     pub fn median(&self) -> Option<Duration> {
         self.after.get(self.after.len() / 2).copied()
     }
 
-    /// Until the last of those who ever did had declared it dead.
+    /// The longest of the times in `after`.
     pub fn last(&self) -> Option<Duration> {
         self.after.last().copied()
     }
 }
 
 impl Report {
-    /// False alarms for each hour that one node was up.
+    /// False positives per hour of a node's uptime.
     pub fn false_alarms_per_node_hour(&self) -> f64 {
         self.false_alarms as f64 * 3600.0 / self.uptime.as_secs_f64().max(1.0)
     }
 
-    /// Bytes sent, datagrams and streams, in each second that one node was up.
+    /// Bytes sent over UDP and TCP, per second of a node's uptime.
     pub fn bytes_per_node_second(&self) -> f64 {
         let bytes = self.traffic.datagram_bytes + self.traffic.stream_bytes;
         bytes as f64 / self.uptime.as_secs_f64().max(1.0)
@@ -95,11 +100,14 @@ impl fmt::Display for Report {
     }
 }
 
-/// What made a scenario fail.
+/// The cause of a scenario's failure.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
+    /// The seed of the run.
     pub seed: u64,
+    /// The virtual time of the failure.
     pub at: Time,
+    /// The error message.
     pub what: String,
 }
 

@@ -9,6 +9,7 @@ use crate::base::rows::{duration_rows, rows};
 pub struct Counters {
     /// Alive messages that passed the rules.
     pub alives: u64,
+    /// Suspicions that began at this node, on its own probe or on a report.
     pub suspicions: u64,
     /// Members that died or left.
     pub deaths: u64,
@@ -16,6 +17,7 @@ pub struct Counters {
     pub refutations: u64,
     /// Name conflicts: two running nodes with the same name.
     pub conflicts: u64,
+    /// Names that have moved to another address.
     pub takeovers: u64,
     /// Address checks of lost members, and of names that another address claims.
     pub inquiries: u64,
@@ -25,6 +27,7 @@ pub struct Counters {
     pub facts_invalid: u64,
     /// Updates refused because the address is outside of `cidrs_allowed`.
     pub not_allowed: u64,
+    /// Probes begun.
     pub probes: u64,
     /// Probes begun while the health score was above 0.
     pub probes_degraded: u64,
@@ -40,6 +43,7 @@ pub struct Counters {
     pub acks_unmatched: u64,
     /// Pings for another node's name, in datagrams and streams.
     pub pings_misdirected: u64,
+    /// Rounds of gossip.
     pub gossip_rounds: u64,
     /// Periodic push/pulls left out because the last one was still running.
     pub push_pulls_skipped: u64,

@@ -41,7 +41,7 @@ mod arrivals;
 pub mod awareness;
 #[doc(hidden)]
 pub mod broadcast;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod counters;
 #[cfg_attr(doc, doc(hidden))]
 pub mod diagnosis;

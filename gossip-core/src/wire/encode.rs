@@ -96,8 +96,8 @@ pub fn encode_dead(dead: &Dead<'_>, out: &mut Vec<u8>) {
         .text("Node", &dead.node);
 }
 
-/// Names the node for which the rest of a datagram is meant. It is a `dead` message without an incarnation, which
-/// memberlist and older releases ignore.
+/// Names the node for which the rest of a datagram is meant. It is a `dead` message without an incarnation, which nodes
+/// without this check, such as memberlist, ignore.
 pub fn encode_receiver(node: &[u8], out: &mut Vec<u8>) {
     out.push(MessageType::Dead as u8);
     Writer::record(out, 1).text("Node", node);

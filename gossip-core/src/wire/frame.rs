@@ -116,7 +116,7 @@ fn user_message(header: &UserHeader<'_>, payload: &[u8]) -> Vec<u8> {
     out
 }
 
-/// What encryption authenticates with the message.
+/// The additional data that encryption authenticates with the message.
 pub(super) fn unit_aad(head: &[u8; UNIT_HEAD_LEN], label: &[u8]) -> Vec<u8> {
     [head, label].concat()
 }

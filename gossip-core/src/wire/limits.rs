@@ -1,7 +1,8 @@
 //! The limits of the protocol.
 
-/// Protocol versions that this node understands.
+/// The lowest protocol version that this node understands.
 pub const PROTOCOL_VERSION_MIN: u8 = 1;
+/// The highest protocol version that this node understands.
 pub const PROTOCOL_VERSION_MAX: u8 = 5;
 
 /// Bytes. Go: `LabelMaxSize`.
@@ -28,6 +29,7 @@ pub const COMPOUND_PART_OVERHEAD: usize = 2;
 /// Bytes of the tag that authenticates an encrypted message.
 pub const TAG_LEN: usize = 16;
 
+/// The bytes that a checksum adds: the message type and a CRC-32.
 pub const CHECKSUM_OVERHEAD: usize = 5;
 
 /// Most node records in a push/pull. Go: `maxPushPullNodes` (0.6.0).

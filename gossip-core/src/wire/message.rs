@@ -135,8 +135,8 @@ pub struct Suspect<'a> {
     pub from: Text<'a>,
 }
 
-/// The bits of the key `Relay` in a node's record. Unknown bits are passed on. Older releases read any bit as
-/// `RELAY`, so a node sets the others only together with it.
+/// The bits of the key `Relay` in a node's record. Unknown bits are passed on. Nodes that know only `RELAY` read any
+/// bit as that one, so a node sets the others only together with it.
 pub mod feature {
     /// The node relays broadcasts.
     pub const RELAY: u8 = 1;
@@ -227,7 +227,7 @@ pub struct UserHeader<'a> {
     pub map: i64,
     /// The same for the request of a comparison of broadcasts.
     pub rows: i64,
-    /// The [`Addressee`] of the ticket, or left out. memberlist and older releases ignore it.
+    /// The [`Addressee`] of the ticket, or left out. Nodes without replay protection, such as memberlist, ignore it.
     pub to: Text<'a>,
     /// Bytes of the payload.
     pub len: i64,

@@ -26,8 +26,6 @@
 //!
 //! [`layers::Wire`] has the layers of a pool.
 
-// The names say what most items are. Comments give reasons, units and sources.
-#![allow(missing_docs)]
 #![cfg_attr(
     not(test),
     deny(
@@ -55,13 +53,13 @@ pub mod error;
 mod frame;
 #[doc(hidden)]
 pub mod fuzz;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod keyring;
 #[doc(hidden)]
 pub mod label;
 #[doc(hidden)]
 pub mod layers;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod limits;
 #[doc(hidden)]
 pub mod link;
@@ -77,7 +75,7 @@ pub mod push_pull;
 pub(crate) mod rows;
 #[doc(hidden)]
 pub mod seal;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod step;
 #[doc(hidden)]
 pub mod stream;

@@ -6,8 +6,10 @@
 
 use std::fmt;
 
+/// The length of an AES-GCM nonce, in bytes.
 pub const NONCE_LEN: usize = 12;
 
+/// A source of nonces for encryption.
 pub struct Nonces(NonceSource);
 
 enum NonceSource {
@@ -26,6 +28,7 @@ impl Nonces {
         Self(NonceSource::Seeded(fastrand::Rng::with_seed(seed)))
     }
 
+    /// Returns a new nonce.
     #[expect(clippy::should_implement_trait, reason = "it never ends, so adapters make no sense")]
     pub fn next(&mut self) -> [u8; NONCE_LEN] {
         let mut nonce = [0; NONCE_LEN];

@@ -89,9 +89,12 @@ impl std::fmt::Display for Step {
     }
 }
 
+/// A request to take one step of a migration.
 #[derive(Clone)]
 pub struct StepRequest {
+    /// What the migration changes.
     pub kind: MigrationKind,
+    /// The step to take.
     pub step: Step,
     /// The receiver's token, encrypted in a migration to a key.
     pub token: Vec<u8>,
@@ -100,12 +103,14 @@ pub struct StepRequest {
 }
 
 impl StepRequest {
+    /// Encodes the request. The bytes may contain a key, so they are zeroed when dropped.
     pub fn encode(&self) -> Zeroizing<Vec<u8>> {
         let len = u8::try_from(self.token.len()).unwrap_or(u8::MAX);
         let head = [self.kind as u8, self.step as u8, len];
         Zeroizing::new([&head, &*self.token, &self.body].concat())
     }
 
+    /// Decodes a request; `None` if the bytes are invalid.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (&[kind, step, len], rest) = bytes.split_first_chunk()?;
         let (token, body) = rest.split_at_checked(len.into())?;
@@ -163,6 +168,7 @@ pub struct StepAnswer {
     pub token: Token,
     /// The latest step that the node took.
     pub reached: Option<Step>,
+    /// Whether the step was taken.
     pub result: Result<Took, StepRefusal>,
     /// The [`members_hash`] of the live members that the node knows, itself included.
     pub members_hash: u64,
@@ -234,6 +240,7 @@ impl StepRefusal {
 }
 
 impl StepAnswer {
+    /// Encodes the response.
     pub fn encode(&self) -> Vec<u8> {
         let result = match self.result {
             Err(StepRefusal::Other(byte)) => byte,

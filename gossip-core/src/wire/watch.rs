@@ -7,7 +7,7 @@ use crate::base::name::NodeName;
 /// Longest name of a node that asks for a watch, in bytes.
 const NAME_MAX: usize = 1024;
 
-/// The value of the key `Watch` in a TCP ping. memberlist and older releases ignore the key.
+/// The value of the key `Watch` in a TCP ping. Nodes without crash detection, such as memberlist, ignore the key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WatchRequest {
     /// The source port of the connection. If the receiver sees another one, there may be a proxy between the two.

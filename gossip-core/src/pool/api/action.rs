@@ -26,37 +26,103 @@ use crate::wire::message::Ticket;
 pub enum Action {
     /// Connect to `to` and run an outbound exchange that begins with `opening`. Pass its news to `handle_exchange`; the
     /// last is one `Finished` or `Failed`. `deadline` applies to connecting and writing, and to the whole of a ping.
-    Open { id: ExchangeId, to: Target, opening: Opening, deadline: Time },
+    Open {
+        /// The connection.
+        id: ExchangeId,
+        /// The peer.
+        to: Target,
+        /// The first request.
+        opening: Opening,
+        /// When the exchange times out.
+        deadline: Time,
+    },
     /// Respond to the inbound push/pull `id` with this state, which doesn't include the peer's state yet.
-    Answer { id: ExchangeId, state: OwnState },
+    Answer {
+        /// The connection.
+        id: ExchangeId,
+        /// This node's state.
+        state: OwnState,
+    },
     /// Send another message on the idle exchange `id` with `Exchange::handle_message`. The response must arrive before
     /// `deadline`.
-    Say { id: ExchangeId, message: Bytes, ticket: Ticket, deadline: Time },
+    Say {
+        /// The connection.
+        id: ExchangeId,
+        /// The application's bytes.
+        message: Bytes,
+        /// Identifies the request in its response.
+        ticket: Ticket,
+        /// When the exchange times out.
+        deadline: Time,
+    },
     /// Send the verdict on a message to the peer of the inbound exchange `id`, with `Exchange::handle_verdict`. If
     /// `rests` is set, the exchange then waits for the next message.
-    Settle { id: ExchangeId, verdict: Verdict, rests: bool },
+    Settle {
+        /// The connection.
+        id: ExchangeId,
+        /// Whether the application accepted the message.
+        verdict: Verdict,
+        /// Whether the connection stays open for another message.
+        rests: bool,
+    },
     /// Respond to a migration step or a map message on the inbound exchange `id`, or refuse its push/pull with a
     /// reason. Use `Exchange::handle_reply`.
-    Reply { id: ExchangeId, answer: Bytes },
+    Reply {
+        /// The connection.
+        id: ExchangeId,
+        /// The encoded response.
+        answer: Bytes,
+    },
     /// Change the labels with `Machine::set_labels`, and report the result with `Machine::handle_relabelled`.
-    Relabel { labels: Labels },
+    Relabel {
+        /// The new labels.
+        labels: Labels,
+    },
     /// The progress of a migration.
-    Progress { id: TaskId, progress: MigrationProgress },
+    Progress {
+        /// The migration's task.
+        id: TaskId,
+        /// The latest result of a member.
+        progress: MigrationProgress,
+    },
     /// End the idle exchange `id` once everything is written, with `Exchange::handle_finish`.
-    Finish { id: ExchangeId },
+    Finish {
+        /// The connection.
+        id: ExchangeId,
+    },
     /// Close the exchange `id` without sending anything more.
-    Drop { id: ExchangeId },
+    Drop {
+        /// The connection.
+        id: ExchangeId,
+    },
     /// Resolve the configured seeds, and call `set_seeds` even if none was resolved.
     Resolve,
     /// Notify the application.
     Tell(Notice),
     /// Deliver a message to the application, and report with `Machine::handle_verdict` whether it was accepted. The
     /// sender waits for that.
-    Deliver { id: ExchangeId, message: UserMessage },
+    Deliver {
+        /// The connection.
+        id: ExchangeId,
+        /// The received message.
+        message: UserMessage,
+    },
     /// Ask the application, and pass its answer to `handle_reply`. After `deadline` the default applies.
-    Ask { id: AskId, question: Question, deadline: Time },
+    Ask {
+        /// The id for `handle_reply`.
+        id: AskId,
+        /// The question.
+        question: Question,
+        /// When the default answer applies.
+        deadline: Time,
+    },
     /// A command has completed, exactly once for each `TaskId`.
-    Done { id: TaskId, outcome: Outcome },
+    Done {
+        /// The command.
+        id: TaskId,
+        /// Its result.
+        outcome: Outcome,
+    },
 }
 
 impl Action {
@@ -86,19 +152,41 @@ pub enum Notice {
     /// A node has new metadata.
     Updated(Member),
     /// `other` was refused because `existing` has the same name and still responds.
-    Conflict { existing: Member, other: Node },
+    Conflict {
+        /// The member that keeps the name.
+        existing: Member,
+        /// The node that claimed the name.
+        other: Node,
+    },
     /// A user message arrived.
     Message(UserMessage),
     /// Another node's application state arrived in a push/pull. `join` says whether that was part of a join.
-    RemoteState { join: bool, state: Bytes },
+    RemoteState {
+        /// Whether the push/pull is part of a join.
+        join: bool,
+        /// The other application's state.
+        state: Bytes,
+    },
     /// A member answered a probe directly, with its ack payload. `rtt` is the round-trip time.
-    Pinged { member: Member, rtt: Duration, payload: Bytes },
+    Pinged {
+        /// The member that responded.
+        member: Member,
+        /// The round-trip time.
+        rtt: Duration,
+        /// The application's bytes.
+        payload: Bytes,
+    },
     /// The last other member is gone while there are seeds or lost members to try, or a new node has tried all its
     /// seeds without success. The node keeps trying. It is not repeated before `Healed`.
     Isolated,
     /// This node is no longer isolated, or lost members are back: `returned` since the last such event, while `missing`
     /// are still lost. It is sent once none has returned for two seconds, or after ten at the latest.
-    Healed { returned: usize, missing: usize },
+    Healed {
+        /// Lost members that are back.
+        returned: usize,
+        /// Members that are still lost.
+        missing: usize,
+    },
     /// This node has missed relayed broadcasts that no member stores any more, or may have after a long pause or
     /// partition. Fetch any state that depends on them again.
     BroadcastsLost,
@@ -108,7 +196,10 @@ pub enum Notice {
     SeedsTried(Joined),
     /// This many events were dropped because the application was too slow. Membership changes are never dropped. It
     /// comes from the host of the machine.
-    Overflow { dropped: u64 },
+    Overflow {
+        /// The number of dropped events.
+        dropped: u64,
+    },
     /// The pool has ended; this is its last event. It comes from the host of the machine.
     Ended,
     /// A member was restarted before anyone noticed that it was gone, so it has lost what it kept in memory.
@@ -146,6 +237,7 @@ pub struct PeerState {
 /// A user message and where it came from.
 #[derive(Debug, Clone)]
 pub struct UserMessage {
+    /// The pool in which it arrived.
     pub pool: PoolId,
     /// The bytes as sent.
     pub bytes: Bytes,
@@ -157,6 +249,7 @@ pub struct UserMessage {
     pub sender: Option<NodeName>,
     /// True for `send_reliable`; always false for datagrams and broadcasts.
     pub reliable: bool,
+    /// Whether it was encrypted on the network.
     pub encrypted: bool,
     /// When it arrived, counted from the start of the node.
     pub at: Time,
@@ -186,7 +279,10 @@ pub struct Origin {
 pub enum Question {
     /// The application's state for a push/pull; `join` says whether that is part of a join. Default: the published
     /// state.
-    LocalState { join: bool },
+    LocalState {
+        /// Whether the push/pull is part of a join.
+        join: bool,
+    },
     /// May this node be a member? Default: no.
     AdmitAlive(Member),
     /// May this node merge with these nodes? Default: no.
@@ -205,7 +301,9 @@ impl Question {
 /// The application's answer to a question. An answer of the wrong kind counts as [`Refuse`](Self::Refuse).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
+    /// The application's state, for [`Question::LocalState`].
     State(Bytes),
+    /// Agrees to any other question.
     Admit,
     /// Refuses. For `LocalState`, the published state is used.
     Refuse,
@@ -220,12 +318,14 @@ pub struct Asks {
     pub admit_alive: bool,
     /// Ask before the state received in a join is merged.
     pub admit_merge: bool,
+    /// Ask before a silent member is pinged over TCP.
     pub allow_stream_ping: bool,
 }
 
 /// How a command ended.
 #[derive(Debug)]
 pub enum Outcome {
+    /// A join has ended. The report lists the addresses that it reached.
     Join(JoinReport),
     /// The members have been notified of the leave, or there is no other member.
     Left,
@@ -233,9 +333,11 @@ pub enum Outcome {
     Updated,
     /// The ping was answered after this time.
     Pinged(Duration),
+    /// The doctor has finished.
     Examined(Box<Diagnosis>),
     /// A reliable message was delivered.
     Sent(Delivery),
+    /// A migration has ended, completely or not.
     Migrated(Box<MigrationReport>),
     /// The timeout expired. A leave or an update still takes effect.
     TimedOut,
@@ -256,6 +358,7 @@ pub enum Delivery {
     Closed,
 }
 
+/// The result of a join, for each address that it tried.
 #[derive(Debug, Default)]
 pub struct JoinReport {
     /// Addresses with which state was exchanged.

@@ -17,10 +17,12 @@ pub struct CheckedPool {
 }
 
 impl CheckedPool {
+    /// The configuration that was checked.
     pub fn config(&self) -> &PoolConfig {
         &self.config
     }
 
+    /// The settings of the membership rules, derived from the configuration.
     pub fn tuning(&self) -> &Tuning {
         &self.tuning
     }
@@ -45,7 +47,7 @@ impl PoolConfig {
         let rule = format!("must be at most probe_interval ({:?})", self.probe_interval);
         let late = !self.probe_interval.is_zero() && self.probe_timeout > self.probe_interval;
         problems.refuse(late, "probe_timeout", format!("{:?}", self.probe_timeout), rule);
-        // Older releases take any feature bit to mean that a member relays broadcasts.
+        // Nodes without the shared map read any feature bit as support for relayed broadcasts.
         let is_plain = self.map_size > 0 && self.broadcast_mode == BroadcastMode::Plain;
         problems.refuse(is_plain, "map_size", self.map_size, "must be 0 if broadcast_mode is plain");
         metric_label::check(&self.metric_labels, &mut problems);

@@ -62,8 +62,8 @@ pool_config! {
     gossip_verify_incoming: bool = true,
     /// If there are keys, encrypt. Turn this off only while enabling encryption.
     gossip_verify_outgoing: bool = true,
-    /// Whose requests to change keys, encryption or label this node follows (`Pool::migrate`). Default: those
-    /// of members that have a key.
+    /// Which requests to change keys, encryption or label this node accepts (`Pool::migrate`). Default: those of
+    /// members that have a key.
     remote_migration: RemoteMigration = RemoteMigration::Encrypted,
     /// Compress messages where that makes them shorter.
     enable_compression: bool = true,
@@ -227,6 +227,7 @@ impl PoolConfig {
 /// This node's name and address in the pool.
 #[derive(Debug, Clone)]
 pub struct Identity {
+    /// The name, which must be unique in the pool.
     pub name: NodeName,
     /// The advertised address.
     pub addr: NodeAddr,

@@ -14,16 +14,20 @@ use crate::swim::node::Member;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Diagnosis {
+    /// The peer that was examined.
     pub target: Target,
     /// The target's entry in the member list, if it has one.
     pub member: Option<Member>,
+    /// How long the examination took.
     pub took: Duration,
+    /// The result of each check.
     pub checks: Vec<Check>,
     /// The conclusions, most important first. Never empty.
     pub findings: Vec<Finding>,
 }
 
 impl Diagnosis {
+    /// Whether the doctor has found no problem.
     pub fn is_healthy(&self) -> bool {
         self.findings == [Finding::Healthy]
     }
@@ -48,10 +52,13 @@ impl Diagnosis {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Check {
+    /// What was checked.
     pub kind: CheckKind,
+    /// Whether the check passed.
     pub result: CheckResult,
     /// How long it took; `None` if there was no response or nothing to measure.
     pub took: Option<Duration>,
+    /// The `errno`, if the operating system reported an error.
     pub os_errno: Option<i32>,
     /// A description of what happened.
     pub detail: String,
@@ -61,7 +68,9 @@ named! {
     /// Whether a check worked.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
     pub enum CheckResult {
+        /// The check passed.
         Passed => "ok",
+        /// The check failed.
         Failed => "failed",
         /// The check was inconclusive.
         Unknown => "unknown",
@@ -74,6 +83,7 @@ named! {
     #[non_exhaustive]
     #[repr(u8)]
     pub enum CheckKind {
+        /// The peer's host name can be resolved.
         Lookup = 0 => "lookup",
         /// The operating system accepts datagrams for the peer.
         Send = 1 => "send",
@@ -91,6 +101,7 @@ named! {
         UdpIn = 7 => "udp_in",
         /// Pings that other members send to the peer on request.
         Helpers = 8 => "helpers",
+        /// The protocol versions of both nodes are compatible.
         Version = 9 => "version",
         /// Whether the peer's state has this node as a member.
         Listed = 10 => "listed",

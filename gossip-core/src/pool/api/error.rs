@@ -6,26 +6,46 @@ use thiserror::Error;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum CommandError {
+    /// A value exceeds its size limit.
     #[error("{what} is {size} bytes, at most {limit} fit{}", advice(what))]
-    TooLarge { what: &'static str, size: usize, limit: usize },
+    TooLarge {
+        /// The kind of value.
+        what: &'static str,
+        /// Its size, in bytes.
+        size: usize,
+        /// The limit, in bytes.
+        limit: usize,
+    },
+    /// The broadcast queue is full.
     #[error("broadcast queue is full ({limit} waiting); try again when some have been sent")]
-    QueueFull { limit: usize },
+    QueueFull {
+        /// The limit on queued broadcasts.
+        limit: usize,
+    },
     /// The message begins like a relayed broadcast, and would be mistaken for one.
     #[error(
         "message begins with f7 72 6c 79, which marks relayed broadcasts; put another byte in front of it"
     )]
     ReservedMark,
+    /// The node has left the pool, and must join it again first.
     #[error("pool has left; join again first")]
     HasLeft,
+    /// The pool has no shared map, because `map_size` is 0.
     #[error("pool has no shared map; set map_size")]
     NoMap,
+    /// The key of a map entry is empty or contains a zero byte.
     #[error("map key is empty or contains a zero byte")]
     InvalidMapKey,
     #[error(
         "shared map is full ({limit} bytes) of live entries or, for three minutes, of deletions; \
          the metrics gossip_pool_map_*bytes show which; raise map_size, or write less"
     )]
-    MapFull { limit: usize },
+    /// The shared map has reached `map_size`.
+    MapFull {
+        /// The limit, in bytes.
+        limit: usize,
+    },
+    /// `require_node_names` is set, and the address has no node name.
     #[error("node names are required by configuration; write name/host:port")]
     NameRequired,
     /// The doctor is already running in this pool.
@@ -34,10 +54,13 @@ pub enum CommandError {
     /// This node or another one is running a migration, or an interrupted change of label must be completed first.
     #[error("a migration is in progress in this pool; complete it, or wait a minute after its last step")]
     MigrationBusy,
+    /// The command needs an encrypted pool.
     #[error("pool is not encrypted; migrate to encryption first")]
     NotEncrypted,
+    /// The pool is already encrypted with another key.
     #[error("pool is encrypted with another key; change the key instead")]
     AlreadyEncrypted,
+    /// No member has this name.
     #[error("no member is named {0}")]
     UnknownMember(crate::base::name::NodeName),
     /// This node's address is outside the allowed networks.

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 
 use crate::pool::exchange::ExchangeError;
 
+/// The result of a join.
 #[derive(Debug, Clone, Default)]
 pub struct Joined {
     /// Addresses with which state was exchanged.
@@ -15,10 +16,12 @@ pub struct Joined {
     pub untried: usize,
 }
 
+/// Why a seed could not be reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SeedError {
     /// The seed as given, or the address it resolved to.
     pub seed: String,
+    /// The error message.
     pub reason: String,
     /// How the exchange failed, or `None` if there was none. It is also `Timeout` if the name was not resolved
     /// in time.
@@ -93,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_two_joins_the_later_one_says_what_became_of_a_seed() {
+    fn the_later_of_two_joins_decides_the_result_of_a_seed() {
         let addr = |port: u16| SocketAddr::from(([127, 0, 0, 1], port));
         let failed = |port: u16, reason: &str| SeedError {
             seed: addr(port).to_string(),

@@ -35,7 +35,7 @@ const OWN: u8 = 1;
 const HAS_VALUE: u8 = 2;
 const HAS_TIMES: u8 = 4;
 const RETIRED: u8 = 8;
-/// Older releases don't set this in a tombstone, and compare it for as long as they keep it.
+/// Nodes that don't retire tombstones don't set this, and compare a tombstone for as long as they keep it.
 const RETIRES_EARLY: u8 = 16;
 const MISSED: u8 = 32;
 

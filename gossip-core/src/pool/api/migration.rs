@@ -12,6 +12,7 @@ use crate::pool::exchange::ExchangeError;
 use crate::wire::keyring::Key;
 pub use crate::wire::step::{MigrationKind, Step, StepRefusal};
 
+/// A change of the key, the encryption or the label of a whole pool.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Migration {
     /// Replaces the keys of an encrypted pool with this one. Members that lack it receive it encrypted with the
@@ -25,6 +26,7 @@ pub enum Migration {
 }
 
 impl Migration {
+    /// What the migration changes.
     pub const fn kind(&self) -> MigrationKind {
         match self {
             Self::Key(_) => MigrationKind::Key,
@@ -47,6 +49,7 @@ impl Migration {
     }
 }
 
+/// The options of a migration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MigrationOptions {
     /// The last step to be taken. Default: [`Step::Require`].
@@ -70,7 +73,9 @@ impl Default for MigrationOptions {
 /// The progress of a migration, reported on the node that runs it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MigrationProgress {
+    /// The step that is running.
     pub step: Step,
+    /// The member that this report is about.
     pub member: NodeName,
     /// Why the member has not taken the step yet, or `None` if it has.
     pub trouble: Option<Trouble>,
@@ -80,11 +85,14 @@ pub struct MigrationProgress {
     pub total: usize,
 }
 
+/// The result of a migration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MigrationReport {
+    /// What the migration changes.
     pub kind: MigrationKind,
     /// The last step that every member has taken; `None` if not even the first.
     pub reached: Option<Step>,
+    /// The last step that was requested.
     pub until: Step,
     /// The members that have taken that step, including this node.
     pub members: Vec<NodeName>,
@@ -97,6 +105,7 @@ pub struct MigrationReport {
 }
 
 impl MigrationReport {
+    /// Whether every member that was not skipped has taken all requested steps.
     pub fn is_complete(&self) -> bool {
         self.missing.is_empty() && self.reached == Some(self.until)
     }
@@ -126,16 +135,20 @@ impl std::fmt::Display for MigrationReport {
 /// A member that has not taken a step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Missing {
+    /// The member's name.
     pub member: NodeName,
+    /// Why it has not taken the step.
     pub trouble: Trouble,
 }
 
+/// Why a member has not taken a step of a migration.
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Trouble {
     /// It has not been asked, because other members are still behind.
     #[error("was not asked yet")]
     Waiting,
+    /// The request failed, or got no response.
     #[error("does not answer: {0}")]
     Unanswered(ExchangeError),
     /// It has taken the step, but connections that it opened earlier are still in use.
@@ -147,11 +160,12 @@ pub enum Trouble {
     /// It died without leaving, and may come back.
     #[error("is dead and may come back; wait for it, or pass without_lost")]
     Lost,
-    /// It runs memberlist or an older version, and doesn't support remote migration.
+    /// It doesn't support remote migration, for example because it runs memberlist.
     #[error(
         "does not support remote migration (memberlist, or an older version); do the steps there by hand"
     )]
     Manual,
+    /// It has refused the step.
     #[error("refuses: {0}")]
     Refused(StepRefusal),
 }
@@ -184,7 +198,9 @@ impl Trouble {
 /// after a restart.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Migrated {
+    /// What the migration changes.
     pub kind: MigrationKind,
+    /// The step that this node has taken.
     pub step: Step,
     /// The member that runs the migration; this node's own name if it does so itself.
     pub by: NodeName,
@@ -194,6 +210,7 @@ named! {
     /// Which migration requests of other members a node follows.
     #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
     pub enum RemoteMigration {
+        /// This node refuses all requests.
         Never => "never",
         /// Requests that prove that the sender has a key of the pool.
         #[default]

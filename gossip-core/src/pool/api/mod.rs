@@ -12,7 +12,7 @@ pub mod map_entry;
 pub mod metric_label;
 pub mod migration;
 pub mod readiness;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod rendezvous;
 pub mod request;
 pub mod settings;

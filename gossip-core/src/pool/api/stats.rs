@@ -1,4 +1,4 @@
-//! What a pool counts. Plain numbers, owned by the machine, copied out on demand.
+//! The counters of a pool. The machine owns them, and copies them on demand.
 
 use crate::base::histogram::{Bytes, Histogram, Items, Seconds};
 use crate::base::rows::{duration_rows, rows};
@@ -22,6 +22,7 @@ pub struct Stats {
     pub bytes_sent: u64,
     /// Datagrams, messages and streams refused, by reason.
     pub refused: Reasons,
+    /// Messages received from the applications of other nodes.
     pub messages_received: u64,
 
     /// Connections accepted for this pool.
@@ -88,6 +89,7 @@ pub struct Stats {
     pub call_bytes_outbound: u64,
     /// Bytes of received messages that wait, of unfinished requests and of unconfirmed results (gauge).
     pub call_bytes_inbound: u64,
+    /// Migration steps that this node has taken.
     pub steps_taken: u64,
     /// Migration steps that this node refused.
     pub steps_refused: u64,
@@ -166,6 +168,7 @@ pub struct Stats {
     pub rejoins: u64,
     /// Such attempts that failed.
     pub rejoins_failed: u64,
+    /// Lost members that are back.
     pub members_returned: u64,
     /// Lost members forgotten because too many were remembered.
     pub lost_overflowed: u64,
@@ -182,6 +185,7 @@ pub struct Stats {
     /// Items dropped because a table was full: the sum of `verdicts_overflowed`, `lost_overflowed`,
     /// `crash_checks_overflowed` and the overflows in `swim`.
     pub overflows: u64,
+    /// The counters of the membership rules.
     pub swim: Counters,
 
     /// The length of the queue of membership updates, sampled every `queue_check_interval`.
@@ -255,6 +259,7 @@ impl Reasons {
         self.iter().filter(|(_, count)| *count > 0)
     }
 
+    /// The sum over all reasons.
     pub fn total(&self) -> u64 {
         self.0.iter().sum()
     }
@@ -266,10 +271,12 @@ impl Reasons {
 }
 
 impl Stats {
+    /// How much was refused for this reason; 0 for an unknown reason.
     pub fn refused_for(&self, reason: &str) -> u64 {
         self.refused.iter().find(|(name, _)| *name == reason).map_or(0, |(_, count)| count)
     }
 
+    /// The name of each state, with its number of members.
     pub fn members_by_state(&self) -> impl Iterator<Item = (&'static str, u64)> + '_ {
         State::ALL.map(State::name).into_iter().zip(self.members)
     }

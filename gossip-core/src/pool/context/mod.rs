@@ -100,7 +100,7 @@ impl Context {
     ) -> Result<Box<Self>, CommandError> {
         let CheckedPool { config, tuning } = pool;
         let Identity { name, addr } = identity;
-        // 32 bits tell the starts of one name apart. More would only make member lists longer.
+        // 32 bits are enough to distinguish the starts of one name. More would only make member lists longer.
         let start = (instance >> 32).max(1);
         let mut swim = Swim::new(tuning, name, addr, start, Rng::from_seed(seed), now);
         if !swim.allows(addr.ip) {

@@ -34,9 +34,10 @@ pub(crate) struct Admission {
 struct Arrival {
     task: TaskId,
     addr: SocketAddr,
-    /// The number of the last newcomer that the state listed.
+    /// The number of the last pending member that the state listed.
     reported: u64,
-    /// The join waits no longer for the application. If it was called in a callback, there is no answer before it returns.
+    /// The join stops waiting for the application at this time. If it was called in a callback, no answer can come
+    /// before it returns.
     until: Time,
     /// The join waits no longer for members that this node lists as dead at another address.
     moves_until: Time,
@@ -65,8 +66,8 @@ impl Admission {
         !self.arrivals.is_empty()
     }
 
-    /// The joins that continue now, with their seeds: those whose newcomers have had the time to answer, and `ending`,
-    /// which has timed out.
+    /// The joins that continue now, with their seeds: those whose pending members have had the time to answer, and
+    /// `ending`, which has timed out.
     pub(crate) fn take_arrivals(
         &mut self,
         context: &mut Context,

@@ -23,7 +23,7 @@ use crate::runtime::clock::Clock;
 /// Events per poll. tokio's default of 1024 would cost each node 12 KiB.
 const EVENTS: usize = 128;
 
-/// How long a thread waits to hear that the others are there, too.
+/// How long a thread waits for the signal that all others have started.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// How long a thread that has ended may still count as one.
@@ -91,7 +91,7 @@ fn probe(count: usize) -> io::Result<()> {
     result
 }
 
-/// What `make` returns; the error of a thread that cannot be had if it panics.
+/// Returns the result of `make`. If it panics, returns the error for a thread that can't be started.
 fn all_or_none<T>(make: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     catch_unwind(AssertUnwindSafe(make)).unwrap_or_else(|_| Err(no_thread()))
 }

@@ -1,4 +1,4 @@
-//! What must hold for the shared map of every host after every event.
+//! The invariants of the shared map, checked on each host after every event.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,7 +8,7 @@ use crate::pool::api::map::{MapChange, MapView};
 use crate::pool::api::map_entry::{EntryVersion, MapEntry};
 use crate::pool::machine::Machine;
 
-/// A map of up to so many entries is checked in full after every change. A larger one is checked when it has had as
+/// A map with up to this many entries is checked in full after every change. A larger one is checked when it has had as
 /// many changes as it has entries, so that the work stays linear.
 const SMALL: usize = 64;
 
@@ -20,9 +20,9 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 
 #[derive(Debug, Default)]
 pub(crate) struct MapObserver {
-    /// Events since the last look.
+    /// The events since the last check.
     changes: Vec<MapChange>,
-    /// The map that the events add up to, from the first one on.
+    /// The map that results from applying all events so far.
     mirror: Option<BTreeSet<MapEntry>>,
     /// Shared entries that have disappeared, and when.
     gone: BTreeMap<MapEntry, Time>,
@@ -72,7 +72,7 @@ impl MapObserver {
         self.changes.push(change.clone());
     }
 
-    /// `stalled_until` is when data was last held up in the world.
+    /// `stalled_until` is the last time at which data was delayed anywhere in the world.
     pub(crate) fn check(
         &mut self,
         now: Time,

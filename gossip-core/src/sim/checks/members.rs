@@ -1,13 +1,12 @@
-//! What must hold on every host after every event.
+//! The invariants of membership, checked on each host after every event.
 //!
-//! An [`Observer`] keeps what its host believed at the last look and compares: for one
-//! subject, incarnation and then state (alive, suspect, gone) only ever rise, unless the
-//! subject was forgotten in between or its name was taken over. A [`Ledger`] knows which
-//! incarnations nodes gave themselves, so that none can hold a higher one, and where they
-//! run, so that no name moves away from a process that has it.
+//! An [`Observer`] compares its host's member list with the one at the previous check. For each member, the incarnation
+//! and then the state (alive, suspect, gone) may only rise, unless the member was forgotten in between or its name has
+//! moved. The [`Ledger`] records the incarnations that nodes have announced, so that no host can list a higher one. It
+//! also records where they run, so that no name moves away from a running process.
 //!
-//! Looks are cheap: they happen when a machine's version has changed, and members that
-//! stayed where they were in the table are compared without a search.
+//! Checks are cheap: they run only when a machine's version has changed, and members that have kept their position in
+//! the table are compared without a search.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,8 +19,8 @@ use crate::pool::api::action::{Notice, UserMessage};
 use crate::sim::checks::map::Expiries;
 use crate::swim::node::{Member, State};
 
-/// Which incarnation each node has given itself at most, in any of its lives, and where
-/// processes of its name run.
+/// The highest incarnation that each node has announced in any of its runs, and the addresses of the running processes
+/// with its name.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     claims: BTreeMap<NodeName, u32>,
@@ -30,19 +29,19 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
-    /// The node `name` is of this incarnation, and says so itself.
+    /// Records that the node `name` has announced this incarnation.
     pub(crate) fn claim(&mut self, name: &NodeName, incarnation: u32) {
         let claimed = self.claims.entry(name.clone()).or_default();
         *claimed = incarnation.max(*claimed);
     }
 
-    /// A process of this name runs at this address from now on, or no more.
+    /// Records that a process with this name has started or stopped at this address.
     pub(crate) fn settle(&mut self, name: &NodeName, addr: NodeAddr, runs: bool) {
         let home = (name.clone(), addr);
         _ = if runs { self.homes.insert(home) } else { self.homes.remove(&home) };
     }
 
-    /// Whether no process of the member's name is where it is.
+    /// Whether no process with the member's name runs at the member's address.
     fn is_vacant(&self, member: &Member) -> bool {
         !self.homes.contains(&(member.name().clone(), member.node.addr))
     }
@@ -56,17 +55,17 @@ impl Ledger {
     }
 }
 
-/// What one life of a host believed when it was last looked at.
+/// The member list of one run of a host, as of the last check.
 #[derive(Debug, Default)]
 pub(crate) struct Observer {
     reclaim: Duration,
     entries: Vec<SeenMember>,
     places: BTreeMap<NodeName, usize>,
     announced: BTreeSet<NodeName>,
-    /// Relayed broadcasts that the application was told of, by instance and number.
+    /// The relayed broadcasts that the application has received, by instance and sequence number.
     relayed: BTreeSet<(u64, u64)>,
     isolated: bool,
-    /// The states that the latest look found to be new.
+    /// The states that had changed at the last check.
     pub(crate) changes: Vec<(NodeName, State)>,
 }
 
@@ -77,14 +76,13 @@ struct SeenMember {
 }
 
 impl Observer {
-    /// An observer on a host that lets the names of the dead be taken over after
-    /// `reclaim`, or not at all if it is zero.
+    /// `reclaim` is the host's `dead_node_reclaim_time`.
     pub(crate) fn new(reclaim: Duration) -> Self {
         Self { reclaim, ..Self::default() }
     }
 
-    /// Hears what the application is told: joining and leaving alternate, no relayed
-    /// broadcast comes twice, and a host that is isolated is healed before it is isolated again.
+    /// Checks an event of the application: joins and leaves alternate, no relayed broadcast arrives twice, and
+    /// *isolated* and *healed* alternate.
     pub(crate) fn on_notice(&mut self, notice: &Notice) -> Result<(), String> {
         let (member, fits) = match notice {
             Notice::Joined(member) => {
@@ -120,7 +118,8 @@ impl Observer {
         }
     }
 
-    /// Looks at what the host believes now. Returns how many members it holds alive, suspect, dead, left.
+    /// Checks the host's current member list. Returns the numbers of members that are alive, suspect, dead and have
+    /// left.
     pub(crate) fn check(
         &mut self,
         now: Time,
@@ -168,7 +167,7 @@ impl Observer {
         }
         ledger.allows(&member)?;
         if let Some(entry) = known {
-            self.follows(now, entry, &member, ledger)?;
+            self.check_transition(now, entry, &member, ledger)?;
         }
         let state = known.map(|entry| entry.member.state);
         if state != Some(member.state) {
@@ -181,11 +180,17 @@ impl Observer {
         Ok(SeenMember { member, since })
     }
 
-    /// Whether a belief may follow the one before it.
-    fn follows(&self, now: Time, old: &SeenMember, new: &Member, ledger: &Ledger) -> Result<(), String> {
+    /// Checks that a member's record may replace the previous one.
+    fn check_transition(
+        &self,
+        now: Time,
+        old: &SeenMember,
+        new: &Member,
+        ledger: &Ledger,
+    ) -> Result<(), String> {
         let before = &old.member;
-        // One event may let a host forget the dead and hear of them anew. That makes another record.
-        let is_anew = !before.state.is_live() && !Arc::ptr_eq(&before.node, &new.node);
+        // In one event, a host may remove a dead member and add it again. That creates a new record.
+        let is_new_record = !before.state.is_live() && !Arc::ptr_eq(&before.node, &new.node);
         let from = (before.incarnation, rank(before.state));
         let to = (new.incarnation, rank(new.state));
         let violation = if before.node.addr != new.node.addr {
@@ -193,10 +198,10 @@ impl Observer {
             let free = before.state == State::Left || before.state == State::Dead && reclaimable;
             let free = free || ledger.is_vacant(before);
             (!free).then_some("moves a name that is not free")
-        } else if to < from && !is_anew {
+        } else if to < from && !is_new_record {
             Some("goes back")
         } else if to == from && (before.state, new.state) == (State::Left, State::Dead) {
-            // The other way round it was given up.
+            // A change from dead to left is allowed: an operator has forgotten the member.
             Some("changes how a node went")
         } else {
             None
@@ -205,7 +210,7 @@ impl Observer {
             .map_or(Ok(()), |violation| Err(format!("{violation}: from {} to {}", show(before), show(new))))
     }
 
-    /// Those that are gone were gone before: only the dead and departed are forgotten.
+    /// Checks that only members that were dead or had left have been removed.
     fn forget(&mut self, before: &[SeenMember]) -> Result<(), String> {
         for entry in before {
             let name = entry.member.name();
@@ -230,7 +235,7 @@ fn is_unchanged(one: &Member, other: &Member) -> bool {
     Arc::ptr_eq(&one.node, &other.node) && one.incarnation == other.incarnation && one.state == other.state
 }
 
-/// How far gone a state is: an incarnation's states only ever rise.
+/// The order of states. Within one incarnation, the state may only rise.
 fn rank(state: State) -> u8 {
     match state {
         State::Alive => 0,
@@ -239,7 +244,7 @@ fn rank(state: State) -> u8 {
     }
 }
 
-/// A member on one line.
+/// Formats a member as one line.
 pub(crate) fn show(member: &Member) -> String {
     format!("{} {} {} (incarnation {})", member.name(), member.addr(), member.state, member.incarnation)
 }
@@ -256,7 +261,7 @@ mod tests {
     }
 
     /// An observer that has seen one member, at incarnation 3.
-    fn seeing(state: State) -> (Observer, Ledger) {
+    fn observer_with(state: State) -> (Observer, Ledger) {
         let mut observer = Observer::new(Duration::ZERO);
         let mut ledger = Ledger::default();
         ledger.claim(&"a".into(), 9);
@@ -269,7 +274,7 @@ mod tests {
     }
 
     fn then(before: State, members: &[Member]) -> Result<(), String> {
-        let (mut observer, ledger) = seeing(before);
+        let (mut observer, ledger) = observer_with(before);
         for member in members.iter().filter(|member| member.state.is_live() && !before.is_live()) {
             observer.on_notice(&Notice::Joined(member.clone())).unwrap();
         }
@@ -280,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn beliefs_may_rise() {
+    fn incarnations_and_states_may_rise() {
         assert_eq!(then(State::Alive, &[member("a", State::Suspect, 3)]), Ok(()));
         assert_eq!(then(State::Suspect, &[member("a", State::Alive, 4)]), Ok(()));
         assert_eq!(then(State::Dead, &[member("a", State::Alive, 4)]), Ok(()));
@@ -289,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn what_may_not_follow_is_named() {
+    fn an_invalid_transition_is_reported() {
         let cases = [
             (State::Suspect, &[(State::Alive, 3)][..], "goes back"),
             (State::Alive, &[(State::Alive, 2)], "goes back"),
@@ -307,8 +312,8 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_was_forgotten_may_begin_anew() {
-        let (mut observer, ledger) = seeing(State::Dead);
+    fn a_forgotten_member_may_return_with_a_lower_incarnation() {
+        let (mut observer, ledger) = observer_with(State::Dead);
         let reborn = member("a", State::Alive, 1);
         observer.on_notice(&Notice::Joined(reborn.clone())).unwrap();
 
@@ -317,7 +322,7 @@ mod tests {
 
     #[test]
     fn joining_and_leaving_alternate() {
-        let (mut observer, _) = seeing(State::Alive);
+        let (mut observer, _) = observer_with(State::Alive);
 
         assert!(observer.on_notice(&Notice::Joined(member("a", State::Alive, 4))).is_err());
         assert!(observer.on_notice(&Notice::Left(member("b", State::Dead, 1))).is_err());

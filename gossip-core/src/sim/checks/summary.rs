@@ -1,15 +1,15 @@
-//! The live members that a host holds, in three numbers: views are compared by them.
+//! Summarises a host's live members in three numbers, so that member lists are cheap to compare.
 
 use crate::sim::random::Fingerprint;
 use crate::swim::node::Member;
 
-/// How many live members there are, and hashes over them, whatever their order.
+/// The number of live members, and hashes of them that don't depend on their order.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Summary {
     live: usize,
     names: u64,
-    /// Over everything that is believed of them.
-    facts: u64,
+    /// The hash of their complete records.
+    records: u64,
 }
 
 impl Summary {
@@ -31,10 +31,10 @@ impl Summary {
         print.bytes(&member.node.versions.to_bytes());
         print.word(u64::from(member.node.addr.port) << 32 | u64::from(member.incarnation));
         print.word(member.state as u64);
-        self.facts ^= print.value();
+        self.records ^= print.value();
     }
 
-    /// Whether both are of the same names.
+    /// Whether both summaries have the same names.
     pub(crate) fn names_as(&self, other: &Self) -> bool {
         (self.live, self.names) == (other.live, other.names)
     }

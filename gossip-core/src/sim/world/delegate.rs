@@ -47,6 +47,7 @@ pub struct HostHandle {
 }
 
 impl HostHandle {
+    /// The host on which the delegate runs.
     pub fn host(&self) -> HostId {
         self.host
     }

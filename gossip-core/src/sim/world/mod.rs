@@ -1,4 +1,4 @@
-//! The world: hosts, what lies between them, and the time in which it happens.
+//! The world: the hosts, the network between them, and virtual time.
 
 mod calls;
 #[cfg(feature = "net")]
@@ -45,7 +45,7 @@ use crate::sim::random::{self, SeedPurpose};
 use crate::sim::report::{Failure, Report};
 use crate::swim::node::State;
 
-/// A virtual world. Everything in it is a function of its seed and of the scenario.
+/// A simulated cluster. A run depends only on the seed and the scenario.
 pub struct World {
     pub(crate) hosts: Vec<Host>,
     pub(crate) fabric: Fabric,
@@ -64,13 +64,13 @@ pub struct World {
     pub(crate) deferred: Option<Arc<Mutex<Deferred>>>,
     /// The command that runs this scenario.
     pub(crate) test: Option<String>,
-    /// Whether a failure has already said how to repeat it.
+    /// Whether a failure has already printed the command that repeats it.
     failed: Cell<bool>,
 }
 
 type Scheduled = Box<dyn FnOnce(&mut World) + Send>;
 
-/// What callbacks share with the world, which they cannot borrow while it calls them.
+/// The state that callbacks share with the world. They can't borrow the world while it calls them.
 #[derive(Default)]
 #[cfg(feature = "net")]
 pub(crate) struct Deferred {
@@ -99,7 +99,7 @@ impl World {
         }
     }
 
-    // Setting the scene
+    // Setup
 
     /// Starts `count` hosts, named `n000` and so on, at 10.0.x.y:7946.
     pub fn spawn(&mut self, count: usize, config: &PoolConfig) -> Vec<HostId> {
@@ -129,7 +129,7 @@ impl World {
         hosts
     }
 
-    /// Starts a host that has the name of another, at an address of its own.
+    /// Starts a host with the same name as `namesake`, at another address.
     pub fn spawn_as(&mut self, namesake: HostId, config: &PoolConfig) -> HostId {
         let pool = self.checked(config);
         self.add(None, Some(self.name(namesake)), pool, Script::default())
@@ -171,13 +171,13 @@ impl World {
 
     // Commands
 
-    /// Lets `host` join through another.
+    /// Begins a join of `host`, with `through` as its seed.
     pub fn join(&mut self, host: HostId, through: HostId) -> TaskId {
         let seeds = vec![self.target(through)];
         self.task(host, |machine, now| machine.join(now, seeds, None))
     }
 
-    /// Lets all but the first join through the first.
+    /// Begins a join of every host except the first, which is their seed.
     pub fn join_all(&mut self, hosts: &[HostId]) {
         let Some((&first, others)) = hosts.split_first() else { return };
         for &host in others {
@@ -185,8 +185,8 @@ impl World {
         }
     }
 
-    /// Lets hosts that have just been spawned know each other at once, without the traffic of
-    /// joining: for scenarios that begin with a pool of thousands.
+    /// Fills the member lists of newly spawned hosts with each other, without any traffic. Use it for scenarios that
+    /// begin with a pool of thousands.
     pub fn acquaint(&mut self, hosts: &[HostId]) {
         let machines = hosts.iter().filter_map(|host| self.hosts[host.index()].machine());
         let all: Vec<_> = machines.filter_map(Machine::introduction).collect();
@@ -203,7 +203,7 @@ impl World {
         result
     }
 
-    /// Takes one step of a label change on one host, like `accept_label` and its siblings of a real pool.
+    /// Performs one step of a label change on one host, like `accept_label` and the related functions of a real pool.
     pub fn relabel(&mut self, host: HostId, step: Step, label: Bytes) -> Result<(), String> {
         let Some(core) = &self.hosts[host.index()].core else { return Err("it is down".to_owned()) };
         self.set_labels(host, core.labels().clone().after(step, label))
@@ -273,7 +273,7 @@ impl World {
 
     // Time
 
-    /// Lets this much time pass.
+    /// Runs the simulation for `span` of virtual time.
     pub fn run_for(&mut self, span: Duration) {
         let end = self.fabric.now + span;
         while self.step(end) {}
@@ -297,13 +297,13 @@ impl World {
         self.fabric.now.since(start)
     }
 
-    /// Lets time pass until all views agree, at most as long as the tuning allows.
+    /// Runs until all member lists agree. The scenario fails if that takes longer than the configuration allows.
     pub fn run_until_agreed(&mut self) -> Duration {
         let limit = self.hosts.first().map(|host| bounds::agreement(host.pool.tuning(), self.hosts.len()));
         self.run_until(limit.unwrap_or_default(), Self::agreed)
     }
 
-    /// Fails the scenario, saying how to repeat it.
+    /// Fails the scenario, and prints the command that repeats it.
     pub fn fail(&self, what: &str) -> ! {
         self.failed.set(true);
         let seed = self.seed;
@@ -314,9 +314,9 @@ impl World {
         panic!("seed {seed}, at {now:?}: {what}\nrepeat with: {}", self.repeat());
     }
 
-    // Inside
+    // Internals
 
-    /// What repeats the scenario.
+    /// The command that repeats the scenario.
     pub(crate) fn repeat(&self) -> String {
         match &self.test {
             Some(test) => format!("GOSSIP_SEED={} {test}", self.seed),
@@ -324,7 +324,7 @@ impl World {
         }
     }
 
-    /// Checks what must hold on a host that something has happened to.
+    /// Checks the invariants of a host after an event.
     pub(crate) fn inspect(&mut self, id: HostId) {
         let now = self.fabric.now;
         let host = &mut self.hosts[id.index()];
@@ -357,7 +357,7 @@ impl World {
         config.clone().check().unwrap_or_else(|error| self.fail(&error.to_string()))
     }
 
-    /// Starts a host, on a computer of its own or beside another, usually under a name that no other has.
+    /// Starts a host on a new computer, or in the process of `beside`. By default it gets a unique name.
     pub(crate) fn add(
         &mut self,
         beside: Option<HostId>,
@@ -386,14 +386,14 @@ impl World {
         let identity = Identity { name: name.clone(), addr: NodeAddr::from(addr) };
         self.names.entry(name).or_insert(id);
         let mut host = Host::new(id, identity, pool, script, self.seed);
-        // They are started together from now on.
+        // The pools of one process restart together, so they share the start count.
         host.life = beside.map_or(0, |host| self.life(host) - 1);
         self.hosts.push(host);
         self.fabric.add_host(beside);
         id
     }
 
-    /// Lets the next event happen, if there is one until `end`.
+    /// Runs the next event, if it is due by `end`.
     pub(crate) fn step(&mut self, end: Time) -> bool {
         #[cfg(feature = "net")]
         if let Some(deferred) = &self.deferred {
@@ -425,7 +425,7 @@ impl World {
         true
     }
 
-    /// Nothing may be under way for longer than it may take.
+    /// Checks that no task or exchange is overdue.
     pub(crate) fn check_endings(&mut self) {
         let now = self.fabric.now;
         let overdue = self.hosts.iter_mut().find_map(|host| Some((host.id, host.overdue(now)?)));
@@ -445,7 +445,7 @@ impl fmt::Debug for World {
 }
 
 impl Drop for World {
-    /// A scenario that fails by an assertion of its own also says how to repeat it.
+    /// Prints the command that repeats the scenario if one of its own assertions has failed.
     fn drop(&mut self) {
         if std::thread::panicking() && !self.failed.get() {
             let seed = self.seed;
@@ -455,5 +455,5 @@ impl Drop for World {
     }
 }
 
-/// How often a condition is looked at.
+/// How often `run_until` checks its condition.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);

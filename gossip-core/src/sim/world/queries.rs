@@ -1,4 +1,4 @@
-//! Looking at a world: what hosts believe, what applications were told, what it cost.
+//! Queries of a world: member lists, events of applications, and statistics.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -22,14 +22,17 @@ use crate::swim::node::{Member, State};
 use crate::swim::tuning::Tuning;
 
 impl World {
+    /// The virtual time.
     pub fn now(&self) -> Time {
         self.fabric.now
     }
 
+    /// The node name of a host.
     pub fn name(&self, host: HostId) -> NodeName {
         self.hosts[host.index()].identity.name.clone()
     }
 
+    /// The current address of a host.
     pub fn addr(&self, host: HostId) -> SocketAddr {
         self.hosts[host.index()].addr()
     }
@@ -39,6 +42,7 @@ impl World {
         Target { name: Some(self.name(host)), addr: self.addr(host) }
     }
 
+    /// Whether the process of a host is running. It may be paused.
     pub fn is_up(&self, host: HostId) -> bool {
         self.hosts[host.index()].is_up()
     }
@@ -53,7 +57,7 @@ impl World {
         self.hosts[host.index()].life
     }
 
-    /// The machine of a host that runs.
+    /// The machine of a running host.
     pub fn machine(&self, host: HostId) -> &Machine {
         match self.hosts[host.index()].machine() {
             Some(machine) => machine,
@@ -61,6 +65,7 @@ impl World {
         }
     }
 
+    /// The events that the application of a host has received.
     pub fn app(&self, host: HostId) -> &App {
         &self.hosts[host.index()].app
     }
@@ -91,44 +96,45 @@ impl World {
         self.others(subject).all(|host| self.state(host.id, subject).is_none())
     }
 
-    /// Whether every host's live members are exactly those of its pool that run and have not left.
+    /// Whether each host lists as live exactly the hosts of its pool that are running and have not left.
     pub fn converged(&self) -> bool {
         self.compare(Summary::names_as)
     }
 
-    /// Like [`converged`](Self::converged), and all records are up to date and nobody is suspect.
+    /// Like [`converged`](Self::converged), and all records are up to date and no member is suspect.
     pub fn agreed(&self) -> bool {
         self.compare(Summary::eq)
     }
 
-    /// Compares what each host holds with the truth about its pool.
-    fn compare(&self, is_like: impl Fn(&Summary, &Summary) -> bool) -> bool {
+    /// Compares each host's member list with the actual state of its pool.
+    fn compare(&self, is_equal: impl Fn(&Summary, &Summary) -> bool) -> bool {
         let mut truth = BTreeMap::<_, Summary>::new();
-        for (host, machine) in self.staying() {
+        for (host, machine) in self.running_members() {
             if let Some(local) = &machine.local() {
                 truth.entry(host.pool_id()).or_default().add(local);
             }
         }
-        self.staying().all(|(host, machine)| {
-            truth.get(&host.pool_id()).is_some_and(|truth| is_like(&host.summary(machine), truth))
+        self.running_members().all(|(host, machine)| {
+            truth.get(&host.pool_id()).is_some_and(|truth| is_equal(&host.summary(machine), truth))
         })
     }
 
-    /// The protocol's numbers on a host.
+    /// The effective protocol settings of a host.
     pub fn tuning(&self, host: HostId) -> &Tuning {
         self.hosts[host.index()].pool.tuning()
     }
 
+    /// The traffic that a host has sent.
     pub fn traffic(&self, host: HostId) -> Traffic {
         self.fabric.traffic[host.index()]
     }
 
-    /// How often a node that ran was declared dead, each observer counted.
+    /// How often a running node was declared dead, counted once for each observer.
     pub fn false_alarms(&self) -> u64 {
         self.report.false_alarms
     }
 
-    /// The run so far, summed up.
+    /// The statistics of the run so far.
     pub fn report(&self) -> Report {
         let now = self.fabric.now;
         let running = self.hosts.iter().filter(|host| host.is_up());
@@ -144,12 +150,12 @@ impl World {
         }
     }
 
-    /// Where views differ from the truth, in words: the first few.
+    /// Describes the first few differences between the member lists and the actual state.
     pub fn describe(&self) -> String {
         let mut lines = Vec::new();
-        for (host, machine) in self.staying() {
+        for (host, machine) in self.running_members() {
             let name = &host.identity.name;
-            let pool = self.staying().filter(|(other, _)| other.pool_id() == host.pool_id());
+            let pool = self.running_members().filter(|(other, _)| other.pool_id() == host.pool_id());
             let truth: Vec<_> = pool.filter_map(|(_, other)| other.local()).collect();
             for truth in &truth {
                 let held = machine.member(truth.name().as_bytes());
@@ -172,15 +178,15 @@ impl World {
         }
     }
 
-    /// The hosts that run and share a pool with `subject`.
+    /// The other running hosts in the pool of `subject`.
     fn others(&self, subject: HostId) -> impl Iterator<Item = &Host> {
         let pool = self.hosts[subject.index()].pool_id();
         let running = self.hosts.iter().filter(|host| host.is_up());
         running.filter(move |host| host.id != subject && host.pool_id() == pool)
     }
 
-    /// Hosts that run and have not left.
-    fn staying(&self) -> impl Iterator<Item = (&Host, &Machine)> {
+    /// The hosts that are running and have not left.
+    fn running_members(&self) -> impl Iterator<Item = (&Host, &Machine)> {
         let running = self.hosts.iter().filter_map(|host| Some((host, host.machine()?)));
         running.filter(|(_, machine)| !machine.has_left())
     }

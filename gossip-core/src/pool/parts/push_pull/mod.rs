@@ -30,8 +30,8 @@ const SLICE: usize = 512;
 /// Pause between two slices.
 const SLICE_PAUSE: Duration = Duration::from_millis(1);
 
-/// The most additional pauses before a slice, while earlier newcomers are still to be pinged. Records need less memory
-/// in the received state than in the table of newcomers.
+/// The most additional pauses before a slice, while earlier pending members are still to be pinged. Records need less
+/// memory in the received state than in the table of pending members.
 const PAUSES_MAX: u32 = 16;
 
 /// Start numbers don't compress, so most periodic states have only those of new members and of the sender. A
@@ -99,7 +99,7 @@ pub(crate) struct Merge {
     pub(crate) join: JoinSeed,
     /// How often it has changed the table.
     changes: u64,
-    /// The pauses that the next slice has waited for newcomers.
+    /// The pauses that the next slice has waited for pending members.
     pauses: u32,
 }
 
