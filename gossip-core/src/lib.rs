@@ -81,10 +81,10 @@ pub mod swim;
 pub mod wire;
 
 #[cfg(feature = "net")]
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod net;
 #[cfg(feature = "net")]
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod runtime;
 
 #[cfg(feature = "sim")]

@@ -34,8 +34,6 @@
 //! - Every `TaskId` gets exactly one `Done`.
 //! - A datagram that changes nothing allocates nothing.
 
-// The names say what most items are. Comments give reasons, units and sources.
-#![allow(missing_docs)]
 #![cfg_attr(
     not(test),
     deny(clippy::expect_used, clippy::indexing_slicing, clippy::panic, clippy::unwrap_used)

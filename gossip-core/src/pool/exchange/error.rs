@@ -11,13 +11,16 @@ use crate::wire::message::MessageType;
 #[non_exhaustive]
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ExchangeError {
+    /// The peer did not respond in time.
     #[error("no answer in time")]
     Timeout,
+    /// The connection could not be opened.
     #[error("no connection: {0}")]
     Connect(Broken),
     /// The peer closed the connection too early.
     #[error("connection was closed before the exchange was complete")]
     Closed,
+    /// The connection was reset, or failed in another way.
     #[error("connection broke: {0}")]
     Reset(Broken),
     /// The peer sent an invalid message.
@@ -27,13 +30,27 @@ pub enum ExchangeError {
     #[error("remote error: {text}", text = Line(.0))]
     RemoteError(String),
     /// The response doesn't match the request.
+    /// The response has the wrong message type.
     #[error("answer is of type {found:?}, must be {expected:?}")]
-    UnexpectedType { expected: MessageType, found: MessageType },
+    UnexpectedType {
+        /// The type that the request calls for.
+        expected: MessageType,
+        /// The type that arrived.
+        found: MessageType,
+    },
     /// The ack belongs to a different request.
+    /// The ack belongs to another ping.
     #[error("ack is for ping {found}, must be for {expected}")]
-    WrongSeq { expected: u32, found: u32 },
+    WrongSeq {
+        /// The sequence number of the ping.
+        expected: u32,
+        /// The sequence number of the ack.
+        found: u32,
+    },
+    /// This node has closed the connection before the exchange was complete.
     #[error("this node gave up the connection")]
     Dropped,
+    /// The connection could not be opened in time.
     #[error("no connection in time")]
     ConnectTimeout,
     /// The message arrived, but the peer's application refused it.
@@ -155,6 +172,7 @@ impl Refusal {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
 pub struct Broken {
+    /// The error message.
     pub text: String,
     /// The `errno`, if there is one.
     pub os_error: Option<i32>,
@@ -200,6 +218,7 @@ impl ExchangeError {
         }
     }
 
+    /// Whether connecting or the response has timed out.
     pub fn is_timeout(&self) -> bool {
         matches!(self, Self::Timeout | Self::ConnectTimeout)
     }

@@ -17,19 +17,56 @@ use crate::wire::watch::{WatchRequest, WatchResponse};
 #[derive(Debug, Clone)]
 pub enum Opening {
     /// Sends this node's state, and requests the peer's.
-    PushPull { join: bool, state: OwnState },
+    PushPull {
+        /// Whether the push/pull is part of a join.
+        join: bool,
+        /// This node's state.
+        state: OwnState,
+    },
     /// A TCP ping for the node of this name, used when UDP pings get no response.
-    Ping { seq: u32, node: NodeName },
+    Ping {
+        /// The ping's sequence number.
+        seq: u32,
+        /// The name of the node that must respond.
+        node: NodeName,
+    },
     /// A message for the peer's application. A node running this library acknowledges it.
-    User { payload: Bytes, ticket: Ticket },
+    User {
+        /// The application's bytes.
+        payload: Bytes,
+        /// Identifies the message in its acknowledgement.
+        ticket: Ticket,
+    },
     /// Requests a migration step. Only nodes running this library respond.
-    Step { request: StepRequest, ticket: Ticket },
+    Step {
+        /// The request.
+        request: StepRequest,
+        /// Identifies the request in its response.
+        ticket: Ticket,
+    },
     /// A message of the shared map. Later messages on this connection belong to the map too.
-    Map { message: Bytes, ticket: Ticket },
+    Map {
+        /// The encoded message.
+        message: Bytes,
+        /// Identifies the request in its response.
+        ticket: Ticket,
+    },
     /// The request of a comparison of broadcasts.
-    Rows { message: Bytes, ticket: Ticket },
+    Rows {
+        /// The encoded message.
+        message: Bytes,
+        /// Identifies the request in its response.
+        ticket: Ticket,
+    },
     /// A TCP ping that asks the peer to keep the connection as a watch.
-    Watch { seq: u32, node: NodeName, request: WatchRequest },
+    Watch {
+        /// The ping's sequence number.
+        seq: u32,
+        /// The name of the node that must respond.
+        node: NodeName,
+        /// The request.
+        request: WatchRequest,
+    },
     /// A TCP ping that opens the connection of a link. `since` is when connecting began.
     #[doc(hidden)]
     Link { seq: u32, node: NodeName, hello: Box<Hello>, since: Time },
@@ -42,9 +79,21 @@ pub enum ExchangeInput {
     /// For [`handle_answer`](super::Exchange::handle_answer).
     State(OwnState),
     /// For [`handle_message`](super::Exchange::handle_message).
-    Message { payload: Bytes, ticket: Ticket, deadline: Time },
+    Message {
+        /// The application's bytes.
+        payload: Bytes,
+        /// Identifies the request in its response.
+        ticket: Ticket,
+        /// When the exchange times out.
+        deadline: Time,
+    },
     /// For [`handle_verdict`](super::Exchange::handle_verdict).
-    Verdict { verdict: Verdict, rests: bool },
+    Verdict {
+        /// Whether the application accepted the message.
+        verdict: Verdict,
+        /// Whether the connection stays open for another message.
+        rests: bool,
+    },
     /// For [`handle_reply`](super::Exchange::handle_reply).
     Reply(Bytes),
     /// For [`handle_finish`](super::Exchange::handle_finish).
@@ -76,10 +125,24 @@ pub enum ExchangeNews {
     RemoteState(RemoteState),
     /// Bytes from the peer's application. With a ticket, the exchange waits for
     /// [`Exchange::handle_verdict`](super::Exchange::handle_verdict).
-    User { payload: Bytes, encrypted: bool, ticket: Option<Ticket> },
+    User {
+        /// The application's bytes.
+        payload: Bytes,
+        /// Whether it was encrypted on the network.
+        encrypted: bool,
+        /// Identifies the message in its acknowledgement.
+        ticket: Option<Ticket>,
+    },
     /// The peer requests a migration step. The exchange waits for
     /// [`Exchange::handle_reply`](super::Exchange::handle_reply).
-    StepAsked { request: StepRequest, encrypted: bool, ticket: Ticket },
+    StepAsked {
+        /// The request.
+        request: StepRequest,
+        /// Whether it was encrypted on the network.
+        encrypted: bool,
+        /// Identifies the request in its response.
+        ticket: Ticket,
+    },
     /// The peer's response to a migration step. The exchange ends next.
     StepAnswered(Bytes),
     /// A message of the shared map. The exchange waits for [`Exchange::handle_reply`](super::Exchange::handle_reply).
@@ -90,7 +153,12 @@ pub enum ExchangeNews {
     /// [`Exchange::handle_answer`](super::Exchange::handle_answer).
     RowsAsked(Bytes),
     /// The response to such a request. The exchange ends next.
-    RowsAnswered { response: Bytes, encrypted: bool },
+    RowsAnswered {
+        /// The encoded response.
+        response: Bytes,
+        /// Whether it was encrypted on the network.
+        encrypted: bool,
+    },
     /// The connection for a TCP ping is established.
     Connected,
     /// Whether the peer's application accepted the message. The connection is idle, and may be used again.

@@ -27,18 +27,24 @@ const PIECE: usize = 2 * 1024;
 pub struct OwnState {
     /// All members, this node first.
     pub known: Vec<Known>,
+    /// The application's state.
     pub user_state: Bytes,
     /// About relayed broadcasts: empty unless the peer runs this library.
     pub relay: Bytes,
 }
 
+/// One member in a push/pull.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Known {
+    /// The data that it has announced.
     pub node: Arc<Node>,
+    /// Its incarnation.
     pub incarnation: u32,
+    /// Its state.
     pub state: State,
     /// Feature bits and start number, as in [`Record`].
     pub relay: u8,
+    /// Its start number; 0 if unknown.
     pub start: u64,
 }
 

@@ -71,6 +71,7 @@ const RELAY_SEED: u64 = 0x5275_6d6f_7572_2121;
 /// A received datagram, its pool prefix removed.
 #[derive(Debug)]
 pub struct Received<'a> {
+    /// The sender's address.
     pub from: SocketAddr,
     /// When it was read from the socket; round-trip times end there.
     pub at: Time,

@@ -24,6 +24,7 @@ impl Machine {
         self.context.swim.roster().get(name).map(Record::member)
     }
 
+    /// This node as a member; `None` before its first announcement.
     pub fn local(&self) -> Option<Member> {
         self.context.swim.local().map(Record::member)
     }
@@ -38,6 +39,7 @@ impl Machine {
         self.context.swim.has_left()
     }
 
+    /// The pool's configuration.
     pub fn config(&self) -> &PoolConfig {
         &self.context.config
     }

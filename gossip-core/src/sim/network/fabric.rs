@@ -27,11 +27,13 @@ const STALL: Duration = Duration::from_millis(100);
 /// A datagram, or a piece of a stream, on its way.
 #[derive(Debug, Clone, Copy)]
 pub struct Packet<'a> {
+    /// When it was sent.
     pub sent: Time,
     /// The computer that sent it, by its first host.
     pub from: HostId,
     /// The computer that will get it.
     pub to: HostId,
+    /// Whether it uses UDP or TCP.
     pub carrier: Carrier,
     /// What travels, prefix included; a connection attempt is empty.
     pub bytes: &'a [u8],
@@ -40,6 +42,7 @@ pub struct Packet<'a> {
 /// How bytes travel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Carrier {
+    /// In a UDP datagram.
     Datagram,
     /// In order, on a stream.
     Stream,
@@ -76,6 +79,7 @@ pub struct RuleGuard(#[expect(dead_code, reason = "held, never read")] Arc<()>);
 /// What a host has sent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct HostTraffic {
+    /// The number of datagrams.
     pub datagrams: u64,
     /// Their bytes, prefixes included.
     pub datagram_bytes: u64,

@@ -9,6 +9,7 @@ use crate::base::rng::Rng;
 /// How good a link is.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Quality {
+    /// The one-way delay.
     pub latency: Latency,
     /// Share of packets lost, each by itself: 0 to 1.
     pub loss: f64,
@@ -75,6 +76,7 @@ pub enum Latency {
     /// At least `least`, and an exponentially distributed rest: most packets are quick,
     /// some are very late.
     Tail {
+        /// The shortest delay.
         least: Duration,
         /// The average of what is added.
         mean: Duration,
