@@ -5,12 +5,15 @@
 
 use std::sync::Arc;
 
+use super::budget::Budget;
 use super::error::Refused;
 use super::keyring::{Key, Keyring};
 use super::layers::Wire;
+use super::link::{Direction, FrameCipher, Hello, LinkReader, Welcome};
 use super::message::Message;
 use super::stream::FrameReader;
 use super::{compress, decode, encode, limits, lzw, packet};
+use crate::base::time::Time;
 
 /// Any bytes as a datagram; a decoded message must be valid when it is encoded again.
 pub fn datagram(bytes: &[u8]) {
@@ -38,6 +41,28 @@ pub fn stream(bytes: &[u8], piece: usize) {
                     Ok(Some(_)) => reader.next(),
                     Err(_) => break,
                 }
+            }
+        }
+    }
+}
+
+/// Any bytes as a hello, as a welcome, and as the frames of a link that come in pieces of `piece` bytes.
+pub fn link(bytes: &[u8], piece: usize) {
+    if let Some(hello) = Hello::decode(bytes) {
+        debug_assert_eq!(hello.encode(), bytes);
+    }
+    if let Some(welcome) = Welcome::decode(bytes) {
+        debug_assert_eq!(welcome.encode(), bytes);
+    }
+    let key = Key::new(&[7; 16]).ok();
+    for direction in [Direction::Calls, Direction::Results] {
+        let cipher = key.as_ref().and_then(|key| FrameCipher::derive(key, b"", [[0; 16]; 2], direction));
+        for cipher in [None, cipher] {
+            let is_encrypted = cipher.is_some();
+            let mut reader = LinkReader::new(cipher, direction, &Budget::default());
+            for chunk in bytes.chunks(piece.max(1)) {
+                let Ok(batch) = reader.push(Time::ZERO, chunk) else { break };
+                debug_assert!(batch.is_none() || !is_encrypted, "a frame was forged");
             }
         }
     }

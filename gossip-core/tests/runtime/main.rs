@@ -30,6 +30,7 @@ mod optional_events;
 mod promises;
 mod queued_calls;
 mod ready;
+mod requests;
 mod security;
 mod seeds;
 mod shutdown;

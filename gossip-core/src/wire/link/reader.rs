@@ -109,6 +109,10 @@ impl Records {
         self.flags |= flags;
         batch.asks |= flags & flag::ASKS != 0;
         batch.confirmed = u64::from_be_bytes(body.array()?);
+        // A record continues in every frame, unless its caller has given it up.
+        if body.0.is_empty() && self.partial.take().is_some() {
+            self.memory.cover(0);
+        }
         let mut coder = None;
         let mut unpacked = Vec::new();
         let mut room = BODY_MAX;
@@ -117,7 +121,10 @@ impl Records {
             // A new record replaces an incomplete one, which its caller has given up.
             let mut partial = match (first & !kind::COMPRESSED, self.partial.take()) {
                 (kind::MORE, Some(partial)) => partial,
-                _ if !self.accepts_new => return Ok(()),
+                _ if !self.accepts_new => {
+                    self.memory.cover(0);
+                    return Ok(());
+                }
                 (kind, _) => self.head(kind, now, &mut body)?,
             };
             let len = u16::from_be_bytes(body.array()?);

@@ -1,1 +1,234 @@
-//! Tests of frames.
+//! The writer and the reader together.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::record::BODY_MAX;
+use super::*;
+use crate::base::time::Time;
+use crate::wire::budget::Budget;
+use crate::wire::error::Refused;
+use crate::wire::keyring::Key;
+
+const RANDOMS: [Random; 2] = [[0xaa; 16], [0xbb; 16]];
+
+fn cipher_with(label: &[u8], randoms: [Random; 2], direction: Direction) -> Option<FrameCipher> {
+    let key = Key::new(&(0..16).collect::<Vec<u8>>()).unwrap();
+    FrameCipher::derive(&key, label, randoms, direction)
+}
+
+fn cipher(direction: Direction) -> Option<FrameCipher> {
+    cipher_with(b"dc1", RANDOMS, direction)
+}
+
+fn reader(cipher: Option<FrameCipher>) -> LinkReader {
+    LinkReader::new(cipher, Direction::Calls, &Budget::default())
+}
+
+fn call(number: u64, topic: Option<&'static str>, data: impl Into<Bytes>) -> LinkRecord {
+    let head = Head::Call { topic: topic.map(Bytes::from), deadline: Time::ZERO + Duration::from_secs(1) };
+    LinkRecord { number, head, data: data.into() }
+}
+
+fn batch(records: Vec<LinkRecord>) -> Batch {
+    Batch { records, ..Batch::default() }
+}
+
+fn frames(writer: &mut LinkWriter, batch: Batch) -> Vec<Vec<u8>> {
+    writer.push(batch);
+    std::iter::from_fn(|| writer.next_frame(Time::ZERO)).collect()
+}
+
+/// The numbers of the records that are read until the first error, and whether there was one.
+fn numbers(mut reader: LinkReader, chunks: &[&[u8]]) -> (Vec<u64>, bool) {
+    let mut numbers = Vec::new();
+    for chunk in chunks {
+        let Ok(batch) = reader.push(Time::ZERO, chunk) else { return (numbers, true) };
+        numbers.extend(batch.unwrap_or_default().records.iter().map(|record| record.number));
+    }
+    (numbers, false)
+}
+
+#[test]
+fn frames_match_the_vectors_of_the_specification() {
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/LINKS.md")).unwrap();
+    let mut written = Vec::new();
+    for encrypts in [false, true] {
+        let writer = |direction| LinkWriter::new(cipher(direction).filter(|_| encrypts), true);
+        let mut caller = writer(Direction::Calls);
+        written.extend(frames(&mut caller, batch(vec![call(7, Some("get"), "hi")])));
+        written.extend(frames(&mut caller, Batch { asks: true, confirmed: 1, records: Vec::new() }));
+        let reply = LinkRecord { number: 7, head: Head::Result(Status::Done), data: "ok".into() };
+        written.extend(frames(&mut writer(Direction::Results), batch(vec![reply])));
+    }
+
+    assert_eq!(written.len(), 6);
+    for frame in written {
+        let hex: String =
+            frame.iter().flat_map(|byte| format!("{byte:02x}").into_bytes()).map(char::from).collect();
+        assert!(page.contains(&format!("`{hex}`")), "{hex}");
+    }
+}
+
+#[test]
+fn records_of_any_length_arrive_whole_in_chunks_of_any_length() {
+    for seed in 0..24 {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let cipher = || cipher(Direction::Calls).filter(|_| seed % 2 == 0);
+        let mut writer = LinkWriter::new(cipher(), true);
+        if seed % 3 == 0 {
+            writer.set_distant();
+        }
+        let lengths = [0, 1, 1024, 1025, BODY_MAX - rng.usize(..300), rng.usize(..200_000), rng.usize(..50)];
+        let records: Vec<_> = (1..=7)
+            .map(|number| {
+                let letters = rng.u8(1..);
+                let data: Vec<u8> = (0..lengths[rng.usize(..7)]).map(|_| rng.u8(..letters)).collect();
+                call(number, rng.bool().then_some("topic"), data)
+            })
+            .collect();
+
+        let sent = frames(&mut writer, batch(records.clone())).concat();
+
+        let mut reader = reader(cipher());
+        let read = |chunk| reader.push(Time::ZERO, chunk).unwrap().unwrap_or_default().records;
+        let received: Vec<_> = sent.chunks(rng.usize(1..100_000)).flat_map(read).collect();
+        assert!(received == records, "seed {seed}");
+    }
+}
+
+#[test]
+fn only_a_distant_peer_gets_compressed_pieces() {
+    let len = |allows, is_distant| {
+        let mut writer = LinkWriter::new(None, allows);
+        if is_distant {
+            writer.set_distant();
+        }
+        frames(&mut writer, batch(vec![call(1, None, vec![b'a'; 200_000])])).concat().len()
+    };
+
+    assert!(len(true, true) < 5000 && len(true, false) > 200_000 && len(false, true) > 200_000);
+}
+
+#[test]
+fn replayed_reordered_cut_and_changed_frames_deliver_nothing() {
+    let mut writer = LinkWriter::new(cipher(Direction::Calls), false);
+    let [one, two] = [1, 2].map(|number| frames(&mut writer, batch(vec![call(number, None, "x")])).concat());
+    let read = |chunks: &[&[u8]]| numbers(reader(cipher(Direction::Calls)), chunks);
+    assert_eq!(read(&[&one, &two]), (vec![1, 2], false));
+
+    assert_eq!(read(&[&one, &one]), (vec![1], true));
+    assert_eq!(read(&[&two, &one]), (vec![], true));
+    for place in 0..one.len() {
+        assert!(read(&[&one[..place]]).0.is_empty(), "cut at {place}");
+        // A cut inside the length field leaves the same bytes as the next frame has.
+        if place > 4 {
+            assert!(read(&[&one[..place], &two]).0.is_empty(), "spliced at {place}");
+        }
+        let mut changed = one.clone();
+        changed[place] ^= 1;
+        assert!(read(&[&changed, &two]).0.is_empty(), "changed at {place}");
+    }
+}
+
+#[test]
+fn a_frame_opens_only_in_its_direction_on_its_connection_with_its_label() {
+    let mut writer = LinkWriter::new(cipher(Direction::Calls), false);
+    let frame = frames(&mut writer, batch(vec![call(1, None, "x")])).concat();
+    let others = [
+        cipher(Direction::Results),
+        cipher_with(b"dc2", RANDOMS, Direction::Calls),
+        cipher_with(b"dc1", [RANDOMS[0], [0; 16]], Direction::Calls),
+        cipher_with(b"dc1", [[0; 16], RANDOMS[1]], Direction::Calls),
+    ];
+
+    for other in others {
+        assert_eq!(numbers(reader(other), &[&frame]), (vec![], true));
+    }
+}
+
+#[test]
+fn a_key_protects_no_more_than_its_limit() {
+    let mut cipher = cipher(Direction::Calls).unwrap();
+    cipher.leave_records(8);
+    let mut writer = LinkWriter::new(Some(cipher), false);
+
+    let written = frames(&mut writer, batch(vec![call(1, None, vec![0; 1 << 20])]));
+
+    assert!(written.len() == 2 && writer.is_exhausted());
+}
+
+#[test]
+fn the_rest_of_a_cancelled_call_is_not_written() {
+    let mut writer = LinkWriter::new(None, false);
+    writer.push(batch(vec![call(1, None, vec![0; 1 << 20]), call(2, None, "x"), call(3, None, "y")]));
+    let first = writer.next_frame(Time::ZERO).unwrap();
+
+    writer.cancel(1);
+    writer.cancel(3);
+
+    let rest = frames(&mut writer, Batch::default()).concat();
+    assert!(rest.len() < 100);
+    assert_eq!(numbers(reader(None), &[&first, &rest]), (vec![2], false));
+}
+
+#[test]
+fn the_reader_learns_that_a_call_was_cancelled_without_another_call() {
+    let mut writer = LinkWriter::new(None, false);
+    let mut reader = reader(None);
+    writer.push(batch(vec![call(1, None, vec![0; 1 << 20])]));
+    reader.push(Time::ZERO, &writer.next_frame(Time::ZERO).unwrap()).unwrap();
+    assert!(reader.is_within_record());
+
+    writer.cancel(1);
+
+    reader.push(Time::ZERO, &writer.next_frame(Time::ZERO).unwrap()).unwrap();
+    assert!(!reader.is_within_record());
+}
+
+#[test]
+fn limits_are_checked_before_the_bytes_arrive() {
+    let first_frame = |record| frames(&mut LinkWriter::new(None, false), batch(vec![record])).swap_remove(0);
+    let request = first_frame(call(1, Some("t"), vec![0; REQUEST_MAX + 1]));
+    let result = first_frame(LinkRecord { number: 1, head: Head::Result(Status::Done), data: Bytes::new() });
+
+    let error = |bytes: &[u8]| reader(None).push(Time::ZERO, bytes).unwrap_err();
+
+    assert_eq!(error(&request), Refused::RecordTooLong(REQUEST_MAX));
+    assert_eq!(error(&result), Refused::UnknownType(3));
+    assert!(matches!(error(&[0, 2, 0, 0]), Refused::RecordTooLong(_)));
+}
+
+#[test]
+fn long_records_take_their_memory_from_the_budget() {
+    let budget = Budget::new(512 * 1024);
+    let mut writer = LinkWriter::new(None, false);
+    let mut reader = LinkReader::new(None, Direction::Calls, &budget);
+    let mut send = |len| {
+        reader.push(Time::ZERO, &frames(&mut writer, batch(vec![call(1, None, vec![0; len])])).concat())
+    };
+
+    assert!(send(400_000).is_ok() && budget.left() == 512 * 1024);
+    assert_eq!(send(1 << 20), Err(Refused::TooMuchHeld));
+}
+
+#[test]
+fn changed_frames_and_handshakes_cause_no_panic() {
+    let mut writer = LinkWriter::new(None, true);
+    writer.set_distant();
+    let valid =
+        frames(&mut writer, batch(vec![call(1, Some("t"), vec![7; 2000]), call(2, None, "x")])).concat();
+    let mut rng = fastrand::Rng::with_seed(1);
+    for _ in 0..2000 {
+        let mut bytes = valid.clone();
+        let place = rng.usize(..bytes.len());
+        bytes[place] = rng.u8(..);
+        crate::wire::fuzz::link(&bytes, rng.usize(1..50));
+    }
+    let hello =
+        Hello { random: RANDOMS[0], instance: 7, dialled: ([10, 0, 0, 1], 7946).into(), from: "ada".into() };
+    let welcome = Welcome { echo: RANDOMS[0], random: RANDOMS[1], link: 1, highest: 2, name: "bob".into() };
+    assert_eq!(Hello::decode(&hello.encode()), Some(hello));
+    assert_eq!(Welcome::decode(&welcome.encode()), Some(welcome));
+}

@@ -67,7 +67,8 @@ impl LinkWriter {
     pub fn cancel(&mut self, number: u64) {
         if let Ok(place) = self.queue.binary_search_by_key(&number, |record| record.number) {
             self.queue.remove(place);
-            self.begun.take_if(|_| place == 0);
+            // The next frame tells the reader that the rest won't come.
+            self.is_due |= self.begun.take_if(|_| place == 0).is_some();
         }
     }
 

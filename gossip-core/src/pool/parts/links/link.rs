@@ -27,10 +27,11 @@ pub(super) struct Link {
     /// The latest welcome.
     welcome: Option<Welcomed>,
     pub(super) connection: Option<Connection>,
-    /// A connection without a welcome yet, and the generation of the layers with which it began.
-    pub(super) attempt: Option<(ExchangeId, u64)>,
-    /// How many attempts and connections have ended since the last result.
+    pub(super) attempt: Option<Attempt>,
+    /// How many attempts and short-lived connections have ended in a row.
     pub(super) failures: u32,
+    /// How many attempts have failed since the latest welcome.
+    pub(super) hangups: u32,
     /// No attempt begins before this time.
     pub(super) paused_until: Time,
     /// Its place in the queue of links that wait for a file descriptor.
@@ -47,6 +48,15 @@ pub(super) struct Link {
     written: BTreeMap<u64, TaskId>,
     all_messages: Amount,
     written_messages: Amount,
+}
+
+/// A connection without a welcome yet.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Attempt {
+    pub(super) id: ExchangeId,
+    /// The generation of the layers with which it began.
+    pub(super) generation: u64,
+    pub(super) since: Time,
 }
 
 /// A connection that the receiver has welcomed.
@@ -94,6 +104,7 @@ impl Link {
             connection: None,
             attempt: None,
             failures: 0,
+            hangups: 0,
             paused_until: Time::ZERO,
             place: None,
             due: Time::FAR,
@@ -195,6 +206,7 @@ impl Link {
         self.connection =
             Some(Connection { id, since: now, is_closing: false, results: 0, frame_due: now, repeat_from });
         self.silence.on_welcome(now, welcome.rtt, self.has_written());
+        self.hangups = 0;
         self.welcome = Some(welcome);
     }
 
@@ -210,7 +222,6 @@ impl Link {
         }
         for record in batch.records {
             let Head::Result(status) = record.head else { continue };
-            self.failures = 0;
             self.silence.on_result();
             // The call may have ended before: at its timeout, or with this result on an earlier connection.
             if let Some(&task) = self.written.get(&record.number)

@@ -42,7 +42,7 @@ use crate::pool::parts::links::inbound::Inbound;
 use crate::pool::parts::links::outbound::Outbound;
 pub(crate) use crate::pool::parts::links::output::LinkAction;
 use crate::pool::parts::links::output::{Env, Output};
-use crate::swim::node::{Member, State};
+use crate::swim::node::Member;
 
 /// While a leave waits for results, the machine checks this often whether their callers have gone silent.
 const LEAVE_INTERVAL: Duration = Duration::from_millis(100);
@@ -153,7 +153,7 @@ impl Links {
     /// A member has died, left or restarted.
     pub(crate) fn on_member_ended(&mut self, context: &mut Context, member: &Member) {
         let env = &mut Env { context, output: &mut self.output };
-        self.is_dirty |= self.outbound.on_member_ended(env, member.addr(), member.state == State::Dead);
+        self.is_dirty |= self.outbound.on_member_ended(env, member);
     }
 
     // The receiver's side

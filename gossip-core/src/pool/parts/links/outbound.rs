@@ -17,12 +17,17 @@ use crate::pool::exchange::link::Welcomed;
 use crate::pool::exchange::{ExchangeError, IDLE_TIMEOUT, Opening, Refusal};
 use crate::pool::parts::links::call::{Call, OVERHEAD};
 use crate::pool::parts::links::calls::{Calls, Ending, finish};
-use crate::pool::parts::links::link::Link;
+use crate::pool::parts::links::link::{Attempt, Link};
 use crate::pool::parts::links::output::Env;
+use crate::swim::node::{Member, State};
 use crate::wire::link::{Batch, Hello};
 
 /// While other links wait for a file descriptor, a busy link keeps its connection for this long.
 const TURN: Duration = Duration::from_secs(1);
+
+/// An attempt to connect goes on for this long even if its calls have ended. Otherwise calls whose timeout is shorter
+/// than the handshake would never get a connection.
+const IDLE_ATTEMPT: Duration = Duration::from_secs(2);
 
 /// The first and the longest pause between attempts to connect. The pause doubles.
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
@@ -107,19 +112,24 @@ impl Outbound {
         }
     }
 
-    /// The member at `addr` has died, left or restarted. Returns false if there is no link to it.
-    pub(super) fn on_member_ended(&mut self, env: &mut Env<'_>, addr: SocketAddr, is_dead: bool) -> bool {
-        self.unsupported.remove(&addr);
+    /// A member has died, left or restarted. Returns false if there is no link to it.
+    pub(super) fn on_member_ended(&mut self, env: &mut Env<'_>, member: &Member) -> bool {
+        let addr = member.addr();
+        let has_successor = member_at(env.context, addr).is_some_and(|(name, _)| name != *member.name());
+        if !has_successor {
+            self.unsupported.remove(&addr);
+        }
         let Some(link) = self.links.get_mut(&addr) else { return false };
         self.changed.insert(addr);
-        if is_dead {
+        if member.state == State::Dead {
+            let is_meant = |call: &Call| call.is_request() && call.to.name.as_ref() == Some(member.name());
             let mut requests = [link.written(), link.waiting()].concat();
-            requests.retain(|task| self.calls.get(*task).is_some_and(Call::is_request));
+            requests.retain(|task| self.calls.get(*task).is_some_and(is_meant));
             link.end_all(env, &mut self.calls, requests, &Ending::Broken(ExchangeError::Closed));
         }
         // Its connection may lead nowhere now, and the next call would be in doubt. But a member that has left still
         // sends the results that it owes, and may not accept another connection.
-        if !link.has_written() {
+        if !link.has_written() && link.member.0 == *member.name() {
             self.closing += usize::from(link.close(env));
         }
         true
@@ -180,8 +190,8 @@ impl Outbound {
         self.changed.insert(addr);
         link.on_frames(env, &mut self.calls, batch);
         // The first connection has responded before the second.
-        if let Some((attempt, _)) = link.attempt.take() {
-            self.abort(env, attempt);
+        if let Some(attempt) = link.attempt.take() {
+            self.abort(env, attempt.id);
         }
     }
 
@@ -199,9 +209,16 @@ impl Outbound {
                 link.end_all(env, &mut self.calls, all, &Ending::Broken(error));
                 return true;
             }
-        } else if link.connection.take().is_some_and(|connection| connection.is_closing) {
-            self.closing -= 1;
-            return true;
+            link.hangups = link.hangups.saturating_add(1);
+        } else if let Some(connection) = link.connection.take() {
+            if connection.is_closing {
+                self.closing -= 1;
+                return true;
+            }
+            // A receiver with too many callers closes young connections. Those callers then take turns by pausing.
+            if env.context.now() >= connection.since + TURN {
+                link.failures = 0;
+            }
         }
         // The first attempt after a lost connection begins at once. Later ones of many callers must not coincide.
         if link.failures > 0 || attempt.is_some() {
@@ -215,9 +232,9 @@ impl Outbound {
     /// If `id` is the attempt of a link, returns the link's address and the attempt's generation.
     fn end_attempt(&mut self, id: ExchangeId) -> Option<(SocketAddr, u64)> {
         let addr = *self.connections.get(&id)?;
-        let (_, generation) = self.links.get_mut(&addr)?.attempt.take_if(|(attempt, _)| *attempt == id)?;
+        let attempt = self.links.get_mut(&addr)?.attempt.take_if(|attempt| attempt.id == id)?;
         self.changed.insert(addr);
-        Some((addr, generation))
+        Some((addr, attempt.generation))
     }
 
     // The flush
@@ -293,7 +310,10 @@ impl Outbound {
         let mut due = link.write(env, &mut self.calls);
         let needs_connection = link.connection.is_none() || link.silence.is_silent();
         if link.is_idle() && needs_connection {
-            return self.remove_link(env, addr);
+            match link.attempt.map(|attempt| attempt.since + IDLE_ATTEMPT) {
+                Some(end) if now < end && !has_queue => due = due.min(end),
+                _ => return self.remove_link(env, addr),
+            }
         } else if link.is_idle() && now >= link.idle_since + IDLE_TIMEOUT {
             self.closing += usize::from(link.close(env));
         } else if link.is_idle() {
@@ -336,7 +356,7 @@ impl Outbound {
             Opening::Link { seq: context.random_seq(), node: node.clone(), hello, since: context.now() };
         let deadline = context.now() + context.config.tcp_timeout;
         let id = context.open(Purpose::Link, Target { name: Some(node), addr }, opening, deadline);
-        link.attempt = Some((id, context.layers.generation()));
+        link.attempt = Some(Attempt { id, generation: context.layers.generation(), since: context.now() });
         self.connections.insert(id, addr);
     }
 
@@ -345,8 +365,8 @@ impl Outbound {
         let Some(link) = self.links.remove(&addr) else { return };
         self.timers.remove(&(link.due, addr));
         link.place.and_then(|place| self.queue.remove(&place));
-        if let Some((attempt, _)) = link.attempt {
-            self.abort(env, attempt);
+        if let Some(attempt) = link.attempt {
+            self.abort(env, attempt.id);
         }
     }
 
@@ -378,7 +398,7 @@ fn is_final(link: &Link, error: &ExchangeError) -> bool {
         ExchangeError::Connect(broken) if broken.is_refusal() => true,
         // Written calls would be in doubt, so the caller tries until their timeouts.
         _ if link.has_written() || error.is_timeout() => false,
-        _ if error.is_hangup() => link.failures + 1 >= HANGUPS_MAX,
+        _ if error.is_hangup() => link.hangups + 1 >= HANGUPS_MAX,
         _ => true,
     }
 }

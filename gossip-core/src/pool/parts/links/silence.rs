@@ -20,8 +20,8 @@ const DOUBLINGS_MAX: u32 = 4;
 #[derive(Debug, Default)]
 pub(super) struct Silence {
     stage: Stage,
-    /// The shortest timeout of the calls that have been written since the link was idle.
-    timeout: Option<Duration>,
+    /// The shortest timeout of recent calls, and until when it counts.
+    timeout: Option<(Duration, Time)>,
     rtt: Duration,
     /// How many connections were replaced since the last result. On a slow path, a frame may need more time than the
     /// patience allows, and each replacement sends its record again from the start.
@@ -45,7 +45,9 @@ impl Silence {
 
     /// A call has been written.
     pub(super) fn on_call(&mut self, now: Time, timeout: Duration) {
-        self.timeout = Some(self.timeout.map_or(timeout, |shortest| shortest.min(timeout)));
+        if self.timeout.is_none_or(|(shortest, _)| timeout <= shortest) {
+            self.timeout = Some((timeout, now + timeout));
+        }
         if self.stage == Stage::Idle {
             self.stage = Stage::Waiting(now);
         }
@@ -54,7 +56,7 @@ impl Silence {
     /// A frame has arrived. `is_waiting` says whether calls are still without a result.
     pub(super) fn on_frame(&mut self, now: Time, is_waiting: bool) {
         self.stage = if is_waiting { Stage::Waiting(now) } else { Stage::Idle };
-        self.timeout.take_if(|_| !is_waiting);
+        self.timeout.take_if(|(_, until)| !is_waiting || *until <= now);
     }
 
     pub(super) fn on_result(&mut self) {
@@ -81,7 +83,7 @@ impl Silence {
     /// When [`must_ask`](Self::must_ask) has something to do.
     pub(super) fn due(&self) -> Time {
         let [shortest, longest] = PATIENCE;
-        let wanted = self.timeout.map_or(longest, |timeout| timeout / 4);
+        let wanted = self.timeout.map_or(longest, |(timeout, _)| timeout / 4);
         let patience = wanted.max(self.rtt * ROUND_TRIPS_MIN).clamp(shortest, longest);
         match self.stage {
             Stage::Waiting(since) => since + patience / 2,
