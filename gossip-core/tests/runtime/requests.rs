@@ -84,6 +84,7 @@ fn each_response_reaches_the_caller_on_another_node_and_on_the_same() {
     }
     let stats = a.stats().unwrap().machine;
     assert_eq!((stats.requests_replied, stats.requests_failed, stats.requests_not_taken), (1, 3, 1));
+    assert!(stats.stream_bytes_sent > 5 << 20, "the bytes of an open link are counted");
 }
 
 #[test]
@@ -109,6 +110,30 @@ fn requests_that_cannot_run_are_refused_at_once() {
     let _server = b.serve("t", 1, &events, 0).unwrap();
     events.close();
     assert_eq!(refusal(ask("b", "t")), Refusal::UnknownTopic);
+}
+
+#[test]
+fn requests_in_a_queue_that_is_dropped_are_not_taken() {
+    let [(_a, a), (_b, b)] = pair(None);
+    let events = Events::new(1);
+    b.serve("t", 8, &events, 0).unwrap().detach();
+    let result = begin(&a, "b", "t", "x");
+    eventually("the request is queued", || events.stats().pending == 1);
+
+    drop(events);
+
+    assert_eq!(refusal(result.recv().unwrap()), Refusal::UnknownTopic);
+}
+
+#[test]
+fn a_panic_in_the_function_of_a_call_does_not_end_the_pool() {
+    let (_node, pool) = start("a", None);
+
+    let _call = pool.call_request("a", "t", "x", PATIENCE, |_| panic!("as a test")).unwrap();
+
+    for _ in 0..2 {
+        assert_eq!(refusal(pool.request("a", "t", "x", PATIENCE)), Refusal::UnknownTopic);
+    }
 }
 
 #[test]

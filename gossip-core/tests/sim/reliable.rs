@@ -28,6 +28,11 @@ fn two(world: &mut World, script: &Script) -> (HostId, HostId) {
     (nodes[0], nodes[1])
 }
 
+/// The same, but they don't list each other, so their messages use no link.
+fn strangers(world: &mut World, script: &Script) -> (HostId, HostId) {
+    (world.spawn(1, &quiet())[0], world.spawn_with(1, &quiet(), script)[0])
+}
+
 /// No other streams than those of messages.
 fn quiet() -> PoolConfig {
     PoolConfig { push_pull_interval: Duration::ZERO, disable_tcp_pings: true, ..PoolConfig::lan(1) }
@@ -163,7 +168,7 @@ fn a_connection_that_had_rested_may_break_at_any_moment() {
     for moment in 0..60 {
         for_each_seed(1, |world| {
             let script = Script { takes_for: Duration::from_millis(2), ..Script::default() };
-            let (from, to) = two(world, &script);
+            let (from, to) = strangers(world, &script);
             let first = world.send_reliable(from, to, "first");
             assert_eq!(outcome(world, from, first), Ok(Delivery::Acknowledged));
 
@@ -185,8 +190,7 @@ fn a_connection_that_had_rested_may_break_at_any_moment() {
 /// A NAT or firewall forgets the connection that is kept: its packets vanish, and new connections work.
 #[test]
 fn a_kept_connection_that_falls_silent_is_replaced_in_time() {
-    for_each_seed(200, |world| {
-        let (from, to) = two(world, &Script::default());
+    let replaces = |world: &mut World, (from, to)| {
         let first = world.send_reliable(from, to, "first");
         assert_eq!(outcome(world, from, first), Ok(Delivery::Acknowledged));
         let mut is_new = false;
@@ -204,14 +208,20 @@ fn a_kept_connection_that_falls_silent_is_replaced_in_time() {
             assert_eq!(deliveries(world, to, message.as_bytes()), 1);
         }
         assert_eq!(stats(world, from).sends_retried, 1);
-    });
+    };
+    for pair in [two, strangers] {
+        for_each_seed(100, |world| {
+            let hosts = pair(world, &Script::default());
+            replaces(world, hosts);
+        });
+    }
 }
 
 #[test]
 fn an_application_that_takes_long_gets_a_message_on_a_kept_connection_once() {
     for_each_seed(1, |world| {
         let script = Script { takes_for: SECOND * 6, ..Script::default() };
-        let (from, to) = two(world, &script);
+        let (from, to) = strangers(world, &script);
 
         for message in ["first", "second"] {
             let sent = world.send_reliable(from, to, message);
@@ -226,7 +236,7 @@ fn an_application_that_takes_long_gets_a_message_on_a_kept_connection_once() {
 fn a_message_whose_connection_was_closed_to_make_room_is_sent_again_and_taken_once() {
     for_each_seed(1, |world| {
         let script = Script { takes_for: SECOND, ..Script::default() };
-        let (from, to) = two(world, &script);
+        let (from, to) = strangers(world, &script);
 
         let sent = world.send_reliable(from, to, "hello");
         world.run_for(SECOND / 2);
@@ -300,7 +310,7 @@ fn resting_connections_close_with_the_keys_and_with_the_member() {
 fn a_connection_opened_under_old_keys_is_not_kept() {
     for_each_seed(1, |world| {
         let script = Script { takes_for: SECOND, ..Script::default() };
-        let (from, to) = two(world, &script);
+        let (from, to) = strangers(world, &script);
         let sent = world.send_reliable(from, to, "old");
         world.run_for(SECOND / 2);
         assert_eq!(stats(world, to).messages_open, 1);
@@ -329,7 +339,7 @@ fn a_connection_opened_under_old_keys_is_not_kept() {
 fn a_receiver_closes_a_connection_opened_under_old_keys() {
     for_each_seed(1, |world| {
         let script = Script { takes_for: SECOND, ..Script::default() };
-        let (from, to) = two(world, &script);
+        let (from, to) = strangers(world, &script);
         let sent = world.send_reliable(from, to, "old");
         world.run_for(SECOND / 2);
 
@@ -367,7 +377,11 @@ fn a_message_that_may_have_arrived_does_not_reach_the_next_process() {
             drop(cut);
 
             let result = outcome(world, from, sent);
-            assert!(matches!(result, Err(ExchangeError::Timeout | ExchangeError::Reset(_))), "{result:?}");
+            let is_in_doubt = matches!(
+                result,
+                Err(ExchangeError::Timeout | ExchangeError::Reset(_) | ExchangeError::Closed)
+            );
+            assert!(is_in_doubt, "{result:?}");
             assert_eq!(stats(world, to).messages_received, 0);
             let next = world.send_reliable(from, to, "next");
             assert_eq!(outcome(world, from, next), Ok(Delivery::Acknowledged));

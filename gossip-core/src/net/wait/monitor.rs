@@ -31,6 +31,8 @@ struct Guarded<S> {
     state: S,
     /// The number of blocked threads. If it is zero, the system call that wakes one is skipped.
     blocked: usize,
+    /// One of them has been woken and hasn't run yet, so further items need no system call either.
+    is_waking: bool,
     /// The waiting tasks, each with its number.
     tasks: Vec<(u64, Waker)>,
     /// How many tasks have ever waited.
@@ -47,7 +49,14 @@ pub(crate) trait Ready {
 
 impl<S: Ready> Monitor<S> {
     pub(crate) fn new(state: S) -> Self {
-        let held = Mutex::new(Guarded { state, blocked: 0, tasks: Vec::new(), numbers: 0, in_a_row: 0 });
+        let held = Mutex::new(Guarded {
+            state,
+            blocked: 0,
+            is_waking: false,
+            tasks: Vec::new(),
+            numbers: 0,
+            in_a_row: 0,
+        });
         Self { held, ready: Condvar::new(), fd: OnceLock::new() }
     }
 
@@ -76,7 +85,10 @@ impl<S: Ready> Monitor<S> {
         let mut held = lock(&self.held);
         if timeout != Some(Duration::ZERO) && !held.state.is_ready() {
             held.blocked += 1;
-            held = wait_while(&self.ready, held, timeout, |held| !held.state.is_ready());
+            held = wait_while(&self.ready, held, timeout, |held| {
+                held.is_waking = false;
+                !held.state.is_ready()
+            });
             held.blocked -= 1;
         }
         let taken = take(&mut held.state);
@@ -154,12 +166,13 @@ impl<S: Ready> Monitor<S> {
         Ok(fd.as_fd())
     }
 
-    /// Changes the state. Also returns whether threads are blocked, and the waiting tasks.
+    /// Changes the state. Also returns whether a thread must be woken, and the waiting tasks.
     fn change<T>(&self, change: impl FnOnce(&mut S) -> T) -> (T, bool, Vec<(u64, Waker)>) {
         let mut held = lock(&self.held);
         let done = change(&mut held.state);
         self.update_fd(&held);
-        (done, held.blocked > 0, mem::take(&mut held.tasks))
+        let wakes = held.blocked > 0 && !mem::replace(&mut held.is_waking, true);
+        (done, wakes, mem::take(&mut held.tasks))
     }
 
     /// Updates the file descriptor under the lock. Blocked threads get the items first.

@@ -1,7 +1,7 @@
 //! The connection of a link after its handshake. It carries frames in both directions at once.
 //!
 //! Either side may close it at any time, because the link resumes on another connection. It closes in an orderly way
-//! only so that a long record needn't be sent again: both sides finish the record in transit, and mark their last frame.
+//! only so that a long record needn't be sent again: both sides finish the record in transit, and the first marks its last frame.
 
 use std::time::Duration;
 
@@ -81,8 +81,8 @@ pub(super) struct Channel {
     is_caller: bool,
     is_closing: bool,
     lingers: bool,
-    /// The last frame is written.
-    is_flushed: bool,
+    /// The host has taken a frame, and hasn't written all of it.
+    is_writing: bool,
     /// The time of the latest input.
     now: Time,
     deadline: Time,
@@ -125,7 +125,7 @@ impl Channel {
             is_caller,
             is_closing: false,
             lingers: false,
-            is_flushed: false,
+            is_writing: false,
             now,
             deadline: if is_caller { Time::FAR } else { now + timeout },
             timeout,
@@ -179,17 +179,19 @@ impl Channel {
     /// All frames that were taken are written. Returns whether the connection can be closed.
     pub(super) fn handle_written(&mut self, now: Time) -> bool {
         self.now = now;
-        self.is_flushed = self.writer.has_ended();
-        self.writer.is_exhausted() || (self.is_flushed && !self.lingers) || self.have_both_ended()
+        self.is_writing = false;
+        self.is_done()
     }
 
-    /// Whether both sides have written their last frame.
-    pub(super) fn have_both_ended(&self) -> bool {
-        self.is_flushed && self.reader.has_ended()
+    /// Whether the connection can be closed.
+    pub(super) fn is_done(&self) -> bool {
+        let has_ended = self.writer.has_ended() && (!self.lingers || self.reader.has_ended());
+        !self.is_writing && (has_ended || self.writer.is_exhausted())
     }
 
     pub(super) fn next_frame(&mut self) -> Option<Vec<u8>> {
         let frame = self.writer.next_frame(self.now)?;
+        self.is_writing = true;
         // Full frames belong to the record in transit. Others only respond to the peer, which could go on for ever.
         if self.is_closing && self.writer.is_within_record() {
             self.deadline = self.now + self.timeout;
@@ -212,7 +214,9 @@ impl Channel {
     }
 
     fn end_after_record(&mut self) {
-        if !self.reader.is_within_record() || self.reader.has_ended() {
+        if self.reader.has_ended() {
+            self.writer.stop();
+        } else if !self.reader.is_within_record() {
             self.writer.end();
         }
     }

@@ -263,6 +263,7 @@ impl ConnectionTask {
             }
             SocketEvent::Released => {
                 self.is_reported = true;
+                self.flush_link(socket, now);
                 return Break(SocketEnd::Over);
             }
             SocketEvent::Written(Ok(count)) => {
@@ -288,6 +289,16 @@ impl ConnectionTask {
         let Some(bytes) = self.exchange.poll_write() else { return };
         socket.unwritten = bytes;
         if let Ok(count) = socket.stream.try_write(&socket.unwritten) {
+            self.on_written(socket, now, count);
+        }
+    }
+
+    /// Writes as many frames as the socket takes, so that a shutdown doesn't cut off the responses before it.
+    fn flush_link(&mut self, socket: &mut OpenSocket, now: Time) {
+        while self.exchange.is_link()
+            && !socket.unwritten.is_empty()
+            && let Ok(count @ 1..) = socket.stream.try_write(&socket.unwritten)
+        {
             self.on_written(socket, now, count);
         }
     }
@@ -347,7 +358,12 @@ impl ConnectionTask {
         let Ok(permit) = Arc::clone(&self.link_reads).acquire_owned().await else { return };
         self.exchange.handle_bytes(now, bytes);
         if let Some(batch) = self.exchange.poll_frames() {
-            let _ = self.resources.inputs.send(Input::Frames(self.id, batch, permit));
+            let _ = self.resources.inputs.send(Input::Frames(
+                self.id,
+                batch,
+                self.exchange.take_traffic(),
+                permit,
+            ));
         }
     }
 

@@ -1,6 +1,7 @@
 //! The inputs of a driver. The state of its machine depends only on their order and on when they are handled.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -36,12 +37,13 @@ pub(crate) enum Input {
     Stream(InboundStream),
     /// An exchange has made progress or ended.
     News(ExchangeId, ExchangeNews),
-    /// Frames have arrived on the connection of a link. The permit limits how many wait for the driver.
-    Frames(ExchangeId, Batch, OwnedSemaphorePermit),
+    /// Frames have arrived on the connection of a link, which has had this traffic since its last report.
+    /// The permit limits how many wait for the driver.
+    Frames(ExchangeId, Batch, Traffic, OwnedSemaphorePermit),
     /// The application has responded to a request.
     Response(RequestId, Result<Bytes, Rejection>),
-    /// The application serves a topic with this queue and this limit, or has stopped serving it.
-    Serve(Arc<str>, Option<(Subscriber, usize)>),
+    /// The application serves a topic with this queue, or has stopped serving it.
+    Serve(Arc<str>, Option<Box<TopicQueue>>),
     /// The byte counts of an exchange that has ended.
     Traffic(Traffic),
     /// Another pool of the node has news about a watch.
@@ -66,6 +68,15 @@ pub(crate) enum Input {
     Abandon(CallId),
     /// Ends the driver.
     Stop,
+}
+
+/// Where the requests for a topic go.
+pub(crate) struct TopicQueue {
+    pub(crate) queue: Subscriber,
+    /// The limit on unfinished requests.
+    pub(crate) limit: usize,
+    /// Set before the driver learns of the end, so that a program can stop serving and then empty its queue for good.
+    pub(crate) has_stopped: Arc<AtomicBool>,
 }
 
 /// A call of the application. The caller waits for the reply channel, which is closed if the driver ends first.

@@ -1,14 +1,15 @@
 //! The part of the driver that carries out what links need: frames for connections, and requests for event queues.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use crate::base::time::Time;
 use crate::pool::api::request::{IncomingRequest, Rejection};
 use crate::pool::exchange::{ExchangeInput, Refusal};
 use crate::pool::machine::links::LinkAction;
 use crate::runtime::driver::Driver;
+use crate::runtime::driver::input::TopicQueue;
 use crate::runtime::events::responder::Responder;
-use crate::runtime::events::subscriber::Subscriber;
 
 impl Driver {
     /// Runs once in a turn, so that its calls and results share frames.
@@ -25,11 +26,11 @@ impl Driver {
         }
     }
 
-    /// Passes the requests for `topic` to a queue, up to a limit, or stops that.
-    pub(super) fn set_server(&mut self, topic: Arc<str>, server: Option<(Subscriber, usize)>) {
-        self.core.machine.serve(&topic, server.as_ref().map_or(0, |(_, limit)| *limit));
+    /// Passes the requests for `topic` to a queue, or stops that.
+    pub(super) fn set_server(&mut self, topic: Arc<str>, server: Option<Box<TopicQueue>>) {
+        self.core.machine.serve(&topic, server.as_ref().map_or(0, |server| server.limit));
         match server {
-            Some((queue, _)) => self.servers.insert(topic, queue),
+            Some(server) => self.servers.insert(topic, server),
             None => self.servers.remove(&topic),
         };
     }
@@ -41,9 +42,14 @@ impl Driver {
             self.deliver();
         }
         let IncomingRequest { id, topic, message, deadline } = request;
-        let responder =
-            || Responder::new(id, Arc::clone(&topic), deadline, Arc::clone(&self.shared.resources));
-        let queued = self.servers.get(&topic).map(|queue| queue.request(message, responder));
+        let queued = self.servers.get(&topic).map(|server| {
+            server.queue.request(message, || {
+                let is_served = !server.has_stopped.load(Relaxed);
+                is_served.then(|| {
+                    Responder::new(id, Arc::clone(&topic), deadline, Arc::clone(&self.shared.resources))
+                })
+            })
+        });
         let (is_queued, waker) = queued.unwrap_or_default();
         if let Some(waker) = waker {
             self.shared.callbacks.wake(waker);

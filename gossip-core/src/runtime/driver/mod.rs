@@ -50,12 +50,12 @@ use crate::pool::exchange::link::LinkNews;
 use crate::pool::exchange::{Broken, Exchange, ExchangeNews, Opening, Refusal};
 use crate::pool::machine::{Machine, Received};
 use crate::runtime::driver::connection::LONG_TURN;
-use crate::runtime::driver::input::{CallId, Input};
+use crate::runtime::driver::input::{CallId, Input, TopicQueue};
 use crate::runtime::driver::sleep::Sleep;
 use crate::runtime::driver::streams::Streams;
 use crate::runtime::driver::waiting::WaitingCalls;
 use crate::runtime::entropy;
-use crate::runtime::events::subscriber::{PendingNotice, Subscriber};
+use crate::runtime::events::subscriber::PendingNotice;
 use crate::runtime::node::address::OwnAddress;
 use crate::runtime::node::pool::PoolInner;
 use crate::runtime::node::watches::PoolWatches;
@@ -111,7 +111,7 @@ pub(crate) struct Driver {
     watches: PoolWatches,
     calls: WaitingCalls,
     /// The queue of each topic that the application serves.
-    servers: BTreeMap<Arc<str>, Subscriber>,
+    servers: BTreeMap<Arc<str>, Box<TopicQueue>>,
     /// They are cancelled together at the end of the turn, so that one doesn't make room for the next to begin.
     abandoned: Vec<CallId>,
     /// Notices, held back until the view includes their changes.
@@ -357,7 +357,8 @@ impl Driver {
                 }
                 self.core.machine.handle_exchange(now, id, news);
             }
-            Input::Frames(id, batch, _permit) => {
+            Input::Frames(id, batch, traffic, _permit) => {
+                self.core.machine.handle_traffic(traffic);
                 self.streams.exempt_inbound(id);
                 self.core.machine.handle_exchange(now, id, ExchangeNews::Link(LinkNews::Frames(batch)));
             }

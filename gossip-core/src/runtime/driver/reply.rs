@@ -1,5 +1,7 @@
 //! The two ways in which the result of a command reaches its caller.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
 use tokio::sync::oneshot::Sender;
 
 /// Receives the result of one command. If it is dropped instead, the caller learns that the pool has ended.
@@ -38,7 +40,8 @@ impl<T> From<Sender<T>> for ReplyTo<T> {
 impl<T> Callback<T> {
     fn call(&mut self, result: Option<T>) {
         if let Some(call) = self.0.take() {
-            call(result);
+            // A panic in the program's function must not end the pool. The panic hook has reported it.
+            let _ = catch_unwind(AssertUnwindSafe(|| call(result)));
         }
     }
 }

@@ -130,7 +130,10 @@ impl Backlog {
         if self.just_reported {
             return Some(Event::Overflow { dropped: mem::take(&mut self.dropped) });
         }
-        let entry = self.queue.pop_front()?;
+        let mut entry = self.queue.pop_front()?;
+        if let Event::Requested { responder, .. } = &mut entry {
+            responder.mark_taken();
+        }
         let number = self.front;
         self.front += 1;
         self.bytes -= entry.payload_len();

@@ -29,6 +29,8 @@ pub struct Responder {
     id: RequestId,
     topic: Arc<str>,
     deadline: Time,
+    /// Whether the program has taken it from its queue.
+    is_taken: bool,
     /// `None` once the response has been given.
     pool: Option<Arc<dyn RequestReceiver>>,
 }
@@ -40,7 +42,11 @@ impl Responder {
         deadline: Time,
         pool: Arc<impl RequestReceiver + 'static>,
     ) -> Self {
-        Self { id, topic, deadline, pool: Some(pool) }
+        Self { id, topic, deadline, is_taken: false, pool: Some(pool) }
+    }
+
+    pub(super) fn mark_taken(&mut self) {
+        self.is_taken = true;
     }
 
     /// The topic of the request.
@@ -88,9 +94,15 @@ impl Responder {
 
 impl Drop for Responder {
     fn drop(&mut self) {
-        if self.pool.is_some() {
-            let _ = self.respond(Err(Rejection::Failed("the handler dropped the request".to_owned())));
+        if self.pool.is_none() {
+            return;
         }
+        let _ = self.respond(Err(if self.is_taken {
+            Rejection::Failed("the handler dropped the request".to_owned())
+        } else {
+            // The queue was dropped with the request in it.
+            Rejection::NotTaken(Refusal::UnknownTopic)
+        }));
     }
 }
 

@@ -132,15 +132,18 @@ impl Subscriber {
         self.fill(|queue| queue.push(Event::Asked { source, question, answer }))?.1
     }
 
-    /// Queues a request unless the queue is closed or gone. Returns whether it did, and the waker to call.
+    /// Queues a request unless the queue is closed or gone, or `responder` returns none. That function runs under the
+    /// queue's lock. Returns whether the request was queued, and the waker to call.
     pub(crate) fn request(
         &self,
         message: UserMessage,
-        responder: impl FnOnce() -> Responder,
+        responder: impl FnOnce() -> Option<Responder>,
     ) -> (bool, Option<Arc<Waker>>) {
         let source = self.source(message.pool);
         let push = |queue: &mut Backlog| {
-            !queue.is_closed() && queue.push(Event::Requested { source, message, responder: responder() })
+            !queue.is_closed()
+                && responder()
+                    .is_some_and(|responder| queue.push(Event::Requested { source, message, responder }))
         };
         self.fill(push).unwrap_or_default()
     }

@@ -49,8 +49,8 @@ immediate!(
     /// in `events`. The queue's capacity doesn't apply to them. Instead, requests are not taken while `limit` of them
     /// have no response yet; [`DEFAULT_SERVE_LIMIT`](crate::DEFAULT_SERVE_LIMIT) suits most programs.
     ///
-    /// Serving ends when you drop the result, or close or drop the queue. You can still respond to the requests that
-    /// were taken. Call it before the node starts, and no request finds the topic unserved.
+    /// Serving ends when you drop the result, or close or drop the queue. You can still take the queued requests and
+    /// respond; those in a dropped queue count as not taken. Call it before the node starts, and no request finds the topic unserved.
     ///
     /// ```
     /// # use gossip_core::{Config, Error, Gossip, PoolConfig};

@@ -19,7 +19,7 @@ const MEMBERLIST: &[Metric] = &[
     metric!(pool Counter memberlist_udp_received machine.bytes_received, "Bytes of datagrams received, without the prefix of the pool."),
     metric!(pool Counter memberlist_tcp_accept machine.streams_accepted, "Connections accepted from other nodes."),
     metric!(pool Counter memberlist_tcp_connect machine.streams_connected, "Connections made to other nodes, for any purpose."),
-    metric!(pool Counter memberlist_tcp_sent machine.stream_bytes_sent, "Bytes written to connections, including encryption, label and prefix, counted when a connection has ended."),
+    metric!(pool Counter memberlist_tcp_sent machine.stream_bytes_sent, "Bytes written to connections, including encryption, label and prefix. Except on links, they are counted when a connection has ended."),
     metric!(pool Summary memberlist_probeNode machine.swim.probe_duration, "Milliseconds from the start of a probe until the response, or until the probe failed."),
     metric!(pool Counter memberlist_degraded_probe machine.swim.probes_degraded, "Probes started while the health score was above 0."),
     metric!(pool Counter memberlist_degraded_timeout machine.swim.timeouts_degraded, "Suspicions that timed out before all expected confirmations had arrived."),
@@ -44,7 +44,7 @@ const POOL: &[Metric] = &[
     metric!(pool Counter gossip_pool_stalls_total stalls, "Number of times the process was stalled: a timer fired more than 50 ms late."),
     metric!(pool Counter gossip_pool_datagrams_sent_total machine.packets_sent, "Datagrams sent."),
     metric!(pool Counter gossip_pool_datagrams_received_total machine.packets_received, "Datagrams received."),
-    metric!(pool Counter gossip_pool_stream_received_bytes_total machine.stream_bytes_received, "Bytes read from connections, without the pool's prefix, counted when a connection has ended."),
+    metric!(pool Counter gossip_pool_stream_received_bytes_total machine.stream_bytes_received, "Bytes read from connections, without the pool's prefix. Except on links, they are counted when a connection has ended."),
     metric!(pool Counter gossip_pool_messages_received_total machine.messages_received, "Messages received from the application on other nodes."),
     metric!(pool Counter gossip_pool_reliable_sent_total by outcome {
         acknowledged: machine.sends_acknowledged, closed: machine.sends_closed,
@@ -65,12 +65,10 @@ const POOL: &[Metric] = &[
         replied: machine.served_replied, failed: machine.served_failed, not_taken: machine.served_not_taken,
     }, "Requests received, by result: replied, failed, or not taken."),
     metric!(pool Gauge gossip_pool_requests_unfinished machine.requests_open, "Received requests that the program has not responded to."),
-    metric!(pool Gauge gossip_pool_links by direction {
-        outbound: machine.links_outbound, inbound: machine.links_inbound,
-    }, "Links for reliable messages and requests."),
-    metric!(pool Gauge gossip_pool_link_bytes by direction {
-        outbound: machine.call_bytes_outbound, inbound: machine.call_bytes_inbound,
-    }, "Bytes of waiting messages, open requests and unconfirmed results."),
+    metric!(pool Gauge gossip_pool_outbound_links machine.links_outbound, "Links on which this node sends reliable messages and requests."),
+    metric!(pool Gauge gossip_pool_inbound_links machine.links_inbound, "Links on which this node receives them, with or without a connection."),
+    metric!(pool Gauge gossip_pool_outbound_call_bytes machine.call_bytes_outbound, "Bytes of this node's open requests, and of its messages that wait for earlier ones."),
+    metric!(pool Gauge gossip_pool_inbound_call_bytes machine.call_bytes_inbound, "Bytes of waiting messages, unfinished requests and unconfirmed results."),
     metric!(pool Counter gossip_pool_links_resumed_total machine.links_resumed, "Connections that replaced another one while calls were outstanding."),
     metric!(pool Counter gossip_pool_links_forgotten_total machine.links_overflowed, "Inbound links that were forgotten early, because of a limit."),
     metric!(pool Counter gossip_pool_migration_steps_total by outcome {

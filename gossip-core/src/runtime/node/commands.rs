@@ -73,17 +73,21 @@ impl PoolInner {
         command: impl FnOnce(ReplyTo<T>) -> Command,
         done: impl FnOnce(Result<T, Error>) + Send + 'static,
     ) -> Result<Call, Error> {
-        self.running(|_| ())?;
         let call = CallId(self.calls.fetch_add(1, Relaxed));
         let open =
             Arc::new(OpenCommand { pool: Arc::downgrade(self), call, has_ended: AtomicBool::new(false) });
         let ending = Arc::clone(&open);
-        let reply = ReplyTo::callback(move |result: Option<T>| {
+        let mut done = Some(move |result: Option<T>| {
             ending.has_ended.store(true, Relaxed);
             done(result.ok_or_else(|| ending.pool.upgrade().map_or(Error::Closed, |pool| pool.closed())));
         });
-        // If the driver has ended meanwhile, the command is dropped, which calls `done`.
-        let _ = self.resources.inputs.send(Input::Command(call, command(reply)));
+        // The channel is open while the pool is running. Otherwise `done` is dropped outside the lock, uncalled.
+        let sent = self.running(|_| {
+            done.take().map(|done| {
+                self.resources.inputs.send(Input::Command(call, command(ReplyTo::callback(done))))
+            })
+        })?;
+        drop(sent);
         Ok(Call(Running::Command(open)))
     }
 }

@@ -83,6 +83,12 @@ impl LinkWriter {
         self.is_due = true;
     }
 
+    /// Ends without a further frame, unless a record must be finished.
+    pub fn stop(&mut self) {
+        self.is_ending = true;
+        self.has_ended |= self.queue.is_empty();
+    }
+
     /// Whether a record has begun, and is not framed completely yet.
     pub fn is_within_record(&self) -> bool {
         self.begun.is_some()

@@ -90,7 +90,7 @@ impl Exchange {
             Ok(batch) => {
                 self.deadline = channel.deadline();
                 self.news.extend(batch.map(|batch| ExchangeNews::Link(LinkNews::Frames(batch))));
-                if channel.have_both_ended() {
+                if channel.is_done() {
                     self.end(Ok(()));
                 }
             }
@@ -108,6 +108,12 @@ impl Exchange {
                 None
             }
         }
+    }
+
+    /// Returns the traffic so far and counts from zero again, because a link may stay open for days.
+    #[cfg(feature = "net")]
+    pub(crate) fn take_traffic(&mut self) -> crate::pool::exchange::traffic::Traffic {
+        std::mem::take(&mut self.traffic)
     }
 
     pub(super) fn handle_link_written(&mut self, now: Time) {

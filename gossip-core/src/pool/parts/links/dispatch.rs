@@ -1,6 +1,6 @@
 //! Passes the calls that have arrived to the application, within its limits, and collects their results.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -150,6 +150,13 @@ impl Dispatch {
         self.end_message(context, source, verdict);
         self.deliver_waiting(context);
         true
+    }
+
+    /// The links whose messages the application has.
+    pub(super) fn links_with_messages(&self) -> BTreeSet<u64> {
+        let link = |source: &Source| if let Source::Link { link, .. } = source { Some(*link) } else { None };
+        let unsent = self.results.iter().map(|(source, _)| source);
+        self.delivered.values().chain(unsent).filter_map(link).collect()
     }
 
     fn end_message(&mut self, context: &mut Context, source: Source, verdict: Verdict) {

@@ -24,6 +24,9 @@ const DETACHED_FOR: Duration = Duration::from_secs(60);
 /// How many connections may be closing to make room for others.
 const CLOSING_MAX: usize = 16;
 
+/// How long a connection with outdated keys or labels waits for the results of its messages.
+const RETIRING_FOR: Duration = Duration::from_millis(500);
+
 /// The limit on stored results, which only callers that never confirm them can reach.
 const RESULTS_MAX: usize = 1 << 20;
 
@@ -42,6 +45,8 @@ pub(super) struct Inbound {
     /// The links without a connection, by the time since then: those that never had a valid frame, and the others.
     detached: [BTreeSet<(Time, u64)>; 2],
     connections: BTreeMap<ExchangeId, ServedConnection>,
+    /// The connections with outdated keys or labels that are still open, and when they close at the latest.
+    retiring: BTreeMap<ExchangeId, Time>,
     /// How many links have a current connection, and the limit on that.
     current: usize,
     current_max: usize,
@@ -142,6 +147,9 @@ impl Inbound {
         if batch.asks {
             self.changed.insert(link_id);
         }
+        if self.retiring.contains_key(&id) {
+            return;
+        }
         let member = env.context.swim.roster().get(link.caller.as_bytes());
         let sender = member.filter(|record| record.state.is_live()).map(|record| record.node.name.clone());
         let pool = env.context.config.id;
@@ -210,11 +218,40 @@ impl Inbound {
         }
     }
 
-    /// Closes all connections after the records in transit.
-    pub(super) fn close_all(&mut self, env: &mut Env<'_>) {
-        for id in self.connections.keys().copied().collect::<Vec<_>>() {
-            self.close(env, id);
+    /// Closes all connections after the records in transit, because their keys or labels are outdated. The callback of
+    /// a message may have made that change, and its sender may be unable to reconnect. So a connection first gets the
+    /// results of the messages that the application has, but it delivers no further calls.
+    pub(super) fn retire_all(&mut self, env: &mut Env<'_>, dispatch: &Dispatch) {
+        let busy = dispatch.links_with_messages();
+        for (id, link) in
+            self.connections.iter().map(|(id, connection)| (*id, connection.link)).collect::<Vec<_>>()
+        {
+            if busy.contains(&link) {
+                self.retiring.entry(id).or_insert(env.context.now() + RETIRING_FOR);
+            } else {
+                self.close(env, id);
+            }
         }
+    }
+
+    /// Closes the outdated connections that have nothing left to wait for. Returns when the next one closes in any case.
+    pub(super) fn close_retired(&mut self, env: &mut Env<'_>, dispatch: &Dispatch) -> Time {
+        if self.retiring.is_empty() {
+            return Time::FAR;
+        }
+        let busy = dispatch.links_with_messages();
+        let mut due = Time::FAR;
+        for (id, latest) in self.retiring.clone() {
+            if env.context.now() < latest
+                && self.connections.get(&id).is_some_and(|it| busy.contains(&it.link))
+            {
+                due = due.min(latest);
+            } else {
+                self.retiring.remove(&id);
+                self.close(env, id);
+            }
+        }
+        due
     }
 
     fn close(&mut self, env: &mut Env<'_>, id: ExchangeId) {

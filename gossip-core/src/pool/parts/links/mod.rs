@@ -226,7 +226,7 @@ impl Links {
         self.is_dirty = true;
         let env = &mut Env { context, output: &mut self.output };
         self.outbound.close_all(env);
-        self.inbound.close_all(env);
+        self.inbound.retire_all(env, &self.dispatch);
     }
 
     /// The pool is about to end, so it confirms the results that it has received.
@@ -260,6 +260,7 @@ impl Links {
             }
         }
         let mut due = self.outbound.flush(env, taken).min(self.inbound.flush(env));
+        due = due.min(self.inbound.close_retired(env, &self.dispatch));
         let now = context.now();
         if context.swim.has_left() && self.owes_results(now) {
             due = due.min(now + LEAVE_INTERVAL);
