@@ -446,6 +446,7 @@ fn told(news: ExchangeNews) -> String {
         ExchangeNews::MapAsked(_) | ExchangeNews::MapAnswered(_) => "map".into(),
         ExchangeNews::RowsAsked(_) | ExchangeNews::RowsAnswered { .. } => "rows".into(),
         ExchangeNews::WatchAsked(_) | ExchangeNews::WatchAnswered(_) | ExchangeNews::HungUp => "watch".into(),
+        ExchangeNews::Link(_) => "link".into(),
         ExchangeNews::Acked => "acked".into(),
         ExchangeNews::Finished => "finished".into(),
         ExchangeNews::Failed(error) => failed(&error),

@@ -15,7 +15,7 @@ use crate::support::{PATIENCE, eventually, join, node, quick};
 /// Members that are slow to be declared dead, so that a busy machine ends no request.
 fn config() -> PoolConfig {
     let keyring = Keyring::new([], Some(Key::new(&[1; 16]).unwrap())).unwrap();
-    PoolConfig { keyring, suspicion_mult: 100, ..quick(1) }
+    PoolConfig { keyring, suspicion_mult: 100, enable_compression: false, ..quick(1) }
 }
 
 fn start(name: &str, delegate: Option<Arc<dyn Delegate>>) -> (Gossip, Pool) {

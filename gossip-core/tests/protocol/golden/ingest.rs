@@ -149,6 +149,7 @@ impl Run {
             | ExchangeNews::RowsAnswered { .. }
             | ExchangeNews::WatchAsked(_)
             | ExchangeNews::WatchAnswered(_)
+            | ExchangeNews::Link(_)
             | ExchangeNews::HungUp => {}
         }
     }
