@@ -254,7 +254,7 @@ def main() -> int:
                 node.process.kill()
     print(
         f"\n{green('All steps passed')} in {time.monotonic() - started:.1f} s. "
-        f"Read the three nodes: {dim('examples/c, examples/python, examples/rust')}"
+        f"To write your own, see {dim('docs/tutorial.md')} and {dim('examples/README.md')}"
     )
     return 0
 

@@ -97,6 +97,14 @@ fn the_configuration_reference_is_that_of_the_source() {
     check("configuration.md", "pool", &(pool + "\n"));
 }
 
+fn type_by_name(name: &str) -> &'static str {
+    match name.rsplit('_').next() {
+        Some("total") => "counter",
+        Some("seconds") => "histogram",
+        _ => "gauge",
+    }
+}
+
 #[test]
 fn the_metrics_are_those_of_the_source() {
     let part_of = |name: &str| match name {
@@ -105,14 +113,26 @@ fn the_metrics_are_those_of_the_source() {
         _ => "port",
     };
     for part in ["memberlist", "pools", "port"] {
-        let mut rows = String::from("| name | type | meaning |\n| --- | --- | --- |\n");
+        // Only memberlist's names don't show the type.
+        let has_types = part == "memberlist";
+        let head = if has_types {
+            "| name | type | meaning |\n| --- | --- | --- |\n"
+        } else {
+            "| name | meaning |\n| --- | --- |\n"
+        };
+        let mut rows = String::from(head);
         for metric in table::all().filter(|metric| part_of(metric.name) == part) {
             // Every metric of a pool has the label `pool`; the page says so once.
             let labels: Vec<_> =
                 metric.labels.iter().copied().filter(|&label| label != "pool" || part == "port").collect();
             let labels = if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
             let (name, kind, help) = (metric.name, metric.kind.word(), metric.help);
-            let _ = writeln!(rows, "| `{name}{labels}` | {kind} | {help} |");
+            if has_types {
+                let _ = writeln!(rows, "| `{name}{labels}` | {kind} | {help} |");
+            } else {
+                assert_eq!(kind, type_by_name(name), "{name} breaks the rule in docs/metrics.md");
+                let _ = writeln!(rows, "| `{name}{labels}` | {help} |");
+            }
         }
         check("metrics.md", part, &rows);
     }

@@ -1,6 +1,5 @@
 //! The warnings and errors that the manual quotes are those of the source.
 
-use std::collections::BTreeSet;
 use std::fs;
 
 use crate::text::{quoted, read, root, sources};
@@ -32,26 +31,34 @@ fn message(arguments: &str) -> Option<&str> {
     pieces.chunks_exact(2).find(|pair| !is_field(pair[0])).map(|pair| pair[1])
 }
 
-#[test]
-fn every_warning_is_listed_in_full() {
+/// The arguments of each call that logs a warning.
+fn warnings() -> Vec<String> {
     let mut files = Vec::new();
     sources(&root().join("gossip-core/src"), &mut files);
     let texts: Vec<_> = files.iter().map(|file| fs::read_to_string(file).unwrap()).collect();
-    let macros = texts.iter().map(|text| text.split("mod tests {").next().unwrap_or_default());
-    let macros = macros.flat_map(|text| {
+    let code = texts.iter().map(|text| text.split("mod tests {").next().unwrap_or_default());
+    let calls = code.flat_map(|text| {
         ["warn_limited!(", "warn!("].into_iter().flat_map(|name| text.split(name).skip(1).map(arguments))
     });
-    let known: BTreeSet<_> = macros.filter_map(message).collect();
+    calls.filter(|call| message(call).is_some()).map(str::to_owned).collect()
+}
 
-    let page = read("docs/logging.md");
-    let (_, tables) = page.split_once("\n## Warnings and what to do").unwrap();
-    let rows = tables.lines().filter_map(|line| line.strip_prefix("| ")?.split_once(" | "));
-    let listed: BTreeSet<_> =
-        rows.map(|(warning, _)| warning).filter(|text| !["warning", "---"].contains(text)).collect();
+#[test]
+fn every_warning_has_a_hint() {
+    let mut warnings = warnings();
+    assert!(warnings.len() > 30, "only {} warnings seen", warnings.len());
+    warnings.retain(|call| !call.contains("hint"));
+    assert!(warnings.is_empty(), "say what to do in the field `hint`: {warnings:#?}");
+}
 
-    assert!(known.len() > 30, "only {} warnings seen", known.len());
-    let different: Vec<_> = listed.symmetric_difference(&known).collect();
-    assert!(different.is_empty(), "only in docs/logging.md or only in the source: {different:#?}");
+#[test]
+fn the_symptoms_quote_warnings_that_exist() {
+    let (page, warnings) = (read("docs/troubleshooting.md"), warnings());
+    let (symptoms, _) = page.split_once("\n## ").unwrap();
+    let mut quotes: Vec<_> = quoted(symptoms, '"').collect();
+    assert!(quotes.len() > 15, "only {} warnings seen", quotes.len());
+    quotes.retain(|quote| !warnings.iter().filter_map(|call| message(call)).any(|text| text.contains(quote)));
+    assert!(quotes.is_empty(), "docs/troubleshooting.md quotes warnings that do not exist: {quotes:#?}");
 }
 
 /// The texts in the first column of the table of error messages.

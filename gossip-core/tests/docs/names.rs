@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use gossip_core::pool::keys::KEYS as POOL_KEYS;
 use gossip_core::runtime::config::KEYS as NODE_KEYS;
 use gossip_core::runtime::metrics::table;
-use gossip_core::{Config, Finding, Gossip, PathState, PoolConfig};
+use gossip_core::{Config, Gossip, PoolConfig};
 
 use crate::text::{between, prose, quoted, read, root, words};
 
@@ -34,16 +34,7 @@ fn every_reason_and_every_queue_is_explained() {
 }
 
 #[test]
-fn operators_read_of_warnings_metrics_and_settings_that_exist() {
-    let (troubleshooting, logging) = (read("docs/troubleshooting.md"), read("docs/logging.md"));
-    let (symptoms, _) = troubleshooting.split_once("\n## ").unwrap();
-    let warnings: Vec<_> = quoted(symptoms, '"').collect();
-    for warning in &warnings {
-        let mut known = logging.lines().filter(|line| line.starts_with("| "));
-        assert!(known.any(|line| line.contains(warning)), "docs/logging.md has no warning {warning:?}");
-    }
-    assert!(warnings.len() > 15, "only {} warnings seen", warnings.len());
-
+fn the_pages_for_operators_name_metrics_and_settings_that_exist() {
     let bind_addr = vec![[127, 0, 0, 1].into()];
     let node = Gossip::new(Config { bind_addr, bind_port: 0, ..Config::default() }).unwrap();
     node.register_pool(PoolConfig::lan(1), None).unwrap();
@@ -53,11 +44,9 @@ fn operators_read_of_warnings_metrics_and_settings_that_exist() {
         .chain(POOL_KEYS.iter().map(|key| key.name))
         .chain(table::all().map(|metric| metric.name))
         .chain(FUNCTIONS.iter().copied())
-        .chain(Finding::ALL.iter().map(|finding| finding.name()))
-        .chain(PathState::ALL.iter().map(|path| path.name()))
         .collect();
     let limits = read("docs/limits.md").split("\n## Rare cases").next().unwrap().to_owned();
-    let prose = prose(&troubleshooting) + &prose(&read("docs/operations.md")) + &limits;
+    let prose = prose(&read("docs/troubleshooting.md")) + &prose(&read("docs/operations.md")) + &limits;
     let is_name =
         |name: &&str| name.contains('_') && name.chars().all(|c| c.is_ascii_lowercase() || c == '_');
     let names: Vec<_> =
@@ -69,21 +58,8 @@ fn operators_read_of_warnings_metrics_and_settings_that_exist() {
 }
 
 #[test]
-fn every_finding_of_the_doctor_is_explained() {
-    let page = read("docs/troubleshooting.md");
-    for finding in Finding::ALL {
-        let row = format!("`{}`", finding.name());
-        assert!(
-            page.lines().any(|line| line.starts_with("| `") && line.contains(&row)),
-            "docs/troubleshooting.md does not explain {row}"
-        );
-    }
-}
-
-#[test]
-fn the_dictionary_for_those_who_know_go_leads_to_names_that_exist() {
-    let page = read("docs/go.md");
-    let (_, names) = page.split_once("\n## Names").unwrap();
+fn the_names_for_ports_from_go_exist() {
+    let names = read("gossip-core/PORTING.md");
     let mut known = BTreeSet::new();
     words(&root().join("gossip-core/src"), &mut known);
     let mut seen = 0;
@@ -136,7 +112,7 @@ fn the_functions_and_tests_that_pages_name_exist() {
 
 #[test]
 fn every_claim_about_security_has_a_test() {
-    let (page, tests) = (read("docs/security.md"), read("gossip-core/tests/docs/security.md"));
+    let (page, tests) = (read("SECURITY.md"), read("gossip-core/tests/docs/security.md"));
     let section = page.split("\n## ").find(|section| section.starts_with("What protects the node")).unwrap();
     let claims: Vec<_> = section.lines().filter_map(|line| line.strip_prefix("- ")).collect();
     let tested: Vec<_> =

@@ -12,8 +12,10 @@ fn pages() -> Vec<String> {
     let readmes = [
         "README.md",
         "CONTRIBUTING.md",
+        "SECURITY.md",
         "bench/README.md",
         "examples/README.md",
+        "gossip-core/PORTING.md",
         "gossip-core/WIRE.md",
         "bindings/python/README.md",
         "tests/interop/README.md",
@@ -117,13 +119,34 @@ fn links_work_in_the_installed_manual() {
 }
 
 #[test]
-fn the_readme_and_the_index_list_every_page() {
-    let readme = read("README.md");
+fn the_index_lists_every_page() {
     let index = read("docs/README.md");
     for file in pages().iter().filter(|file| *file != "docs/README.md") {
         let Some(name) = file.strip_prefix("docs/") else { continue };
-        assert!(readme.contains(&format!("]({file}) |")), "README.md does not list {file}");
         assert!(index.contains(&format!("]({name})")), "docs/README.md does not list {file}");
+    }
+}
+
+/// The README and the pages in `docs`.
+fn manual() -> impl Iterator<Item = String> {
+    pages().into_iter().filter(|file| file == "README.md" || file.starts_with("docs/"))
+}
+
+/// Counted as `cat README.md docs/*.md | wc -w` does.
+#[test]
+fn the_manual_has_at_most_40_000_words() {
+    let words: usize = manual().map(|file| read(&file).split_whitespace().count()).sum();
+    assert!(words <= 40_000, "the manual has {words} words; shorten it, or move details into doc comments");
+}
+
+/// A reader can't tell which release is meant. Name the feature that such a node lacks.
+#[test]
+fn the_manual_does_not_speak_of_earlier_releases() {
+    for file in manual() {
+        let text = read(&file).split_whitespace().collect::<Vec<_>>().join(" ");
+        for phrase in ["earlier release", "older release", "former release", "previous release"] {
+            assert!(!text.contains(phrase), "{file}: {phrase}");
+        }
     }
 }
 

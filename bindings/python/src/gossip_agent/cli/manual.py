@@ -21,6 +21,60 @@ FILES = {
 }
 
 
+SAVED_MAPS = {
+    "Format": "gossip map --dump and --json print one object per line, with the fields below. --dump leaves out own "
+    "entries, and fails unless it has every value. A new file has mode 0600.",
+    "version": "1, the version of this format",
+    "pool": "the pool, into which the entry is loaded unless you give --pool",
+    "key, value_base64, size": "the key, the whole value, and its length in bytes",
+    "text, shortened": "the first 256 bytes of the value, with escapes for bytes that are not UTF-8, and whether "
+    "there are more",
+    "expires": "a time such as 2030-01-31T12:00:00Z, or null",
+    "own, writer, written": "whether it is an own entry, who wrote it, and when by the writer's clock",
+    "number, count": "the number of the entry, and of all entries in the file",
+    "Loading": "--load reads these files, the response of /map.jsonl, and files written by hand, in UTF-8 or UTF-16. "
+    'Each line needs key, and either value_base64 or an unshortened text: {"key": "flags/dark", "text": "on"}. '
+    "Loaded entries are new writes of the agent: they replace present values, even newer ones, and keep their expiry "
+    "time. Own and expired entries are skipped, and other keys stay.",
+    "Failures": "--load writes nothing if a line is invalid, the entries do not fit, or the file was cut short. If "
+    "entries were removed from the middle, it only warns. If a signal, a lost connection or a full map stops it "
+    "halfway, it says how many entries it has written.",
+}
+
+HTTP = {
+    "GET /members.json": "everything that the dashboard shows",
+    "GET /events": "the same snapshot, then every event, as server-sent events",
+    "GET /metrics, /healthz, /readyz": "the metrics and the probes",
+    "GET /explain?pool=ID&to=NAME": "time and text of an explanation",
+    "GET /map.json?pool=ID": "entries of the map; select them with prefix, start and limit (at most 1000)",
+    "GET /map.jsonl?pool=ID": "a line with their count, then the whole entries; takes prefix and limit. With "
+    "complete=true it fails if the agent lacks part of the map",
+    "POST /doctor": "diagnoses a member; takes pool and to. GET says whether this client may",
+    "Commands": "Post a JSON object with pool and the fields below, and with bytes in base64, to the control socket or "
+    "with the token. The response is a JSON object, or a line of text for an error. Responses about the map say "
+    "whether it is complete. For example: curl --unix-socket /run/gossip/agent-7946.sock "
+    """http://localhost/control/send -d '{"pool": 1, "to": "b", "data": "aGVsbG8=", "reliable": true}'""",
+    "POST /control/send": "to, data, reliable (then the response has delivery: acknowledged or closed)",
+    "POST /control/broadcast, /control/meta": "data",
+    "POST /control/ping, /control/explain, /control/forget": "to",
+    "POST /control/doctor": "to, timeout (default 5 s, at most 15)",
+    "POST /control/join": "seeds, a list",
+    "POST /control/get": "key of the map; member for an own entry",
+    "POST /control/set, /control/delete": "key; for set also data, and ttl in seconds",
+    "POST /control/load": "entries, each with key, data and expires (Unix time)",
+    "POST /control/room": "no fields; the response has the map's free bytes",
+    "POST /control/keys": "action: list; install with key; use or remove with fingerprint; rotate with optional key, "
+    "timeout and without_lost; rotate_held (--never-send) also with by_hand (--shut-out)",
+    "POST /control/leave": "no fields",
+    "Limits": "The server accepts one HTTP/1.1 request per connection: up to 8 KiB of headers and 72 KiB of body "
+    "(2 MiB for writes to the map), within 5 s. It allows 128 connections, 32 per address, and 64 followers of "
+    "/events. It disconnects a client that reads nothing for 10 s or falls 512 events behind; gossip watch then "
+    "reconnects, and prints or counts the missed events.",
+    "Browsers": "Other web sites can link to the dashboard, but cannot send it requests through your browser. This "
+    "protection is complete only on loopback and over TLS, where browsers name the site that made a request.",
+}
+
+
 def run(arguments: argparse.Namespace) -> int:
     """`gossip man`"""
     if sys.stdout.isatty() and (man := shutil.which("man")):
@@ -52,12 +106,12 @@ def _lines(parser: argparse.ArgumentParser) -> Iterator[str]:
     yield ".SH COMMANDS"
     for name, (_, command) in subcommands(parser).items():
         yield from _command(f"gossip {name}", command)
-    yield ".SH ENVIRONMENT"
-    for variable, about in {**ENVIRONMENT, "GOSSIP_AGENT": "the agent that commands talk to"}.items():
-        yield from _entry(variable, about)
-    yield ".SH FILES"
-    for file, about in FILES.items():
-        yield from _entry(file, about)
+    environment = {**ENVIRONMENT, "GOSSIP_AGENT": "the agent that commands talk to"}
+    sections = {"SAVED MAPS": SAVED_MAPS, "HTTP INTERFACE": HTTP, "ENVIRONMENT": environment, "FILES": FILES}
+    for heading, entries in sections.items():
+        yield f".SH {heading}"
+        for name, about in entries.items():
+            yield from _entry(name, about)
     yield ".SH EXIT STATUS"
     for line in STATUSES.splitlines()[1:]:
         status, about = line.split(maxsplit=1)

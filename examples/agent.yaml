@@ -1,0 +1,43 @@
+# Three agents in Kubernetes. deployment.md in the manual shows how to create the secret with their key.
+apiVersion: v1
+kind: Service
+metadata: {name: gossip}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app: gossip}
+  ports:
+    - {name: tcp, port: 7946, protocol: TCP}
+    - {name: udp, port: 7946, protocol: UDP}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: gossip}
+spec:
+  replicas: 3
+  strategy: {rollingUpdate: {maxUnavailable: 0}}
+  selector: {matchLabels: {app: gossip}}
+  template:
+    metadata: {labels: {app: gossip}}
+    spec:
+      containers:
+        - name: gossip
+          image: YOUR-IMAGE              # with the Python package
+          command: [gossip, agent]       # the first process, so that it leaves on SIGTERM
+          env:
+            - {name: GOSSIP_SEEDS, value: gossip}
+            - {name: GOSSIP_KEY_FILE, value: /run/secrets/gossip/key}
+          ports:
+            - {containerPort: 7946, protocol: TCP}
+            - {containerPort: 7946, protocol: UDP}
+          readinessProbe:
+            httpGet: {path: /readyz, port: 7946}   # once it has joined and loaded the map
+          livenessProbe:
+            httpGet: {path: /healthz, port: 7946}
+            failureThreshold: 5
+          volumeMounts:
+            - {name: key, mountPath: /run/secrets/gossip, readOnly: true}
+            - {name: run, mountPath: /run/gossip}
+      volumes:
+        - {name: key, secret: {secretName: gossip-key}}
+        - {name: run, emptyDir: {medium: Memory}}
