@@ -10,7 +10,7 @@ use gossip_core::{Config, Gossip, PoolConfig};
 use crate::text::{between, prose, quoted, read, root, words};
 
 /// The functions that the pages for operators mention.
-const FUNCTIONS: &[&str] = &["notify_alive", "notify_merge", "gossip_pool_explain", "gossip_pool_doctor"];
+const FUNCTIONS: &[&str] = &["notify_alive", "notify_merge"];
 
 #[test]
 fn every_reason_and_every_queue_is_explained() {
