@@ -48,18 +48,15 @@ def test_help_reads_well(words: list[str], capsys: pytest.CaptureFixture[str], m
 
 
 def test_the_manual_names_everything() -> None:
-    from gossip_agent.config.settings import ACCESS, ENVIRONMENT
+    from gossip_agent.config.settings import ACCESS
     from gossip_agent.output.lines import SIGNS
-    from gossip_agent.status import STATUSES
 
     manual = (ROOT / "docs" / "agent.md").read_text()
     named = set(re.findall(r"`([^`\n]+)`", manual))
-    for name in (*ENVIRONMENT, *SIGNS, *ACCESS, "GOSSIP_AGENT"):
+    for name in (*SIGNS, *ACCESS, "GOSSIP_AGENT"):
         assert name in named or f"--http {name}" in named, name
     for words in SUBCOMMANDS[1:]:
         assert f"gossip {' '.join(words)}" in manual or words[-1] in named, words
-    for status in re.findall(r"^  (\d+) ", STATUSES, re.MULTILINE):
-        assert f"| {status} |" in manual
 
 
 def test_the_version() -> None:

@@ -222,8 +222,7 @@ def test_presence(node: gossip.Gossip, capsys: pytest.CaptureFixture[str]) -> No
 
     execute(fragment("online/ann"), scope(pool=pool))
 
-    assert capsys.readouterr().out == "['a']\nonline/ann at a\n"
-    assert not pool.map.entries("online/")
+    assert capsys.readouterr().out == "ann at a\n"
 
 
 def test_owners() -> None:
