@@ -11,7 +11,7 @@ use std::sync::{Arc, mpsc};
 
 use bytes::Bytes;
 use crossbeam_channel::bounded;
-use gossip_core::{Call, Delivery, Error, MigrationProgress, Readiness, Request, Response};
+use gossip_core::{Call, Delivery, Error, MigrationProgress, Readiness, Request, Response, Target};
 use parking_lot::Mutex;
 use pyo3::exceptions::PyBaseException;
 use pyo3::prelude::*;
@@ -42,6 +42,7 @@ enum Update {
     Progress(MigrationProgress),
     Answer(Result<Response, Error>),
     Ready(Readiness),
+    Reply(Result<Bytes, Error>),
 }
 
 /// Updates that Python hasn't read. Their number is bounded by the open calls, so the core never has to wait.
@@ -110,7 +111,7 @@ impl Inner {
         Ok(number)
     }
 
-    fn request(&self, pool: &Pool, request: Request, timeout: Option<f64>) -> PyResult<u64> {
+    fn call(&self, pool: &Pool, request: Request, timeout: Option<f64>) -> PyResult<u64> {
         let (pool, ended) = (pool.core()?, &self.ended);
         self.begin(|number| {
             let ended = Arc::clone(ended);
@@ -174,15 +175,19 @@ impl Calls {
                     ended.push((number, PyString::new(py, readiness.name()).into_any(), None, true));
                     continue;
                 }
+                Update::Reply(reply) if inner.open.lock().calls.remove(&number).is_some() => {
+                    ended.push(match reply {
+                        Ok(reply) => (number, PyBytes::new(py, &reply).into_any(), None, true),
+                        Err(error) => failed(py, number, errors::of_request(error)),
+                    });
+                    continue;
+                }
                 Update::Answer(answer) if inner.open.lock().calls.remove(&number).is_some() => answer,
                 _ => continue,
             };
             ended.push(match migration::answer(answer) {
                 Ok(response) => (number, to_python(py, response)?, None, true),
-                Err(error) => {
-                    let error = errors::to_python(error).into_value(py).into_bound(py);
-                    (number, py.None().into_bound(py), Some(error), true)
-                }
+                Err(error) => failed(py, number, errors::to_python(error)),
             });
         }
         Ok(ended)
@@ -206,7 +211,7 @@ impl Calls {
     }
 
     fn join(&self, pool: PyRef<'_, Pool>, seeds: Vec<String>, timeout: Option<f64>) -> PyResult<u64> {
-        self.inner.get()?.request(&pool, Request::Join(seeds), timeout)
+        self.inner.get()?.call(&pool, Request::Join(seeds), timeout)
     }
 
     fn wait_ready(&self, pool: PyRef<'_, Pool>, timeout: Option<f64>) -> PyResult<u64> {
@@ -222,11 +227,11 @@ impl Calls {
     }
 
     fn leave(&self, pool: PyRef<'_, Pool>, timeout: Option<f64>) -> PyResult<u64> {
-        self.inner.get()?.request(&pool, Request::Leave, timeout)
+        self.inner.get()?.call(&pool, Request::Leave, timeout)
     }
 
     fn update_node(&self, pool: PyRef<'_, Pool>, meta: Payload, timeout: Option<f64>) -> PyResult<u64> {
-        self.inner.get()?.request(&pool, Request::UpdateNode(Bytes::from(meta.0)), timeout)
+        self.inner.get()?.call(&pool, Request::UpdateNode(Bytes::from(meta.0)), timeout)
     }
 
     fn broadcast(
@@ -237,7 +242,7 @@ impl Calls {
         timeout: Option<f64>,
     ) -> PyResult<u64> {
         let request = Request::Broadcast(Bytes::from(name.0), Bytes::from(message.0));
-        self.inner.get()?.request(&pool, request, timeout)
+        self.inner.get()?.call(&pool, request, timeout)
     }
 
     fn send_reliable(
@@ -248,19 +253,36 @@ impl Calls {
         timeout: Option<f64>,
     ) -> PyResult<u64> {
         let request = Request::SendReliable(to.into(), Bytes::from(message.0));
-        self.inner.get()?.request(&pool, request, timeout)
+        self.inner.get()?.call(&pool, request, timeout)
+    }
+
+    fn request(
+        &self,
+        pool: PyRef<'_, Pool>,
+        to: Peer,
+        topic: &str,
+        data: Payload,
+        timeout: f64,
+    ) -> PyResult<u64> {
+        let (inner, pool, limit) = (self.inner.get()?, pool.core()?, convert::limit(Some(timeout)));
+        inner.begin(|number| {
+            let ended = Arc::clone(&inner.ended);
+            let done = move |reply| ended.put(number, Update::Reply(reply));
+            let call = wait::attached(|| pool.call_request(Target::from(to), topic, data.0, limit, done))?;
+            call.map_err(errors::to_python)
+        })
     }
 
     fn look_up(&self, pool: PyRef<'_, Pool>, text: String, timeout: Option<f64>) -> PyResult<u64> {
-        self.inner.get()?.request(&pool, Request::LookUp(text), timeout)
+        self.inner.get()?.call(&pool, Request::LookUp(text), timeout)
     }
 
     fn ping(&self, pool: PyRef<'_, Pool>, to: Peer, timeout: Option<f64>) -> PyResult<u64> {
-        self.inner.get()?.request(&pool, Request::Ping(to.into()), timeout)
+        self.inner.get()?.call(&pool, Request::Ping(to.into()), timeout)
     }
 
     fn doctor(&self, pool: PyRef<'_, Pool>, target: String, timeout: f64) -> PyResult<u64> {
-        self.inner.get()?.request(&pool, Request::Doctor(target), Some(timeout))
+        self.inner.get()?.call(&pool, Request::Doctor(target), Some(timeout))
     }
 
     /// With `progress`, reports precede the result.
@@ -276,8 +298,12 @@ impl Calls {
             return inner.migrate(&pool, wanted, timeout);
         }
         let (to, options) = wanted.into_core()?;
-        inner.request(&pool, Request::Migrate(to, options, None), timeout)
+        inner.call(&pool, Request::Migrate(to, options, None), timeout)
     }
+}
+
+fn failed(py: Python<'_>, number: u64, error: PyErr) -> Ended<'_> {
+    (number, py.None().into_bound(py), Some(error.into_value(py).into_bound(py)), true)
 }
 
 pub(crate) fn to_python(py: Python<'_>, response: Response) -> PyResult<Bound<'_, PyAny>> {

@@ -24,6 +24,10 @@ impl<'a, 'py> FromPyObject<'a, 'py> for Payload {
     type Error = PyErr;
 
     fn extract(object: Borrowed<'a, 'py, PyAny>) -> PyResult<Self> {
+        // The buffer protocol costs an allocation.
+        if let Ok(bytes) = object.cast::<PyBytes>() {
+            return Ok(Self(bytes.as_bytes().to_vec()));
+        }
         PyBuffer::<u8>::get(&object)?.to_vec(object.py()).map(Self)
     }
 }

@@ -69,9 +69,26 @@ pub(crate) fn to_python(error: Error) -> PyErr {
         Error::Timeout(_) | Error::NoResponse(_) => PyTimeoutError::new_err(text),
         Error::Join(seeds) => join(seeds, text),
         Error::Send { error, .. } => send(&error, text),
+        Error::RequestFailed(reason) => new("RequestError", (text, reason)),
+        Error::RequestNotTaken(refusal) => new("NotTakenError", (text, reason(refusal))),
         Error::Deadlock => PyRuntimeError::new_err(text),
         Error::Fatal(reason) | Error::Internal(reason) => internal(&reason),
         _ => internal(&text),
+    }
+}
+
+/// Converts the error of a request.
+pub(crate) fn of_request(error: Error) -> PyErr {
+    match &error {
+        // The request is in doubt. `ConnectionRefusedError` would suggest that nothing was sent, and other error numbers
+        // give no `ConnectionError` at all.
+        Error::Send { error: cause, .. } if !exit::is_exiting_elsewhere() => match cause {
+            ExchangeError::Timeout | ExchangeError::ConnectTimeout => {
+                PyTimeoutError::new_err(error.to_string())
+            }
+            _ => PyConnectionError::new_err(error.to_string()),
+        },
+        _ => to_python(error),
     }
 }
 
@@ -162,7 +179,11 @@ fn command(error: CommandError, text: String) -> PyErr {
         CommandError::UnknownMember(_) => new("UnknownMemberError", text),
         CommandError::MapFull { limit } => new("MapFullError", (text, limit)),
         CommandError::NoMap => new("ConfigError", ("map_size", "0", "so this pool has no shared map")),
-        CommandError::ReservedMark | CommandError::InvalidMapKey => PyValueError::new_err(text),
+        CommandError::ReservedMark
+        | CommandError::InvalidMapKey
+        | CommandError::InvalidTopic
+        | CommandError::InvalidLimit => PyValueError::new_err(text),
+        CommandError::TopicServed(_) => new("RegistrationError", text),
         CommandError::NameRequired | CommandError::OwnAddressNotAllowed(_) => {
             new("ConfigError", (None::<&str>, None::<&str>, text))
         }
@@ -199,6 +220,14 @@ fn reason(refusal: Refusal) -> &'static str {
         Refusal::QueueFull => "queue_full",
         Refusal::Unheard => "unheard",
         Refusal::Failed => "failed",
+        Refusal::UnknownTopic => "unknown_topic",
+        Refusal::TopicFull => "topic_full",
+        Refusal::Leaving => "leaving",
+        Refusal::NoMember => "no_member",
+        Refusal::NoLinks => "unsupported",
+        Refusal::Unreachable => "unreachable",
+        Refusal::Expired => "expired",
+        Refusal::Backlog => "backlog",
         _ => "other",
     }
 }

@@ -29,6 +29,7 @@ mod owners;
 mod packets;
 mod pool;
 mod queue;
+mod server;
 mod sim;
 mod stats;
 mod tables;
@@ -77,6 +78,8 @@ mod _core {
     use crate::pool::{Pool, View};
     #[pymodule_export]
     use crate::queue::Events;
+    #[pymodule_export]
+    use crate::server::{Responder, Server};
     #[pymodule_export]
     use crate::sim::{pool::SimulatedPool, simulation::Simulation};
     #[pymodule_export]

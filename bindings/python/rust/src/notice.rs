@@ -37,19 +37,7 @@ pub(crate) fn hook<'py>(
             (migrated.kind.name(), migrated.step.name(), by).into_pyobject(py)
         }
         Notice::SeedsTried(tried) => (convert::joined(py, tried)?,).into_pyobject(py),
-        Notice::Message(UserMessage { bytes, from, reliable, sender, encrypted, at, origin, .. }) => {
-            let name = |name| convert::name(py, name);
-            let origin = origin
-                .as_ref()
-                .map(|of| (name(&of.node), of.instance, of.sequence, PyBytes::new(py, &of.name)));
-            let received = at.since(Time::ZERO).as_secs_f64();
-            let from = match last {
-                Some((addr, made)) if addr == from => made.clone(),
-                _ => last.insert((*from, convert::address(py, *from)?)).1.clone(),
-            };
-            let sender = sender.as_ref().map(name);
-            (PyBytes::new(py, bytes), from, *reliable, sender, *encrypted, received, origin).into_pyobject(py)
-        }
+        Notice::Message(received) => message(py, received, last),
         Notice::RemoteState { state, join } => (PyBytes::new(py, state), *join).into_pyobject(py),
         Notice::RemoteStateFrom(peer) => {
             let sender = peer.sender.as_ref().map(|name| convert::name(py, name));
@@ -67,6 +55,25 @@ pub(crate) fn hook<'py>(
         _ => Ok(PyTuple::empty(py)),
     }?;
     Ok(Some((PyString::intern(py, name), args)))
+}
+
+/// The fields of a `gossip.Message`. `last` is the source of the previous one.
+pub(crate) fn message<'py>(
+    py: Python<'py>,
+    message: &UserMessage,
+    last: &mut Option<Source<'py>>,
+) -> PyResult<Bound<'py, PyTuple>> {
+    let UserMessage { bytes, from, reliable, sender, encrypted, at, origin, .. } = message;
+    let name = |name| convert::name(py, name);
+    let origin =
+        origin.as_ref().map(|of| (name(&of.node), of.instance, of.sequence, PyBytes::new(py, &of.name)));
+    let received = at.since(Time::ZERO).as_secs_f64();
+    let from = match last {
+        Some((addr, made)) if addr == from => made.clone(),
+        _ => last.insert((*from, convert::address(py, *from)?)).1.clone(),
+    };
+    let sender = sender.as_ref().map(name);
+    (PyBytes::new(py, bytes), from, *reliable, sender, *encrypted, received, origin).into_pyobject(py)
 }
 
 /// The hook for a question, and the hook's arguments.

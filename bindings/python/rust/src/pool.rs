@@ -20,6 +20,7 @@ use crate::kinds;
 use crate::map::{self, MapView};
 use crate::migration::{self, MigrationRequest};
 use crate::queue::Events;
+use crate::server::Server;
 use crate::stats;
 use crate::tables::aes_key;
 use crate::wait;
@@ -195,10 +196,28 @@ impl Pool {
         message: Payload,
         timeout: Option<f64>,
     ) -> PyResult<bool> {
-        let pool = self.pool.get()?.clone();
-        let limit = convert::limit(timeout);
-        let sent = wait::interruptible(py, move || pool.send_reliable(to, &message.0, limit))?;
-        Ok(sent == Delivery::Acknowledged)
+        let (pool, request) = (self.pool.get()?, Request::SendReliable(to.into(), message.0.into()));
+        let sent = wait::for_call(py, |done| pool.call(request, convert::limit(timeout), done))?;
+        Ok(matches!(sent.map_err(errors::to_python)?, Response::Sent(Delivery::Acknowledged)))
+    }
+
+    fn request<'py>(
+        &self,
+        py: Python<'py>,
+        to: Peer,
+        topic: &str,
+        data: Payload,
+        timeout: f64,
+    ) -> PyResult<Bound<'py, PyBytes>> {
+        let (pool, limit) = (self.pool.get()?, convert::limit(Some(timeout)));
+        let reply =
+            wait::for_call(py, |done| pool.call_request(Target::from(to), topic, data.0, limit, done))?;
+        Ok(PyBytes::new(py, &reply.map_err(errors::of_request)?))
+    }
+
+    fn serve(&self, py: Python<'_>, topic: &str, limit: usize) -> PyResult<Server> {
+        let pool = self.pool.get()?;
+        wait::detached(py, || Server::new(pool, topic, limit))
     }
 
     /// The time of day, in seconds since 1970, so many seconds after the start of the node.
@@ -237,7 +256,8 @@ impl Pool {
 
     fn doctor<'py>(&self, py: Python<'py>, target: String, timeout: f64) -> PyResult<Bound<'py, PyDict>> {
         let (pool, limit) = (self.pool.get()?, convert::limit(Some(timeout)));
-        match wait::for_call(py, |done| pool.call(Request::Doctor(target), limit, done))? {
+        let result = wait::for_call(py, |done| pool.call(Request::Doctor(target), limit, done))?;
+        match result.map_err(errors::to_python)? {
             Response::Examined(found) => diagnosis::diagnosis(py, &found),
             _ => Err(errors::internal("a doctor ended with the answer of another call")),
         }

@@ -16,7 +16,7 @@ use crate::interrupt;
 const SLICE: Duration = Duration::from_millis(50);
 
 /// Receives the result of a call.
-type Done = Box<dyn FnOnce(Result<Response, Error>) + Send>;
+type Done<T> = Box<dyn FnOnce(Result<T, Error>) + Send>;
 
 /// Runs `work`, which is short, without holding the interpreter.
 pub(crate) fn detached<T, E>(py: Python<'_>, work: impl FnOnce() -> Result<T, E> + Send) -> PyResult<T>
@@ -61,21 +61,30 @@ where
 }
 
 /// Starts a call, and handles signals while it waits for the result. An interruption aborts the call.
-pub(crate) fn for_call(
+pub(crate) fn for_call<T: Send + 'static>(
     py: Python<'_>,
-    begin: impl FnOnce(Done) -> Result<Call, Error> + Send,
-) -> PyResult<Response> {
+    begin: impl FnOnce(Done<T>) -> Result<Call, Error> + Send,
+) -> PyResult<Result<T, Error>> {
+    interrupt::check()?;
     let (sender, receiver) = bounded(1);
-    let call = detached(py, || begin(Box::new(move |answer| drop(sender.send(answer)))))?;
-    let answer = wait_for_result(py, &receiver, check_signals_and_interrupt)?;
-    drop(call);
-    answer.map_err(errors::to_python)
+    // Most calls end within the first slice, and so release the interpreter only once.
+    let (_call, early) = detached(py, || {
+        let call = begin(Box::new(move |result| drop(sender.send(result))))?;
+        Ok::<_, Error>((call, receiver.recv_timeout(SLICE).ok()))
+    })?;
+    match early {
+        Some(result) => Ok(result),
+        None => {
+            check_signals_and_interrupt(py)?;
+            wait_for_result(py, &receiver, check_signals_and_interrupt)
+        }
+    }
 }
 
 /// The same for a call with progress reports. `on_progress` receives them on this thread, and its error aborts the call.
 pub(crate) fn for_call_with_progress<N: Send>(
     py: Python<'_>,
-    begin: impl FnOnce(mpsc::Sender<N>, Done) -> Result<Call, Error> + Send,
+    begin: impl FnOnce(mpsc::Sender<N>, Done<Response>) -> Result<Call, Error> + Send,
     mut on_progress: impl FnMut(N) -> PyResult<()>,
 ) -> PyResult<Result<Response, Error>> {
     let ((reporter, mut reports), (sender, receiver)) = (mpsc::channel(), bounded(1));

@@ -79,6 +79,7 @@ from .errors import (
     Refusal,
     RegistrationError,
     Rejected,
+    RequestError,
     UnknownMemberError,
     UnknownPoolError,
 )
@@ -102,6 +103,7 @@ if TYPE_CHECKING:
     from ._listener import Listener, TLSListener
     from ._map import MapEntry, OwnMap, SharedMap
     from ._packets import Packets
+    from ._request_server import RequestServer
     from ._share import SharedListener
     from ._signals import exit_on_signals
 
@@ -180,6 +182,8 @@ __all__ = [
     "RegistrationError",
     "Rejected",
     "RemoteState",
+    "RequestError",
+    "RequestServer",
     "Seconds",
     "SeedsTried",
     "SharedListener",
@@ -218,6 +222,7 @@ _LAZY = {
     "OwnMap": "_map",
     "Packets": "_packets",
     "PathState": "_diagnosis",
+    "RequestServer": "_request_server",
     "SharedListener": "_share",
     "SharedMap": "_map",
     "TLSListener": "_listener",

@@ -3,12 +3,14 @@
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeAlias, TypeVar
 
-from ._address import Endpoint, Seconds, as_bytes, joined, seconds
+from ._address import Endpoint, Seconds, as_bytes, count, joined, seconds
 from ._migration import MigrationKind, MigrationReport, Step
 from ._types import Buffer, Member, MemberState
 from .errors import MigrationError
 
 __all__ = [
+    "check_topic",
+    "positive",
     "complete_report",
     "poll_interval",
     "seed_of",
@@ -19,6 +21,8 @@ __all__ = [
 ]
 
 T = TypeVar("T")
+
+TOPIC_MAX = 255
 
 
 def seeds_of(seeds: Iterable[Endpoint | Member]) -> list[str]:
@@ -43,6 +47,22 @@ def seed_of(seed: Endpoint | Member) -> str:
 
 def _is_plain(name: str) -> bool:
     return "/" not in name and name.encode(errors="replace").decode() == name
+
+
+def check_topic(topic: str) -> str:
+    """Checks the topic of a request."""
+    if not isinstance(topic, str):
+        raise TypeError(f"topic must be str, not {type(topic).__name__}")
+    if not 1 <= (size := len(topic.encode())) <= TOPIC_MAX:
+        raise ValueError(f"topic has {size} bytes, must have 1 to {TOPIC_MAX}")
+    return topic
+
+
+def positive(value: int, name: str) -> int:
+    """Checks the `limit` or the `threads` of a server."""
+    if count(value, name) == 0:
+        raise ValueError(f"{name} is 0, must be 1 or more")
+    return min(value, 1 << 31)
 
 
 def poll_interval(condition: object, members: Iterable[Member]) -> float | None:

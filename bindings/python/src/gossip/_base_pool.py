@@ -5,7 +5,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from . import _core
-from ._address import Endpoint, Peer, Target, as_bytes, direct, is_address, name_of
+from ._address import Endpoint, Peer, Target, as_bytes, direct, is_address, name_of, split
 from ._arguments import seeds_of
 from ._caller import HookCaller
 from ._config import PoolConfig
@@ -26,6 +26,8 @@ else:
     )
 
 __all__ = ["BasePool"]
+
+_NO_ADDRESS = ("0.0.0.0", 0)
 
 
 class BasePool:
@@ -224,6 +226,19 @@ class BasePool:
         if isinstance(target, str) and (member := self._known(target)) is not None:
             target = member
         return direct(target)
+
+    def _callee(self, member: Target) -> Peer:
+        """Converts the target of a request. The core finds a member by its name, and never resolves a host name."""
+        if isinstance(member, Member):
+            return name_of(member.name), _NO_ADDRESS
+        if isinstance(member, str):
+            if ":" not in member or member in self or not is_address(member):
+                return name_of(member), _NO_ADDRESS
+            name, _, endpoint = member.rpartition("/")
+            return name_of(name), split(endpoint)
+        if isinstance(found := direct(member), str):
+            raise ValueError(f"member is {member!r}, must be a Member, its name, or an IP address with a port")
+        return found
 
     def _known(self, name: str) -> Member | None:
         """Finds a member by name, including dead members that are still remembered."""

@@ -290,13 +290,17 @@ class Gossip(BaseNode, EventSource):
                 self.stop_accepting()
 
     def _end_hooks(self, deadline: float) -> None:
-        """Lets the hooks handle the remaining events, and waits for that."""
-        dispatchers = [pool._dispatcher for pool in self._pools.copy().values() if pool._dispatcher]
+        """Lets the hooks handle the remaining events, and waits for them and for running handlers."""
+        pools = self._pools.copy().values()
+        servers = [server for pool in pools for server in pool._abort_servers()]
+        dispatchers = [pool._dispatcher for pool in pools if pool._dispatcher]
         dispatchers += self._ending
         for dispatcher in dispatchers:
             dispatcher.close()
         for dispatcher in dispatchers:
             dispatcher.wait(deadline)
+        for server in servers:
+            server._join(deadline)
 
     def _forget(self, pool: Pool) -> None:
         """Removes a pool that has been shut down on its own."""

@@ -5,7 +5,17 @@ from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
 from . import _core
 from ._address import Endpoint, Peer, Seconds, Target, as_bytes, count, limit, seconds
-from ._arguments import as_predicate, complete_report, migration_request, poll_interval, seed_of, seeds_of, timeout_text
+from ._arguments import (
+    as_predicate,
+    check_topic,
+    complete_report,
+    migration_request,
+    poll_interval,
+    positive,
+    seed_of,
+    seeds_of,
+    timeout_text,
+)
 from ._base_pool import BasePool
 from ._caller import HookCaller
 from ._config import PoolConfig
@@ -22,9 +32,10 @@ from .errors import ClosedError
 if TYPE_CHECKING:
     import socket
 
-    from . import _diagnosis
+    from . import _diagnosis, _request_server
 else:
     socket, _diagnosis = LazyModule("socket"), LazyModule(f"{__package__}._diagnosis")
+    _request_server = LazyModule(f"{__package__}._request_server")
 
 __all__ = ["Pool"]
 
@@ -42,6 +53,7 @@ class Pool(BasePool, EventSource):
         self._node = node
         self._unregister = unregister
         self._dispatcher: AnyDispatcher | None = None
+        self._servers: set[_request_server.AnyRequestServer] = set()
 
     def join(self, seeds: Iterable[Endpoint | Member], *, timeout: Seconds | None = None) -> JoinResult:
         """Joins the pool by exchanging state with the seeds. Raises `JoinError` if none of them responds.
@@ -88,9 +100,12 @@ class Pool(BasePool, EventSource):
         deadline = monotonic() + (HOOKS_END if wait is None else min(wait, HOOKS_END))
         self._core.shutdown(wait)
         self._unregister(self)
+        servers = self._abort_servers()
         if self._dispatcher:
             self._dispatcher.close()
             self._dispatcher.wait(deadline)
+        for server in servers:
+            server._join(deadline)
 
     def broadcast(self, message: Buffer, *, name: str | Buffer = b"", timeout: Seconds | None = 0.0) -> None:
         """Sends a message to every other member, exactly once.
@@ -130,7 +145,8 @@ class Pool(BasePool, EventSource):
     def send_reliable(self, target: Target, message: Buffer, *, timeout: Seconds | None = None) -> Delivery:
         """Sends a message to one node over TCP, and returns when it has arrived. It is never delivered twice.
 
-        `target` is a `Member`, a member's name or an address. Connections are reused for a few seconds.
+        `target` is a `Member`, a member's name or an address. Messages to a member arrive in the order of the calls,
+        unless it is a Go node or doesn't support requests.
 
         `NotTakenError` means that the receiving program won't get the message. `ConnectionRefusedError` and other
         failures to connect mean that nothing was sent. After `ConnectionResetError`, or a `TimeoutError` on an open
@@ -140,6 +156,46 @@ class Pool(BasePool, EventSource):
         peer = self._peer(target, timeout)
         acknowledged = self._core.send_reliable(peer, message, left(deadline))
         return Delivery.ACKNOWLEDGED if acknowledged else Delivery.CLOSED
+
+    def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None) -> bytes:
+        """Sends a request to a member, which may be this node, and returns the reply of its handler for `topic`.
+
+        `member` is a `Member`, or a member's name or IP address and port. Request and reply have up to 1 MiB. The default
+        timeout is `tcp_timeout`. The handler runs at most once:
+
+        - `NotTakenError`: it never runs, so you can safely ask another member.
+        - `RequestError`: it has failed.
+        - `TimeoutError` or `ConnectionError`: it may have run, or may still run. The same holds after Ctrl-C or a shutdown.
+
+            >>> import gossip
+            >>> with gossip.Gossip(gossip.Config(name="a", bind_addr="127.0.0.1", bind_port=0)) as node:
+            ...     pool = node.register_pool(gossip.PoolConfig.local(1))
+            ...     with pool.serve("shout", lambda request: request.data.upper()):
+            ...         pool.request("a", "shout", b"hello", timeout=30)
+            b'HELLO'
+        """
+        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
+        return self._core.request(self._callee(member), check_topic(topic), data, wait)
+
+    def serve(
+        self, topic: str, handler: Callable[[Message], Buffer], *, limit: int = 1024, threads: int = 1
+    ) -> "_request_server.RequestServer":
+        """Answers the requests for `topic` with the result of `handler`, from now until the server is closed.
+
+        The topic has its own `threads`, so a slow handler delays no other topic. With one thread, each member's
+        requests are handled in the order of its calls. Beyond `limit` unanswered requests, callers get `NotTakenError`.
+        A request whose timeout expires in the queue isn't handled.
+
+        If the handler raises an exception, the caller gets a `RequestError`, and the exception is logged to
+        `gossip.delegate`. Raise `Rejected` to fail a request without that log record. Raises `RegistrationError` if the
+        topic is already served.
+        """
+        topic, limit, threads = check_topic(topic), positive(limit, "limit"), positive(threads, "threads")
+        blocking = _request_server.blocking_handler(self, topic, handler)
+        queue = self._core.serve(topic, limit)
+        server = _request_server.RequestServer(self, queue, blocking)
+        server._start(queue, min(threads, limit))
+        return server
 
     def dial(self, target: Target, id: int | None = None, *, timeout: Seconds | None = None) -> "socket.socket":
         """Connects to the listener `id` of a member, like `gossip.dial`, but also accepts the member's name."""
@@ -274,6 +330,13 @@ class Pool(BasePool, EventSource):
 
     def __repr__(self) -> str:
         return f"<gossip.Pool {self.id} of {self._node.node_name!r}>"
+
+    def _abort_servers(self) -> "list[_request_server.AnyRequestServer]":
+        """Stops serving all topics, and returns the servers whose handlers may still be running."""
+        servers = list(self._servers.copy())
+        for server in servers:
+            server._abort()
+        return servers
 
     def _peer(self, target: Target, timeout: Seconds | None) -> Peer:
         """Resolves a target for the core."""

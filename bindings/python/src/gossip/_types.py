@@ -189,7 +189,7 @@ class Message:
     A link-local address includes the interface: `fe80::1%2`.
     """
     reliable: bool
-    """Whether it was sent with `send_reliable`. Always false for broadcasts."""
+    """Whether it was sent with `send_reliable` or `request`. Always false for broadcasts."""
     pool_id: int = 0
     """The pool in which it arrived."""
     sender: str | None = None
@@ -305,7 +305,7 @@ class PoolStats:
     questions_defaulted: int
     """Questions that the delegate didn't answer in time."""
     callback_errors: int
-    """Exceptions raised by the delegate's hooks."""
+    """Exceptions raised by the delegate's hooks and by the handlers of requests."""
     push_pulls: int
     """Push/pulls completed, incoming and outgoing."""
     push_pulls_refused: int

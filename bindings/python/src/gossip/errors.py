@@ -30,6 +30,7 @@ __all__ = [
     "Refusal",
     "RegistrationError",
     "Rejected",
+    "RequestError",
     "UnknownMemberError",
     "UnknownPoolError",
 ]
@@ -103,7 +104,7 @@ class NotJoinedError(GossipError, RuntimeError):
 
 
 class RegistrationError(GossipError, ValueError):
-    """A pool id, listener id or prefix is in use or reserved."""
+    """A pool id, listener id, prefix or topic is in use or reserved."""
 
 
 class UnknownPoolError(GossipError, LookupError):
@@ -186,7 +187,7 @@ class MigrationError(GossipError, RuntimeError):
 
 
 class Refusal(Enum):
-    """Why the receiving program didn't accept a reliable message."""
+    """Why a reliable message or a request was not taken."""
 
     QUEUE_FULL = "queue_full"
     """Its queue is full. Try again later."""
@@ -194,19 +195,49 @@ class Refusal(Enum):
     """It has neither a hook nor an open subscription for messages in that pool."""
     FAILED = "failed"
     """Its callback failed."""
+    UNKNOWN_TOPIC = "unknown_topic"
+    """The member doesn't serve the topic."""
+    TOPIC_FULL = "topic_full"
+    """The topic has as many unanswered requests as its `limit` allows. Try again later."""
+    LEAVING = "leaving"
+    """The member is leaving the pool."""
+    NO_MEMBER = "no_member"
+    """The pool has no live member of that name."""
+    UNSUPPORTED = "unsupported"
+    """The member doesn't support requests, for example because it is a Go node."""
+    UNREACHABLE = "unreachable"
+    """No connection to the member could be made, or it died before the request was sent."""
+    EXPIRED = "expired"
+    """The timeout expired before the request was sent, or before its handler began."""
+    BACKLOG = "backlog"
+    """This pool already has 64 MiB of pending requests or messages. Try again later."""
     OTHER = "other"
     """For a reason that this version does not know."""
 
 
 class NotTakenError(GossipError, RuntimeError):
-    """A reliable message reached the node, but its program didn't accept it and won't receive it."""
+    """The other program has not received a reliable message or a request, and never will."""
 
     reason: Refusal
-    """Why the receiver refused it."""
+    """Why it was not taken."""
 
     def __init__(self, text: str, reason: str | Refusal) -> None:
         super().__init__(text, reason)
         self.reason = Refusal(reason)
+
+    def __str__(self) -> str:
+        return str(self.args[0])
+
+
+class RequestError(GossipError, RuntimeError):
+    """The handler of a request has failed, or its server has dropped the request."""
+
+    text: str
+    """The reason that the other member gave."""
+
+    def __init__(self, description: str, text: str) -> None:
+        super().__init__(description, text)
+        self.text = text
 
     def __str__(self) -> str:
         return str(self.args[0])
@@ -221,10 +252,10 @@ class InternalError(GossipError, RuntimeError):
 
 
 class Rejected(GossipError):
-    """Raise this in `notify_alive` or `notify_merge` to refuse."""
+    """Raise this in `notify_alive` or `notify_merge` to refuse, or in a handler to fail its request."""
 
     reason: str
-    """The reason, which is logged."""
+    """The reason, which is logged, or sent to the caller of a request."""
 
     def __init__(self, reason: str = "the application refused") -> None:
         super().__init__(reason)

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Weak};
 
+use gossip_core::pool::api::request::IncomingRequest;
 use gossip_core::sim::guest::GuestEvent;
 use gossip_core::sim::world::World;
 use gossip_core::{AskId, EventKinds, Events, Notice, PoolId, Question, Time};
@@ -25,6 +26,7 @@ pub(crate) struct Item {
 enum Content {
     Notice(Notice),
     Question(AskId, Question),
+    Request(IncomingRequest),
     Alarm(u64),
     /// A subscription of the host has a new event, or has ended.
     Readable,
@@ -81,7 +83,9 @@ impl Router {
                         content: Content::Question(ask, question),
                     });
                 }
-                GuestEvent::Requested { .. } => {}
+                GuestEvent::Requested { host, life, request } => {
+                    self.outbox.push(Item { host: host.index(), life, content: Content::Request(request) });
+                }
                 GuestEvent::Alarm(number) => {
                     self.outbox.push(Item { host: 0, life: 0, content: Content::Alarm(number) })
                 }
@@ -117,6 +121,10 @@ pub(crate) fn to_python(py: Python<'_>, Item { host, life, content }: Item) -> P
             (hook.ok_or_else(|| errors::internal("an event of an unknown kind"))?, None)
         }
         Content::Question(AskId(ask), question) => (notice::question(py, &question)?, Some(ask)),
+        Content::Request(IncomingRequest { id, topic, message, .. }) => {
+            let args = (&*topic, notice::message(py, &message, &mut None)?, id.0).into_pyobject(py)?;
+            ((PyString::intern(py, "request"), args), None)
+        }
         Content::Alarm(number) => ((PyString::intern(py, "alarm"), (number,).into_pyobject(py)?), None),
         Content::Readable => ((PyString::intern(py, "readable"), PyTuple::empty(py)), None),
     };

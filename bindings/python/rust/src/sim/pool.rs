@@ -3,12 +3,13 @@
 //! Methods that don't wait have the same signatures as those of `_core.Pool`, so `gossip.BasePool` works with both.
 //! The others return the number of a task.
 
+use gossip_core::pool::api::request::{Rejection, RequestId};
 use gossip_core::pool::core::{BroadcastId, PoolCore, Task};
 use gossip_core::runtime::{OutcomeReader, metrics};
 use gossip_core::sim::world::World;
 use gossip_core::{
-    CommandError, Error, Joined, Machine, NodeName, Notice, PoolId, PoolStats, Readiness, SeedError, Step,
-    Target, TaskId, Time,
+    CommandError, Error, Joined, MAX_REQUEST_LEN, Machine, NodeName, Notice, PoolId, PoolStats, Readiness,
+    Refusal, SeedError, Step, Target, TaskId, Time,
 };
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyTuple};
@@ -76,6 +77,64 @@ impl SimulatedPool {
 
     fn send_reliable(&self, to: Peer, message: Payload, timeout: Option<f64>) -> PyResult<u64> {
         self.begin(Task::Send(to.into(), message.0.into()), timeout)
+    }
+
+    fn request(&self, to: Peer, topic: &str, data: Payload, timeout: f64) -> PyResult<u64> {
+        let (to, timeout) = (Target::from(to), convert::limit(Some(timeout)));
+        let begun = self
+            .world
+            .on_running_host(self.host, |sim, id| sim.world.request(id, to, topic, data.0, timeout))?;
+        begun.map(|TaskId(task)| task).map_err(refused)
+    }
+
+    /// Whether a request of the current process has ended.
+    fn is_request_done(&self, task: u64) -> PyResult<bool> {
+        self.world.read(|sim| {
+            sim.running(self.host).map_or(true, |id| sim.world.request_result(id, TaskId(task)).is_some())
+        })
+    }
+
+    /// The reply to a request that has ended, or its error.
+    fn request_result<'py>(&self, py: Python<'py>, task: u64, timeout: f64) -> PyResult<Bound<'py, PyBytes>> {
+        self.world.read(|sim| match sim.world.request_result(sim.running(self.host)?, TaskId(task)) {
+            Some(Ok(reply)) => Ok(PyBytes::new(py, reply)),
+            Some(Err(error)) => {
+                Err(errors::of_request(Error::of_request(error.clone(), convert::limit(Some(timeout)))))
+            }
+            None => Err(errors::internal("a request has not ended")),
+        })?
+    }
+
+    /// On a paused host, the request ends at its timeout instead.
+    fn cancel_request(&self, task: u64) -> PyResult<()> {
+        self.world.update(|sim| {
+            let id = sim.running(self.host)?;
+            if !sim.world.is_paused(id) {
+                sim.world.cancel_call(id, TaskId(task));
+            }
+            Ok(())
+        })?
+    }
+
+    fn serve(&self, topic: &str, limit: usize) -> PyResult<()> {
+        self.world.on_running_host(self.host, |sim, id| sim.world.serve(id, topic, limit))?.map_err(refused)
+    }
+
+    fn stop_serving(&self, topic: &str) -> PyResult<()> {
+        self.world.on_running_host(self.host, |sim, id| sim.world.stop_serving(id, topic))
+    }
+
+    /// Answers a request with a reply or a failure. With neither, it is not taken.
+    fn respond(&self, request: u64, reply: Option<Payload>, failure: Option<String>) -> PyResult<()> {
+        let size = reply.as_ref().map_or(0, |reply| reply.0.len());
+        let rejection = failure.map_or(Rejection::NotTaken(Refusal::UnknownTopic), Rejection::Failed);
+        let response = reply.map(|reply| reply.0.into()).ok_or(rejection);
+        self.world
+            .on_running_host(self.host, |sim, id| sim.world.respond(id, RequestId(request), response))?;
+        if size > MAX_REQUEST_LEN {
+            return Err(refused(CommandError::TooLarge { what: "reply", size, limit: MAX_REQUEST_LEN }));
+        }
+        Ok(())
     }
 
     fn ping(&self, to: Peer, timeout: Option<f64>) -> PyResult<u64> {

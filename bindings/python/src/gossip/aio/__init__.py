@@ -16,6 +16,7 @@ from ._dial import dial, open_connection
 from ._node import Gossip
 from ._pool import Pool
 from ._queues import AnyListener, Listener, Packets
+from ._request_server import RequestServer
 from ._server import Handler, Server, create_server, start_server
 from ._subscription import Subscription
 
@@ -27,6 +28,7 @@ __all__ = [
     "Listener",
     "Packets",
     "Pool",
+    "RequestServer",
     "Server",
     "Subscription",
     "create_server",

@@ -23,6 +23,7 @@ class Calls:
         self.core: _core.Calls = _core.Calls()
         self._face = socket.socket(fileno=self.core.face())
         self._loop: asyncio.AbstractEventLoop | None = None
+        self._is_watching = False
         self._futures: dict[int, asyncio.Future[Any]] = {}
         self._on_progress: dict[int, Callable[[Any], object]] = {}
 
@@ -46,8 +47,9 @@ class Calls:
             raise ClosedError("node or pool is shut down")
         number = begin(*arguments)
         future: asyncio.Future[Any] = loop.create_future()
-        if not self._futures:
+        if not self._is_watching:
             loop.add_reader(self._face.fileno(), self._drain)
+            self._is_watching = True
         self._futures[number] = future
         if on_progress is not None:
             self._on_progress[number] = on_progress
@@ -57,7 +59,9 @@ class Calls:
             self._on_progress.pop(number, None)
             if self._futures.pop(number, None) is not None:
                 self.core.forget(number)
-            self._unwatch_if_idle()
+            # Not now: the task may make its next call at once, and each change costs a system call.
+            if not self._futures and not loop.is_closed():
+                loop.call_soon(self._unwatch_if_idle)
 
     def close(self) -> None:
         """Fails all pending calls with `ClosedError`."""
@@ -90,7 +94,6 @@ class Calls:
                 future.set_result(value)
             else:
                 future.set_exception(error)
-        self._unwatch_if_idle()
 
     def _report_progress(self, number: int, value: Any, future: asyncio.Future[Any]) -> None:
         try:
@@ -106,6 +109,7 @@ class Calls:
 
     def _unwatch_if_idle(self) -> None:
         """Stops watching the file descriptor if no call is pending."""
-        if not self._futures and self._loop is not None and not self._loop.is_closed():
-            if self._face.fileno() >= 0:
+        if self._is_watching and not self._futures and self._face.fileno() >= 0:
+            self._is_watching = False
+            if self._loop is not None and not self._loop.is_closed():
                 self._loop.remove_reader(self._face.fileno())

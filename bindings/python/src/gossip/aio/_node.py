@@ -204,7 +204,8 @@ class Gossip(BaseNode, EventSource):
         dispatchers = {pool._dispatcher for pool in self._pools.values() if pool._dispatcher}
         # Another pool may have taken the id of one that has been shut down.
         dispatchers.update(ending for ending in self._sync._ending if isinstance(ending, Dispatcher))
-        await asyncio.gather(*(dispatcher.ended(left) for dispatcher in dispatchers))
+        servers = [ending for pool in self._pools.values() for ending in pool._end_servers(left)]
+        await asyncio.gather(*(dispatcher.ended(left) for dispatcher in dispatchers), *servers)
         self._release()
 
     def _source(self) -> SyncGossip:

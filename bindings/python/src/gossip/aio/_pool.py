@@ -1,16 +1,19 @@
 """The asyncio API of a pool."""
 
+import asyncio
 import socket
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from typing import Literal, overload
 
 from .._address import Endpoint, Peer, Seconds, Target, as_bytes, is_address, limit, seconds
 from .._arguments import (
     as_predicate,
+    check_topic,
     complete_report,
     migration_request,
     poll_interval,
+    positive,
     seed_of,
     seeds_of,
     timeout_text,
@@ -19,6 +22,7 @@ from .._base_pool import BasePool
 from .._diagnosis import Diagnosis
 from .._dispatcher import HOOKS_END
 from .._events import CHANGES
+from .._handler import TopicHandler
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._pool import Pool as SyncPool
 from .._types import Buffer, Delivery, JoinResult, Member, Message, Readiness, host_port
@@ -26,6 +30,7 @@ from .._wait import deadline_of, left, monotonic
 from ._calls import Calls
 from ._dial import dial, dial_in_thread
 from ._dispatcher import Dispatcher
+from ._request_server import RequestServer
 from ._source import EventSource
 from ._subscription import Subscription
 from ._thread import threaded
@@ -107,9 +112,13 @@ class Pool(BasePool, EventSource):
         self._calls.bind()
         deadline = deadline_of(limit(timeout))
         await threaded(self._sync.shutdown, timeout)
-        if self._dispatcher:
-            rest = left(deadline)
-            await self._dispatcher.ended(HOOKS_END if rest is None else min(rest, HOOKS_END))
+        rest = left(deadline)
+        wait = HOOKS_END if rest is None else min(rest, HOOKS_END)
+        await asyncio.gather(*self._end_servers(wait), *([self._dispatcher.ended(wait)] if self._dispatcher else []))
+
+    def _end_servers(self, timeout: float) -> list[Awaitable[None]]:
+        """Coroutines that wait for the running handlers of a pool that has been shut down, and then cancel them."""
+        return [server._end(timeout) for server in self._sync._servers.copy() if isinstance(server, RequestServer)]
 
     async def broadcast(self, message: Buffer, *, name: str | Buffer = b"", timeout: Seconds | None = 0.0) -> None:
         """Sends a message to every other member, exactly once.
@@ -160,20 +169,54 @@ class Pool(BasePool, EventSource):
     async def send_reliable(self, target: Target, message: Buffer, *, timeout: Seconds | None = None) -> Delivery:
         """Sends a message to one node over TCP, and returns when it has arrived. It is never delivered twice.
 
-        `target` is a `Member`, a member's name or an address. Connections are reused for a few seconds.
+        `target` is a `Member`, a member's name or an address. Messages to a member arrive in the order of the calls,
+        unless it is a Go node or doesn't support requests.
 
         `NotTakenError` means that the receiving program won't get the message. `ConnectionRefusedError` and other
         failures to connect mean that nothing was sent. After `ConnectionResetError`, or a `TimeoutError` on an open
         connection, the message may have arrived.
 
-        The default timeout is `tcp_timeout`. If the call is cancelled, the connection is closed, and the message may
-        have arrived.
+        The default timeout is `tcp_timeout`. If the call is cancelled, the message may still arrive.
         """
         wait = limit(self.config.tcp_timeout if timeout is None else timeout)
         deadline = deadline_of(wait)
         to = await self._peer(target, wait)
         sent = await self._calls.run(self._calls.core.send_reliable, self._core, to, message, left(deadline))
         return Delivery.ACKNOWLEDGED if sent else Delivery.CLOSED
+
+    async def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None) -> bytes:
+        """Sends a request to a member, which may be this node, and returns the reply of its handler for `topic`.
+
+        `member` is a `Member`, or a member's name or IP address and port. Request and reply have up to 1 MiB. The default
+        timeout is `tcp_timeout`. The handler runs at most once:
+
+        - `NotTakenError`: it never runs, so you can safely ask another member.
+        - `RequestError`: it has failed.
+        - `TimeoutError` or `ConnectionError`: it may have run, or may still run. The same holds after a cancellation or a shutdown.
+        """
+        wait, calls = seconds(self._config.tcp_timeout if timeout is None else timeout), self._calls
+        reply: bytes = await calls.run(
+            calls.core.request, self._core, self._callee(member), check_topic(topic), data, wait
+        )
+        return reply
+
+    def serve(
+        self, topic: str, handler: Callable[[Message], Awaitable[Buffer] | Buffer], *, limit: int = 1024
+    ) -> RequestServer:
+        """Answers the requests for `topic` with the result of `handler`, from now until the server is closed.
+
+        Each request gets a task, and those of one member start in the order of its calls. Beyond `limit` unanswered
+        requests, callers get `NotTakenError`. A request whose timeout expires in the queue isn't handled.
+
+        If the handler raises an exception, the caller gets a `RequestError`, and the exception is logged to
+        `gossip.delegate`. Raise `Rejected` to fail a request without that log record. Raises `RegistrationError` if the
+        topic is already served.
+        """
+        loop, checked = self._calls.bind(), TopicHandler(self, check_topic(topic), handler)
+        queue = self._core.serve(topic, positive(limit, "limit"))
+        server = RequestServer(self._sync, queue, checked, loop)
+        server._watch(queue.fileno)
+        return server
 
     async def dial(self, target: Target, id: int | None = None, *, timeout: Seconds | None = None) -> socket.socket:
         """Connects to the listener `id` of a member, like `gossip.aio.dial`, but also accepts the member's name."""

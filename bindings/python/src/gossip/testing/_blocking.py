@@ -6,11 +6,12 @@ from functools import wraps
 from typing import Any, TypeVar
 
 from .._address import Seconds, as_bytes, limit
-from .._arguments import as_predicate
+from .._arguments import as_predicate, check_topic, positive
 from .._events import Call
 from .._pool import Pool
+from .._request_server import RequestServer, blocking_handler
 from .._subscription import Subscription
-from .._types import Buffer, Readiness
+from .._types import Buffer, Message, Readiness
 from ._loop import Loop
 from ._subscription import HANG_LIMIT, finite
 from ._task import Task
@@ -41,6 +42,7 @@ class BlockingPool(Pool):
     leave = _blocking(Pool.leave)
     migrate = _blocking(Pool.migrate)
     ping = _blocking(Pool.ping)
+    request = _blocking(Pool.request)
     send = _blocking(Pool.send)
     send_reliable = _blocking(Pool.send_reliable)
     update_node = _blocking(Pool.update_node)
@@ -53,6 +55,15 @@ class BlockingPool(Pool):
 
     def broadcast(self, message: Buffer, *, name: str | Buffer = b"", timeout: Seconds | None = 0.0) -> None:
         self._wait(self._node._broadcast(as_bytes(name), message, limit(timeout)), timeout)
+
+    def serve(
+        self, topic: str, handler: Callable[[Message], Buffer], *, limit: int = 1024, threads: int = 1
+    ) -> RequestServer:
+        positive(threads, "threads")
+        checked = blocking_handler(self, check_topic(topic), handler)
+        self._node._check_up()
+        server: RequestServer = self._node._topics.serve_blocking(checked, positive(limit, "limit"))
+        return server
 
     def wait_ready(self, timeout: Seconds | None = 30.0) -> Readiness:
         readiness: Readiness = self._wait(self._node.wait_ready(timeout), timeout)

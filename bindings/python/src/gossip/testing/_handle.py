@@ -7,6 +7,8 @@ from typing import Any, TypeVar
 from weakref import WeakSet
 
 from .. import _core
+from .._address import Peer
+from .._types import Buffer
 from ..errors import ClosedError
 
 __all__ = ["Handle", "Operation"]
@@ -33,7 +35,7 @@ class Operation:
         self.result = result
 
     def cancel(self) -> None:
-        """Drops a broadcast that is still waiting. Commands continue."""
+        """Ends a request, or drops a broadcast that is still waiting. Commands continue."""
         if self._drop is not None and not self.is_done():
             self._drop()
             self.settle(partial(_raise, CancelledError()))
@@ -60,6 +62,17 @@ class Handle:
         """Begins and follows a wait until the node is ready."""
         number = self._pool.wait_ready(timeout)
         operation = Operation(partial(self._pool.is_done, number), partial(self._pool.readiness, number))
+        self._operations.add(operation)
+        return operation
+
+    def request(self, to: Peer, topic: str, data: Buffer, timeout: float) -> Operation:
+        """Begins and follows a request."""
+        number = self._pool.request(to, topic, data, timeout)
+        operation = Operation(
+            partial(self._pool.is_request_done, number),
+            partial(self._pool.request_result, number, timeout),
+            partial(self._pool.cancel_request, number),
+        )
         self._operations.add(operation)
         return operation
 

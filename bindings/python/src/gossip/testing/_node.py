@@ -16,6 +16,7 @@ from ..errors import UnknownMemberError
 from ._dispatcher import Answer, Dispatcher
 from ._loop import new_loop
 from ._pool import SimulatedPool
+from ._request_server import Topics
 from ._subscription import Messages
 from ._task import CoroutineTask, Task, Timer
 from ._values import Heard, Traffic
@@ -173,12 +174,14 @@ class Node(SimulatedPool):
         self._boot += 1
         self._random = Random(name_of(f"{self._clock.seed}/{self.name}/{self._boot}"))
         self._loop = new_loop(self._clock, self.name)
+        self._topics = Topics(self._pool, self._loop)
         self._is_open = True
         try:
             with self._loop.entered():
                 self._delegate = None if self._make_delegate is None else self._make_delegate(self)
             self._caller = self._sync._caller = self._hooks = Dispatcher(self._loop, self.id, self._delegate)
             start_host(self._hooks.hooks)
+            self._topics.start()
         except BaseException:
             self._boot, self._is_open = self._boot - 1, False
             self._loop.close()
@@ -197,11 +200,14 @@ class Node(SimulatedPool):
     def _end(self, how: Callable[[int], None]) -> None:
         self._host.stop(partial(how, self._index), f"{self.name} crashed before the task was done")
         self._is_open = False
+        self._topics.stop()
         self._loop.close()
 
     def _handle(self, hook: str, boot: int, args: tuple[Any, ...], ask: int | None) -> None:
         if hook == "readable":
             self._readers.wake()
+        elif hook == "request" and boot == self._boot:
+            self._loop.execute("a handler", partial(self._topics.deliver, *args))
         elif boot == self._boot:
             timeout = seconds(self.config.query_timeout)
             answer = None if ask is None else Answer(self._clock, (self._index, boot, ask), timeout)

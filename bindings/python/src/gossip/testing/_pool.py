@@ -6,27 +6,29 @@
 import asyncio
 import re
 import socket
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from ipaddress import ip_address
 from typing import Any, Literal, NoReturn, TypeAlias, TypeVar, cast, overload
 
 from .. import _core, aio
 from .._address import Endpoint, Peer, Seconds, as_bytes, count, joined, limit, name_of, seconds, split
-from .._arguments import complete_report, migration_request, seed_of
+from .._arguments import check_topic, complete_report, migration_request, positive, seed_of
 from .._base_pool import BasePool
 from .._config import PoolConfig
 from .._diagnosis import Diagnosis, Explanation
 from .._dispatcher import HOOKS_END, current_hook_runner
 from .._events import Call
+from .._handler import TopicHandler
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._subscription import Subscription
-from .._types import Buffer, Delivery, HostPort, JoinResult, Member, Readiness
+from .._types import Buffer, Delivery, HostPort, JoinResult, Member, Message, Readiness
 from ..errors import ClosedError, JoinError
 from ._blocking import BlockingPool
 from ._clock import POLL, Clock
 from ._dispatcher import Dispatcher
 from ._handle import Handle
 from ._loop import Loop, new_loop
+from ._request_server import Topics
 from ._subscription import BlockingSubscription, Readers
 from ._task import CoroutineTask, Task
 
@@ -59,6 +61,7 @@ class SimulatedPool(aio.Pool):
         self._pool = cast(_core.SimulatedPool, self._host)
         self._loop = new_loop(clock, name)
         self._hooks = Dispatcher(self._loop, config.id, None)
+        self._topics = Topics(self._pool, self._loop)
         self._readers = Readers()
         self._is_open = True
         self._shut_down_at: float | None = None
@@ -166,16 +169,21 @@ class SimulatedPool(aio.Pool):
     def shutdown(self, timeout: Seconds | None = 5.0) -> Task[None]:
         """Stops the pool without notifying the other members. The application's tasks and timers keep running.
 
-        As in a real pool, the task waits up to a second for the delegate's hooks, and then cancels them.
+        As in a real pool, the task waits up to a second for hooks and handlers, and then cancels them.
         """
         wait, hooks = limit(timeout), self._hooks
         if self._is_open:
             self._host.shut_down(f"{self.name} was shut down before the task was done")
             self._is_open, self._shut_down_at = False, self._clock.now
-        has_work = hooks.hooks and (self._shut_down_at == self._clock.now or hooks.is_busy())
+        servers = self._topics.stop()
+        has_work = servers or (hooks.hooks and (self._shut_down_at == self._clock.now or hooks.is_busy()))
         if not has_work or self._loop.is_closed() or current_hook_runner.get() is hooks:
             return self._finished("shutdown")
-        return CoroutineTask(self._loop, hooks.ended(HOOKS_END if wait is None else min(wait, HOOKS_END)), quiet=True)
+
+        async def ended(timeout: float) -> None:
+            await asyncio.gather(hooks.ended(timeout), *(server._end(timeout) for server in servers))
+
+        return CoroutineTask(self._loop, ended(HOOKS_END if wait is None else min(wait, HOOKS_END)), quiet=True)
 
     def broadcast(self, message: Buffer, *, name: str | Buffer = b"", timeout: Seconds | None = 0.0) -> Any:
         """Sends a message to every other member. You can await the result, but don't have to.
@@ -207,6 +215,25 @@ class SimulatedPool(aio.Pool):
         """Sends a message to one member over TCP. The task is done when the message has arrived or failed."""
         number = self._pool.send_reliable(self._resolve(target), message, limit(timeout))
         return self._task("send", number, lambda acked: Delivery.ACKNOWLEDGED if acked else Delivery.CLOSED)
+
+    def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None) -> Task[bytes]:
+        """Sends a request to a member. The task's result is the reply of its handler for `topic`."""
+        to = self._callee(member.name if isinstance(member, SimulatedPool) else member)
+        wait = seconds(self.config.tcp_timeout if timeout is None else timeout)
+        operation = self._host.request(to, check_topic(topic), data, wait)
+        return Task(
+            f"request of {self.name}", lambda: operation.is_done(), lambda: operation.result(), operation.cancel
+        )
+
+    def serve(
+        self, topic: str, handler: Callable[[Message], Awaitable[Buffer] | Buffer], *, limit: int = 1024
+    ) -> aio.RequestServer:
+        """Answers the requests for `topic`, until the server is closed or the process ends.
+
+        As in a real pool, an exception of the handler is logged, and the caller gets a `RequestError`.
+        """
+        self._check_up()
+        return self._topics.serve(TopicHandler(self, check_topic(topic), handler), positive(limit, "limit"))
 
     def dial(self, target: Target, id: int | None = None, *, timeout: Seconds | None = None) -> NoReturn:
         """Raises `NotImplementedError`, because a simulation has no sockets."""

@@ -45,9 +45,9 @@ class Task(Coroutine[Any, Any, T], Generic[T]):
         return self._read()
 
     def cancel(self) -> None:
-        """Cancels a coroutine that `run` has started, or a broadcast that waits for room.
+        """Cancels a coroutine that `run` has started, a request, or a broadcast that waits for room.
 
-        Network operations, such as a join, continue.
+        Other network operations, such as a join, continue.
         """
         if self._cancel is not None:
             self._cancel()

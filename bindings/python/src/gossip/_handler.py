@@ -1,0 +1,86 @@
+"""Calls the handler of a topic, and answers the request. Threads, asyncio and the simulator all use it."""
+
+from collections.abc import Callable
+from typing import Any, Protocol
+
+from ._base_pool import BasePool
+from ._types import Message
+from .errors import Rejected
+
+__all__ = ["CLOSE_TIMEOUT", "RequestSource", "Responder", "TopicHandler"]
+
+CLOSE_TIMEOUT = 5.0
+"""Seconds that the end of a server's block waits for the requests that it has taken."""
+
+TEXT_MAX = 1000
+"""Characters of an exception's text that the caller gets."""
+
+
+class Responder(Protocol):
+    """Answers one request. Only the first answer counts."""
+
+    def reply(self, data: Any, /) -> None: ...
+    def fail(self, text: str, /) -> None: ...
+    def decline(self) -> None: ...
+
+
+class RequestSource(Protocol):
+    """The queued requests of one topic."""
+
+    def take(self, limit: int, /) -> list[Any] | None:
+        """Returns pairs of message fields and responder without waiting, or `None` if it is closed and empty."""
+        ...
+
+    def close(self) -> None:
+        """Refuses further requests."""
+
+
+class TopicHandler:
+    """The program's function for one topic."""
+
+    def __init__(self, pool: BasePool, topic: str, function: Callable[[Message], Any]) -> None:
+        if not callable(function):
+            raise TypeError(f"handler must be a function, not {type(function).__name__}")
+        self.topic: str = topic
+        self.pool_id: int = pool.id
+        self._pool = pool
+        self._function = function
+
+    def call(self, fields: tuple[Any, ...], responder: Responder) -> None:
+        """Answers a request with a handler that is a plain function."""
+        try:
+            self.finish(responder, self._function(Message._from_core(self.pool_id, fields)))
+        # SystemExit too: it would silently end the thread.
+        except BaseException as error:
+            self.fail(responder, error)
+
+    def begin(self, fields: tuple[Any, ...]) -> Any:
+        """Calls the handler, and returns its result, which may be a coroutine."""
+        return self._function(Message._from_core(self.pool_id, fields))
+
+    def finish(self, responder: Responder, reply: object) -> None:
+        """Sends the handler's result. Raises `TypeError` or `MessageTooLargeError` if that is impossible."""
+        if not isinstance(reply, (bytes, bytearray, memoryview)):
+            raise TypeError(f"the handler must return bytes, not {type(reply).__name__}")
+        responder.reply(reply)
+
+    def fail(self, responder: Responder, error: BaseException) -> None:
+        """Fails a request because of an exception."""
+        if isinstance(error, Rejected):
+            return responder.fail(_text_of(error))
+        from ._logging import delegates, safely
+
+        self._pool._caller.errors += 1
+        try:
+            text = "pool %d: the handler of topic %r raised an exception; the request has failed"
+            safely(lambda: delegates.error(text, self.pool_id, self.topic, exc_info=error))
+        finally:
+            responder.fail(f"{type(error).__name__}: {_text_of(error)}".removesuffix(": "))
+
+
+def _text_of(error: BaseException) -> str:
+    """The text of an exception, as valid UTF-8."""
+    try:
+        return str(error)[:TEXT_MAX].encode(errors="backslashreplace").decode()
+    except Exception:
+        return ""

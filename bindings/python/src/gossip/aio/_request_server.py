@@ -1,0 +1,165 @@
+"""The tasks that answer the requests of a topic."""
+
+import asyncio
+import os
+from collections.abc import Callable
+from contextlib import suppress
+from inspect import isawaitable
+from types import TracebackType
+from typing import Any, Self
+
+from .._address import Seconds, limit
+from .._dispatcher import current_hook_runner, waiting_for
+from .._handler import CLOSE_TIMEOUT, RequestSource, Responder, TopicHandler
+from ..errors import ForkedError
+from ._time_limit import time_limit
+from ._watch import BATCH
+
+__all__ = ["RequestServer"]
+
+CANCEL_TIMEOUT = 1.0
+"""Seconds that handlers get to end after their cancellation."""
+
+
+class RequestServer:
+    """Answers the requests for one topic, each in a task of its own. `Pool.serve` creates it.
+
+    It serves until the end of its `async with` block, until `close`, or until its pool is shut down. The end of the
+    block waits up to 5 s for the requests that were already taken, and then cancels their handlers.
+    """
+
+    def __init__(
+        self, pool: Any, source: RequestSource, handler: TopicHandler, loop: asyncio.AbstractEventLoop
+    ) -> None:
+        self._pool = pool
+        self._source: RequestSource | None = source
+        self._handler = handler
+        self._loop = loop
+        self._process = os.getpid()
+        self._watched = -1
+        self._tasks: dict[asyncio.Task[None], Responder] = {}
+        self._is_aborted = False
+        self._is_empty = asyncio.Event()
+        """Set when the source is closed, and each of its requests has a task."""
+        pool._servers.add(self)
+
+    @property
+    def topic(self) -> str:
+        """The topic that it serves."""
+        return self._handler.topic
+
+    @property
+    def closed(self) -> bool:
+        """Whether it has stopped taking requests."""
+        return self._source is None or self._is_aborted
+
+    def close(self) -> None:
+        """Stops taking requests, so that callers get `NotTakenError`. Those that were taken are still answered."""
+        if self._source is not None and self._process == os.getpid():
+            self._source.close()
+            while self._source is not None:
+                self._on_readable()
+
+    async def drain(self, timeout: Seconds | None) -> bool:
+        """Waits until the server is closed and has answered all requests. Returns false if the timeout expires first.
+
+        It closes nothing, so call `close` before it. A handler doesn't wait for itself.
+        """
+        if self._process != os.getpid():
+            return True
+        try:
+            async with time_limit(limit(timeout)):
+                await self._is_empty.wait()
+                with waiting_for(self._tasks) as tasks:
+                    if tasks:
+                        await asyncio.wait(tasks)
+        except TimeoutError:
+            return False
+        return True
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None, /
+    ) -> None:
+        await self._end(CLOSE_TIMEOUT)
+
+    def __repr__(self) -> str:
+        return f"<gossip.aio.RequestServer for {self.topic!r}, {'closed' if self.closed else 'open'}>"
+
+    def _watch(self, fileno: Callable[[], int]) -> None:
+        """Reads the source whenever its file descriptor is readable."""
+        try:
+            self._watched = fileno()
+            self._loop.add_reader(self._watched, self._on_readable)
+        except BaseException:
+            self.close()
+            raise
+
+    async def _end(self, timeout: float) -> None:
+        """Closes the server, waits for its handlers, and cancels those that take longer."""
+        self.close()
+        try:
+            if await self.drain(timeout):
+                return
+        except asyncio.CancelledError:
+            self._cancel_handlers()
+            raise
+        self._cancel_handlers()
+        await self.drain(min(timeout, CANCEL_TIMEOUT))
+
+    def _cancel_handlers(self) -> None:
+        with waiting_for(self._tasks) as tasks:
+            for task in tasks:
+                # The handler may ignore the cancellation.
+                self._tasks[task].fail("the server has stopped")
+                task.cancel()
+
+    def _abort(self) -> None:
+        self._is_aborted = True
+        if (source := self._source) is not None:
+            # This makes the file descriptor readable, and the loop does the rest.
+            with suppress(ForkedError):
+                source.close()
+
+    def _join(self, deadline: float | None) -> bool:
+        """Doesn't wait, because a thread must not wait for the loop."""
+        return True
+
+    def _on_readable(self) -> None:
+        if self._source is None:
+            return
+        if (requests := self._source.take(BATCH)) is None:
+            if self._watched >= 0 and not self._loop.is_closed():
+                self._loop.remove_reader(self._watched)
+            self._source = None
+            self._is_empty.set()
+            return self._release_if_ended()
+        for fields, responder in requests:
+            if self._is_aborted or self._loop.is_closed():
+                responder.decline()
+            else:
+                task = self._loop.create_task(self._answer(fields, responder))
+                self._tasks[task] = responder
+                task.add_done_callback(self._task_ended)
+
+    async def _answer(self, fields: tuple[Any, ...], responder: Responder) -> None:
+        current_hook_runner.set(asyncio.current_task())
+        try:
+            reply = self._handler.begin(fields)
+            self._handler.finish(responder, await reply if isawaitable(reply) else reply)
+        except (asyncio.CancelledError, GeneratorExit, KeyboardInterrupt, SystemExit):
+            raise
+        # Not only `Exception`: `pytest.fail`, for example, would otherwise not be logged.
+        except BaseException as error:
+            self._handler.fail(responder, error)
+
+    def _task_ended(self, task: asyncio.Task[None]) -> None:
+        # This has no effect on a request that was answered.
+        self._tasks.pop(task).fail("the handler was cancelled")
+        self._release_if_ended()
+
+    def _release_if_ended(self) -> None:
+        if self._source is None and not self._tasks:
+            self._pool._servers.discard(self)

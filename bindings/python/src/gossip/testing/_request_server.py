@@ -1,0 +1,129 @@
+"""Serves the topics of a simulated node."""
+
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from .. import _core, aio
+from .._handler import TopicHandler
+from .._request_server import RequestServer
+from .._types import Buffer
+from ..errors import RegistrationError
+from ._loop import Loop
+
+__all__ = ["Topics"]
+
+
+class _Responder:
+    """Answers one request, like `_core.Responder`."""
+
+    def __init__(self, topics: "Topics", number: int) -> None:
+        self._topics = topics
+        self._number: int | None = number
+
+    def reply(self, data: Buffer) -> None:
+        self._answer(data, None)
+
+    def fail(self, text: str) -> None:
+        self._answer(None, text)
+
+    def decline(self) -> None:
+        self._answer(None, None)
+
+    def _answer(self, data: Buffer | None, failure: str | None) -> None:
+        number, self._number = self._number, None
+        if number is not None:
+            self._topics.command("respond", number, data, failure)
+
+
+class _Source:
+    """The queued requests of one topic, like `_core.Server`."""
+
+    def __init__(self, topics: "Topics", topic: str, limit: int) -> None:
+        self.limit = limit
+        self.requests: deque[tuple[tuple[Any, ...], _Responder]] = deque()
+        self.on_readable: Callable[[], None] = lambda: None
+        self._topics = topics
+        self._topic = topic
+        self._is_closed = False
+
+    def take(self, limit: int) -> list[Any] | None:
+        if self._is_closed and not self.requests:
+            return None
+        return [self.requests.popleft() for _ in range(min(limit, len(self.requests)))]
+
+    def close(self) -> None:
+        if not self._is_closed:
+            self._is_closed = True
+            self._topics.remove(self._topic)
+
+
+class Topics:
+    """The topics that one simulated process serves. The delegate's constructor may add some before the pool runs."""
+
+    def __init__(self, pool: _core.SimulatedPool, loop: Loop) -> None:
+        self._pool = pool
+        self._is_running = False
+        self._loop = loop
+        self._sources: dict[str, _Source] = {}
+        # The order of a set would differ between runs.
+        self._in_order: list[aio.RequestServer] = []
+        # The attribute of a real pool, in which its servers register.
+        self._servers: set[aio.RequestServer] = set()
+
+    def serve(self, handler: TopicHandler, limit: int) -> aio.RequestServer:
+        """Serves a topic with tasks."""
+        source = self._add(handler.topic, limit)
+        server = aio.RequestServer(self, source, handler, self._loop)
+        self._in_order.append(server)
+        source.on_readable = server._on_readable
+        return server
+
+    def serve_blocking(self, handler: TopicHandler, limit: int) -> RequestServer:
+        """Serves a topic with a plain function, which takes no virtual time."""
+        source = self._add(handler.topic, limit)
+        source.on_readable = lambda: handler.call(*source.requests.popleft())
+        return RequestServer(self, source, handler)
+
+    def start(self) -> None:
+        """Registers the topics with the pool, which has just started."""
+        self._is_running = True
+        for topic, source in self._sources.items():
+            self._pool.serve(topic, source.limit)
+
+    def stop(self) -> list[aio.RequestServer]:
+        """Closes all topics, because the pool has stopped. Returns the servers whose handlers may still be running."""
+        self._is_running = False
+        for source in list(self._sources.values()):
+            source.close()
+        servers = [server for server in self._in_order if server in self._servers]
+        for server in servers:
+            server.close()
+        return servers
+
+    def deliver(self, topic: str, fields: tuple[Any, ...], number: int) -> None:
+        """Passes a request to its handler."""
+        if (source := self._sources.get(topic)) is None:
+            return _Responder(self, number).decline()
+        source.requests.append((fields, _Responder(self, number)))
+        source.on_readable()
+
+    def remove(self, topic: str) -> None:
+        """Stops serving a topic."""
+        del self._sources[topic]
+        self.command("stop_serving", topic)
+
+    def command(self, method: str, *args: object) -> None:
+        """Calls a method of the pool: now, after a pause, or never if the pool has stopped."""
+        if self._loop.is_paused:
+            self._loop.execute("a handler", partial(self.command, method, *args))
+        elif self._is_running:
+            getattr(self._pool, method)(*args)
+
+    def _add(self, topic: str, limit: int) -> _Source:
+        if topic in self._sources:
+            raise RegistrationError(f"topic {topic!r} is already served; close its server first")
+        self.command("serve", topic, limit)
+        source = self._sources[topic] = _Source(self, topic, limit)
+        return source

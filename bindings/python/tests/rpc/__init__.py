@@ -1,0 +1,1 @@
+"""Requests: `request` and `serve`."""

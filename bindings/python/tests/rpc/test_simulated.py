@@ -1,0 +1,70 @@
+"""Requests in a simulation: the blocking API, and the faults of a process."""
+
+import asyncio
+
+import gossip
+import pytest
+from gossip import Message
+from gossip.testing import Node, Simulation
+from simulated import joined
+
+
+class Named(gossip.Delegate):
+    """Serves the node's name from its constructor."""
+
+    def __init__(self, node: Node) -> None:
+        node.sync.serve("name", lambda _: node.name.encode())
+
+
+def test_blocking_requests_advance_the_simulation() -> None:
+    with Simulation(1) as sim:
+        a, b = joined(sim, 2)
+        with b.sync.serve("divide", lambda request: b"%d" % (12 // int(request.data))) as server:
+            assert a.sync.request(b.name, "divide", b"4", timeout=1) == b"3"
+            with pytest.raises(gossip.RequestError, match="ZeroDivisionError"):
+                a.sync.request(b.name, "divide", b"0")
+        assert server.closed and server.drain(0)
+        with pytest.raises(gossip.NotTakenError):
+            a.sync.request(b.name, "divide", b"4")
+
+
+def test_a_delegate_serves_again_after_a_restart_and_the_test_does_not() -> None:
+    with Simulation(1) as sim:
+        a, b = joined(sim, 2, delegate=Named)
+        server = b.serve("other", lambda _: b"")
+        assert sim.wait(a.request(b, "name", b"")) == b"n001"
+        b.restart()
+        sim.wait(b.join([a]))
+        sim.run_until(sim.agreed)
+        assert server.closed and sim.wait(a.request(b, "name", b"")) == b"n001"
+        with pytest.raises(gossip.NotTakenError):
+            sim.wait(a.request(b, "other", b""))
+
+
+def test_a_pause_delays_a_request_and_a_kill_leaves_it_in_doubt() -> None:
+    handled: list[bytes] = []
+
+    async def slow(request: Message) -> bytes:
+        handled.append(request.data)
+        await asyncio.sleep(0.5)
+        return request.data
+
+    with Simulation(1) as sim:
+        a, b = joined(sim, 2)
+        b.serve("t", slow)
+        b.pause()
+        delayed = a.request(b, "t", b"delayed")
+        sim.advance(1)
+        assert not delayed.done and handled == []
+        b.resume()
+        assert sim.wait(delayed) == b"delayed"
+
+        lost = a.request(b, "t", b"lost")
+        sim.run_until(lambda: b"lost" in handled)
+        b.kill()
+        with pytest.raises(ConnectionError) as caught:
+            sim.wait(lost)
+        assert caught.type is ConnectionError
+        with pytest.raises(gossip.NotTakenError):
+            sim.wait(a.request(b, "t", b"never"))
+        assert handled == [b"delayed", b"lost"]
