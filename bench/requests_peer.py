@@ -1,0 +1,193 @@
+"""A server or a caller of requests, with this library or with Zenoh.
+
+    requests_peer.py SETTINGS             serves: each reply repeats the request
+    requests_peer.py SETTINGS ADDRESS     calls that server; each line of input, `CALLERS SECONDS`, is a measurement
+
+SETTINGS is a list of words with commas. Both run until their input ends.
+
+    gossip, asyncio, zenoh      the API
+    key                         for this library: with a key
+    tls=FOLDER                  for Zenoh: with TLS, and the files ca.pem, server.pem and server.key of that folder
+    direct                      for Zenoh: its network thread calls the handler, instead of a thread of Python
+    lowlatency                  for Zenoh: the transport of that name, which writes from the caller's thread
+"""
+
+import asyncio
+import json
+import socket
+import sys
+import threading
+from collections.abc import Callable
+from importlib import import_module
+from pathlib import Path
+from random import Random
+from time import perf_counter
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "bindings/python/src"))
+
+DATA = Random(0).randbytes(100)
+TOPIC = "echo"
+TIMEOUT = 10.0
+
+Settings = dict[str, str]
+
+
+def announce(host: str, port: int) -> None:
+    """Tells the harness that this process is ready."""
+    print(json.dumps({"addr": f"{host}:{port}"}), flush=True)
+
+
+def report(calls: int, begun: float) -> None:
+    """Prints a measurement that ends now."""
+    seconds = perf_counter() - begun
+    print(json.dumps({"rate": calls / seconds, "round trip": seconds / calls}), flush=True)
+
+
+def measure(call: Callable[[], bytes]) -> None:
+    """For each line of input, lets so many threads make one call after the other."""
+
+    def run(end: float, counts: list[int]) -> None:
+        count = 0
+        while perf_counter() < end:
+            assert call() == DATA
+            count += 1
+        counts.append(count)
+
+    for line in sys.stdin:
+        callers, seconds = line.split()
+        counts: list[int] = []
+        # Opens the connection again, if it was idle for long.
+        call()
+        begun = perf_counter()
+        threads = [threading.Thread(target=run, args=(begun + float(seconds), counts)) for _ in range(int(callers))]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+        assert len(counts) == len(threads), "a call has failed"
+        report(sum(counts), begun)
+
+
+def configs(settings: Settings, server: str | None) -> tuple[Any, Any]:
+    """The configurations of a node and its pool."""
+    import gossip
+
+    node = gossip.Config(name="caller" if server else "server", bind_addr="127.0.0.1", bind_port=0)
+    return node, gossip.PoolConfig.lan(1, keys=[bytes(range(32))] if "key" in settings else [])
+
+
+def with_gossip(settings: Settings, server: str | None) -> None:
+    """Serves or calls with the blocking API."""
+    import gossip
+
+    node_config, pool_config = configs(settings, server)
+    with gossip.Gossip(node_config) as node:
+        pool = node.register_pool(pool_config)
+        if server is None:
+            with pool.serve(TOPIC, lambda request: request.data):
+                announce(*node.address)
+                sys.stdin.read()
+        else:
+            pool.join([server], timeout=TIMEOUT)
+            pool.wait_for(2, timeout=TIMEOUT)
+            announce(*node.address)
+            measure(lambda: pool.request("server", TOPIC, DATA, timeout=TIMEOUT))
+
+
+async def with_asyncio(settings: Settings, server: str | None) -> None:
+    """Serves or calls with `gossip.aio`, on asyncio's own loop."""
+    from gossip import Message, aio
+
+    async def echo(request: Message) -> bytes:
+        return request.data
+
+    async def run(end: float) -> int:
+        count = 0
+        while perf_counter() < end:
+            assert await pool.request("server", TOPIC, DATA, timeout=TIMEOUT) == DATA
+            count += 1
+        return count
+
+    node_config, pool_config = configs(settings, server)
+    async with aio.Gossip(node_config) as node:
+        pool = node.register_pool(pool_config)
+        if server is None:
+            async with pool.serve(TOPIC, echo):
+                announce(*node.address)
+                await asyncio.to_thread(sys.stdin.read)
+        else:
+            await pool.join([server], timeout=TIMEOUT)
+            await pool.wait_for(2, timeout=TIMEOUT)
+            announce(*node.address)
+            while line := await asyncio.to_thread(sys.stdin.readline):
+                callers, seconds = line.split()
+                await pool.request("server", TOPIC, DATA, timeout=TIMEOUT)
+                begun = perf_counter()
+                report(sum(await asyncio.gather(*(run(begun + float(seconds)) for _ in range(int(callers))))), begun)
+
+
+def zenoh_config(settings: Settings, listen: str | None, connect: str | None) -> str:
+    """A peer that has one TCP connection, and looks for no other."""
+    scheme, link = "tcp", {}
+    if folder := settings.get("tls"):
+        files = {
+            "root_ca_certificate": "ca.pem",
+            "listen_certificate": "server.pem",
+            "listen_private_key": "server.key",
+        }
+        scheme, link = "tls", {"tls": {name: f"{folder}/{file}" for name, file in files.items()}}
+    # This transport has no priorities.
+    unicast = {"lowlatency": True, "qos": {"enabled": False}} if "lowlatency" in settings else {}
+    return json.dumps(
+        {
+            "mode": "peer",
+            "listen": {"endpoints": [f"{scheme}/{listen}"] if listen else []},
+            "connect": {"endpoints": [f"{scheme}/{connect}"] if connect else []},
+            "scouting": {"multicast": {"enabled": False}, "gossip": {"enabled": False}},
+            "transport": {"unicast": unicast, "link": link, "shared_memory": {"enabled": False}},
+        }
+    )
+
+
+def with_zenoh(settings: Settings, server: str | None) -> None:
+    """Serves a queryable, or calls it through a querier."""
+    zenoh: Any = import_module("zenoh")
+    # Zenoh doesn't say which port it has chosen for 0.
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        host, port = free.getsockname()
+    config = zenoh_config(settings, None if server else f"{host}:{port}", server)
+    with zenoh.open(zenoh.Config.from_json5(config)) as session:
+        key = session.declare_keyexpr(TOPIC)
+        if server is None:
+
+            def echo(query: Any) -> None:
+                with query:
+                    query.reply(key, query.payload.to_bytes())
+
+            with session.declare_queryable(key, zenoh.handlers.Callback(echo, indirect="direct" not in settings)):
+                announce(host, port)
+                sys.stdin.read()
+        else:
+            # Without consolidation, the caller gets the reply before the message that ends the query.
+            querier = session.declare_querier(
+                key, consolidation=zenoh.ConsolidationMode.NONE, express=True, timeout=TIMEOUT
+            )
+            end = perf_counter() + TIMEOUT
+            while not list(querier.get(payload=DATA)):
+                assert perf_counter() < end, "the server doesn't reply"
+            announce(host, port)
+            measure(lambda: querier.get(payload=DATA).recv().ok.payload.to_bytes())
+
+
+def main(words: str, server: str | None = None) -> None:
+    """Runs the API that the settings name."""
+    settings = {name: value for name, _, value in (word.partition("=") for word in words.split(","))}
+    if "asyncio" in settings:
+        asyncio.run(with_asyncio(settings, server))
+    else:
+        (with_zenoh if "zenoh" in settings else with_gossip)(settings, server)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
