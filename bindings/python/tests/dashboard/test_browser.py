@@ -21,7 +21,9 @@ from gossip_agent.dashboard import Access
 from gossip_agent.output.lines import render
 from support import DEADLINE, ROOT, eventually, pool_config
 
-CHROMIUM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
+# The headless shell has no user interface to draw, and needs much less CPU time.
+BROWSERS = ("chromium-headless-shell", "chromium", "chromium-browser", "google-chrome")
+CHROMIUM = next(filter(None, map(shutil.which, BROWSERS)), None)
 FLAGS = [
     "--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run",
     "--disable-background-networking", "--disable-component-update", "--disable-sync",
@@ -98,9 +100,11 @@ class Watched:
     """A page, and everything that must not happen on it."""
 
     def __init__(self, browser: Any, agent: AgentProcess | Served, query: str = "", **options: Any) -> None:
+        # Without a GPU, each tab with an animation keeps the CPU busy. So only tests that ask for motion get it.
+        options.setdefault("reduced_motion", "reduce")
         self.context = browser.new_context(viewport={"width": 1360, "height": 900}, **options)
+        self.context.set_default_timeout(WAIT)
         self.page = self.context.new_page()
-        self.page.set_default_timeout(WAIT)
         self.wrong: list[str] = []
         address = agent.address if isinstance(agent.address, str) else "{}:{}".format(*agent.address)
         self.origin = f"http://{address}/"
@@ -503,7 +507,7 @@ def crowd(served: Served, size: int, odd: dict[int, dict[str, Any]]) -> None:
 def test_members_in_trouble_come_first_and_a_filtered_page_has_an_address(served: Served, watch: Any) -> None:
     long_ago = {"since": "2020-01-01T00:00:00.000Z"}
     served.call(lambda: crowd(served, 60, {39: long_ago}))
-    page = watch(served, reduced_motion="reduce")
+    page = watch(served)
     page.has(60, "#rows tr")
 
     names = page.page.locator("#rows .name").all_text_contents()
@@ -571,7 +575,7 @@ def test_it_is_readable_everywhere(served: Served, watch: Any, make_node: MakeNo
     for number, node in enumerate(nodes):
         meta = f"role={['web', 'db', 'cache'][number % 3]} zone={'abc'[number % 3]}".encode()
         node.register_pool(pool_config(meta=meta)).join([served.address], timeout=DEADLINE)
-    watched = watch(served)
+    watched = watch(served, reduced_motion="no-preference")
     page = watched.page
     for node in nodes:
         watched.row(node.node_name, "alive")
@@ -588,7 +592,7 @@ def test_it_is_readable_everywhere(served: Served, watch: Any, make_node: MakeNo
             # Nothing is wider than the screen.
             assert page.evaluate("document.documentElement.scrollWidth") <= width
             watched.picture(f"{device}-{scheme}")
-    # Who wants no motion gets none.
+    # With reduced motion, nothing is animated.
     page.emulate_media(reduced_motion="reduce")
     watched.has(0, "#picture .pulse")
     nodes[3].shutdown()
@@ -603,7 +607,7 @@ def test_few_and_many_members_with_odd_names_are_read_on_a_phone_by_keyboard(
 ) -> None:
     odd = {0: {"name": HOSTILE, "meta": SCRIPT}, 1: {"name": "w" * 200, "meta": "m" * 512, "state": "dead"}}
     served.call(lambda: crowd(served, size, odd))
-    watched = watch(served, color_scheme="light", reduced_motion="reduce")
+    watched = watch(served, color_scheme="light")
     page = watched.page
     watched.has(size, "#rows tr")
     watched.has(size, "#picture .node")
