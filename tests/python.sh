@@ -61,7 +61,7 @@ types)
     cd bindings/python
     if have mypy; then
         "$venv/bin/python" -m mypy --strict src
-        MYPYPATH=src "$venv/bin/python" -m mypy --strict tests ../../examples/python/*.py ../../tests/demo/demo_node.py bench.py
+        MYPYPATH=src "$venv/bin/python" -m mypy --strict tests ../../examples/python/*.py ../../tests/demo/demo_node.py
         (cd ../../bench && MYPYPATH=../bindings/python/src "$venv/bin/python" -m mypy --strict .)
         (cd ../../tests && MYPYPATH=../packaging "$venv/bin/python" -m mypy --strict run.py platforms.py)
         (cd ../../packaging && "$venv/bin/python" -m mypy --strict .)
@@ -71,7 +71,7 @@ types)
     # pyright is a program for Node, which its first run fetches.
     if have pyright; then
         if "$venv/bin/pyright" --version >/dev/null 2>&1; then
-            PYTHONPATH=$PWD/../../examples/python "$venv/bin/pyright" --pythonpath "$venv/bin/python" src tests ../../examples/python bench.py
+            PYTHONPATH=$PWD/../../examples/python "$venv/bin/pyright" --pythonpath "$venv/bin/python" src tests ../../examples/python
             # With --verifytypes, pyright finds packages through the first Python on the PATH.
             PATH=$venv/bin:$PATH PYTHONPATH=src "$venv/bin/pyright" --verifytypes gossip --ignoreexternal
         else
