@@ -102,6 +102,7 @@ def main() -> int:
     parser.add_argument(
         "parts", nargs="*", metavar="PART", help="; ".join(f"{part}: {what}" for part, what in PARTS.items())
     )
+    parser.add_argument("--without", action="append", default=[], choices=PARTS, metavar="PART", help="skip a part")
     parser.add_argument("--jobs", type=int, default=2 * (os.cpu_count() or 1), help="programs at a time")
     parser.add_argument("--times", action="store_true", help="tell the time of each program at the end")
     parser.add_argument("--build-only", action="store_true", help="build the Rust programs, but run no test")
@@ -118,7 +119,7 @@ def main() -> int:
         return 0
     begun = time.monotonic()
     found = quick_jobs(build_quick()) if options.quick else jobs(build())
-    wanted = [job for job in found if not options.parts or job.part in options.parts]
+    wanted = [job for job in found if job.part in (options.parts or PARTS) and job.part not in options.without]
     if not wanted:
         parser.error("nothing to run: with --quick there are lint and core, without it all but lint")
     print(f"built in {time.monotonic() - begun:.0f} s", flush=True)
