@@ -1,5 +1,6 @@
 """The agent as a service: readiness, being declared dead, and the order of its shutdown."""
 
+import re
 import signal
 import socket
 from concurrent.futures import ThreadPoolExecutor
@@ -94,19 +95,22 @@ def test_a_repeated_sigterm_does_not_end_the_shutdown(agent: StartAgent, make_no
     eventually(lambda: readiness(a)[0] == 200)
 
     a.process.send_signal(signal.SIGTERM)
-    eventually(lambda: readiness(a) == (503, b"shutting down\n"))
+    # Two pending signals would count as one. No request is made here, because the agent waits for only 0.5 s.
+    status = Path(f"/proc/{a.process.pid}/status")
+    eventually(lambda: not status.exists() or re.search(r"^ShdPnd:\s+0+$", status.read_text(), re.MULTILINE))
     assert a.stop(signal.SIGTERM) == 0
     assert recorder.named("notify_leave", "a").state is gossip.MemberState.LEFT
 
 
 def test_running_commands_finish_before_it_leaves(agent: StartAgent) -> None:
-    a = agent("a")
+    a = agent("a", pool=f"{FAST_POOL},tcp_timeout={DEADLINE}")
     with socket.create_server(("127.0.0.1", 0)) as slow, ThreadPoolExecutor(1) as thread:
         slow.settimeout(DEADLINE)
         joining = thread.submit(a.tell_apart, "join", "{}:{}".format(*slow.getsockname()))
         with slow.accept()[0]:
             a.process.send_signal(signal.SIGINT)
             a.event("leaving")
+            assert readiness(a) == (503, b"shutting down\n")
             assert "shutting down" in a.tell("meta", "role=db").stderr
             slow.close()
         # The agent has responded: the join has failed.
