@@ -36,11 +36,11 @@ pub enum CommandError {
     /// The key of a map entry is empty or contains a zero byte.
     #[error("map key is empty or contains a zero byte")]
     InvalidMapKey,
+    /// The shared map has reached `map_size`.
     #[error(
         "shared map is full ({limit} bytes) of live entries or, for three minutes, of deletions; \
          the metrics gossip_pool_map_*bytes show which; raise map_size, or write less"
     )]
-    /// The shared map has reached `map_size`.
     MapFull {
         /// The limit, in bytes.
         limit: usize,

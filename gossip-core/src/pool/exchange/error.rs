@@ -29,7 +29,6 @@ pub enum ExchangeError {
     /// The peer refused the request, with this text.
     #[error("remote error: {text}", text = Line(.0))]
     RemoteError(String),
-    /// The response doesn't match the request.
     /// The response has the wrong message type.
     #[error("answer is of type {found:?}, must be {expected:?}")]
     UnexpectedType {
@@ -38,7 +37,6 @@ pub enum ExchangeError {
         /// The type that arrived.
         found: MessageType,
     },
-    /// The ack belongs to a different request.
     /// The ack belongs to another ping.
     #[error("ack is for ping {found}, must be for {expected}")]
     WrongSeq {
@@ -187,7 +185,7 @@ impl Broken {
         }
     }
 
-    /// Whether the network reported that it has no way to the host.
+    /// Whether the network reported that there is no route to the host.
     pub(in crate::pool) fn is_unreachable(&self) -> bool {
         matches!(self.kind(), Some(io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable))
     }
@@ -278,7 +276,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_failure_has_a_reason_of_its_own() {
+    fn each_kind_of_failure_has_its_own_reason() {
         use crate::wire::message::MessageType::{Ack, Ping};
         let text = String::new;
         let broken = || Broken::from("");

@@ -1,4 +1,4 @@
-//! The exchange itself: what it does with each input, by stage.
+//! The state machine of an exchange: how it handles each input in each stage.
 
 mod linking;
 
@@ -43,7 +43,7 @@ pub struct Exchange {
     /// At most one message in each direction at a time.
     outgoing: Option<Bytes>,
     news: VecDeque<ExchangeNews>,
-    /// Whether the owner knows of the push/pull.
+    /// Whether the push/pull has been reported to the machine.
     is_announced: bool,
     /// A message was acknowledged, and the next one has not begun.
     is_idle: bool,
@@ -55,7 +55,7 @@ pub struct Exchange {
     allows_watch: bool,
     /// The host has links.
     allows_link: bool,
-    /// The peer may take this connection for a watch.
+    /// The peer may regard this connection as a watch.
     is_watch: bool,
     traffic: Traffic,
 }
@@ -99,7 +99,7 @@ impl Exchange {
         }
     }
 
-    /// Whether the peer would take a FIN for the end of this process. The host must reset such a connection when it
+    /// Whether the peer would interpret a FIN as the end of this process. The host must reset such a connection when it
     /// closes it, but must not set `SO_LINGER` earlier.
     pub(crate) fn is_watch(&self) -> bool {
         self.is_watch
@@ -127,7 +127,7 @@ impl Exchange {
         self.traffic.connected = true;
         let expected = match opening {
             Opening::PushPull { join, state } => {
-                self.put_state(true, join, &state);
+                self.queue_state(true, join, &state);
                 Expected::State
             }
             Opening::Ping { seq, node } => {
@@ -147,7 +147,7 @@ impl Exchange {
                 self.put(true, &stream::encode_user(&payload, Some(&ticket)));
                 Expected::Ack { seq: ticket.seq(), of: AckFor::Message }
             }
-            Opening::Map { message, ticket } => self.put_map(true, &message, &ticket),
+            Opening::Map { message, ticket } => self.queue_map(true, &message, &ticket),
             Opening::Rows { message, ticket } => {
                 self.reader.expect_rows();
                 self.put(true, &stream::encode_rows(&message, &ticket));
@@ -185,7 +185,7 @@ impl Exchange {
             self.is_idle = false;
             self.reader.next();
             if self.is_map {
-                self.stage = ExchangeStage::Asking(self.put_map(false, payload, ticket));
+                self.stage = ExchangeStage::Asking(self.queue_map(false, payload, ticket));
                 return;
             }
             self.put(false, &stream::encode_user(payload, Some(ticket)));
@@ -256,7 +256,7 @@ impl Exchange {
             ExchangeStage::Linked(_) => return self.handle_link_bytes(now, chunk),
             // No member sends anything on a watch.
             ExchangeStage::Watching => return self.end(Ok(())),
-            // One message in each direction at a time: whatever else comes is ignored.
+            // Only one message may be in progress in each direction, so further bytes are ignored.
             _ => return,
         };
         if std::mem::take(&mut self.is_idle) {
@@ -273,7 +273,7 @@ impl Exchange {
                     | ExchangeStage::Awaiting(Expected::State | Expected::Ack { of: AckFor::Rows, .. })
             )
         {
-            self.prolong(now, self.reader.size() as u64);
+            self.extend_deadline(now, self.reader.size() as u64);
         }
         self.announce_push_pull();
         match frame {
@@ -283,7 +283,7 @@ impl Exchange {
         }
     }
 
-    /// The peer sends no more. It may still read: Go peers do not half-close, others might.
+    /// The peer has closed its sending side. It may still read: Go peers do not half-close, but others might.
     pub fn handle_eof(&mut self, _now: Time) {
         match self.stage {
             ExchangeStage::Reading if !self.reader.has_begun() => self.end(Ok(())),
@@ -309,7 +309,7 @@ impl Exchange {
         }
     }
 
-    /// The connection cannot be made or broke, or the owner gives up.
+    /// The connection could not be opened or has broken, or the host gives up.
     pub fn handle_failure(&mut self, _now: Time, error: ExchangeError) {
         self.gave_up |= matches!(self.stage, ExchangeStage::Awaiting(Expected::State));
         match std::mem::replace(&mut self.stage, ExchangeStage::Over) {
@@ -331,7 +331,7 @@ impl Exchange {
         if let ExchangeStage::Parked { join } = self.stage {
             self.deadline = now + self.timeout;
             self.message_due = now + self.timeout;
-            self.put_state(false, join, &state);
+            self.queue_state(false, join, &state);
             self.stage = ExchangeStage::Ending(Ok(()));
         }
     }
@@ -346,12 +346,12 @@ impl Exchange {
                     | ExchangeStage::Ending(_)
             )
         {
-            self.prolong(now, self.traffic.sent.saturating_sub(left as u64));
+            self.extend_deadline(now, self.traffic.sent.saturating_sub(left as u64));
         }
     }
 
     /// Extends the deadline of a message of which `passed` bytes have been transferred.
-    fn prolong(&mut self, now: Time, passed: u64) {
+    fn extend_deadline(&mut self, now: Time, passed: u64) {
         let latest = self.message_due + Duration::from_secs(passed / RATE_MIN);
         self.deadline = self.deadline.max(latest.min(now + self.timeout));
     }
@@ -384,7 +384,7 @@ impl Exchange {
         }
     }
 
-    /// The time of [`poll_timeout`](Self::poll_timeout) may have come.
+    /// Handles the deadline of [`poll_timeout`](Self::poll_timeout), if it has passed.
     pub fn handle_timeout(&mut self, now: Time) {
         if now >= self.deadline {
             let connects = matches!(self.stage, ExchangeStage::Connecting(_));
@@ -398,7 +398,7 @@ impl Exchange {
         self.outgoing.take().or_else(|| self.next_link_frame())
     }
 
-    /// The next news.
+    /// The next event for the machine.
     pub fn poll_news(&mut self) -> Option<ExchangeNews> {
         self.news.pop_front()
     }
@@ -647,7 +647,7 @@ impl Exchange {
         self.send(frame);
     }
 
-    fn put_map(&mut self, request: bool, message: &[u8], ticket: &Ticket) -> Expected {
+    fn queue_map(&mut self, request: bool, message: &[u8], ticket: &Ticket) -> Expected {
         self.is_map = true;
         self.message_due = self.deadline;
         self.reader.expect_map();
@@ -655,7 +655,7 @@ impl Exchange {
         Expected::Ack { seq: ticket.seq(), of: AckFor::Map }
     }
 
-    fn put_state(&mut self, request: bool, join: bool, state: &OwnState) {
+    fn queue_state(&mut self, request: bool, join: bool, state: &OwnState) {
         let wire = self.reader.wire();
         let write = |put: &mut dyn FnMut(&[u8])| state.write(join, put);
         let (frame, front) =

@@ -19,7 +19,7 @@ const DISTANT: Duration = Duration::from_millis(2);
 /// that is waiting sends frames.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 
-/// What the machine has for the connection of a link.
+/// An instruction from the machine to the connection of a link.
 #[derive(Debug)]
 pub enum LinkInput {
     /// Accepts the hello.
@@ -40,7 +40,7 @@ pub enum LinkInput {
     },
 }
 
-/// What the connection of a link reports.
+/// An event that the connection of a link reports to the machine.
 #[derive(Debug, Clone)]
 pub enum LinkNews {
     /// A caller has connected. The exchange waits for [`LinkInput::Welcome`].

@@ -17,15 +17,15 @@
 //! ```text
 //! outbound  connect -> handle_connected -> write -> handle_written -> read the answer -> Finished
 //! inbound   read -> PushPullBegun -> RemoteState -> handle_answer -> write -> handle_written -> Finished
-//!                -> (ping for us)                               -> write -> handle_written -> Finished
+//!                -> (ping)                                      -> write -> handle_written -> Finished
 //!                -> User, unticketed                                                       -> Finished
-//!                -> User with a ticket -> handle_verdict -> write -> rests, reads the next one ...
+//!                -> User with a ticket -> handle_verdict -> write -> idle, reads the next one ...
 //!                -> StepAsked ------> handle_reply --> write -> handle_written -> Finished
 //!                -> (refused) ...... an error message, where Go sends one ............. -> Failed
 //! ```
 //!
 //! Every user message is sent with a [ticket](crate::wire::message::Ticket). A node running this library acknowledges
-//! it, and the connection then *rests*: it stays open, and [`handle_message`](Exchange::handle_message) sends the next
+//! it, and the connection is then *idle*: it stays open, and [`handle_message`](Exchange::handle_message) sends the next
 //! message on it. A Go node ignores the ticket and closes the connection once its delegate has returned; the exchange
 //! is then `Finished` without a verdict.
 

@@ -1,7 +1,7 @@
 //! The member list that this node sends in a push/pull.
 //!
-//! The machine only lists the members, which takes a moment in a pool of thousands; the task of the
-//! exchange makes the message of it, which takes ten times as long.
+//! The machine only copies the list, which is quick even in a pool of thousands. The task of the exchange encodes it,
+//! which takes ten times as long.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -16,20 +16,20 @@ use crate::wire::encode::encode_node_record;
 use crate::wire::message::NodeRecord;
 use crate::wire::push_pull::begin_state;
 
-/// Bytes of a record with a name and metadata of usual length.
+/// The estimated size of a record with a typical name and metadata, in bytes.
 const RECORD_LIKELY: usize = 128;
 
-/// Bytes of the message that are put at a time: they stay in the processor's nearest cache.
+/// The message is encoded in pieces of this size, which fit into the L1 cache.
 const PIECE: usize = 2 * 1024;
 
-/// All members as this node knows them at one moment, and what goes with it.
+/// A snapshot of this node's member list and application state.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct OwnState {
     /// All members, this node first.
     pub known: Vec<Known>,
     /// The application's state.
     pub user_state: Bytes,
-    /// About relayed broadcasts: empty unless the peer runs this library.
+    /// The state of relayed broadcasts. It is empty unless the peer runs this library.
     pub relay: Bytes,
 }
 
@@ -42,7 +42,7 @@ pub struct Known {
     pub incarnation: u32,
     /// Its state.
     pub state: State,
-    /// Feature bits and start number, as in [`Record`].
+    /// Its feature bits, as in [`Record`].
     pub relay: u8,
     /// Its start number; 0 if unknown.
     pub start: u64,
@@ -56,13 +56,13 @@ impl From<&Record> for Known {
 }
 
 impl OwnState {
-    /// How many bytes the message is likely to have.
+    /// The estimated length of the message, in bytes.
     pub fn encoded_len(&self) -> usize {
         RECORD_LIKELY * self.known.len() + self.user_state.len() + self.relay.len()
     }
 
-    /// Puts the message, its type byte first, in pieces: as a whole it would be a megabyte for ten
-    /// thousand members, of memory that nothing needs for long.
+    /// Encodes the message, beginning with its type byte, and passes it to `put` in pieces. In one piece it would need
+    /// a megabyte of temporary memory for ten thousand members.
     pub fn write(&self, join: bool, put: &mut dyn FnMut(&[u8])) {
         let nodes = u32::try_from(self.known.len()).unwrap_or(u32::MAX);
         let mut piece =

@@ -18,7 +18,7 @@ pub(super) enum ExchangeStage {
     Awaiting(Expected),
     /// Inbound, the request is being read.
     Reading,
-    /// Inbound, the owner must answer a push/pull.
+    /// Inbound, the machine must answer a push/pull.
     Parked { join: bool },
     /// Inbound, the response to a message is outstanding.
     AwaitingVerdict { seq: u32 },
@@ -34,7 +34,7 @@ pub(super) enum ExchangeStage {
     LinkOffered { seq: u32, random: Random },
     /// The connection carries the frames of a link.
     Linked(Box<Channel>),
-    /// The last message is being written; then this is the end.
+    /// The last message is being written. The exchange then ends with this result.
     Ending(Result<(), ExchangeError>),
     /// It has ended.
     Over,

@@ -15,7 +15,7 @@ use crate::pool::context::{Purpose, Stream, TaskKind, Topic};
 use crate::pool::exchange::traffic::Traffic;
 use crate::pool::exchange::{ExchangeError, ExchangeNews, Opening, Verdict};
 use crate::pool::machine::Machine;
-use crate::pool::machine::inbound::remedy;
+use crate::pool::machine::inbound::hint_for;
 use crate::pool::parts::push_pull::{PushPullNeed, own_state};
 use crate::swim::node::State;
 use crate::swim::roster::GROUP;
@@ -193,7 +193,7 @@ impl Machine {
         Some(self.context.described_member(&record)?.addr())
     }
 
-    /// Does what push/pulls need other parts for.
+    /// Serves the requests of the push/pull part that involve other parts.
     pub(super) fn serve_push_pull(&mut self, request: PushPullNeed) {
         let context = &mut self.context;
         match request {
@@ -224,7 +224,7 @@ impl Machine {
         let Some(merge) = self.push_pull.on_slice(&mut self.context, merge, news) else { return };
         let state = merge.state;
         let join = merge.join;
-        let is_namesake = join.is_some_and(|(_, seed)| self.is_namesake(seed, &state));
+        let has_own_name = join.is_some_and(|(_, seed)| self.has_own_name(seed, &state));
         if !state.is_empty() {
             for message in self.broadcast.on_section(&mut self.context, &state, join.is_some()) {
                 self.context.deliver(message);
@@ -243,7 +243,7 @@ impl Machine {
             });
         }
         let Some((task, addr)) = join else { return };
-        if is_namesake {
+        if has_own_name {
             let error = ExchangeError::NameInUse(self.context.swim.name().clone());
             self.push_pull.on_joined(&mut self.context, task, addr, Err(error));
         } else {
@@ -269,7 +269,7 @@ impl Machine {
     }
 
     /// Whether the seed that sent `state` is another node with this node's name.
-    fn is_namesake(&self, seed: SocketAddr, state: &RemoteState) -> bool {
+    fn has_own_name(&self, seed: SocketAddr, state: &RemoteState) -> bool {
         let swim = &self.context.swim;
         let addr =
             |record: &NodeRecord<'_>| self.context.described_member(record).map(|member| member.addr());
@@ -281,7 +281,7 @@ impl Machine {
         })
     }
 
-    /// Resumes the joins whose newcomers have responded, and `ending` in any case.
+    /// Resumes the joins whose pending members have responded, and `ending` in any case.
     pub(super) fn end_arrivals(&mut self, ending: Option<TaskId>) {
         if self.admission.has_arrivals() {
             for (task, addr) in self.admission.take_arrivals(&mut self.context, ending) {
@@ -346,7 +346,7 @@ impl Machine {
         if (is_join || purpose.is_inbound()) && why != Refused::EndOfStream {
             warn_limited!(
                 limiter, now, reason: why.reason(), "streams are refused",
-                hint: remedy(why), %peer, reason = why.reason(), %why
+                hint: hint_for(why), %peer, reason = why.reason(), %why
             );
         }
     }

@@ -1,4 +1,4 @@
-//! Unwraps received datagrams, and routes each message to its part.
+//! Decodes received datagrams, and routes each message to its part.
 
 use std::net::SocketAddr;
 
@@ -66,7 +66,7 @@ impl Machine {
         debug!(%from, reason = why.reason(), %why, "datagram refused");
         warn_limited!(
             self.context.limiter, now, reason: why.reason(), "datagrams are refused",
-            hint: remedy(why), %from, reason = why.reason(), %why
+            hint: hint_for(why), %from, reason = why.reason(), %why
         );
     }
 
@@ -130,8 +130,8 @@ impl Machine {
     }
 }
 
-/// What an operator can do so that a peer is no longer refused.
-pub(super) fn remedy(why: Refused) -> &'static str {
+/// The hint for operators about this refusal.
+pub(super) fn hint_for(why: Refused) -> &'static str {
     match why {
         Refused::LabelMismatch | Refused::LabelDouble | Refused::LabelEmpty | Refused::LabelTruncated => {
             "the peer belongs to another cluster, or its label setting differs from this pool's"

@@ -136,7 +136,7 @@ impl Machine {
         }
     }
 
-    /// What `task` announced has been gossiped often enough, or was replaced.
+    /// The announcement of `task` has been gossiped often enough, or was replaced.
     pub(super) fn announcement_finished(&mut self, id: TaskId) {
         let context = &mut self.context;
         match context.tasks.kind(id) {

@@ -48,7 +48,7 @@ impl Machine {
         self.with_map(|map, context| map.on_called_lookup(context, seeds, unresolved));
     }
 
-    /// What the recent deletions of these shared keys count towards `map_size`.
+    /// The bytes that recent deletions of these shared keys count towards `map_size`.
     pub fn recent_deletion_bytes(&self, keys: &[String]) -> Result<usize, CommandError> {
         self.map.as_ref().map(|map| map.recent_deletion_bytes(keys)).ok_or(CommandError::NoMap)
     }

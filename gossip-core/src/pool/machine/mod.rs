@@ -168,7 +168,7 @@ impl Machine {
     }
 
     /// Makes this pool wake together with pools that have an adjacent id, and the same intervals, clock and `seed`. A
-    /// host draws the seed for each node, so that members don't fall into step. Call it before any input.
+    /// host draws the seed for each node, so that members don't become synchronised. Call it before any input.
     pub(crate) fn share_phases(&mut self, seed: u64) {
         let id = self.context.config.id.0;
         let probe_seed = seed ^ u64::from(id / PROBING_TOGETHER);
@@ -181,10 +181,10 @@ impl Machine {
         // A timer here can make one in `swim` due immediately, for example if a merged record confirms a suspicion.
         while self.poll_timeout().is_some_and(|due| due <= now) {
             self.context.swim.handle_timeout(now, self.gossips());
-            self.settle();
+            self.route_effects();
             while let Some(timer) = self.context.timers.pop_due(now) {
                 self.timer_due(timer);
-                self.settle();
+                self.route_effects();
             }
         }
     }
@@ -230,10 +230,10 @@ impl Machine {
 
     /// The next thing for the host to do.
     pub fn poll_action(&mut self) -> Option<Action> {
-        self.settle();
+        self.route_effects();
         self.serve_map();
         self.end_leaves();
-        self.settle();
+        self.route_effects();
         let generation = self.context.layers.generation();
         if self.generation != generation {
             self.generation = generation;
@@ -261,7 +261,7 @@ impl Machine {
 
     /// Passes on what the parts have queued for each other. It runs before every input, timer and output, so the code
     /// that handles those never has to call it.
-    fn settle(&mut self) {
+    fn route_effects(&mut self) {
         loop {
             while let Some(effect) = self.context.poll_effect() {
                 self.perform(effect);
@@ -343,7 +343,7 @@ impl Machine {
 
     /// Begins an input. Returns `now`, unless a later time has been seen.
     fn at(&mut self, now: Time) -> Time {
-        self.settle();
+        self.route_effects();
         let before = self.context.now();
         let now = self.context.advance(now);
         self.context.swim.begin_input(now, now.since(before));
@@ -376,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn the_pools_of_a_node_probe_in_a_few_groups_but_nodes_do_not_fall_into_step() {
+    fn the_pools_of_a_node_probe_in_a_few_groups_and_nodes_differ_in_phase() {
         let created = |id: u8| Time::ZERO + Duration::from_millis(7) * id.into();
 
         let of_pools: BTreeSet<Time> = (0..=255).map(|id| first_probe(id, 1, created(id))).collect();

@@ -1,5 +1,5 @@
-//! Shortcuts for the simulator: members that have known each other for long, and thousands of machines in one
-//! memory. Thousands of joins cost minutes, and a scenario about something else learns nothing from them.
+//! Shortcuts for the simulator: they fill member lists without joins, and let thousands of machines share memory.
+//! Thousands of joins would take minutes, and most scenarios are not about joining.
 
 use std::sync::Arc;
 

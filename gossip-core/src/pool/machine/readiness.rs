@@ -43,8 +43,8 @@ pub(super) struct Startup {
     next_join: Time,
     pause: Duration,
     next_seeds: Time,
-    /// When a waiting node first had a member.
-    met: Option<Time>,
+    /// When a waiting node first listed another member.
+    first_member_at: Option<Time>,
     /// Seeds have been added. They reach the configuration only after their first attempt.
     expects_seeds: bool,
 }
@@ -99,7 +99,7 @@ impl Machine {
         let now = self.context.now();
         let has_peers = self.context.swim.has_peers();
         if has_peers {
-            self.startup.met.get_or_insert(now);
+            self.startup.first_member_at.get_or_insert(now);
         }
         let needs_seeds = !has_peers || self.may_miss_map();
         if needs_seeds && now >= self.startup.next_seeds {
@@ -117,7 +117,10 @@ impl Machine {
     /// Whether a seed that hasn't responded yet may be the only one with the map.
     fn may_miss_map(&self) -> bool {
         self.map().is_ok_and(|map| map.shared_len() == 0)
-            && self.startup.met.is_some_and(|met| self.context.now() < met + MISSING_SEEDS_WAIT)
+            && self
+                .startup
+                .first_member_at
+                .is_some_and(|first_member_at| self.context.now() < first_member_at + MISSING_SEEDS_WAIT)
             && self.rejoin.lacks_seeds(&self.context)
     }
 
@@ -136,7 +139,7 @@ impl Machine {
 
     /// A member has appeared.
     pub(super) fn wake_startup(&mut self) {
-        if self.startup.met.is_none() && self.context.timers.get(Timer::Startup).is_some() {
+        if self.startup.first_member_at.is_none() && self.context.timers.get(Timer::Startup).is_some() {
             self.context.timers.set(self.context.now(), Timer::Startup);
         }
     }

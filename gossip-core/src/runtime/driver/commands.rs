@@ -111,7 +111,7 @@ impl Driver {
         if let Task::Join { seeds, leaves } = &task
             && *leaves == self.core.leaves()
         {
-            self.address.meet(now, &mut self.core.machine, seeds.iter().map(|seed| seed.addr));
+            self.address.choose_for_seeds(now, &mut self.core.machine, seeds.iter().map(|seed| seed.addr));
         }
         let is_leave = matches!(task, Task::Leave);
         let begun = self.core.begin(now, task, Some(timeout));

@@ -84,7 +84,7 @@ enum SocketEvent {
     Timeout,
 }
 
-/// The socket of a task, with what is being read and written.
+/// The socket of a task, and its read and write buffers.
 struct OpenSocket {
     stream: TcpStream,
     opened: Time,
@@ -94,7 +94,7 @@ struct OpenSocket {
     unwritten: Bytes,
     at_eof: bool,
     resets_on_close: bool,
-    /// The peer would take a FIN for the end of this process.
+    /// The peer would interpret a FIN as the end of this process.
     is_watch: bool,
     /// Time spent on received bytes since other tasks had a turn.
     worked: Duration,
@@ -317,7 +317,7 @@ impl ConnectionTask {
 
     async fn on_eof(&mut self, socket: &mut OpenSocket, now: Time) {
         socket.at_eof = true;
-        // A peer that closed before our bytes arrived sends a reset after its FIN. That is not a delivery.
+        // A peer that closed before this node's bytes arrived sends a reset after its FIN. That is not a delivery.
         if self.exchange.ends_well_by_eof() {
             sleep((2 * socket.rtt).clamp(RESET_WITHIN[0], RESET_WITHIN[1])).await;
         }
@@ -413,7 +413,7 @@ async fn run_blocking(blocking_permits: &Semaphore, bytes: usize, step: impl FnO
 fn is_stale(stream: &TcpStream, encoding: Duration) -> bool {
     let peeked = SockRef::from(stream).peek(&mut [MaybeUninit::uninit()]);
     let has_reacted = !peeked.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock);
-    // A port with a native listener passes the connection on without a sign.
+    // A port with a native listener passes the connection to that listener, which this side can't observe.
     has_reacted || encoding >= Config::default().sniff_timeout
 }
 

@@ -12,16 +12,17 @@ use crate::runtime::driver::{Driver, nonces};
 use crate::runtime::node::address::AddressChoice;
 
 /// At the limit, a new connection waits this long before the pool closes another one.
-const CROWDED_FOR: Duration = Duration::from_secs(1);
+const FULL_WAIT: Duration = Duration::from_secs(1);
 
-/// How often the driver looks for room meanwhile.
-pub(super) const CROWDED_INTERVAL: Duration = Duration::from_millis(20);
+/// How often the driver checks for room meanwhile.
+pub(super) const FULL_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
-/// With more unread connections and unhandled inputs than this, the node is slow rather than its peers.
-const BEHIND: usize = 32;
+/// If more connections and inputs than this are unhandled, the limit was reached because this node is slow, not its
+/// peers.
+const BACKLOG_MAX: usize = 32;
 
 /// How long a slow node waits before it closes connections anyway.
-const BEHIND_FOR: Duration = Duration::from_secs(10);
+const BACKLOG_WAIT: Duration = Duration::from_secs(10);
 
 impl Driver {
     /// The next inbound connection, unless one is already waiting for room.
@@ -44,16 +45,16 @@ impl Driver {
             self.held = Some(inbound);
             return;
         }
-        if self.streams.has_room() || self.streams.unread() + self.control.len() <= BEHIND {
-            self.behind = None;
-        } else if now.since(*self.behind.get_or_insert(now)) < BEHIND_FOR {
+        if self.streams.has_room() || self.streams.unread() + self.control.len() <= BACKLOG_MAX {
+            self.backlogged_since = None;
+        } else if now.since(*self.backlogged_since.get_or_insert(now)) < BACKLOG_WAIT {
             // Connections that look silent may hold complete messages, which Go nodes would never send again.
             self.held = Some(inbound);
             return;
         }
         if self.streams.has_room() || self.core.machine.make_room(now, false) {
-            self.crowded = None;
-        } else if now.since(*self.crowded.get_or_insert(now)) < CROWDED_FOR {
+            self.full_since = None;
+        } else if now.since(*self.full_since.get_or_insert(now)) < FULL_WAIT {
             self.held = Some(inbound);
             return;
         } else {

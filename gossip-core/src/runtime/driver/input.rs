@@ -70,7 +70,7 @@ pub(crate) enum Input {
     Stop,
 }
 
-/// Where the requests for a topic go.
+/// The event queue that receives the requests for a topic.
 pub(crate) struct TopicQueue {
     pub(crate) queue: Subscriber,
     /// The limit on unfinished requests.

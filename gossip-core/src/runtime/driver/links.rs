@@ -1,4 +1,4 @@
-//! The part of the driver that carries out what links need: frames for connections, and requests for event queues.
+//! The part of the driver that serves links: it passes frames to connections, and requests to event queues.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -36,7 +36,7 @@ impl Driver {
     }
 
     fn queue_request(&mut self, now: Time, request: IncomingRequest) {
-        // The handler must find its caller in the member list, and events that came before must be queued before.
+        // The handler must find its caller in the member list, and earlier events must be queued first.
         if !self.pending_notices.is_empty() || self.published_version != self.core.machine.version() {
             self.publish(now);
             self.deliver();

@@ -1,14 +1,13 @@
 //! The task that owns a pool's machine.
 //!
-//! A turn takes what has come in (commands, news and replies first, then packets, each
-//! up to a bound), lets due timers fire, carries out what the machine wants, publishes
-//! the view if it changed, and only then tells the application and completes commands:
-//! a program that hears of a change finds it in the member list.
+//! The task runs in turns. A turn handles a bounded number of inputs (commands, events of connections and replies
+//! first, then packets), fires the timers that are due, and performs the machine's actions. It then publishes the
+//! member list if that has changed. Only after that does it notify the application and complete commands, so a program
+//! that gets an event finds the change in the member list.
 //!
-//! Packets go before timers. When the machine's deadline is due and packets wait, some of
-//! them are handled first; after a stall of the process the socket is emptied first, so
-//! that a node that was paused does not suspect its peers merely because its timers are
-//! faster than its socket.
+//! Packets are handled before timers. If a timer is due and packets are queued, some of them are handled first. After a
+//! stall of the process, the socket is emptied first. Otherwise a node that was paused would suspect peers whose acks
+//! have already arrived.
 
 mod commands;
 mod connection;
@@ -62,13 +61,13 @@ use crate::runtime::node::watches::PoolWatches;
 use crate::runtime::stats::TurnStats;
 use crate::wire::nonce::Nonces;
 
-/// Inputs of each kind handled in a turn.
+/// The limit on the inputs of each kind in one turn.
 const PER_TURN: usize = 64;
 
-/// Packets that go before a due timer.
+/// The limit on packets that are handled before a due timer.
 const BEFORE_TIMER: usize = 256;
 
-/// Packets that go before a due timer after a stall.
+/// The same limit after a stall.
 const AFTER_STALL: usize = 4096;
 
 /// A timer that fires this late counts as a stall.
@@ -83,8 +82,8 @@ const CATCH_UPS: usize = 2;
 /// After a stall this long, other members may have declared this node dead.
 const LONG_STALL: Duration = Duration::from_millis(500);
 
-/// How often running callbacks are looked at.
-const WATCH_INTERVAL: Duration = Duration::from_secs(1);
+/// How often the driver checks for callbacks that don't return.
+const CALLBACK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Notices are delivered before the end of the turn once they reach one of these limits.
 const PENDING_MAX: usize = 4096;
@@ -98,13 +97,13 @@ pub(crate) struct Driver {
     inbound: Receiver<InboundStream>,
     /// A connection for which there is no room yet.
     held: Option<InboundStream>,
-    /// Since when there is no room.
-    crowded: Option<Time>,
+    /// Since when the limit on inbound connections has been reached.
+    full_since: Option<Time>,
     /// Since when the lack of room is due to this node's own backlog.
-    behind: Option<Time>,
+    backlogged_since: Option<Time>,
     sender: UdpSender,
-    /// Who sent the packet that is being handled, and the address of this host that it asked.
-    asked: Option<(SocketAddr, IpAddr)>,
+    /// The sender of the packet that is being handled, and the local address to which it was sent.
+    reply_route: Option<(SocketAddr, IpAddr)>,
     address: OwnAddress,
     sleep: Sleep,
     streams: Streams,
@@ -112,11 +111,12 @@ pub(crate) struct Driver {
     calls: WaitingCalls,
     /// The queue of each topic that the application serves.
     servers: BTreeMap<Arc<str>, Box<TopicQueue>>,
-    /// They are cancelled together at the end of the turn, so that one doesn't make room for the next to begin.
+    /// Calls whose callers have stopped waiting. They are cancelled together at the end of the turn, so that cancelling
+    /// one doesn't let the next one begin.
     abandoned: Vec<CallId>,
     /// Notices, held back until the view includes their changes.
     pending_notices: Vec<PendingNotice>,
-    /// Bytes of messages and states in them.
+    /// The bytes of the messages and states in `pending_notices`.
     pending_bytes: usize,
     /// The kinds of events that the application wants.
     wants: EventKinds,
@@ -125,8 +125,8 @@ pub(crate) struct Driver {
     published_version: u64,
     published_at: Time,
     turns: TurnStats,
-    /// When running callbacks were looked at.
-    watched: Time,
+    /// When the running callbacks were last checked.
+    callbacks_checked: Time,
     limiter: Limiter,
     stopping: bool,
 }
@@ -162,10 +162,10 @@ impl Driver {
             packets: port.packets,
             inbound: port.streams,
             held: None,
-            crowded: None,
-            behind: None,
+            full_since: None,
+            backlogged_since: None,
             sender,
-            asked: None,
+            reply_route: None,
             address,
             sleep,
             streams,
@@ -180,13 +180,13 @@ impl Driver {
             published_version: 0,
             published_at: Time::ZERO,
             turns: TurnStats::default(),
-            watched: Time::ZERO,
+            callbacks_checked: Time::ZERO,
             limiter: Limiter::default(),
             stopping: false,
         }
     }
 
-    /// Drives the machine until it is told to stop.
+    /// Drives the machine until `Input::Stop` arrives.
     pub(crate) async fn run(&mut self) {
         self.drain(self.now());
         self.publish(self.now());
@@ -202,30 +202,31 @@ impl Driver {
             if let Some(held) = self.held.take() {
                 self.handle(Input::Stream(held));
             }
-            let mut full = self.take(PER_TURN, Self::next_input);
-            full |= self.take_packets(PER_TURN);
-            full |= self.take(PER_TURN, Self::next_stream);
+            let mut full = self.handle_up_to(PER_TURN, Self::next_input);
+            full |= self.handle_packets(PER_TURN);
+            full |= self.handle_up_to(PER_TURN, Self::next_stream);
             let worked = self.now().since(begun);
             if worked >= LONG_TURN {
-                // Answers go out before the timers do more. What others do meanwhile does not count as this turn.
+                // Let other tasks send the responses before the timers add more work. Their time doesn't count towards
+                // this turn.
                 tokio::task::yield_now().await;
                 begun = self.now() - worked;
             }
             self.fire_timers(due).await;
             let took = self.end_turn().since(begun);
             self.turns.note(took, waiting);
-            // Before the next, which may be due already, those who were given something have a turn.
+            // The next turn may be due already, so first let the tasks run that this turn has woken.
             if full || took >= LONG_TURN {
                 tokio::task::yield_now().await;
             }
         }
         self.end();
-        // A command sent at this very moment must not be left in the channel: its sender waits.
+        // A command that is being sent right now must not stay in the channel, because its caller waits for the reply.
         self.control.close();
         while self.control.recv().await.is_some() {}
     }
 
-    /// Leaves behind what has been counted, and counts what is not handled any more.
+    /// Saves the final counters, and counts the inputs that will not be handled.
     #[cold]
     fn end(&mut self) {
         let abandoned = self.packets.len() + self.inbound.len() + usize::from(self.held.is_some());
@@ -233,7 +234,7 @@ impl Driver {
         *self.shared.last_stats.lock() = self.driver_stats();
     }
 
-    /// Waits for the first input of a turn, or for the time at which something is due.
+    /// Waits for the first input of a turn, or until `due`.
     async fn wait(&mut self, due: Time) -> Option<Input> {
         tokio::select! {
             biased;
@@ -244,7 +245,7 @@ impl Driver {
         }
     }
 
-    /// When something is to be done even if nothing comes in.
+    /// When the next turn must begin even without an input.
     fn due(&self) -> Time {
         let mut due = self.address.due();
         if let Some(timeout) = self.core.poll_timeout() {
@@ -254,13 +255,13 @@ impl Driver {
             due = due.min(self.view_due());
         }
         if self.held.is_some() {
-            due = due.min(self.now() + inbound::CROWDED_INTERVAL);
+            due = due.min(self.now() + inbound::FULL_RETRY_INTERVAL);
         }
         due
     }
 
-    /// Handles what has come in, up to a bound, and says whether it came up to that.
-    fn take(&mut self, bound: usize, next: impl Fn(&mut Self) -> Option<Input>) -> bool {
+    /// Handles up to `bound` inputs, and returns whether it reached that limit.
+    fn handle_up_to(&mut self, bound: usize, next: impl Fn(&mut Self) -> Option<Input>) -> bool {
         for _ in 0..bound {
             let Some(input) = next(self) else { return false };
             self.handle(input);
@@ -279,22 +280,21 @@ impl Driver {
         }
     }
 
-    fn take_packets(&mut self, bound: usize) -> bool {
-        self.take(bound, |driver| driver.packets.try_recv().map(Input::Packet))
+    fn handle_packets(&mut self, bound: usize) -> bool {
+        self.handle_up_to(bound, |driver| driver.packets.try_recv().map(Input::Packet))
     }
 
-    /// Lets the machine's timers fire if they are due, behind the packets that wait. `due` is when
-    /// the turn was to begin at the latest: an answer that has come meanwhile, and takes the timer
-    /// away, does not hide a stall.
+    /// Fires the machine's due timers, after handling queued packets. `due` is when the turn should have begun. Stalls
+    /// are measured against it, because an ack that arrived meanwhile may have cancelled the timer.
     async fn fire_timers(&mut self, mut due: Time) {
         let mut now = self.now();
         if now.since(due) <= STALL {
             if self.core.machine.poll_timeout().is_none_or(|due| due > now) {
                 return;
             }
-            // Only a gap between two packets is a stall; the work on all of them is not.
+            // Only a gap between two packets counts as a stall, not the total time for all of them.
             for _ in 0..BEFORE_TIMER {
-                let took_one = self.take_packets(1);
+                let took_one = self.handle_packets(1);
                 due = now;
                 now = self.now();
                 if !took_one || now.since(due) > STALL {
@@ -312,7 +312,7 @@ impl Driver {
             catch_ups += 1;
             due = now + CATCH_UP;
             tokio::time::sleep(CATCH_UP).await;
-            self.take_packets(AFTER_STALL);
+            self.handle_packets(AFTER_STALL);
             now = self.now();
         }
         let rounds = self.core.machine.gossip_rounds();
@@ -342,7 +342,7 @@ impl Driver {
                 let from = packet.from;
                 let at = packet.received;
                 self.address.on_datagram(packet.asked());
-                self.asked = packet.asked().map(|asked| (from, asked));
+                self.reply_route = packet.asked().map(|asked| (from, asked));
                 self.core.machine.handle_packet(now, Received { from, at, bytes: packet.bytes_mut() });
             }
             Input::Stream(stream) => self.serve(now, stream),
@@ -368,7 +368,7 @@ impl Driver {
             Input::Watch(signal) => self.core.machine.handle_watch_signal(now, signal),
             Input::Reply(id, reply) => self.core.machine.handle_reply(now, id, reply),
             Input::Refusal(id, reason) => self.core.machine.handle_refusal(now, id, &reason),
-            Input::Seeds(resolved) => self.take_seeds(now, resolved),
+            Input::Seeds(resolved) => self.handle_seeds(now, resolved),
             Input::SeedsTried { seeds, leaves, tried } => {
                 self.core.handle_seeds_tried(now, seeds, leaves, tried)
             }
@@ -393,7 +393,7 @@ impl Driver {
             Input::Stop => self.stopping = true,
         }
         self.drain(now);
-        self.asked = None;
+        self.reply_route = None;
         if self.pending_notices.len() >= PENDING_MAX || self.pending_bytes >= PENDING_BYTES_MAX {
             self.publish(now);
             self.deliver();
@@ -403,11 +403,11 @@ impl Driver {
     /// Publishes the view, delivers notices, and returns the time at the end of the turn.
     fn end_turn(&mut self) -> Time {
         let now = self.now();
-        if now.since(self.watched) >= WATCH_INTERVAL {
-            self.watched = now;
+        if now.since(self.callbacks_checked) >= CALLBACK_CHECK_INTERVAL {
+            self.callbacks_checked = now;
             self.shared.callbacks.watch(now);
         }
-        if self.address.look(now, &mut self.core.machine) {
+        if self.address.check(now, &mut self.core.machine) {
             self.drain(now);
         }
         if !self.abandoned.is_empty() {
@@ -452,8 +452,8 @@ impl Driver {
     }
 
     fn transmit(&mut self, now: Time, to: SocketAddr) {
-        let source = match self.asked {
-            // An answer leaves from the address that was asked.
+        let source = match self.reply_route {
+            // A response is sent from the address at which the request arrived.
             Some((peer, asked)) if peer == to => Some(asked),
             _ => self.address.source(to),
         };
@@ -512,7 +512,7 @@ impl Driver {
             Action::Deliver { id, message } => {
                 if self.wants.contains(EventKind::Message) {
                     let verdict = Some((id, Err(Refusal::Unheard)));
-                    self.keep(PendingNotice { notice: Notice::Message(message), verdict });
+                    self.queue_notice(PendingNotice { notice: Notice::Message(message), verdict });
                 } else {
                     self.core.machine.handle_verdict(now, id, Err(Refusal::Unheard));
                 }
@@ -526,7 +526,7 @@ impl Driver {
         }
     }
 
-    /// Not inlined: each datagram would pay for the pages of stack that an exchange needs.
+    /// Not inlined, to keep the large stack frame of an exchange off the path of datagrams.
     #[inline(never)]
     fn open(&mut self, now: Time, id: ExchangeId, to: SocketAddr, opening: Opening, deadline: Time) {
         let timeout = self.shared.config.tuning().stream_timeout;

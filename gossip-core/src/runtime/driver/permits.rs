@@ -1,4 +1,4 @@
-//! Room for broadcasts.
+//! Counts the free slots of the broadcast queue for the program's threads.
 
 use crate::sync::atomic::AtomicU64;
 use crate::sync::atomic::Ordering::{AcqRel, Acquire};
@@ -31,7 +31,7 @@ impl BroadcastPermits {
         self.leaves.fetch_add(1, AcqRel);
     }
 
-    /// The driver has [noted](Self::note) what room is left after a leave.
+    /// The driver has handled a leave, and has [noted](Self::note) the room that is left.
     pub(crate) fn leave_seen(&self) {
         self.leaves.fetch_sub(1, AcqRel);
     }
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_queue_there_is_no_room() {
+    fn a_limit_of_zero_refuses_all_reservations() {
         assert!(!BroadcastPermits::default().reserve(0));
     }
 }

@@ -25,7 +25,7 @@ impl Driver {
         self.published_at + interval.clamp(VIEW_INTERVALS[0], VIEW_INTERVALS[1])
     }
 
-    /// Shows readers what has changed.
+    /// Publishes the member list if it has changed.
     pub(super) fn publish(&mut self, now: Time) {
         if self.published_version != self.core.machine.version() || self.published_at == Time::ZERO {
             self.published_version = self.core.machine.version();
@@ -53,11 +53,11 @@ impl Driver {
 
     pub(super) fn emit(&mut self, notice: Notice) {
         if self.wants.want(&notice) {
-            self.keep(notice.into());
+            self.queue_notice(notice.into());
         }
     }
 
-    pub(super) fn keep(&mut self, pending: PendingNotice) {
+    pub(super) fn queue_notice(&mut self, pending: PendingNotice) {
         self.pending_bytes += pending.notice.payload_len();
         self.pending_notices.push(pending);
     }

@@ -39,8 +39,12 @@ impl Driver {
         }));
     }
 
-    pub(super) fn take_seeds(&mut self, now: Time, resolved: Resolved) {
-        self.address.meet(now, &mut self.core.machine, resolved.targets.iter().map(|seed| seed.addr));
+    pub(super) fn handle_seeds(&mut self, now: Time, resolved: Resolved) {
+        self.address.choose_for_seeds(
+            now,
+            &mut self.core.machine,
+            resolved.targets.iter().map(|seed| seed.addr),
+        );
         if resolved.is_partial {
             return self.core.machine.try_seeds(now, resolved.targets);
         }

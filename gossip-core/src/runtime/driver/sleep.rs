@@ -1,16 +1,15 @@
-//! Wakes the task of a pool at a time.
+//! The timer of a pool's task.
 //!
-//! tokio's timers are kept in slots of 64 ms and more, and the thread wakes when a slot begins
-//! only to look again when its timers are due; a timer that is set earlier than those that are
-//! set already wakes the thread once more. A pool sets its timer anew several times in a second,
-//! so on Linux it has one of the system's, which wakes once. Elsewhere, and where the system has
-//! none left, tokio's does.
+//! tokio keeps its timers in slots of 64 ms and more. Its thread wakes once when a slot begins and again when the timer
+//! is due, and once more whenever a timer is set that is earlier than all others. A pool resets its timer several times
+//! per second, so on Linux it uses a timerfd, which wakes only once. On other systems, or if no timerfd can be created,
+//! it uses tokio's timer.
 
 use crate::base::time::Time;
 use crate::net::wait::timer_fd::TimerFd;
 use crate::runtime::clock::Clock;
 
-/// A timer that is set to one time at a time.
+/// A one-shot timer that can be reset.
 #[derive(Debug)]
 pub(crate) struct Sleep {
     clock: Clock,
@@ -18,18 +17,18 @@ pub(crate) struct Sleep {
 }
 
 impl Sleep {
-    /// The best that this system has; in the runtime whose tasks wait for it.
+    /// Creates the best timer that the system has. Call it in the runtime whose task will wait for it.
     pub(crate) fn new(clock: Clock) -> Self {
         Self { clock, timer: TimerFd::new() }
     }
 
-    /// One that every system has.
+    /// Creates a timer that uses tokio.
     #[cfg(test)]
     fn portable(clock: Clock) -> Self {
         Self { clock, timer: None }
     }
 
-    /// Waits until `due`, or somewhat less. May be dropped and called again with another time.
+    /// Waits until `due`, but may return a little earlier. It is cancel-safe.
     pub(crate) async fn until(&mut self, due: Time) {
         if let Some(timer) = &mut self.timer {
             match timer.until(due, self.clock.now()).await {
@@ -49,7 +48,7 @@ mod tests {
 
     const MS: Duration = Duration::from_millis(1);
 
-    /// Waits for `due` as a driver does, and says how often it was woken for that.
+    /// Waits for `due` as a driver does, and returns the number of wake-ups.
     async fn wakes_until(sleep: &mut Sleep, due: Time) -> usize {
         let mut wakes = 0;
         while sleep.clock.now() < due {
@@ -60,7 +59,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn it_goes_off_at_each_time_that_it_is_set_to_and_wakes_hardly_more_than_once() {
+    async fn the_timer_fires_at_each_deadline_with_about_one_wake_up() {
         let clock = Clock::start();
         for mut sleep in [Sleep::new(clock), Sleep::portable(clock)] {
             for ahead in [20, 1, 70, 5] {
@@ -71,7 +70,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_time_that_has_passed_is_not_waited_for() {
+    async fn a_past_deadline_returns_at_once() {
         let clock = Clock::start();
         for mut sleep in [Sleep::new(clock), Sleep::portable(clock)] {
             sleep.until(Time::ZERO).await;
@@ -79,7 +78,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn it_may_be_set_earlier_or_later_while_no_task_waits() {
+    async fn the_deadline_may_change_while_no_task_waits() {
         let clock = Clock::start();
         for mut sleep in [Sleep::new(clock), Sleep::portable(clock)] {
             let due = clock.now() + 30 * MS;

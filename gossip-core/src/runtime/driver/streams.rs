@@ -112,7 +112,7 @@ impl Streams {
         self.uncount(counted);
     }
 
-    /// The same for a link, if a peer has opened its connection.
+    /// Like `exempt`, for the connection of a link that a peer has opened.
     pub(crate) fn exempt_inbound(&mut self, id: ExchangeId) {
         if self.open.get(&id).is_some_and(|held| matches!(held.counted, Some(Opener::Peer))) {
             self.exempt(id);

@@ -44,13 +44,13 @@ impl Answer {
         self.send(Ok(reply));
     }
 
-    /// Says yes.
+    /// Agrees.
     pub fn admit(self) {
         self.give(Reply::Admit);
     }
 
-    /// Says no. The reason is logged and sent to a node that wanted to join. For `LocalState`, the published state
-    /// is used.
+    /// Refuses. The reason is logged and sent to a node that wanted to join. For `LocalState`, the published state is
+    /// used.
     pub fn refuse(self, reason: &str) {
         self.send(Err(reason.to_owned()));
     }

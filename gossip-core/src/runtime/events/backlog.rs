@@ -20,13 +20,13 @@ pub(crate) struct Backlog {
     front: u64,
     /// The number of the latest pending entry with each key.
     latest: HashMap<MergeKey, u64>,
-    /// The weight of all entries.
+    /// The payload bytes of all entries.
     bytes: usize,
     /// The number of `IfRoom` entries.
     droppable: usize,
     /// The number of `IfRoomSeparately` entries.
     separate: usize,
-    /// The number and weight of `OrReload` entries.
+    /// The number and the payload bytes of `OrReload` entries.
     map_changes: usize,
     map_bytes: usize,
     /// Maps whose changes are dropped until the pending reload is read. Otherwise changes and reloads would alternate.
@@ -54,7 +54,7 @@ pub(crate) struct Depth {
 }
 
 impl Backlog {
-    /// A queue for `capacity` entries with a total weight of `bytes_max`. Membership changes don't count.
+    /// A queue for `capacity` entries with `bytes_max` bytes of payload in total. Membership changes don't count.
     pub(crate) fn new(capacity: usize, bytes_max: usize) -> Self {
         Self { capacity, bytes_max, ..Self::default() }
     }

@@ -1,9 +1,9 @@
 //! Carries notices and questions to the application, in order and off the network path.
 //!
 //! ```text
-//!   driver --tell--> queue "tell": events --> delegate.tell, one at a time
-//!                          messages whose sender waits --> delegate.take --> verdict --> driver, as an input
-//!          --ask---> queue "ask": questions --> delegate.ask --> Answer --> driver, as an input
+//!   driver --emit--> notices:   events --> delegate.tell, one at a time
+//!                               reliable messages --> delegate.take --> verdict --> driver, as an input
+//!          --ask---> questions: delegate.ask --> Answer --> driver, as an input
 //! ```
 //!
 //! Each queue occupies a callback thread while it has items. A callback that never returns blocks only its own queue.

@@ -44,7 +44,7 @@ pub(crate) fn is_chosen(config: &Config, bound: &[SocketAddr]) -> bool {
     config.advertise_addr.is_none() && bound.first().is_some_and(|addr| addr.ip().is_unspecified())
 }
 
-/// The address to advertise at the start. It is loopback until the host has a network; see [`OwnAddress::look`].
+/// The address to advertise at the start. It is loopback until the host has a network; see [`OwnAddress::check`].
 pub(crate) fn first_addr(config: &Config, bound: &[SocketAddr]) -> Result<NodeAddr, NetError> {
     let port = Some(config.advertise_port).filter(|port| *port != 0);
     match advertise_addr(config.advertise_addr, port, bound) {
@@ -174,7 +174,7 @@ impl OwnAddress {
     }
 
     /// Switches to the address that leads to `seeds`, unless the pool already has other members.
-    pub(crate) fn meet(
+    pub(crate) fn choose_for_seeds(
         &mut self,
         now: Time,
         machine: &mut Machine,
@@ -220,7 +220,7 @@ impl OwnAddress {
 
     /// Checks that the host still has the address, and otherwise chooses another or warns. Returns false if no check is
     /// due.
-    pub(crate) fn look(&mut self, now: Time, machine: &mut Machine) -> bool {
+    pub(crate) fn check(&mut self, now: Time, machine: &mut Machine) -> bool {
         if now.since(self.checked) < CHECK_INTERVAL {
             return false;
         }

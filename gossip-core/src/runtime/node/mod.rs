@@ -274,7 +274,7 @@ impl NodeInner {
         Ok(pool)
     }
 
-    /// Creates the site of a pool, and the channel to its driver.
+    /// Creates the resources of a pool, and the channel to its driver.
     fn resources(&self, pool: &PoolConfig) -> (PoolResources, UnboundedReceiver<Input>) {
         // The channel needs no limit. A thread or a `Call` waits for each command. `BroadcastPermits` limits
         // broadcasts, and `datagrams` limits datagrams. Each verdict belongs to a message in a bounded queue.

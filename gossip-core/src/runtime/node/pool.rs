@@ -1,4 +1,4 @@
-//! What the handles of a pool, its driver and its callbacks share.
+//! The state that the handles of a pool, its driver and its callbacks share.
 //!
 //! ```text
 //!   Registered --start--> Running --stop, or a panic--> Ended
@@ -87,11 +87,11 @@ enum Lifecycle {
     Ended,
 }
 
-/// What a pool holds for its driver until the start.
+/// The parts of a pool's driver, stored until the start.
 pub(crate) struct Parked {
     pub(crate) port: PoolPort,
     pub(crate) control: UnboundedReceiver<Input>,
-    /// What was published before the start, by name.
+    /// The values that were published before the start, by name.
     pub(crate) changes: BTreeMap<&'static str, Change>,
     /// Makes a shutdown wait until `Ended` has been delivered.
     pub(crate) running: WaitGuard,

@@ -26,7 +26,7 @@ use crate::runtime::threads::callers::CallbackOwner;
 use crate::runtime::threads::wait_group::WaitGroup;
 use crate::runtime::threads::workers::Workers;
 
-/// A pool on its node.
+/// The identity of a pool, and the resources of its node that it uses.
 pub(crate) struct PoolResources {
     /// The number of the node.
     pub(crate) node: u64,
@@ -49,7 +49,7 @@ pub(crate) struct PoolResources {
     /// Limits the long steps of TCP exchanges, for all pools of the node together.
     pub(crate) blocking_permits: Arc<Semaphore>,
     pub(crate) watches: Arc<NodeWatches>,
-    /// The program has dropped the node while this pool was running. The other members take that for a crash.
+    /// The program has dropped the node while this pool was running. The other members detect that as a crash.
     pub(crate) is_abandoned: AtomicBool,
 }
 

@@ -22,7 +22,7 @@ pub(crate) struct CallbackOwner {
 }
 
 impl CallbackOwner {
-    /// Whether a shutdown of this site waits for a callback of `caller`.
+    /// Whether a shutdown of this node or pool waits for a callback of `caller`.
     fn waits_for(self, caller: Self) -> bool {
         self.node == caller.node && (self.pool.is_none() || self.pool == caller.pool)
     }

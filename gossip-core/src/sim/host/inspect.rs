@@ -1,4 +1,4 @@
-//! What a host is inspected for: beliefs and gauges after every event, endings now and then.
+//! The checks of a host: its member list and gauges after every event, and overdue work at intervals.
 
 use crate::base::time::Time;
 use crate::pool::core::PoolCore;
@@ -9,7 +9,7 @@ use crate::sim::host::{Host, LATENESS};
 use crate::swim::node::State;
 
 impl Host {
-    /// Checks what must hold after every event, and that no promise was broken.
+    /// Checks the invariants after an event, and reports any violation that the host has recorded.
     pub(crate) fn check(
         &mut self,
         now: Time,
@@ -40,7 +40,7 @@ impl Host {
         self.check_stats(machine, counted)
     }
 
-    /// Queues and tables within their limits, gauges as counted.
+    /// Checks that queues and tables are within their limits, and that the gauges match the `counted` members.
     fn check_stats(&self, machine: &Machine, counted: [u64; 4]) -> Result<(), String> {
         let stats = machine.stats();
         if stats.members != counted {
@@ -69,7 +69,7 @@ impl Host {
         Ok(())
     }
 
-    /// What should have ended by now and has not, in words.
+    /// Describes the first task or exchange that is overdue.
     pub(crate) fn overdue(&mut self, now: Time) -> Option<String> {
         if self.is_paused() {
             return None;
@@ -105,5 +105,5 @@ impl Host {
     }
 }
 
-/// Go's limit of inbound push/pulls, and as many of our own.
+/// Go's limit on inbound push/pulls, plus as many outbound ones.
 const EXCHANGES_MAX: usize = 256;

@@ -1,9 +1,9 @@
-//! A simulated host: one pool, its exchanges, its application.
+//! A simulated host: one pool, its connections and its application.
 //!
-//! It does for the machines what the runtime's tasks do, by the same law: after each
-//! input everything is drained, then the timers are set. A host can crash (machine
-//! and streams are gone) and pause: what reaches it then is held back and handled on
-//! resuming, replies and streams first, packets next, timers last, as in the runtime.
+//! It drives the machines by the same contract as the runtime: after each input it drains them, and then sets the
+//! timers. A host can crash, which drops its machine and connections. It can also be paused. Its inputs are then
+//! queued, and handled when it resumes: first replies and connections, then packets, and timers last, as in the
+//! runtime.
 
 mod connections;
 mod inspect;
@@ -63,19 +63,19 @@ pub(crate) struct Host {
     pub(crate) core: Option<PoolCore>,
     pub(crate) calls: HostCalls,
     pub(crate) life: u32,
-    /// When this life began.
+    /// When it was last started.
     pub(crate) started: Time,
     pub(crate) app: App,
-    /// Of a host in a crowd, none: see [`World::spawn_crowd`](crate::sim::world::World::spawn_crowd).
+    /// `None` for most hosts of [`World::spawn_crowd`](crate::sim::world::World::spawn_crowd).
     pub(crate) observer: Option<Observer>,
     pub(crate) map_observer: MapObserver,
-    /// Microseconds by which its time of day is wrong.
+    /// The error of its wall clock, in microseconds.
     pub(crate) clock_error: i64,
-    /// The machine's version when it was last looked at.
+    /// The machine's version at the last check.
     pub(crate) checked_version: Option<u64>,
-    /// What the machine holds, at the version that it was asked for.
+    /// A cached summary of the member list, with the machine's version.
     summary: Cell<Option<(u64, Summary)>>,
-    /// The first promise that a machine broke, in words.
+    /// The first violation of an invariant.
     pub(crate) violation: Option<String>,
     /// The longest datagram that the application itself sent.
     pub(crate) longest_sent: usize,
@@ -90,14 +90,14 @@ pub(crate) struct Host {
     /// When the machine's timer is due, and when it fires.
     timer: Option<(Time, Time)>,
     lateness: Rng,
-    /// Of the application's choices.
+    /// The random numbers of the application.
     rng: Rng,
-    /// What reached it while it is paused.
+    /// The inputs that have arrived during a pause; `None` unless it is paused.
     held: Option<Vec<HostInput>>,
     paused_at: Time,
 }
 
-/// The calls of one life that are not commands of the machine.
+/// The state of the calls since the last start that are not commands of the machine.
 #[derive(Debug, Default)]
 pub(crate) struct HostCalls {
     /// The results of broadcasts that have waited for room.
@@ -108,7 +108,7 @@ pub(crate) struct HostCalls {
     /// The topics that it serves, and the requests that the scenario hasn't taken.
     pub(crate) topics: BTreeSet<String>,
     pub(crate) requests: Vec<IncomingRequest>,
-    /// By the task of their join.
+    /// The attempts to join added seeds, by the task of their join.
     attempts: BTreeMap<TaskId, SeedAttempt>,
 }
 
@@ -120,13 +120,13 @@ pub(crate) struct SimConnection {
     pub(crate) side: Side,
     /// The time from which the wait for its end counts.
     pub(crate) begun: Time,
-    /// The machine allows it to take until then, for example because of the timeout of a reliable message.
+    /// The deadline that the machine has set, for example the timeout of a reliable message.
     pub(crate) deadline: Time,
     pub(crate) timer: Option<Time>,
 }
 
 impl Host {
-    /// A host that is down.
+    /// Creates a host that has not been started.
     pub(crate) fn new(id: HostId, identity: Identity, pool: CheckedPool, script: Script, seed: u64) -> Self {
         Self {
             id,
@@ -163,7 +163,7 @@ impl Host {
         }
     }
 
-    /// Begins a new life: a fresh machine and a fresh application.
+    /// Starts the process, with a new machine and a new application.
     pub(crate) fn start(&mut self, fabric: &mut Fabric) {
         self.life += 1;
         self.started = fabric.now;
@@ -202,7 +202,7 @@ impl Host {
         self.drain(fabric);
     }
 
-    /// Ends this life without a word; peers of its streams see a reset.
+    /// Ends the process without a leave. The peers of its connections see a reset.
     pub(crate) fn crash(&mut self, fabric: &mut Fabric) {
         self.core = None;
         if let Some(program) = &mut self.program {
@@ -218,7 +218,7 @@ impl Host {
         fabric.abort_all(self.id);
     }
 
-    /// Freezes inbox and timers.
+    /// Suspends the handling of inputs and timers.
     pub(crate) fn pause(&mut self, now: Time) {
         if self.held.is_none() {
             self.held = Some(Vec::new());
@@ -226,7 +226,7 @@ impl Host {
         }
     }
 
-    /// Handles what was held back, then lets timers that are due fire.
+    /// Handles the inputs that arrived during the pause, and then fires the timers that are due.
     pub(crate) fn resume(&mut self, fabric: &mut Fabric) {
         let Some(mut held) = self.held.take() else { return };
         self.timer = None;
@@ -241,7 +241,7 @@ impl Host {
         }
         held.sort_by_key(HostInput::is_packet);
         for input in held {
-            self.take(fabric, input);
+            self.dispatch(fabric, input);
         }
         for id in self.connections.keys().copied().collect::<Vec<_>>() {
             self.drive_exchange(fabric, id);
@@ -249,7 +249,7 @@ impl Host {
         self.drain(fabric);
     }
 
-    /// Hands the pool to a command, then does what it wants done.
+    /// Runs a command on the pool, and then drains it.
     pub(crate) fn command<T>(
         &mut self,
         fabric: &mut Fabric,
@@ -279,18 +279,18 @@ impl Host {
         begun
     }
 
-    /// Takes something that has arrived.
+    /// Handles an input, or queues it if the host is paused.
     pub(crate) fn handle(&mut self, fabric: &mut Fabric, input: HostInput) {
         if let HostInput::Piece { stream, piece: Piece::Open, .. } = input {
-            // The kernel answers, whether the process is awake or not.
+            // The kernel accepts connections even while the process is paused.
             return if self.is_up() { fabric.accept(stream, self.life) } else { fabric.refuse(stream) };
         }
         let depth = self.pool.config().handoff_queue_depth;
-        let Some(held) = &mut self.held else { return self.take(fabric, input) };
+        let Some(held) = &mut self.held else { return self.dispatch(fabric, input) };
         let waits = match input {
-            // As in a kernel's buffer, those that no longer fit are lost.
+            // As in a socket's receive buffer, packets that don't fit are dropped.
             HostInput::Packet { .. } => held.iter().filter(|held| held.is_packet()).count() < depth,
-            // They are set anew on resuming.
+            // Timers are set again when the host resumes.
             HostInput::Timer | HostInput::ExchangeTimer(_) => false,
             HostInput::Piece { .. } | HostInput::Answer { .. } => true,
         };
@@ -299,7 +299,7 @@ impl Host {
         }
     }
 
-    /// The live members that `machine`, which is its own, holds now.
+    /// Summarises the live members of `machine`, which must be this host's.
     pub(crate) fn summary(&self, machine: &Machine) -> Summary {
         if let Some((version, summary)) = self.summary.get()
             && version == machine.version()
@@ -335,7 +335,7 @@ impl Host {
         self.identity.addr.socket_addr()
     }
 
-    fn take(&mut self, fabric: &mut Fabric, input: HostInput) {
+    fn dispatch(&mut self, fabric: &mut Fabric, input: HostInput) {
         match input {
             HostInput::Packet { from, mut bytes, .. } => {
                 if let Some(machine) = self.machine_mut() {
@@ -551,8 +551,8 @@ impl Host {
         result
     }
 
-    /// Lets the machine hold members as those of the rest of the crowd do, in the same memory. Whether the
-    /// notice is of a member.
+    /// Makes the machine share a member's record with the other hosts of a crowd. Returns whether the notice is about a
+    /// member.
     fn share(&mut self, fabric: &mut Fabric, notice: &Notice) -> bool {
         if let (Notice::Joined(member) | Notice::Updated(member), Some(machine)) =
             (notice, self.machine_mut())
@@ -572,7 +572,7 @@ impl Host {
         )
     }
 
-    /// Asks the name servers for the seeds; the answer takes a moment.
+    /// Resolves the seeds. The result arrives after a short delay.
     fn look_up_seeds(&mut self, fabric: &mut Fabric) {
         let Some(machine) = self.machine() else { return };
         let (targets, unresolved) = dns::resolve(fabric, &machine.config().seeds, self.identity.addr.port);
@@ -640,7 +640,7 @@ impl Host {
         }
     }
 
-    /// Lets the machine hear an answer after `wait`, if it still runs then.
+    /// Passes an answer to the machine after `wait`, unless the host has restarted by then.
     fn answer(&self, fabric: &mut Fabric, wait: Duration, answer: HostReply) {
         fabric.schedule_at(fabric.now + wait, self.id, HostInput::Answer { life: self.life, answer });
     }
@@ -665,7 +665,7 @@ impl Host {
 const DESCRIPTORS: usize = 1024;
 /// Timers fire up to this late, as those of a runtime do.
 pub(crate) const LATENESS: Duration = Duration::from_millis(1);
-/// What label, encryption and message types can add to a datagram of the application.
+/// The most bytes that the label, encryption and message types add to a datagram of the application.
 const LAYERS_MAX: usize = 320;
-/// What names the pool in front of a datagram, if anything does.
+/// The length of a pool's prefix.
 const PREFIX_MAX: usize = 2;
