@@ -172,6 +172,17 @@ def stop(deployment: Deployment, pod: str) -> None:
     assert process.wait(DEADLINE) == 0
 
 
+def expect_no_failure(deployment: Deployment) -> None:
+    """Checks right after a leave, because members that have left or failed stay listed for only 30 s."""
+    newest = list(deployment.pods)[-1]
+
+    def members(state: str) -> int:
+        return deployment.metric(newest, f'memberlist_node_instances{{[^}}]*"{state}"')
+
+    eventually(lambda: members("alive") == len(deployment.pods) and members("suspect") == 0)
+    assert members("dead") == 0 and members("left") > 0
+
+
 def kill(deployment: Deployment, pod: str) -> None:
     # A crash may lose the writes of its last milliseconds, so the victim only gets reads from now on.
     deployment.read_only.add(pod)
@@ -197,10 +208,10 @@ def update_and_kill(deployment: Deployment) -> None:
         for old, language in zip(first, ["c", "python", "c"], strict=True):
             start_while_refused(deployment, language)
             stop(deployment, old)
+            expect_no_failure(deployment)
         assert deployment.failures == []
         witness, victim, _ = deployment.pods
         assert deployment.metric(witness, "gossip_pool_crashes_total") == 0
-        eventually(lambda: deployment.metric(witness, 'memberlist_node_instances{[^}]*"left"') == 3)
 
         kill(deployment, victim)
         deployment.serves(*deployment.start("c"))
