@@ -32,7 +32,9 @@ def run(block: str) -> list[str]:
     """Runs a block, and returns the lines that it has printed."""
     with start("ada") as node, start("bob") as bob:
         pool = node.register_pool(gossip.PoolConfig.lan(1))
-        bob.register_pool(gossip.PoolConfig.lan(1))
+        at_bob = bob.register_pool(gossip.PoolConfig.lan(1))
+        at_bob.serve("shout", lambda request: request.data.upper())
+        inboxes = [pool.messages(), at_bob.messages()]
         bob.register_pool(gossip.PoolConfig.lan(2))
         # tests/interop has real Go nodes. This pool has their framing.
         bob.register_pool(gossip.PoolConfig.lan(9, framing="bare"))
@@ -41,6 +43,14 @@ def run(block: str) -> list[str]:
         names.update(node=node, pool=pool, go_address=bob.address, seeds=[bob.address])
         with contextlib.redirect_stdout(io.StringIO()) as printed:
             exec(compile(block, "the manual", "exec"), names)
+        if "call_owner" in names:
+            assert gossip.owners("user:1", pool.members())[0].name == "ada", "the recipe did not have to fail over"
+        if "to_all" in names:
+            sizes = [3_000_000, 1, 70_000, 2]
+            for size in sizes:
+                names["to_all"](pool.send_reliable, bytes(size))
+            for inbox in inboxes:
+                assert [len(inbox.get(PATIENCE).data) for _ in range(len(sizes) + 1)][1:] == sizes
         if "httpd" in names:
             with contextlib.redirect_stderr(io.StringIO()):
                 direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
