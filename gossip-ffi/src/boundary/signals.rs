@@ -82,7 +82,7 @@ static MAIN: MainThread = MainThread { mask: AtomicU64::new(0), changes: AtomicU
 
 /// Blocks all signals except [`FAULTS`] in this thread until it is dropped.
 pub(crate) struct SignalsBlocked {
-    masked: Option<MaskGuard>,
+    before: libc::sigset_t,
     hides_main: bool,
 }
 
@@ -93,13 +93,13 @@ impl SignalsBlocked {
             MAIN.mask.store(own_mask(), SeqCst);
             MAIN.changes.fetch_add(1, SeqCst);
         }
-        Self { masked: Some(MaskGuard::new(&set_of(!FAULTS))), hides_main }
+        Self { before: replace_mask(&set_of(!FAULTS)), hides_main }
     }
 }
 
 impl Drop for SignalsBlocked {
     fn drop(&mut self) {
-        self.masked = None;
+        replace_mask(&self.before);
         if self.hides_main {
             MAIN.changes.fetch_add(1, SeqCst);
         }
@@ -127,27 +127,14 @@ fn own_mask() -> Signals {
     SIGNALS.filter(blocks).fold(0, |mask, signal| mask | 1 << (signal - 1))
 }
 
-/// Replaces this thread's mask until it is dropped.
-struct MaskGuard {
-    before: libc::sigset_t,
-}
-
-impl MaskGuard {
-    fn new(mask: &libc::sigset_t) -> Self {
-        let mut before = MaybeUninit::uninit();
-        // SAFETY: `pthread_sigmask` with a known `how` cannot fail and initialises `before`, a local variable.
-        unsafe {
-            libc::pthread_sigmask(libc::SIG_SETMASK, mask, before.as_mut_ptr());
-            Self { before: before.assume_init() }
-        }
-    }
-}
-
-impl Drop for MaskGuard {
-    fn drop(&mut self) {
-        // SAFETY: the set was filled by `pthread_sigmask` in this thread: `MaskGuard` never leaves the
-        // call that made it.
-        unsafe { libc::pthread_sigmask(libc::SIG_SETMASK, &raw const self.before, ptr::null_mut()) };
+/// Sets this thread's mask, and returns the previous one.
+fn replace_mask(mask: &libc::sigset_t) -> libc::sigset_t {
+    let mut before = MaybeUninit::zeroed();
+    // SAFETY: `pthread_sigmask` with a known `how` cannot fail. It writes `before`, a local variable, or only its
+    // first part; zeros are valid for the rest.
+    unsafe {
+        libc::pthread_sigmask(libc::SIG_SETMASK, mask, before.as_mut_ptr());
+        before.assume_init()
     }
 }
 
@@ -178,10 +165,46 @@ struct Masks {
 /// How long the masks are cached. Programs rarely change theirs after they have started.
 const MASK_CACHE_TIME: Duration = Duration::from_millis(100);
 
+/// Whether a thread is in a run of callbacks, which share one change of the mask.
+#[derive(Clone, Copy)]
+enum Run {
+    Outside,
+    /// No callback has run yet.
+    Begun,
+    /// The callback mask has replaced `before`, and is valid until `until`.
+    Masked {
+        before: libc::sigset_t,
+        until: Instant,
+    },
+}
+
+// These have no destructors, so they still work after a callback has called `exit`.
 thread_local! {
     static MASKS: Cell<Option<Masks>> = const { Cell::new(None) };
     /// The mask for a child that is forked now.
     static FORKED: Cell<Option<libc::sigset_t>> = const { Cell::new(None) };
+    static RUN: Cell<Run> = const { Cell::new(Run::Outside) };
+}
+
+/// A run of callbacks. Dropping it restores the thread's mask. Runs nest when a callback registers a pool that fails.
+pub(crate) struct CallbackRun {
+    outer: Run,
+    outer_forked: Option<libc::sigset_t>,
+}
+
+impl CallbackRun {
+    pub(crate) fn begin() -> Self {
+        Self { outer: RUN.replace(Run::Begun), outer_forked: FORKED.get() }
+    }
+}
+
+impl Drop for CallbackRun {
+    fn drop(&mut self) {
+        if let Run::Masked { before, .. } = RUN.replace(self.outer) {
+            replace_mask(&before);
+        }
+        FORKED.set(self.outer_forked);
+    }
 }
 
 /// Runs a callback with a mask that lets signals terminate the programs that it starts.
@@ -189,16 +212,23 @@ thread_local! {
 /// Those programs inherit this thread's mask. A signal that has no handler, and that the main thread doesn't block or
 /// wait for, has the same effect on any thread, so it is unblocked here. All others stay blocked, and so does SIGPIPE.
 /// A forked child gets the mask of the main thread.
+///
+/// Within a [`CallbackRun`], the mask stays for the next callback, which saves two system calls.
 pub(crate) fn with_callback_mask<T>(work: impl FnOnce() -> T) -> T {
+    let run = RUN.get();
+    if matches!(run, Run::Masked { until, .. } if now() < until) {
+        return work();
+    }
+    let _single = matches!(run, Run::Outside).then(CallbackRun::begin);
     let masks = MASKS.get().filter(|masks| now() < masks.until).or_else(Masks::now);
     MASKS.set(masks);
-    let Some(masks) = masks else { return work() };
-    let outer = FORKED.replace(Some(masks.forked));
-    let running = MaskGuard::new(&masks.running);
-    let done = work();
-    drop(running);
-    FORKED.set(outer);
-    done
+    if let Some(masks) = masks {
+        FORKED.set(Some(masks.forked));
+        let replaced = replace_mask(&masks.running);
+        let before = if let Run::Masked { before, .. } = run { before } else { replaced };
+        RUN.set(Run::Masked { before, until: masks.until });
+    }
+    work()
 }
 
 impl Masks {

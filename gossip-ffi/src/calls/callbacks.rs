@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use gossip_core::{
     Asks, CallbackFailed, Delegate, EventKind, EventKinds, MapChange, Member, Migrated, Node, PeerState,
-    USER_STATE_MAX, UserMessage,
+    PoolId, USER_STATE_MAX, UserMessage, Verdict,
 };
 
 use crate::boundary::entry::uncancellable;
 use crate::boundary::failure::{Failure, c_text};
 use crate::boundary::pointers::{bytes_ptr, c_bytes};
-use crate::boundary::signals::with_callback_mask;
+use crate::boundary::signals::{CallbackRun, with_callback_mask};
 use crate::boundary::status::Status::GOSSIP_ERR_INVALID_STATE;
 use crate::boundary::status::gossip_status_t;
 use crate::boundary::timeout::nanos;
@@ -66,6 +66,14 @@ impl OwnedDelegate {
         run_callback(|| unsafe { callback(self.user_data()) });
     }
 
+    fn deliver(&self, message: UserMessage) {
+        let Some(callback) = self.table().notify_msg else { return };
+        let details = gossip_message_t::from(message);
+        let (data, len) = (bytes_ptr(details.bytes()), details.bytes().len());
+        // SAFETY: the program's own function, with its own data; `details`, which owns the bytes, outlives the call.
+        run_callback(|| unsafe { callback(self.user_data(), data, len, &raw const details) });
+    }
+
     fn notify_of(
         &self,
         callback: Option<unsafe extern "C" fn(*mut c_void, *const gossip_member_t)>,
@@ -80,6 +88,13 @@ impl OwnedDelegate {
 }
 
 impl Delegate for OwnedDelegate {
+    fn callback_scope(&self) -> fn(&mut dyn FnMut()) {
+        |callbacks| {
+            let _run = CallbackRun::begin();
+            callbacks();
+        }
+    }
+
     fn asks(&self) -> Asks {
         let table = self.table();
         Asks {
@@ -157,12 +172,13 @@ impl Delegate for OwnedDelegate {
     }
 
     fn notify_msg(&self, message: &UserMessage) {
-        let Some(callback) = self.table().notify_msg else { return };
-        let details = gossip_message_t::from(message.clone());
-        let (data, len) = (bytes_ptr(&message.bytes), message.bytes.len());
-        // SAFETY: the program's own function, with its own data; `message`, whose bytes
-        // these are, and `details` outlive the call.
-        run_callback(|| unsafe { callback(self.user_data(), data, len, &raw const details) });
+        self.deliver(message.clone());
+    }
+
+    // The default would lend the message to `notify_msg`, which clones it.
+    fn take(&self, _: PoolId, message: UserMessage) -> Verdict {
+        self.deliver(message);
+        Ok(())
     }
 
     fn merge_remote_state(&self, state: &[u8], join: bool) {
