@@ -74,3 +74,9 @@ fn a_node_prints_the_map_that_its_join_brought() {
         "dark-mode = on (by ada)\nweb = http://ada:8080 (by ada)\nweb = http://bob:8080 (by bob)\n";
     assert_eq!(printed(env!("CARGO_BIN_EXE_map"), &[]), expected);
 }
+
+#[test]
+fn a_request_that_one_member_does_not_take_goes_to_the_next() {
+    let output = printed(env!("CARGO_BIN_EXE_requests"), &[]);
+    assert!(output.starts_with("ada: ") && output.ends_with("\nbob: HELLO\n"), "{output}");
+}

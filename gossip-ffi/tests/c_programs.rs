@@ -128,6 +128,11 @@ fn the_shared_map() {
 }
 
 #[test]
+fn requests() {
+    passes("requests");
+}
+
+#[test]
 fn cancelled_threads() {
     passes("cancel");
 }

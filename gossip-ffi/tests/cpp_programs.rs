@@ -78,6 +78,11 @@ fn asynchronous_calls_and_events() {
 }
 
 #[test]
+fn requests() {
+    passes("requests", &[]);
+}
+
+#[test]
 fn the_shared_map() {
     passes("map", &[]);
     if has("g++", "the example of the map") {
@@ -125,7 +130,7 @@ fn the_sanitizers_find_nothing() {
     let wrong = compile("g++", wrong.to_str().expect("the path is text"), "wrong", &flags);
     assert!(!Command::new(wrong).output().expect("it starts").status.success());
 
-    for name in ["lifetime", "pool", "port"] {
+    for name in ["lifetime", "pool", "port", "requests"] {
         let program = compile("g++", &format!("tests/cpp/{name}.cpp"), &format!("{name}-sanitizers"), &flags);
         run(&mut Command::new(program));
     }

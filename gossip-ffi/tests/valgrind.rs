@@ -77,6 +77,11 @@ fn targets() {
 }
 
 #[test]
+fn requests() {
+    passes_under_valgrind("requests");
+}
+
+#[test]
 fn logging() {
     passes_under_valgrind("log");
 }

@@ -41,6 +41,7 @@ typedef enum {
     GOSSIP_ERR_NOT_TAKEN = -35,
     GOSSIP_ERR_NOT_MIGRATED = -36,
     GOSSIP_ERR_MAP_FULL = -37,
+    GOSSIP_ERR_REQUEST_FAILED = -38,
 } gossip_status_code_t;
 typedef enum {
     GOSSIP_ABI_VERSION = 1,
@@ -202,6 +203,7 @@ typedef enum {
     GOSSIP_EVENT_BROADCAST_ROOM = 23,
     GOSSIP_EVENT_ENTRY = 24,
     GOSSIP_EVENT_DECLARED_DEAD = 25,
+    GOSSIP_EVENT_REQUEST = 26,
 } gossip_event_type_t;
 typedef enum {
     GOSSIP_MAP_KEY_MAX = 255,
@@ -211,6 +213,11 @@ typedef enum {
     GOSSIP_PUT_SHARED = 0,
     GOSSIP_PUT_OWN = 1,
 } gossip_put_t;
+typedef enum {
+    GOSSIP_TOPIC_MAX = 255,
+    GOSSIP_REQUEST_MAX = 1048576,
+    GOSSIP_SERVE_LIMIT = 1024,
+} gossip_request_limit_t;
 typedef struct gossip_buffer_t gossip_buffer_t;
 typedef struct gossip_config_t gossip_config_t;
 typedef struct gossip_diagnosis_t gossip_diagnosis_t;
@@ -579,6 +586,29 @@ const char *gossip_message_broadcast_name(const gossip_message_t *message, size_
 gossip_status_t gossip_message_origin(const gossip_message_t *message,
                                       uint64_t *instance,
                                       uint64_t *sequence);
+gossip_status_t gossip_pool_request(const gossip_pool_t *pool,
+                                    const char *to,
+                                    const char *topic,
+                                    const void *data,
+                                    size_t len,
+                                    int32_t timeout_ms,
+                                    gossip_event_t **reply,
+                                    gossip_error_t **err);
+gossip_status_t gossip_pool_request_async(const gossip_pool_t *pool,
+                                          const char *to,
+                                          const char *topic,
+                                          const void *data,
+                                          size_t len,
+                                          int32_t timeout_ms,
+                                          const gossip_queue_t *queue,
+                                          uint64_t tag,
+                                          gossip_error_t **err);
+gossip_status_t gossip_pool_serve(const gossip_pool_t *pool,
+                                  const char *topic,
+                                  size_t limit,
+                                  const gossip_queue_t *queue,
+                                  uint64_t tag,
+                                  gossip_error_t **err);
 gossip_status_t gossip_pool_put(const gossip_pool_t *pool,
                                 const char *key,
                                 const void *value,
@@ -652,6 +682,7 @@ const gossip_members_t *gossip_event_members(const gossip_event_t *event);
 int32_t gossip_event_migration_kind(const gossip_event_t *event);
 int32_t gossip_event_step(const gossip_event_t *event);
 const uint8_t *gossip_event_data(const gossip_event_t *event, size_t *len);
+const char *gossip_event_topic(const gossip_event_t *event);
 gossip_status_t gossip_event_from(const gossip_event_t *event, gossip_addr_t *addr);
 int32_t gossip_event_is_reliable(const gossip_event_t *event);
 const gossip_message_t *gossip_event_message(const gossip_event_t *event);

@@ -11,8 +11,9 @@
  * --------
  * gossip_new binds one port for TCP and UDP, and gossip_register_pool adds up to 256 pools, which
  * use the protocol of hashicorp/memberlist. gossip_start starts the node, and gossip_pool_join
- * joins a cluster. Your own protocols can share the port: gossip_listen, gossip_listen_prefix and
- * gossip_listen_tcp give you ordinary sockets, and gossip_packets gives you datagrams.
+ * joins a cluster. Members call each other with gossip_pool_request and gossip_pool_serve. Your
+ * own protocols can share the port: gossip_listen, gossip_listen_prefix and gossip_listen_tcp give
+ * you ordinary sockets, and gossip_packets gives you datagrams.
  * examples/c has complete programs.
  *
  *
@@ -70,6 +71,7 @@
  * signals          Handlers run on your own threads, except for faults such as SIGSEGV. A
  *                  temporary thread during a shutdown has its caller's mask. In callbacks, signals
  *                  without a handler are unblocked, so that child processes can be terminated.
+ *                  A callback that changes its thread's mask must restore it.
  *                  Dispositions are never changed. A handler may call only gossip_interrupt_raise.
  * pthread_cancel   never interrupts a call. Calls that may block or are typically made in a loop
  *                  are cancellation points on entry.
@@ -188,6 +190,8 @@
 //     gossip_message_from gossip_message_sender_name gossip_message_pool_id
 //     gossip_message_is_reliable gossip_message_is_encrypted gossip_message_received_ns
 //     gossip_message_origin_name gossip_message_broadcast_name gossip_message_origin
+// Requests
+//     gossip_pool_request gossip_pool_request_async gossip_pool_serve
 // The shared map
 //     gossip_pool_put gossip_pool_get gossip_pool_entries gossip_pool_each
 //     gossip_pool_map_is_complete gossip_entries_len gossip_entries_get gossip_entries_free
@@ -202,11 +206,12 @@
 // Events
 //     gossip_event_type_name gossip_event_type gossip_event_pool_id gossip_event_tag
 //     gossip_event_member gossip_event_other_member gossip_event_members
-//     gossip_event_migration_kind gossip_event_step gossip_event_data gossip_event_from
-//     gossip_event_is_reliable gossip_event_message gossip_event_is_join gossip_event_state_sender
-//     gossip_event_rtt_ns gossip_event_dropped gossip_event_returned gossip_event_missing
-//     gossip_event_joined gossip_event_entry gossip_event_record gossip_event_free
-//     gossip_event_deadline_ms gossip_event_reply_verdict gossip_event_reply_bytes
+//     gossip_event_migration_kind gossip_event_step gossip_event_data gossip_event_topic
+//     gossip_event_from gossip_event_is_reliable gossip_event_message gossip_event_is_join
+//     gossip_event_state_sender gossip_event_rtt_ns gossip_event_dropped gossip_event_returned
+//     gossip_event_missing gossip_event_joined gossip_event_entry gossip_event_record
+//     gossip_event_free gossip_event_deadline_ms gossip_event_reply_verdict
+//     gossip_event_reply_bytes
 // Asynchronous calls
 //     gossip_pool_join_async gossip_pool_wait_ready_async gossip_pool_leave_async
 //     gossip_pool_update_node_async gossip_pool_send_reliable_async
@@ -320,12 +325,14 @@ typedef enum {
     GOSSIP_ERR_PANIC = -33,
     /// A bug in the library. Please report it.
     GOSSIP_ERR_INTERNAL = -34,
-    /// The receiving program didn't accept the message.
+    /// The receiving program never gets the message or request.
     GOSSIP_ERR_NOT_TAKEN = -35,
     /// Some members didn't complete a migration step; see `gossip_error_problem_at`.
     GOSSIP_ERR_NOT_MIGRATED = -36,
     /// The write would make the shared map larger than `map_size`.
     GOSSIP_ERR_MAP_FULL = -37,
+    /// The handler refused the request, or dropped it without an answer.
+    GOSSIP_ERR_REQUEST_FAILED = -38,
 } gossip_status_code_t;
 
 /// The version of the binary interface. It increases when programs must be recompiled, but not when
@@ -668,6 +675,10 @@ typedef enum {
     /// Other members had declared this node dead while it was paused or cut off. Drop any data that
     /// they may have taken over. Never dropped.
     GOSSIP_EVENT_DECLARED_DEAD = 25,
+    /// A request for a topic of `gossip_pool_serve` has arrived: `topic`, `data`, `message`,
+    /// `deadline_ms`. Answer it once, from any thread, with `gossip_event_reply_bytes` or
+    /// `gossip_event_reply_verdict`. Freeing it unanswered fails the request.
+    GOSSIP_EVENT_REQUEST = 26,
 } gossip_event_type_t;
 
 /// The limits of the shared map.
@@ -686,6 +697,16 @@ typedef enum {
     /// member can have its own entry for the same key.
     GOSSIP_PUT_OWN = 1,
 } gossip_put_t;
+
+/// The limits of requests.
+typedef enum {
+    /// The maximum size of a topic in bytes, without the NUL.
+    GOSSIP_TOPIC_MAX = 255,
+    /// The maximum size of a request or a reply in bytes.
+    GOSSIP_REQUEST_MAX = 1048576,
+    /// A `limit` for `gossip_pool_serve` that suits most programs.
+    GOSSIP_SERVE_LIMIT = 1024,
+} gossip_request_limit_t;
 
 /// A buffer for the answer of a callback. It is valid until the callback returns.
 typedef struct gossip_buffer_t gossip_buffer_t;
@@ -755,7 +776,7 @@ typedef struct gossip_pool_t gossip_pool_t;
 ///
 /// When it is full, messages, states, conflicts, pings and questions are dropped, and an OVERFLOW
 /// event reports how many. Membership changes are never lost, but several about one member may be
-/// merged into the latest.
+/// merged into the latest. Requests are limited by `gossip_pool_serve` instead.
 typedef struct gossip_queue_t gossip_queue_t;
 
 /// A log record. It is valid until the log callback returns or, if it comes from an event, until
@@ -917,7 +938,8 @@ GOSSIP_API const char *gossip_status_name(gossip_status_t status);
 /// Memory: the string is static. Threads: any. Blocks: no.
 GOSSIP_API const char *gossip_status_message(gossip_status_t status);
 
-/// Returns 1 if the same call may succeed later, for example after a timeout, and 0 otherwise.
+/// Returns 1 if the same call may succeed later, for example after a timeout, and 0 otherwise. This
+/// doesn't mean that the failed call had no effect: a request that timed out may have run.
 ///
 /// Memory: none. Threads: any. Blocks: no.
 GOSSIP_API int32_t gossip_status_is_retriable(gossip_status_t status);
@@ -1151,8 +1173,8 @@ gossip_status_t gossip_pool_config_set_queue(gossip_pool_config_t *config,
 
 /// Selects the events that the queue receives. `types` has the bit `UINT64_C(1) << type` set for
 /// each `gossip_event_type_t` that you want. The default is all types except SUSPECT. Leave out
-/// PING_COMPLETE to avoid a wake-up for every probe. OVERFLOW, SHUTDOWN, RESULT, LOG and questions
-/// aren't affected. Without MESSAGE, reliable messages are refused.
+/// PING_COMPLETE to avoid a wake-up for every probe. OVERFLOW, SHUTDOWN, RESULT, LOG, REQUEST and
+/// questions aren't affected. Without MESSAGE, reliable messages are refused.
 ///
 /// Memory: none. Threads: one at a time. Blocks: no.
 /// Status: NULL_ARG.
@@ -1416,8 +1438,8 @@ gossip_status_t gossip_pool_protocol_version(const gossip_pool_t *pool,
 
 /// Leaves the pool gracefully, so that the other members list this node as left and not as dead. It
 /// sends the queued broadcasts, notifies every member, and waits for their acknowledgements. If a
-/// member doesn't respond, it returns OK after about a second. Afterwards you can join again or
-/// shut down.
+/// member doesn't respond, it returns OK after about a second. It refuses new requests, and waits
+/// until callers have the answers to earlier ones. Afterwards you can join again or shut down.
 ///
 /// Memory: borrows `pool`. Threads: any. Blocks: up to `timeout_ms`.
 /// Status: NULL_ARG, INVALID_STATE before the start, CLOSED, FORKED, CANCELLED; AGAIN or TIMEOUT if
@@ -1824,8 +1846,8 @@ gossip_status_t gossip_pool_send_best_effort_to(const gossip_pool_t *pool,
                                                 gossip_error_t **err);
 
 /// Sends a message to one member over TCP, and waits until it has arrived. One call delivers it at
-/// most once, even if a reused connection breaks. `delivery` may be NULL; otherwise it receives a
-/// `gossip_delivery_t`.
+/// most once, even if the connection breaks. Messages to a member that supports requests arrive in
+/// the order of the calls. `delivery` may be NULL; otherwise it receives a `gossip_delivery_t`.
 ///
 /// After CONNECT or TIMEOUT the message may have arrived; the error says how far it got. With a
 /// timeout of 0, nothing is sent and the result is AGAIN. NOT_TAKEN means that the receiving
@@ -1950,6 +1972,72 @@ GOSSIP_API
 gossip_status_t gossip_message_origin(const gossip_message_t *message,
                                       uint64_t *instance,
                                       uint64_t *sequence);
+
+// =================================================================================================
+// Requests
+// =================================================================================================
+
+/// Sends a request to a member, which may be this node, and waits for the reply of its handler for
+/// `topic`. `to` is the member's name or IP address with port; host names aren't resolved. `reply`
+/// may be NULL; otherwise it receives a RESULT event whose `gossip_event_data` is the reply.
+/// Requests to one member arrive in the order of the calls, and a handler runs at most once for
+/// each. The status says whether it ran:
+///
+/// - OK and REQUEST_FAILED: it ran. The message of the error has the reason that it gave.
+/// - NOT_TAKEN: it never runs, so you can try another member. The member is unknown, unreachable or
+///   leaving, doesn't serve the topic, or has reached a limit. With a timeout of 0 nothing is sent.
+/// - TIMEOUT, CONNECT, CANCELLED and CLOSED: it may have run, or may still run.
+///
+/// Memory: copies the arguments; free `reply` with gossip_event_free. Threads: any. Blocks: up to
+/// `timeout_ms`.
+/// Status: as above; NULL_ARG, INVALID_UTF8, INVALID_ARG for an empty or too long topic, TOO_LARGE
+/// above 1 MiB, INVALID_STATE before the start, FORKED.
+GOSSIP_API
+GOSSIP_NODISCARD
+gossip_status_t gossip_pool_request(const gossip_pool_t *pool,
+                                    const char *to,
+                                    const char *topic,
+                                    const void *data,
+                                    size_t len,
+                                    int32_t timeout_ms,
+                                    gossip_event_t **reply,
+                                    gossip_error_t **err);
+
+/// Starts `gossip_pool_request`. `gossip_event_result` returns its status, and `gossip_event_data`
+/// the reply. A cancelled request may still run.
+///
+/// Memory: copies the arguments. Threads: any. Blocks: no.
+/// Status: as gossip_pool_join_async; TOO_LARGE.
+GOSSIP_API
+GOSSIP_NODISCARD
+gossip_status_t gossip_pool_request_async(const gossip_pool_t *pool,
+                                          const char *to,
+                                          const char *topic,
+                                          const void *data,
+                                          size_t len,
+                                          int32_t timeout_ms,
+                                          const gossip_queue_t *queue,
+                                          uint64_t tag,
+                                          gossip_error_t **err);
+
+/// Serves `topic`, which has 1 to 255 bytes: each request for it becomes a GOSSIP_EVENT_REQUEST
+/// with `tag` in `queue`. That needn't be the queue of the pool, and a pool with a delegate can
+/// serve too. While `limit` requests are unanswered, further callers get NOT_TAKEN.
+///
+/// To stop serving, pass a NULL `queue`, or close the queue. Requests that have been queued can
+/// still be answered.
+///
+/// Memory: copies `topic`. Threads: any. Blocks: no.
+/// Status: NULL_ARG, INVALID_UTF8, CLOSED (the pool or the queue), FORKED; INVALID_ARG for an empty
+/// or too long topic, or a `limit` of 0; INVALID_STATE if the topic is already served.
+GOSSIP_API
+GOSSIP_NODISCARD
+gossip_status_t gossip_pool_serve(const gossip_pool_t *pool,
+                                  const char *topic,
+                                  size_t limit,
+                                  const gossip_queue_t *queue,
+                                  uint64_t tag,
+                                  gossip_error_t **err);
 
 // =================================================================================================
 // The shared map
@@ -2185,16 +2273,16 @@ gossip_status_t gossip_queue_stats(const gossip_queue_t *queue,
                                    uint64_t *pending,
                                    uint64_t *limit);
 
-/// Closes a queue and cancels its asynchronous calls. Polls return the remaining events and then
-/// CLOSED. Pools keep running: their events are dropped, and their questions get the default answer
-/// immediately.
+/// Closes a queue, cancels its asynchronous calls, and stops serving its topics. Polls return the
+/// remaining events and then CLOSED. Pools keep running: their events are dropped, and their
+/// questions get the default answer immediately.
 ///
 /// Memory: `queue` stays valid. Threads: any. Blocks: no.
 /// Status: NULL_ARG, FORKED.
 GOSSIP_API gossip_status_t gossip_queue_close(const gossip_queue_t *queue);
 
-/// Closes and frees a queue, and drops the remaining events. Its pools keep running. See *Freeing a
-/// handle that is in use*.
+/// Closes and frees a queue, and drops the remaining events. The callers of requests among them get
+/// NOT_TAKEN. Its pools keep running. See *Freeing a handle that is in use*.
 ///
 /// Memory: frees `queue` and closes its file descriptor; events that you have polled stay valid.
 /// Threads: any. Blocks: no.
@@ -2219,8 +2307,8 @@ GOSSIP_API int32_t gossip_event_type(const gossip_event_t *event);
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 GOSSIP_API int32_t gossip_event_pool_id(const gossip_event_t *event);
 
-/// Returns the `tag` that you passed to `gossip_pool_config_set_queue`, to `gossip_set_log_queue`
-/// or, for RESULT, to the asynchronous call. Returns 0 for OVERFLOW and for NULL.
+/// Returns the `tag` that you passed to `gossip_pool_config_set_queue`, to `gossip_set_log_queue`,
+/// to `gossip_pool_serve` or to an asynchronous call. Returns 0 for OVERFLOW and for NULL.
 ///
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 GOSSIP_API uint64_t gossip_event_tag(const gossip_event_t *event);
@@ -2250,24 +2338,30 @@ GOSSIP_API int32_t gossip_event_migration_kind(const gossip_event_t *event);
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 GOSSIP_API int32_t gossip_event_step(const gossip_event_t *event);
 
-/// Returns the bytes of a message, state, ack payload or name, depending on the type. They aren't
-/// NUL-terminated. For other events the length is 0. The pointer is never NULL. `len` may be NULL.
+/// Returns the bytes of a message, request, reply, state, ack payload or name, depending on the
+/// type. They aren't NUL-terminated. For other events the length is 0. The pointer is never NULL.
+/// `len` may be NULL.
 ///
 /// Memory: the bytes live as long as `event`. Threads: any. Blocks: no.
 GOSSIP_API const uint8_t *gossip_event_data(const gossip_event_t *event, size_t *len);
 
-/// Returns the source address of a MESSAGE, like `gossip_message_from`.
+/// Returns the topic of a REQUEST. Empty for other events.
+///
+/// Memory: the string lives as long as `event`. Threads: any. Blocks: no.
+GOSSIP_API const char *gossip_event_topic(const gossip_event_t *event);
+
+/// Returns the source address of a MESSAGE or REQUEST, like `gossip_message_from`.
 ///
 /// Memory: `addr` is written on success. Threads: any. Blocks: no.
 /// Status: NULL_ARG; NOT_FOUND for other events.
 GOSSIP_API gossip_status_t gossip_event_from(const gossip_event_t *event, gossip_addr_t *addr);
 
-/// Returns 1 for a reliable message, and 0 for datagrams, broadcasts and other events.
+/// Returns 1 for a reliable message or a request, and 0 for datagrams, broadcasts and other events.
 ///
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 GOSSIP_API int32_t gossip_event_is_reliable(const gossip_event_t *event);
 
-/// Returns the details of a MESSAGE, such as its sender, or NULL.
+/// Returns the details of a MESSAGE or REQUEST, such as its sender, or NULL.
 ///
 /// Memory: lives as long as `event`. Threads: any. Blocks: no.
 GOSSIP_API const gossip_message_t *gossip_event_message(const gossip_event_t *event);
@@ -2327,13 +2421,14 @@ GOSSIP_API const gossip_entry_t *gossip_event_entry(const gossip_event_t *event)
 /// Memory: lives as long as `event`. Threads: any. Blocks: no.
 GOSSIP_API const gossip_record_t *gossip_event_record(const gossip_event_t *event);
 
-/// Frees an event. An unanswered question gets its default answer immediately.
+/// Frees an event. An unanswered question gets its default answer immediately, and an unanswered
+/// request fails.
 ///
 /// Memory: frees `event` and its contents. Threads: any. Blocks: no.
 GOSSIP_API void gossip_event_free(gossip_event_t *event);
 
-/// Returns the milliseconds that are left to answer a question: 0 if it is too late, and -1 if the
-/// event needs no answer.
+/// Returns the milliseconds that are left to answer a question or a request: 0 if it is too late,
+/// and -1 if the event needs no answer.
 ///
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 GOSSIP_API int32_t gossip_event_deadline_ms(const gossip_event_t *event);
@@ -2341,19 +2436,23 @@ GOSSIP_API int32_t gossip_event_deadline_ms(const gossip_event_t *event);
 /// Answers ASK_MERGE, ASK_ALIVE or ASK_TCP_PING with a `gossip_verdict_t`. `reason` is for the log
 /// and may be NULL. An invalid verdict leaves the question open.
 ///
+/// It also answers a REQUEST. After GOSSIP_VERDICT_REJECT the caller gets REQUEST_FAILED with
+/// `reason`. GOSSIP_VERDICT_ACCEPT sends an empty reply.
+///
 /// Memory: borrows `reason` for the call. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; INVALID_ARG for other events or verdicts; INVALID_STATE
-/// if it has been answered; TIMEOUT if the default has already been used.
+/// if it has been answered; TIMEOUT if it is too late; CLOSED if a request's pool is shut down.
 GOSSIP_API
 gossip_status_t gossip_event_reply_verdict(const gossip_event_t *event,
                                            int32_t verdict,
                                            const char *reason);
 
-/// Answers ASK_LOCAL_STATE. A state that is too large leaves the question open.
+/// Answers a REQUEST with up to 1 MiB, or ASK_LOCAL_STATE with up to 20 MiB. If the data is too
+/// large, the event stays unanswered.
 ///
 /// Memory: copies the bytes. Threads: any. Blocks: no.
-/// Status: NULL_ARG, FORKED; TOO_LARGE above 20 MiB; INVALID_ARG for other events; INVALID_STATE if
-/// it has been answered; TIMEOUT if the default has already been used.
+/// Status: NULL_ARG, FORKED; TOO_LARGE; INVALID_ARG for other events; INVALID_STATE if
+/// it has been answered; TIMEOUT if it is too late; CLOSED if a request's pool is shut down.
 GOSSIP_API
 gossip_status_t gossip_event_reply_bytes(const gossip_event_t *event,
                                          const void *data,
@@ -2578,9 +2677,9 @@ GOSSIP_API GOSSIP_NODISCARD gossip_status_t gossip_interrupt_new(gossip_interrup
 /// Attaches an interrupt to the calling thread, replacing the previous one. NULL detaches it.
 ///
 /// An interrupt cancels the calls on a pool that wait: join, wait_ready, leave, update, ping,
-/// reliable message, name lookup, dial, doctor, migration, and a broadcast that waits for room. It
-/// doesn't cancel a shutdown or `gossip_dial`. To end a wait on a queue, listener or packet
-/// receiver, close that object.
+/// reliable message, request, name lookup, dial, doctor, migration, and a broadcast that waits for
+/// room. It doesn't cancel a shutdown or `gossip_dial`. To end a wait on a queue, listener or
+/// packet receiver, close that object.
 ///
 /// Memory: `interrupt` may be freed while it is attached. Threads: any. Blocks: no.
 /// Status: it always succeeds.

@@ -413,6 +413,7 @@ enum class errc : gossip_status_t {
     not_taken = GOSSIP_ERR_NOT_TAKEN,
     not_migrated = GOSSIP_ERR_NOT_MIGRATED,
     map_full = GOSSIP_ERR_MAP_FULL,
+    request_failed = GOSSIP_ERR_REQUEST_FAILED,
 };
 
 /// The kinds of migration.
@@ -1093,7 +1094,7 @@ public:
                            on_error fail GOSSIP_HPP_OR_THROW);
 
     /// Removes a type of event from the queue, such as `ping_complete`, which is sent for every probe.
-    /// Overflows, shutdowns, results and questions can't be removed.
+    /// Overflows, shutdowns, results, requests and questions can't be removed.
     pool_config &leave_out(event_type type, on_error fail GOSSIP_HPP_OR_THROW)
     {
         left_out_ |= std::uint64_t{1} << static_cast<std::int32_t>(type);
@@ -2184,6 +2185,7 @@ enum class event_type : std::int32_t {
     broadcast_room = GOSSIP_EVENT_BROADCAST_ROOM,
     entry = GOSSIP_EVENT_ENTRY,
     declared_dead = GOSSIP_EVENT_DECLARED_DEAD,
+    request = GOSSIP_EVENT_REQUEST,
 };
 
 /// `join`, `ask_merge` and so on. The string is static.
@@ -2198,7 +2200,7 @@ class migration;
 /// An event from a queue.
 ///
 /// Memory: views are valid as long as the event. Destroying an unanswered question gives it the default
-/// answer. Threads: any.
+/// answer, and destroying an unanswered request fails it. Threads: any.
 class event : public handle<gossip_event_t, gossip_event_free> {
 public:
     using handle::handle;
@@ -2209,7 +2211,7 @@ public:
     /// The id of the event's pool, or -1.
     std::int32_t pool_id() const noexcept { return gossip_event_pool_id(c_handle()); }
 
-    /// The tag that you passed to `set_queue`, `set_log` or the asynchronous call.
+    /// The tag that you passed to `set_queue`, `set_log`, `serve` or the asynchronous call.
     std::uint64_t tag() const noexcept { return gossip_event_tag(c_handle()); }
 
     /// The member that the event is about, or an empty member.
@@ -2239,7 +2241,7 @@ public:
         return {data, len, leave_to_views()};
     }
 
-    /// The bytes of a message, a state, an ack payload or a name.
+    /// The bytes of a message, a request, a reply, a state, an ack payload or a name.
     bytes data() const & noexcept
     {
         std::size_t len = 0;
@@ -2247,7 +2249,11 @@ public:
         return {data, len};
     }
 
-    /// The source address of a message. Empty for other events.
+    /// The topic of a request. Empty for other events.
+    std::string_view topic() const & noexcept { return gossip_event_topic(c_handle()); }
+    std::string_view topic() const && = delete;
+
+    /// The source address of a message or request. Empty for other events.
     address from() const noexcept
     {
         gossip_addr_t addr = {};
@@ -2258,7 +2264,7 @@ public:
     /// Whether it is a reliable message.
     bool is_reliable() const noexcept { return gossip_event_is_reliable(c_handle()) != 0; }
 
-    /// The details of a message.
+    /// The details of a message or request, such as its sender.
     message about() const & noexcept { return message(gossip_event_message(c_handle())); }
 
     /// Whether a state is exchanged in a join.
@@ -2336,13 +2342,14 @@ public:
     /// The result of `pool::migrate_async`. Errors: as `result`.
     gossip::migration migration(on_error fail GOSSIP_HPP_OR_THROW) const;
 
-    /// The time that is left to answer a question. Negative if the event needs no answer.
+    /// The time that is left to answer a question or request. Negative if the event needs no answer.
     milliseconds deadline() const noexcept { return milliseconds(gossip_event_deadline_ms(c_handle())); }
 
-    /// Answers `ask_merge`, `ask_alive` or `ask_tcp_ping`. `reason` is for the log.
+    /// Answers `ask_merge`, `ask_alive` or `ask_tcp_ping`. `reason` is for the log. For a request,
+    /// `reject` makes the caller fail with `request_failed` and `reason`, and `accept` sends an empty reply.
     ///
-    /// Errors: invalid_arg for other events, invalid_state if it has been answered, timeout if the default
-    /// has been used, invalid_utf8.
+    /// Errors: invalid_arg for other events, invalid_state if it has been answered, timeout if it is too
+    /// late, invalid_utf8; closed if the pool of a request is shut down.
     void reply(verdict answer, std::string_view reason GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const detail::c_text text(reason);
@@ -2352,12 +2359,12 @@ public:
             fail.ok(gossip_event_reply_verdict(c_handle(), static_cast<std::int32_t>(answer), text.get()));
     }
 
-    /// Answers `ask_local_state`.
+    /// Answers a request with up to 1 MiB, or `ask_local_state` with up to 20 MiB.
     ///
-    /// Errors: too_large above 20 MiB, and as above.
-    void reply(bytes state, on_error fail GOSSIP_HPP_OR_THROW) const
+    /// Errors: too_large, after which the event is still unanswered, and as above.
+    void reply(bytes answer, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_event_reply_bytes(c_handle(), state.data(), state.size()));
+        fail.ok(gossip_event_reply_bytes(c_handle(), answer.data(), answer.size()));
     }
 
 private:
@@ -2504,7 +2511,8 @@ public:
     /// Cancels the asynchronous calls that have this tag, and returns whether one was running.
     bool cancel(std::uint64_t tag) const noexcept { return gossip_queue_cancel(c_handle(), tag) == GOSSIP_OK; }
 
-    /// Closes the queue and cancels its calls. Polls return the remaining events and then `closed`.
+    /// Closes the queue, cancels its calls, and stops serving its topics. Polls return the remaining events
+    /// and then `closed`.
     void close() const noexcept { (void)gossip_queue_close(c_handle()); }
 
 private:
@@ -2525,6 +2533,135 @@ inline pool_config &pool_config::set_queue(const queue &into, std::uint64_t tag,
                                              fail.c_handle()));
     return *this;
 }
+
+// ---------------------------------------------------------------------------------------------
+// Requests
+// ---------------------------------------------------------------------------------------------
+
+/// The options of `pool::serve` with a handler.
+struct serve_options {
+    /// How many requests may be queued or running. Further callers get `not_taken`.
+    std::size_t limit = GOSSIP_SERVE_LIMIT;
+    /// How many threads run the handler. With one, it gets each caller's requests in order.
+    std::size_t threads = 1;
+};
+
+/// Runs the handler of a topic: see `pool::serve`. Its threads inherit the signal mask of their creator.
+///
+/// Memory: owns the handler and the threads. The destructor calls `stop`. The pool may be destroyed before
+/// or after it. Threads: one at a time.
+class [[nodiscard]] server {
+public:
+    /// Empty.
+    server() noexcept = default;
+
+    server(server &&other) noexcept = default;
+    server &operator=(server &&other) noexcept
+    {
+        const server replaced(std::move(*this));
+        shared_ = std::move(other.shared_);
+        threads_.swap(other.threads_);
+        return *this;
+    }
+    ~server() { stop(); }
+
+    /// Stops serving, so that new callers get `not_taken`, and makes the server empty.
+    ///
+    /// Blocks: until the handler has run for the queued requests. In the handler, it waits only for the
+    /// other threads.
+    void stop() noexcept
+    {
+        // It fails in a forked child, where the threads don't exist.
+        if (shared_ != nullptr && gossip_queue_close(shared_->requests.c_handle()) == GOSSIP_OK) {
+            // pthread_join is a cancellation point, and unwinding from a noexcept function ends the process.
+            int before = PTHREAD_CANCEL_ENABLE;
+            ::pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &before);
+            for (const pthread_t thread : threads_) {
+                if (::pthread_equal(thread, ::pthread_self()))
+                    ::pthread_detach(thread);
+                else
+                    ::pthread_join(thread, nullptr);
+            }
+            ::pthread_setcancelstate(before, &before);
+        }
+        threads_.clear();
+        shared_.reset();
+    }
+
+    /// False if it is empty.
+    explicit operator bool() const noexcept { return shared_ != nullptr; }
+
+private:
+    friend class pool;
+
+    /// Each thread shares the ownership, because a handler may destroy its own server.
+    struct shared {
+        queue requests;
+        std::function<void(event &)> handler;
+    };
+
+    /// It uses pthread_create because std::thread can't report a failure without exceptions.
+    gossip_status_t start(std::function<void(event &)> handler, std::size_t threads)
+    {
+        shared_ = std::make_shared<shared>();
+        shared_->handler = std::move(handler);
+        gossip_queue_t *made = nullptr;
+        // The limits of a queue don't apply to requests.
+        const gossip_status_t status = gossip_queue_new(1, 1, &made);
+        shared_->requests.reset(made);
+        while (status == GOSSIP_OK && threads_.size() < threads) {
+            auto owner = std::make_unique<std::shared_ptr<shared>>(shared_);
+            threads_.emplace_back();
+            if (::pthread_create(&threads_.back(), nullptr, run, owner.get()) != 0) {
+                threads_.pop_back();
+                return GOSSIP_ERR_RESOURCE_LIMIT;
+            }
+            (void)owner.release(); // `run` deletes it.
+        }
+        return status;
+    }
+
+    static void *run(void *argument) noexcept
+    {
+        const std::unique_ptr<std::shared_ptr<shared>> owner(static_cast<std::shared_ptr<shared> *>(argument));
+        for (event &request : (*owner)->requests.events()) {
+            // Skipping the requests whose callers have timed out lets an overloaded server catch up.
+            if (request.type() == event_type::request && request.deadline().count() > 0)
+                handle_request(**owner, request);
+        }
+        return nullptr;
+    }
+
+    static void handle_request(const shared &state, event &request) noexcept
+    {
+#if GOSSIP_HPP_EXCEPTIONS
+        try {
+            state.handler(request);
+        } catch (const std::exception &thrown) {
+            refuse(request, thrown.what());
+        } catch (...) {
+            refuse(request, "unknown exception");
+        }
+#else
+        state.handler(request);
+#endif
+    }
+
+    static void reply(const event &request, bytes data) noexcept
+    {
+        if (gossip_event_reply_bytes(request.c_handle(), data.data(), data.size()) == GOSSIP_ERR_TOO_LARGE)
+            refuse(request, "reply is larger than 1 MiB");
+    }
+
+    /// If `reason` isn't UTF-8, the request fails without it when the event is destroyed.
+    static void refuse(const event &request, const char *reason) noexcept
+    {
+        (void)gossip_event_reply_verdict(request.c_handle(), GOSSIP_VERDICT_REJECT, reason);
+    }
+
+    std::shared_ptr<shared> shared_;
+    std::vector<pthread_t> threads_;
+};
 
 // ---------------------------------------------------------------------------------------------
 // Your own protocols
@@ -3419,7 +3556,8 @@ public:
                                                     detail::c_timeout(timeout), fail.c_handle()));
     }
 
-    /// Sends a message to one member over TCP, and waits until it has arrived.
+    /// Sends a message to one member over TCP, and waits until it has arrived. Messages to a member that
+    /// supports requests arrive in the order of the calls.
     ///
     /// Blocks: up to `timeout`. Errors: too_large, not_taken, cancelled, again, rejected, protocol, crypto,
     /// null_arg; connect or timeout, after which the message may have arrived.
@@ -3445,6 +3583,78 @@ public:
             fail.ok(gossip_pool_send_reliable_to(c_handle(), text.get(), data.data(), data.size(),
                                                  detail::c_timeout(timeout), &arrived, fail.c_handle()));
         return static_cast<delivery>(arrived);
+    }
+
+    /// Sends a request to the member named `to`, which may be this node, and returns the reply of its
+    /// handler for `topic`. The handler runs at most once. Request and reply have up to 1 MiB.
+    ///
+    /// Memory: the result owns its data. Blocks: up to `timeout`. Errors: request_failed, with the reason
+    /// of the handler; not_taken if the handler never runs, so that you can try another member; timeout,
+    /// connect, cancelled or closed if it may run; too_large, invalid_arg, invalid_utf8.
+    bytes request(std::string_view to, std::string_view topic, bytes data, milliseconds timeout,
+                  on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return request_to(to, topic, data, timeout, fail);
+    }
+
+    /// As above, for a member of a snapshot or an event.
+    bytes request(const member &to, std::string_view topic, bytes data, milliseconds timeout,
+                  on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return request_to(to.name(), topic, data, timeout, fail);
+    }
+
+    /// Serves `topic`, which has 1 to 255 bytes, for as long as the result exists. `handler` runs on the
+    /// server's own threads, and has one of two forms:
+    ///
+    ///     std::string handler(gossip::bytes data, gossip::message about);   // returns the reply
+    ///     void handler(gossip::event &request);   // calls `request.reply`, or moves it to answer later
+    ///
+    /// The reply may be of any type that converts to `bytes`. An exception fails the request with its
+    /// `what()`. A request whose caller has timed out while it was queued is skipped.
+    ///
+    /// Memory: the server owns `handler`. Errors: invalid_state if the topic is already served; invalid_arg
+    /// for an invalid topic or an option that is 0; invalid_utf8, resource_limit.
+    template <class Handler, class = std::enable_if_t<std::is_invocable_v<Handler &, bytes, message> ||
+                                                      std::is_invocable_v<Handler &, event &>>>
+    server serve(std::string_view topic, Handler handler, const serve_options &options GOSSIP_HPP_OR({}),
+                 on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        if (options.limit == 0 || options.threads == 0) {
+            fail.ok(GOSSIP_ERR_INVALID_ARG, "limit and threads must be at least 1");
+            return {};
+        }
+        // std::function must be copyable, but the handler needn't be.
+        const auto respond = [shared = std::make_shared<Handler>(std::move(handler))](event &received) {
+            if constexpr (std::is_invocable_v<Handler &, bytes, message>)
+                server::reply(received, (*shared)(received.data(), received.about()));
+            else
+                (*shared)(received);
+        };
+        server made;
+        if (!fail.ok(made.start(respond, options.threads)) || !set_server(topic, options.limit, made.shared_->requests.c_handle(), 0, fail))
+            made.stop();
+        return made;
+    }
+
+    /// Serves `topic` in an event loop: each request becomes an event of type `request` with `tag` in
+    /// `into`. Answer it with `event::reply`. While `limit` requests are unanswered, further callers get
+    /// `not_taken`. It ends with `stop_serving`, or when the queue is closed.
+    ///
+    /// Errors: as above; null_arg for an empty queue handle; closed, also for the queue.
+    void serve(std::string_view topic, const queue &into, std::uint64_t tag GOSSIP_HPP_OR(0),
+               std::size_t limit GOSSIP_HPP_OR(GOSSIP_SERVE_LIMIT), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        if (!into)
+            fail.ok(GOSSIP_ERR_NULL_ARG);
+        else
+            set_server(topic, limit, into.c_handle(), tag, fail);
+    }
+
+    /// Stops serving `topic`, if it is served. Requests that have been queued can still be answered.
+    void stop_serving(std::string_view topic, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        set_server(topic, 0, nullptr, 0, fail);
     }
 
     /// Pings a member and returns the round-trip time.
@@ -3631,6 +3841,17 @@ public:
             start(gossip_pool_send_reliable_async, timeout, results, tag, fail, text.get(), data.data(), data.size());
     }
 
+    /// Starts `request`. Check the result with `event::result`, and read the reply with `event::data`.
+    void request_async(std::string_view to, std::string_view topic, bytes data, milliseconds timeout, const queue &results,
+                       std::uint64_t tag, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text name(to), text(topic);
+        if (!name.ok || !text.ok)
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        else
+            start(gossip_pool_request_async, timeout, results, tag, fail, name.get(), text.get(), data.data(), data.size());
+    }
+
     /// Starts `send_best_effort_to`.
     void send_best_effort_async(std::string_view to, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
                                 on_error fail GOSSIP_HPP_OR_THROW) const
@@ -3693,6 +3914,26 @@ public:
     }
 
 private:
+    bytes request_to(std::string_view to, std::string_view topic, const bytes &data, milliseconds timeout, on_error &fail) const
+    {
+        const detail::c_text name(to), text(topic);
+        gossip_event_t *reply = nullptr;
+        if (!name.ok || !text.ok)
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        else
+            fail.ok(gossip_pool_request(c_handle(), name.get(), text.get(), data.data(), data.size(), detail::c_timeout(timeout),
+                                        &reply, fail.c_handle()));
+        return reply == nullptr ? bytes() : event(reply).data();
+    }
+
+    bool set_server(std::string_view topic, std::size_t limit, const gossip_queue_t *into, std::uint64_t tag, on_error &fail) const
+    {
+        const detail::c_text text(topic);
+        if (!text.ok)
+            return fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        return fail.ok(gossip_pool_serve(c_handle(), text.get(), limit, into, tag, fail.c_handle()));
+    }
+
     void write_entry(std::string_view key, const bytes &value, entry_kind kind, std::int64_t ttl_ms, on_error &fail) const
     {
         const detail::c_text text(key);

@@ -106,6 +106,31 @@ static void finding_owners_allocates_nothing(const gossip_pool_t *pool)
     gossip_members_free(snapshot);
 }
 
+/* The first round leaves the memory of an event for the second to reuse. */
+static void polling_a_reply_allocates_nothing(const gossip_pool_t *pool)
+{
+    gossip_queue_t *queue = open_queue(ROOMY);
+    gossip_event_t *event;
+    uint64_t pending = 0;
+
+    OK(gossip_pool_serve(pool, "echo", GOSSIP_SERVE_LIMIT, queue, 0, &err));
+    for (int round = 0; round < 2; round++) {
+        OK(gossip_pool_request_async(pool, "ada", "echo", "hi", 2, PATIENCE_MS, queue, 0, &err));
+        event = await(queue, GOSSIP_EVENT_REQUEST);
+        EXPECT(GOSSIP_OK, gossip_event_reply_bytes(event, "ho", 2));
+        gossip_event_free(event);
+        EVENTUALLY(gossip_queue_stats(queue, NULL, NULL, &pending, NULL) == GOSSIP_OK && pending == 1);
+
+        const long before = allocations;
+        EXPECT(GOSSIP_OK, gossip_queue_poll(queue, 0, &event));
+        OK(gossip_event_result(event, &err));
+        CHECK(is_text(event, "ho"));
+        gossip_event_free(event);
+        CHECK(round == 0 || allocations == before);
+    }
+    gossip_queue_free(queue);
+}
+
 int main(void)
 {
     gossip_listener_t *listener;
@@ -128,6 +153,7 @@ int main(void)
     a_snapshot_of_what_has_not_changed_is_one_handle(pool);
     looking_allocates_nothing(node, pool, queue, listener);
     finding_owners_allocates_nothing(pool);
+    polling_a_reply_allocates_nothing(pool);
 
     OK(gossip_shutdown(node, PATIENCE_MS, &err));
     gossip_listener_free(listener);

@@ -445,6 +445,7 @@ static const struct {
     {GOSSIP_ERR_NOT_TAKEN, not_taken, NULL},
     {GOSSIP_ERR_NOT_MIGRATED, NULL, "it takes a member that refuses; migration.c has one"},
     {GOSSIP_ERR_MAP_FULL, NULL, "entries.c fills a map"},
+    {GOSSIP_ERR_REQUEST_FAILED, NULL, "requests.c has a handler that refuses"},
 };
 
 static void every_status_that_can_be_provoked_is(void)

@@ -16,6 +16,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Members", &["values/members", "values/owners"]),
     ("Sending messages and pings", &["calls/send"]),
     ("Received messages", &["values/message"]),
+    ("Requests", &["calls/requests"]),
     ("The shared map", &["calls/map", "values/entries"]),
     ("Callbacks", &["calls/delegate", "calls/callbacks", "values/buffer"]),
     ("Event queues", &["calls/queue"]),

@@ -78,12 +78,14 @@ pub enum gossip_status_code_t {
     GOSSIP_ERR_PANIC = -33,
     /// A bug in the library. Please report it.
     GOSSIP_ERR_INTERNAL = -34,
-    /// The receiving program didn't accept the message.
+    /// The receiving program never gets the message or request.
     GOSSIP_ERR_NOT_TAKEN = -35,
     /// Some members didn't complete a migration step; see `gossip_error_problem_at`.
     GOSSIP_ERR_NOT_MIGRATED = -36,
     /// The write would make the shared map larger than `map_size`.
     GOSSIP_ERR_MAP_FULL = -37,
+    /// The handler refused the request, or dropped it without an answer.
+    GOSSIP_ERR_REQUEST_FAILED = -38,
 }
 
 pub(crate) use gossip_status_code_t as Status;

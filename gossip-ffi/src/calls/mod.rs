@@ -20,6 +20,7 @@ pub mod packets;
 pub mod pool;
 pub mod pool_config;
 pub mod queue;
+pub mod requests;
 pub mod send;
 pub mod sockets;
 pub mod stats;

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use gossip_core::{Asks, Delegate, Event, EventKinds, Events, WaitError};
+use gossip_core::{Asks, Delegate, Event, EventKinds, Events};
 use gossip_os::Own;
 
 use crate::boundary::entry::{cancellable, uncancellable};
@@ -28,7 +28,7 @@ use crate::values::stats::write_queue_stats;
 ///
 /// When it is full, messages, states, conflicts, pings and questions are dropped, and an OVERFLOW
 /// event reports how many. Membership changes are never lost, but several about one member may be
-/// merged into the latest.
+/// merged into the latest. Requests are limited by `gossip_pool_serve` instead.
 pub struct gossip_queue_t {
     queue: Shared<Queue>,
 }
@@ -74,6 +74,11 @@ impl Queue {
     fn take(&self, max: usize, timeout: Timeout) -> Result<Vec<Event>, Failure> {
         self.armed.store(true, SeqCst);
         timeout.classify(self.events.take(max, timeout.limit()))
+    }
+
+    fn take_one(&self, timeout: Timeout) -> Result<Event, Failure> {
+        self.armed.store(true, SeqCst);
+        timeout.classify(self.events.take_one(timeout.limit()))
     }
 
     fn remove_wake_fd(&self) {
@@ -239,8 +244,8 @@ pub extern "C-unwind" fn gossip_queue_poll(
 ) -> gossip_status_t {
     cancellable(None, || {
         let (queue, event) = (queue_of(queue)?, required(event, "event")?);
-        let taken = queue.take(1, Timeout(timeout_ms))?.pop().ok_or(WaitError::Timeout)?;
-        event.write(Box::into_raw(gossip_event_t::boxed(taken)));
+        let taken = queue.take_one(Timeout(timeout_ms))?;
+        event.write(Box::into_raw(gossip_event_t::from(taken).boxed()));
         Ok(())
     })
 }
@@ -272,7 +277,7 @@ pub unsafe extern "C-unwind" fn gossip_queue_poll_batch(
         for (index, event) in taken.into_iter().enumerate() {
             // SAFETY: not NULL, and at most `cap` events were polled, for which the array has room
             // by the header's rule for arrays.
-            unsafe { events.add(index).write(Box::into_raw(gossip_event_t::boxed(event))) };
+            unsafe { events.add(index).write(Box::into_raw(gossip_event_t::from(event).boxed())) };
         }
         Ok(())
     })
@@ -297,9 +302,9 @@ pub extern "C-unwind" fn gossip_queue_stats(
     })
 }
 
-/// Closes a queue and cancels its asynchronous calls. Polls return the remaining events and then
-/// CLOSED. Pools keep running: their events are dropped, and their questions get the default answer
-/// immediately.
+/// Closes a queue, cancels its asynchronous calls, and stops serving its topics. Polls return the
+/// remaining events and then CLOSED. Pools keep running: their events are dropped, and their
+/// questions get the default answer immediately.
 ///
 /// Memory: `queue` stays valid. Threads: any. Blocks: no.
 /// Status: NULL_ARG, FORKED.
@@ -311,8 +316,8 @@ pub extern "C-unwind" fn gossip_queue_close(queue: Option<&gossip_queue_t>) -> g
     })
 }
 
-/// Closes and frees a queue, and drops the remaining events. Its pools keep running. See *Freeing a
-/// handle that is in use*.
+/// Closes and frees a queue, and drops the remaining events. The callers of requests among them get
+/// NOT_TAKEN. Its pools keep running. See *Freeing a handle that is in use*.
 ///
 /// Memory: frees `queue` and closes its file descriptor; events that you have polled stay valid.
 /// Threads: any. Blocks: no.
@@ -322,8 +327,13 @@ pub extern "C" fn gossip_queue_free(queue: Option<Box<gossip_queue_t>>) {
         let open = queue_ignoring_poison(queue.as_deref())?;
         open.events.close();
         open.remove_wake_fd();
-        // Another thread may still hold the queue, so answer its questions now.
-        while open.events.take(usize::MAX, Some(Duration::ZERO)).is_ok() {}
+        // Another thread may still hold the queue, so answer its questions and requests now.
+        while let Ok(event) = open.events.take_one(Some(Duration::ZERO)) {
+            if let Event::Requested { responder, .. } = event {
+                // It fails only if the pool has ended, and then no answer can be sent.
+                let _ = responder.decline();
+            }
+        }
         Ok(())
     });
 }

@@ -189,8 +189,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_send_best_effort_to(
 }
 
 /// Sends a message to one member over TCP, and waits until it has arrived. One call delivers it at
-/// most once, even if a reused connection breaks. `delivery` may be NULL; otherwise it receives a
-/// `gossip_delivery_t`.
+/// most once, even if the connection breaks. Messages to a member that supports requests arrive in
+/// the order of the calls. `delivery` may be NULL; otherwise it receives a `gossip_delivery_t`.
 ///
 /// After CONNECT or TIMEOUT the message may have arrived; the error says how far it got. With a
 /// timeout of 0, nothing is sent and the result is AGAIN. NOT_TAKEN means that the receiving

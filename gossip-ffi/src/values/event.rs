@@ -7,7 +7,8 @@ use std::sync::Mutex;
 
 use bytes::Bytes;
 use gossip_core::{
-    Answer, CallResult, Event, Member, NodeName, Notice, PeerState, Question, Readiness, Response, Source,
+    Answer, CallResult, Event, Member, NodeName, Notice, PeerState, PoolId, Question, Readiness, Response,
+    Source,
 };
 use gossip_os::Origin;
 
@@ -22,8 +23,9 @@ use crate::values::entries::gossip_entry_t;
 use crate::values::event_type::gossip_event_type_t::{self, *};
 use crate::values::joined::gossip_joined_t;
 use crate::values::members::{gossip_member_t, gossip_members_t};
-use crate::values::message::gossip_message_t;
+use crate::values::message::{delivery_code, gossip_message_t};
 use crate::values::record::{gossip_record_pool, gossip_record_t};
+use crate::values::request::IncomingRequest;
 
 /// An event from a queue. It is thread-safe. The pointers that its getters return are valid until
 /// it is freed.
@@ -48,7 +50,11 @@ pub struct gossip_event_t {
     record: Option<Box<gossip_record_t>>,
     /// The name and address of the node that sent a state.
     state_sender: Option<Box<(Box<[u8]>, SocketAddr)>>,
+    /// The `gossip_delivery_t` of a reliable message that was sent, or 0.
+    pub(crate) delivery: i32,
+    /// `None` in the results of successful messages and requests, which are frequent and need no allocation.
     pub(crate) outcome: Option<Box<Outcome>>,
+    pub(crate) request: Option<Box<IncomingRequest>>,
     /// Set until a question has been answered.
     pub(crate) answer: Option<Box<Mutex<Option<Answer>>>>,
     pub(crate) origin: Origin,
@@ -70,6 +76,12 @@ impl From<Event> for gossip_event_t {
                 Self { answer: Some(Box::new(Mutex::new(Some(answer)))), ..Self::from_question(question) }
                     .of(source)
             }
+            Event::Requested { source, message, responder } => Self {
+                message: Some(message.into()),
+                request: Some(Box::new(IncomingRequest::new(responder))),
+                ..Self::new(GOSSIP_EVENT_REQUEST)
+            }
+            .of(source),
             Event::Logged { tag, record } => {
                 let record = gossip_record_t::from(&record);
                 let pool_id = gossip_record_pool(Some(&record));
@@ -107,7 +119,9 @@ impl gossip_event_t {
             entry: None,
             record: None,
             state_sender: None,
+            delivery: 0,
             outcome: None,
+            request: None,
             answer: None,
             origin: Origin::here(),
         }
@@ -125,11 +139,20 @@ impl gossip_event_t {
         Self { dropped, ..Self::new(GOSSIP_EVENT_OVERFLOW) }
     }
 
+    /// The result of a blocking request.
+    pub(crate) fn reply_from(pool: PoolId, data: Bytes) -> Self {
+        Self { pool_id: pool.0.into(), data, ..Self::new(GOSSIP_EVENT_RESULT) }
+    }
+
     fn finished(call: CallResult) -> Self {
         let mut event = Self { tag: call.tag, pool_id: call.pool.0.into(), ..Self::new(GOSSIP_EVENT_RESULT) };
-        match &call.result {
-            Ok(Response::Joined(joined)) => event.joined = Some(Box::new(joined.clone().into())),
-            Ok(Response::Pinged(rtt)) => event.rtt_ns = nanos(Some(*rtt)),
+        if let Some(data) = call.reply {
+            return Self { data, ..event };
+        }
+        match call.result {
+            Ok(Response::Sent(delivery)) => return Self { delivery: delivery_code(delivery), ..event },
+            Ok(Response::Joined(ref joined)) => event.joined = Some(Box::new(joined.clone().into())),
+            Ok(Response::Pinged(rtt)) => event.rtt_ns = nanos(Some(rtt)),
             _ => {}
         }
         let result = call.result.map_err(|error| Failure::of_call(error, call.is_late));
@@ -230,8 +253,8 @@ pub extern "C" fn gossip_event_pool_id(event: Option<&gossip_event_t>) -> i32 {
     getter(-1, || event.map_or(-1, |event| event.pool_id))
 }
 
-/// Returns the `tag` that you passed to `gossip_pool_config_set_queue`, to `gossip_set_log_queue`
-/// or, for RESULT, to the asynchronous call. Returns 0 for OVERFLOW and for NULL.
+/// Returns the `tag` that you passed to `gossip_pool_config_set_queue`, to `gossip_set_log_queue`,
+/// to `gossip_pool_serve` or to an asynchronous call. Returns 0 for OVERFLOW and for NULL.
 ///
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
@@ -279,8 +302,9 @@ pub extern "C" fn gossip_event_step(event: Option<&gossip_event_t>) -> i32 {
     getter(0, || event.map_or(0, |event| event.migrated.1))
 }
 
-/// Returns the bytes of a message, state, ack payload or name, depending on the type. They aren't
-/// NUL-terminated. For other events the length is 0. The pointer is never NULL. `len` may be NULL.
+/// Returns the bytes of a message, request, reply, state, ack payload or name, depending on the
+/// type. They aren't NUL-terminated. For other events the length is 0. The pointer is never NULL.
+/// `len` may be NULL.
 ///
 /// Memory: the bytes live as long as `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
@@ -293,7 +317,15 @@ pub extern "C" fn gossip_event_data(
     bytes_ptr(data)
 }
 
-/// Returns the source address of a MESSAGE, like `gossip_message_from`.
+/// Returns the topic of a REQUEST. Empty for other events.
+///
+/// Memory: the string lives as long as `event`. Threads: any. Blocks: no.
+#[unsafe(no_mangle)]
+pub extern "C" fn gossip_event_topic(event: Option<&gossip_event_t>) -> *const c_char {
+    terminated_ptr(getter(None, || Some(event?.request.as_ref()?.topic())), None)
+}
+
+/// Returns the source address of a MESSAGE or REQUEST, like `gossip_message_from`.
 ///
 /// Memory: `addr` is written on success. Threads: any. Blocks: no.
 /// Status: NULL_ARG; NOT_FOUND for other events.
@@ -314,7 +346,7 @@ pub extern "C-unwind" fn gossip_event_from(
     })
 }
 
-/// Returns 1 for a reliable message, and 0 for datagrams, broadcasts and other events.
+/// Returns 1 for a reliable message or a request, and 0 for datagrams, broadcasts and other events.
 ///
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
@@ -322,7 +354,7 @@ pub extern "C" fn gossip_event_is_reliable(event: Option<&gossip_event_t>) -> i3
     getter(0, || message_of(event).is_some_and(gossip_message_t::is_reliable).into())
 }
 
-/// Returns the details of a MESSAGE, such as its sender, or NULL.
+/// Returns the details of a MESSAGE or REQUEST, such as its sender, or NULL.
 ///
 /// Memory: lives as long as `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
@@ -423,13 +455,16 @@ pub extern "C" fn gossip_event_record(event: Option<&gossip_event_t>) -> Option<
     getter(None, || event?.record.as_deref())
 }
 
-/// Frees an event. An unanswered question gets its default answer immediately.
+/// Frees an event. An unanswered question gets its default answer immediately, and an unanswered
+/// request fails.
 ///
 /// Memory: frees `event` and its contents. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_free(event: Option<Box<gossip_event_t>>) {
-    // Only questions and results have destructors that make system calls.
-    let is_plain = event.as_ref().is_none_or(|event| event.answer.is_none() && event.outcome.is_none());
+    // Only questions, requests and results have destructors that make system calls.
+    let is_plain = event
+        .as_ref()
+        .is_none_or(|event| event.answer.is_none() && event.request.is_none() && event.outcome.is_none());
     let free = || event.into_iter().for_each(gossip_event_t::free);
     if is_plain {
         return getter((), free);

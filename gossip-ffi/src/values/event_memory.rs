@@ -3,8 +3,6 @@
 use std::cell::RefCell;
 use std::mem::MaybeUninit;
 
-use gossip_core::Event;
-
 use crate::values::event::gossip_event_t;
 
 type Allocation = Box<MaybeUninit<gossip_event_t>>;
@@ -18,10 +16,10 @@ thread_local! {
 const SPARE_MAX: usize = 64;
 
 impl gossip_event_t {
-    /// Allocates an event that the program will free.
-    pub(crate) fn boxed(event: Event) -> Box<Self> {
+    /// Moves the event to the heap. The program will free it.
+    pub(crate) fn boxed(self) -> Box<Self> {
         let spare = SPARE.try_with(|spare| spare.borrow_mut().pop()).ok().flatten();
-        Box::write(spare.unwrap_or_else(Box::new_uninit), event.into())
+        Box::write(spare.unwrap_or_else(Box::new_uninit), self)
     }
 
     pub(crate) fn free(self: Box<Self>) {

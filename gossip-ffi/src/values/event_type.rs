@@ -73,6 +73,10 @@ pub enum gossip_event_type_t {
     /// Other members had declared this node dead while it was paused or cut off. Drop any data that
     /// they may have taken over. Never dropped.
     GOSSIP_EVENT_DECLARED_DEAD = 25,
+    /// A request for a topic of `gossip_pool_serve` has arrived: `topic`, `data`, `message`,
+    /// `deadline_ms`. Answer it once, from any thread, with `gossip_event_reply_bytes` or
+    /// `gossip_event_reply_verdict`. Freeing it unanswered fails the request.
+    GOSSIP_EVENT_REQUEST = 26,
 }
 
 use gossip_event_type_t::*;
@@ -105,6 +109,7 @@ const TYPES: &[(gossip_event_type_t, &CStr, Option<EventKind>)] = &[
     (GOSSIP_EVENT_BROADCAST_ROOM, c"broadcast_room", Some(EventKind::BroadcastRoom)),
     (GOSSIP_EVENT_ENTRY, c"entry", Some(EventKind::Entry)),
     (GOSSIP_EVENT_DECLARED_DEAD, c"declared_dead", Some(EventKind::DeclaredDead)),
+    (GOSSIP_EVENT_REQUEST, c"request", None),
 ];
 
 impl gossip_event_type_t {

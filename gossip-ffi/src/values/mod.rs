@@ -18,6 +18,7 @@ pub mod owners;
 pub mod readiness;
 pub mod record;
 pub mod reply;
+mod request;
 pub mod result;
 pub mod stats;
 pub mod status;

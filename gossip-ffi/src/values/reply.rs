@@ -1,19 +1,20 @@
-//! Answers to the questions among the events.
+//! Answers to the questions and requests among the events.
 
 use std::ffi::{c_char, c_void};
 use std::sync::PoisonError;
 
 use bytes::Bytes;
-use gossip_core::{Answer, Reply};
+use gossip_core::{Answer, MAX_REQUEST_LEN, Reply};
 
 use crate::boundary::entry::{getter, uncancellable};
 use crate::boundary::failure::Failure;
 use crate::boundary::handle::check_origin;
-use crate::boundary::pointers::{bytes, required, text};
+use crate::boundary::pointers::{bytes, bytes_up_to, required, text};
 use crate::boundary::status::Status::{GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_INVALID_STATE, GOSSIP_ERR_TIMEOUT};
 use crate::boundary::status::gossip_status_t;
 use crate::values::event::gossip_event_t;
 use crate::values::event_type::gossip_event_type_t::{self, *};
+use crate::values::request::IncomingRequest;
 
 /// The answer to a yes-or-no question. 0 means that the callback failed.
 #[repr(C)]
@@ -28,9 +29,14 @@ pub enum gossip_verdict_t {
 use gossip_verdict_t::*;
 
 impl gossip_event_t {
+    /// The request of a REQUEST event. Fails in a forked child.
+    fn incoming_request(&self) -> Result<Option<&IncomingRequest>, Failure> {
+        check_origin(self.origin)?;
+        Ok(self.request.as_deref())
+    }
+
     /// Answers a question of one of these `kinds`, once.
     fn reply(&self, kinds: &[gossip_event_type_t], send: impl FnOnce(Answer)) -> Result<(), Failure> {
-        check_origin(self.origin)?;
         if !kinds.contains(&self.kind) {
             let rule = format!(
                 "is {}, which does not accept this kind of answer",
@@ -53,20 +59,19 @@ impl gossip_event_t {
     }
 }
 
-/// Returns the milliseconds that are left to answer a question: 0 if it is too late, and -1 if the
-/// event needs no answer.
+/// Returns the milliseconds that are left to answer a question or a request: 0 if it is too late,
+/// and -1 if the event needs no answer.
 ///
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_deadline_ms(event: Option<&gossip_event_t>) -> i32 {
     getter(-1, || {
-        let Some(answer) =
-            event.filter(|event| event.origin.is_here()).and_then(|event| event.answer.as_ref())
-        else {
-            return -1;
-        };
-        let answer = answer.lock().unwrap_or_else(PoisonError::into_inner);
-        let left = answer.as_ref().map(Answer::time_left);
+        let left = event.filter(|event| event.origin.is_here()).and_then(|event| match &event.answer {
+            Some(answer) => {
+                answer.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(Answer::time_left)
+            }
+            None => event.request.as_ref()?.time_left(),
+        });
         left.map_or(-1, |left| i32::try_from(left.as_micros().div_ceil(1000)).unwrap_or(i32::MAX))
     })
 }
@@ -74,9 +79,12 @@ pub extern "C" fn gossip_event_deadline_ms(event: Option<&gossip_event_t>) -> i3
 /// Answers ASK_MERGE, ASK_ALIVE or ASK_TCP_PING with a `gossip_verdict_t`. `reason` is for the log
 /// and may be NULL. An invalid verdict leaves the question open.
 ///
+/// It also answers a REQUEST. After GOSSIP_VERDICT_REJECT the caller gets REQUEST_FAILED with
+/// `reason`. GOSSIP_VERDICT_ACCEPT sends an empty reply.
+///
 /// Memory: borrows `reason` for the call. Threads: any. Blocks: no.
 /// Status: NULL_ARG, INVALID_UTF8, FORKED; INVALID_ARG for other events or verdicts; INVALID_STATE
-/// if it has been answered; TIMEOUT if the default has already been used.
+/// if it has been answered; TIMEOUT if it is too late; CLOSED if a request's pool is shut down.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_event_reply_verdict(
     event: Option<&gossip_event_t>,
@@ -89,24 +97,26 @@ pub unsafe extern "C-unwind" fn gossip_event_reply_verdict(
         let event = required(event, "event")?;
         // SAFETY: the header's rule for texts.
         let reason = if reason.is_null() { "" } else { unsafe { text(reason, "reason") }? };
-        match verdict {
-            _ if verdict == GOSSIP_VERDICT_ACCEPT as i32 => event.reply(KINDS, Answer::admit),
-            _ if verdict == GOSSIP_VERDICT_REJECT as i32 => {
-                event.reply(KINDS, |answer| answer.refuse(reason))
-            }
-            _ => {
-                let rule = format!("is {verdict}, must be one of gossip_verdict_t");
-                Err(Failure::argument(GOSSIP_ERR_INVALID_ARG, "verdict", rule))
-            }
+        let accepts = verdict == GOSSIP_VERDICT_ACCEPT as i32;
+        if !accepts && verdict != GOSSIP_VERDICT_REJECT as i32 {
+            let rule = format!("is {verdict}, must be one of gossip_verdict_t");
+            return Err(Failure::argument(GOSSIP_ERR_INVALID_ARG, "verdict", rule));
+        }
+        match event.incoming_request()? {
+            Some(request) if accepts => request.answer(|responder| responder.reply(Bytes::new())),
+            Some(request) => request.answer(|responder| responder.fail(reason)),
+            None if accepts => event.reply(KINDS, Answer::admit),
+            None => event.reply(KINDS, |answer| answer.refuse(reason)),
         }
     })
 }
 
-/// Answers ASK_LOCAL_STATE. A state that is too large leaves the question open.
+/// Answers a REQUEST with up to 1 MiB, or ASK_LOCAL_STATE with up to 20 MiB. If the data is too
+/// large, the event stays unanswered.
 ///
 /// Memory: copies the bytes. Threads: any. Blocks: no.
-/// Status: NULL_ARG, FORKED; TOO_LARGE above 20 MiB; INVALID_ARG for other events; INVALID_STATE if
-/// it has been answered; TIMEOUT if the default has already been used.
+/// Status: NULL_ARG, FORKED; TOO_LARGE; INVALID_ARG for other events; INVALID_STATE if
+/// it has been answered; TIMEOUT if it is too late; CLOSED if a request's pool is shut down.
 #[unsafe(no_mangle)]
 pub unsafe extern "C-unwind" fn gossip_event_reply_bytes(
     event: Option<&gossip_event_t>,
@@ -115,6 +125,11 @@ pub unsafe extern "C-unwind" fn gossip_event_reply_bytes(
 ) -> gossip_status_t {
     uncancellable(None, || {
         let event = required(event, "event")?;
+        if let Some(request) = event.incoming_request()? {
+            // SAFETY: the header's rule for bytes.
+            let data = unsafe { bytes_up_to(MAX_REQUEST_LEN, data, len, "data") }?;
+            return request.answer(|responder| responder.reply(Bytes::copy_from_slice(data)));
+        }
         // SAFETY: the header's rule for bytes.
         let data = unsafe { bytes(data, len, "data") }?;
         event.reply(&[GOSSIP_EVENT_ASK_LOCAL_STATE], |answer| {

@@ -13,8 +13,8 @@ use crate::boundary::status::Status::GOSSIP_ERR_NOT_FOUND;
 use crate::boundary::status::gossip_status_t;
 use crate::values::diagnosis::gossip_diagnosis_t;
 use crate::values::event::{Outcome, gossip_event_t};
+use crate::values::event_type::gossip_event_type_t::GOSSIP_EVENT_RESULT;
 use crate::values::fd::{gossip_fd_t, hand_over};
-use crate::values::message::delivery_code;
 use crate::values::migration::gossip_migration_t;
 use crate::values::readiness::readiness_code;
 
@@ -38,8 +38,12 @@ pub extern "C-unwind" fn gossip_event_result(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     uncancellable(err, || {
-        let outcome = required(event, "event")?.outcome.as_ref().ok_or_else(|| missing("result"))?;
-        outcome.result.as_ref().map(drop).map_err(Failure::clone)
+        let event = required(event, "event")?;
+        match &event.outcome {
+            Some(outcome) => outcome.result.as_ref().map(drop).map_err(Failure::clone),
+            None if event.kind == GOSSIP_EVENT_RESULT => Ok(()),
+            None => Err(missing("result")),
+        }
     })
 }
 
@@ -48,10 +52,7 @@ pub extern "C-unwind" fn gossip_event_result(
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_delivery(event: Option<&gossip_event_t>) -> i32 {
-    getter(0, || match response_of(event) {
-        Some(Response::Sent(delivery)) => delivery_code(*delivery),
-        _ => 0,
-    })
+    getter(0, || event.map_or(0, |event| event.delivery))
 }
 
 /// Returns the `gossip_readiness_t` of a successful `gossip_pool_wait_ready_async`, or 0.

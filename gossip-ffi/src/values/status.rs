@@ -57,7 +57,12 @@ const TABLE: &[Row] = &[
     row(GOSSIP_ERR_FATAL, c"GOSSIP_ERR_FATAL", c"unusable after a panic", false),
     row(GOSSIP_ERR_PANIC, c"GOSSIP_ERR_PANIC", c"library panicked", false),
     row(GOSSIP_ERR_INTERNAL, c"GOSSIP_ERR_INTERNAL", c"internal error", false),
-    row(GOSSIP_ERR_NOT_TAKEN, c"GOSSIP_ERR_NOT_TAKEN", c"receiver did not accept the message", true),
+    row(
+        GOSSIP_ERR_NOT_TAKEN,
+        c"GOSSIP_ERR_NOT_TAKEN",
+        c"receiver did not accept the message or request",
+        true,
+    ),
     row(
         GOSSIP_ERR_NOT_MIGRATED,
         c"GOSSIP_ERR_NOT_MIGRATED",
@@ -65,6 +70,7 @@ const TABLE: &[Row] = &[
         true,
     ),
     row(GOSSIP_ERR_MAP_FULL, c"GOSSIP_ERR_MAP_FULL", c"shared map is full", true),
+    row(GOSSIP_ERR_REQUEST_FAILED, c"GOSSIP_ERR_REQUEST_FAILED", c"handler failed the request", false),
 ];
 
 fn find(status: gossip_status_t) -> Option<&'static Row> {
@@ -87,7 +93,8 @@ pub extern "C" fn gossip_status_message(status: gossip_status_t) -> *const c_cha
     getter(c"unknown status", || find(status).map_or(c"unknown status", |row| row.message)).as_ptr()
 }
 
-/// Returns 1 if the same call may succeed later, for example after a timeout, and 0 otherwise.
+/// Returns 1 if the same call may succeed later, for example after a timeout, and 0 otherwise. This
+/// doesn't mean that the failed call had no effect: a request that timed out may have run.
 ///
 /// Memory: none. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
@@ -128,6 +135,6 @@ mod tests {
             assert_eq!(row.code as i32, -(i32::try_from(index).unwrap()));
             assert_eq!(row.name.to_str().unwrap(), format!("{:?}", row.code));
         }
-        assert_eq!(TABLE.len(), 38);
+        assert_eq!(TABLE.len(), 39);
     }
 }

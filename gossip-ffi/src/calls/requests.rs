@@ -1,0 +1,157 @@
+//! Requests to a member, and serving a topic.
+
+use std::ffi::{c_char, c_void};
+use std::mem::MaybeUninit;
+
+use bytes::Bytes;
+use gossip_core::MAX_REQUEST_LEN;
+
+use crate::boundary::entry::cancellable;
+use crate::boundary::failure::{Failure, gossip_error_t};
+use crate::boundary::pointers::{bytes_up_to, text};
+use crate::boundary::status::gossip_status_t;
+use crate::boundary::timeout::Timeout;
+use crate::calls::pool::{gossip_pool_t, pool_of};
+use crate::calls::queue::{events_of, gossip_queue_t};
+use crate::values::event::gossip_event_t;
+
+/// The limits of requests.
+#[repr(C)]
+#[derive(Debug, Clone, Copy)]
+pub enum gossip_request_limit_t {
+    /// The maximum size of a topic in bytes, without the NUL.
+    GOSSIP_TOPIC_MAX = 255,
+    /// The maximum size of a request or a reply in bytes.
+    GOSSIP_REQUEST_MAX = 1048576,
+    /// A `limit` for `gossip_pool_serve` that suits most programs.
+    GOSSIP_SERVE_LIMIT = 1024,
+}
+
+/// Reads the member, the topic and the data of a request.
+///
+/// # Safety
+/// As for `text` and `bytes`.
+unsafe fn arguments<'a>(
+    to: *const c_char,
+    topic: *const c_char,
+    data: *const c_void,
+    len: usize,
+) -> Result<(&'a str, &'a str, Bytes), Failure> {
+    // SAFETY: this function's contract is the same.
+    let (to, topic, data) =
+        unsafe { (text(to, "to")?, text(topic, "topic")?, bytes_up_to(MAX_REQUEST_LEN, data, len, "data")?) };
+    Ok((to, topic, Bytes::copy_from_slice(data)))
+}
+
+/// Sends a request to a member, which may be this node, and waits for the reply of its handler for
+/// `topic`. `to` is the member's name or IP address with port; host names aren't resolved. `reply`
+/// may be NULL; otherwise it receives a RESULT event whose `gossip_event_data` is the reply.
+/// Requests to one member arrive in the order of the calls, and a handler runs at most once for
+/// each. The status says whether it ran:
+///
+/// - OK and REQUEST_FAILED: it ran. The message of the error has the reason that it gave.
+/// - NOT_TAKEN: it never runs, so you can try another member. The member is unknown, unreachable or
+///   leaving, doesn't serve the topic, or has reached a limit. With a timeout of 0 nothing is sent.
+/// - TIMEOUT, CONNECT, CANCELLED and CLOSED: it may have run, or may still run.
+///
+/// Memory: copies the arguments; free `reply` with gossip_event_free. Threads: any. Blocks: up to
+/// `timeout_ms`.
+/// Status: as above; NULL_ARG, INVALID_UTF8, INVALID_ARG for an empty or too long topic, TOO_LARGE
+/// above 1 MiB, INVALID_STATE before the start, FORKED.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_request(
+    pool: Option<&gossip_pool_t>,
+    to: *const c_char,
+    topic: *const c_char,
+    data: *const c_void,
+    len: usize,
+    timeout_ms: i32,
+    reply: Option<&mut MaybeUninit<*mut gossip_event_t>>,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        let pool = pool_of(pool)?;
+        // SAFETY: the header's rules for texts and bytes.
+        let (to, topic, data) = unsafe { arguments(to, topic, data, len) }?;
+        let data = pool.request(to, topic, data, Timeout(timeout_ms).duration())?;
+        if let Some(reply) = reply {
+            reply.write(Box::into_raw(gossip_event_t::reply_from(pool.id(), data).boxed()));
+        }
+        Ok(())
+    })
+}
+
+/// Starts `gossip_pool_request`. `gossip_event_result` returns its status, and `gossip_event_data`
+/// the reply. A cancelled request may still run.
+///
+/// Memory: copies the arguments. Threads: any. Blocks: no.
+/// Status: as gossip_pool_join_async; TOO_LARGE.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_request_async(
+    pool: Option<&gossip_pool_t>,
+    to: *const c_char,
+    topic: *const c_char,
+    data: *const c_void,
+    len: usize,
+    timeout_ms: i32,
+    queue: Option<&gossip_queue_t>,
+    tag: u64,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        let (pool, events) = (pool_of(pool)?, events_of(queue)?);
+        // SAFETY: the header's rules for texts and bytes.
+        let (to, topic, data) = unsafe { arguments(to, topic, data, len) }?;
+        Ok(events.request(&pool, to, topic, data, Timeout(timeout_ms).duration(), tag)?)
+    })
+}
+
+/// Serves `topic`, which has 1 to 255 bytes: each request for it becomes a GOSSIP_EVENT_REQUEST
+/// with `tag` in `queue`. That needn't be the queue of the pool, and a pool with a delegate can
+/// serve too. While `limit` requests are unanswered, further callers get NOT_TAKEN.
+///
+/// To stop serving, pass a NULL `queue`, or close the queue. Requests that have been queued can
+/// still be answered.
+///
+/// Memory: copies `topic`. Threads: any. Blocks: no.
+/// Status: NULL_ARG, INVALID_UTF8, CLOSED (the pool or the queue), FORKED; INVALID_ARG for an empty
+/// or too long topic, or a `limit` of 0; INVALID_STATE if the topic is already served.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_serve(
+    pool: Option<&gossip_pool_t>,
+    topic: *const c_char,
+    limit: usize,
+    queue: Option<&gossip_queue_t>,
+    tag: u64,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        let pool = pool_of(pool)?;
+        // SAFETY: the header's rule for texts.
+        let topic = unsafe { text(topic, "topic") }?;
+        if queue.is_some() {
+            pool.serve(topic, limit, &events_of(queue)?, tag)?.detach();
+        } else {
+            pool.stop_serving(topic);
+        }
+        Ok(())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use gossip_core::{DEFAULT_SERVE_LIMIT, MAX_TOPIC_LEN};
+
+    use super::gossip_request_limit_t::*;
+    use super::*;
+
+    #[test]
+    fn the_limits_are_those_of_the_core() {
+        assert_eq!(GOSSIP_TOPIC_MAX as usize, MAX_TOPIC_LEN);
+        assert_eq!(GOSSIP_REQUEST_MAX as usize, MAX_REQUEST_LEN);
+        assert_eq!(GOSSIP_SERVE_LIMIT as usize, DEFAULT_SERVE_LIMIT);
+    }
+}

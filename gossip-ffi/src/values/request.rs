@@ -1,0 +1,51 @@
+//! The part of a REQUEST event that sends the answer.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use gossip_core::{Error, MAX_TOPIC_LEN, Responder};
+
+use crate::boundary::failure::Failure;
+use crate::boundary::status::Status::{GOSSIP_ERR_INVALID_STATE, GOSSIP_ERR_TIMEOUT};
+
+/// A received request. Dropping it unanswered fails the request.
+pub(crate) struct IncomingRequest {
+    /// `None` once it has been answered.
+    responder: Mutex<Option<Responder>>,
+    /// A NUL-terminated copy, which outlives the responder.
+    topic: [u8; MAX_TOPIC_LEN + 1],
+}
+
+impl IncomingRequest {
+    pub(crate) fn new(responder: Responder) -> Self {
+        let (name, mut topic) = (responder.topic().as_bytes(), [0; MAX_TOPIC_LEN + 1]);
+        topic[..name.len()].copy_from_slice(name);
+        Self { responder: Mutex::new(Some(responder)), topic }
+    }
+
+    /// The topic, padded with NULs.
+    pub(crate) fn topic(&self) -> &[u8] {
+        &self.topic
+    }
+
+    /// The time until the caller's timeout, unless the request has been answered.
+    pub(crate) fn time_left(&self) -> Option<Duration> {
+        self.responder().as_ref().map(Responder::time_left)
+    }
+
+    /// Answers the request with `send`, unless it has been answered.
+    pub(crate) fn answer(&self, send: impl FnOnce(Responder) -> Result<(), Error>) -> Result<(), Failure> {
+        let answered = || Failure::new(GOSSIP_ERR_INVALID_STATE, "event has already been answered");
+        let responder = self.responder().take().ok_or_else(answered)?;
+        let is_late = responder.time_left().is_zero();
+        send(responder)?;
+        if is_late {
+            return Err(Failure::new(GOSSIP_ERR_TIMEOUT, "answer is too late; the caller has timed out"));
+        }
+        Ok(())
+    }
+
+    fn responder(&self) -> MutexGuard<'_, Option<Responder>> {
+        self.responder.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

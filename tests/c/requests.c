@@ -1,0 +1,249 @@
+/* Requests: each result and its status, the getters of a REQUEST event, and the end of serving. */
+#include "peer.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+enum { SERVED = 7, CALL = 8 };
+
+static struct peer ada, bob;
+static gossip_queue_t *requests, *results;
+
+/* Starts a request from ada to bob. */
+static void start(const char *topic, const char *text)
+{
+    OK(gossip_pool_request_async(ada.pool, "bob", topic, text, strlen(text), PATIENCE_MS, results, CALL, &err));
+}
+
+/* Checks the next result. `text` is the reply, or a part of the error's message. */
+static void expect_result(gossip_status_t status, const char *text)
+{
+    gossip_event_t *event = await(results, GOSSIP_EVENT_RESULT);
+    gossip_error_t *err;
+
+    EXPECT(status, gossip_event_result(event, &err));
+    CHECK(gossip_event_tag(event) == CALL);
+    CHECK(status == GOSSIP_OK ? is_text(event, text) : strstr(gossip_error_message(err), text) != NULL);
+    gossip_error_free(err);
+    gossip_event_free(event);
+}
+
+static gossip_status_t call(const char *to, const char *topic)
+{
+    return gossip_pool_request(ada.pool, to, topic, NULL, 0, PATIENCE_MS, NULL, NULL);
+}
+
+static void a_request_is_answered_once(void)
+{
+    gossip_addr_t from;
+
+    start("time", "now?");
+    gossip_event_t *event = await(requests, GOSSIP_EVENT_REQUEST);
+
+    CHECK(is_text(event, "now?") && gossip_event_tag(event) == SERVED && gossip_event_pool_id(event) == 1);
+    CHECK(strcmp(gossip_message_sender_name(gossip_event_message(event), NULL), "ada") == 0);
+    EXPECT(GOSSIP_OK, gossip_event_from(event, &from));
+    CHECK(gossip_event_deadline_ms(event) > 0 && gossip_event_deadline_ms(event) <= PATIENCE_MS);
+    EXPECT(GOSSIP_ERR_TOO_LARGE, gossip_event_reply_bytes(event, "", GOSSIP_REQUEST_MAX + 1));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_event_reply_verdict(event, 0, NULL));
+    EXPECT(GOSSIP_OK, gossip_event_reply_bytes(event, "noon", 4));
+    EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_event_reply_bytes(event, "dusk", 4));
+    EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_event_reply_verdict(event, GOSSIP_VERDICT_REJECT, NULL));
+    CHECK(gossip_event_deadline_ms(event) == -1 && strcmp(gossip_event_topic(event), "time") == 0);
+    gossip_event_free(event);
+    expect_result(GOSSIP_OK, "noon");
+}
+
+static void a_verdict_or_freeing_the_event_ends_a_request(void)
+{
+    gossip_event_t *event;
+
+    start("time", "");
+    event = await(requests, GOSSIP_EVENT_REQUEST);
+    EXPECT(GOSSIP_OK, gossip_event_reply_verdict(event, GOSSIP_VERDICT_ACCEPT, NULL));
+    gossip_event_free(event);
+    expect_result(GOSSIP_OK, "");
+
+    start("time", "");
+    event = await(requests, GOSSIP_EVENT_REQUEST);
+    EXPECT(GOSSIP_OK, gossip_event_reply_verdict(event, GOSSIP_VERDICT_REJECT, "the clock has stopped"));
+    gossip_event_free(event);
+    expect_result(GOSSIP_ERR_REQUEST_FAILED, "the clock has stopped");
+
+    start("time", "");
+    gossip_event_free(await(requests, GOSSIP_EVENT_REQUEST));
+    expect_result(GOSSIP_ERR_REQUEST_FAILED, "");
+}
+
+static void the_status_tells_not_taken_from_in_doubt(void)
+{
+    gossip_event_t *event;
+
+    EXPECT(GOSSIP_ERR_NOT_TAKEN, call("bob", "weather"));
+    EXPECT(GOSSIP_ERR_NOT_TAKEN, call("carl", "time"));
+    EXPECT(GOSSIP_ERR_NOT_TAKEN, gossip_pool_request(ada.pool, "bob", "time", NULL, 0, 0, NULL, NULL));
+    OK(gossip_pool_request_async(ada.pool, "carl", "time", NULL, 0, PATIENCE_MS, results, CALL, &err));
+    expect_result(GOSSIP_ERR_NOT_TAKEN, "");
+
+    OK(gossip_pool_serve(bob.pool, "single", 1, requests, SERVED, &err));
+    start("single", "first");
+    event = await(requests, GOSSIP_EVENT_REQUEST);
+    CHECK(is_text(event, "first"));
+    EXPECT(GOSSIP_ERR_NOT_TAKEN, call("bob", "single"));
+    EXPECT(GOSSIP_OK, gossip_queue_cancel(results, CALL));
+    expect_result(GOSSIP_ERR_CANCELLED, "");
+    gossip_event_free(event);
+
+    /* On a slow machine, a short timeout expires before the request is written. */
+    gossip_status_t status = GOSSIP_ERR_NOT_TAKEN;
+    for (int32_t ms = 50; status == GOSSIP_ERR_NOT_TAKEN && ms < PATIENCE_MS; ms *= 2)
+        status = gossip_pool_request(ada.pool, "bob", "time", "late", 4, ms, NULL, NULL);
+    EXPECT(GOSSIP_ERR_TIMEOUT, status);
+}
+
+static void invalid_arguments_are_refused(void)
+{
+    char topic[GOSSIP_TOPIC_MAX + 2] = "";
+
+    memset(topic, 't', GOSSIP_TOPIC_MAX + 1);
+    EXPECT(GOSSIP_ERR_INVALID_ARG, call("bob", topic));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, call("bob", ""));
+    EXPECT(GOSSIP_ERR_INVALID_UTF8, call("bob", "\xff"));
+    EXPECT(GOSSIP_ERR_NULL_ARG, call(NULL, "time"));
+    EXPECT(GOSSIP_ERR_TOO_LARGE, gossip_pool_request(ada.pool, "bob", "time", "", GOSSIP_REQUEST_MAX + 1, 1, NULL, NULL));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_serve(bob.pool, topic, 1, requests, 0, NULL));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_serve(bob.pool, "none", 0, requests, 0, NULL));
+    EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_pool_serve(bob.pool, "time", 1, requests, 0, NULL));
+    CHECK(strcmp(gossip_event_topic(NULL), "") == 0);
+}
+
+static void queued_requests_outlast_the_serving(void)
+{
+    gossip_queue_t *queue = open_queue(ROOMY);
+    char topic[GOSSIP_TOPIC_MAX + 1] = "";
+
+    memset(topic, 't', GOSSIP_TOPIC_MAX);
+    OK(gossip_pool_serve(bob.pool, topic, GOSSIP_SERVE_LIMIT, queue, 0, &err));
+    start(topic, "");
+    gossip_event_t *event = await(queue, GOSSIP_EVENT_REQUEST);
+    CHECK(strcmp(gossip_event_topic(event), topic) == 0);
+    OK(gossip_pool_serve(bob.pool, topic, 0, NULL, 0, &err));
+    EXPECT(GOSSIP_ERR_NOT_TAKEN, call("bob", topic));
+
+    OK(gossip_pool_serve(bob.pool, topic, 1, queue, 0, &err));
+    EXPECT(GOSSIP_OK, gossip_queue_close(queue));
+    EXPECT(GOSSIP_ERR_NOT_TAKEN, call("bob", topic));
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_pool_serve(bob.pool, topic, 1, queue, 0, NULL));
+    gossip_queue_free(queue);
+    OK(gossip_pool_serve(bob.pool, topic, 1, requests, 0, &err));
+
+    EXPECT(GOSSIP_OK, gossip_event_reply_bytes(event, "still", 5));
+    gossip_event_free(event);
+    expect_result(GOSSIP_OK, "still");
+}
+
+static void freeing_a_queue_declines_its_requests(void)
+{
+    gossip_queue_t *queue = open_queue(ROOMY);
+    uint64_t pending = 0;
+
+    OK(gossip_pool_serve(bob.pool, "unread", 1, queue, 0, &err));
+    start("unread", "");
+    EVENTUALLY(gossip_queue_stats(queue, NULL, NULL, &pending, NULL) == GOSSIP_OK && pending == 1);
+    gossip_queue_free(queue);
+    expect_result(GOSSIP_ERR_NOT_TAKEN, "");
+}
+
+static void *echo(void *queue)
+{
+    gossip_event_t *event;
+    size_t len;
+
+    while (gossip_queue_poll(queue, -1, &event) == GOSSIP_OK) {
+        const uint8_t *data = gossip_event_data(event, &len);
+        EXPECT(GOSSIP_OK, gossip_event_reply_bytes(event, data, len));
+        gossip_event_free(event);
+    }
+    return NULL;
+}
+
+static void expect_echo(const char *to)
+{
+    gossip_event_t *reply;
+
+    OK(gossip_pool_request(ada.pool, to, "echo", "hello", 5, PATIENCE_MS, &reply, &err));
+    CHECK(gossip_event_type(reply) == GOSSIP_EVENT_RESULT && is_text(reply, "hello"));
+    OK(gossip_event_result(reply, &err));
+    gossip_event_free(reply);
+}
+
+/* The callback of ada. */
+static void request_in_callback(void *count, const uint8_t *data, size_t len, const gossip_message_t *message)
+{
+    (void)data, (void)len, (void)message;
+    expect_echo("bob");
+    atomic_fetch_add((atomic_int *)count, 1);
+}
+
+static void blocking_requests_return_the_reply(atomic_int *callbacks)
+{
+    gossip_queue_t *queue = open_queue(ROOMY);
+    pthread_t thread;
+
+    OK(gossip_pool_serve(ada.pool, "echo", GOSSIP_SERVE_LIMIT, queue, 0, &err));
+    OK(gossip_pool_serve(bob.pool, "echo", GOSSIP_SERVE_LIMIT, queue, 0, &err));
+    CHECK(pthread_create(&thread, NULL, echo, queue) == 0);
+    expect_echo("bob");
+    expect_echo("ada");
+    OK(gossip_pool_send_reliable_to(bob.pool, "ada", "call me", 7, PATIENCE_MS, NULL, &err));
+    CHECK(atomic_load(callbacks) == 1);
+    EXPECT(GOSSIP_OK, gossip_queue_close(queue));
+    CHECK(pthread_join(thread, NULL) == 0);
+    gossip_queue_free(queue);
+}
+
+static void an_event_outlives_its_node(void)
+{
+    gossip_queue_t *queue = open_queue(ROOMY);
+
+    OK(gossip_pool_serve(bob.pool, "last", 1, queue, 0, &err));
+    start("last", "");
+    gossip_event_t *event = await(queue, GOSSIP_EVENT_REQUEST);
+    gossip_queue_free(queue);
+    free_peer(bob);
+    EXPECT(GOSSIP_ERR_CLOSED, gossip_event_reply_bytes(event, "", 0));
+    gossip_event_free(event);
+
+    event = await(results, GOSSIP_EVENT_RESULT);
+    const gossip_status_t status = gossip_event_result(event, NULL);
+    CHECK(status == GOSSIP_ERR_CONNECT || status == GOSSIP_ERR_TIMEOUT);
+    gossip_event_free(event);
+}
+
+int main(void)
+{
+    static atomic_int callbacks;
+    const gossip_delegate_t delegate = {.struct_size = sizeof delegate, .user_data = &callbacks, .notify_msg = request_in_callback};
+
+    start_watchdog();
+    ada = start_peer(open_node("ada"), patient_pool(), &delegate);
+    bob = start_peer(open_node("bob"), patient_pool(), NULL);
+    requests = open_queue(ROOMY);
+    results = open_queue(ROOMY);
+    join_two(ada.pool, bob.pool, bob.node);
+    OK(gossip_pool_serve(bob.pool, "time", GOSSIP_SERVE_LIMIT, requests, SERVED, &err));
+
+    a_request_is_answered_once();
+    a_verdict_or_freeing_the_event_ends_a_request();
+    the_status_tells_not_taken_from_in_doubt();
+    invalid_arguments_are_refused();
+    queued_requests_outlast_the_serving();
+    freeing_a_queue_declines_its_requests();
+    blocking_requests_return_the_reply(&callbacks);
+    an_event_outlives_its_node();
+
+    free_peer(ada);
+    gossip_queue_free(requests);
+    gossip_queue_free(results);
+    return 0;
+}

@@ -1,0 +1,140 @@
+// Requests: both forms of handler, the life of a server, and serving in an event loop.
+#include "check.hpp"
+
+#include <future>
+#include <stdexcept>
+
+namespace {
+
+// A configuration in which a busy machine makes no member fail.
+gossip::pool_config patient_pool()
+{
+    gossip::pool_config config = fast_pool(1);
+    config.set("probe_interval_ms", 30s).set("probe_timeout_ms", 15s).add_key("a key of sixteen");
+    return config;
+}
+
+std::string greet(gossip::bytes data, gossip::message about)
+{
+    if (data == "throw")
+        throw std::runtime_error("out of greetings");
+    if (data == "large")
+        return std::string(GOSSIP_REQUEST_MAX + 1, 'x');
+    return data.str() + ", " + std::string(about.sender_name());
+}
+
+void a_handler_returns_the_reply_or_throws(const gossip::pool &ada, const gossip::pool &bob)
+{
+    gossip::server server = bob.serve("greet", greet);
+    const gossip::bytes reply = ada.request("bob", "greet", "hello", patience);
+    CHECK(reply == "hello, ada");
+    CHECK(bob.request(bob.local_node(), "greet", "hi", patience) == "hi, bob");
+
+    std::error_code code;
+    gossip::failure why;
+    for (const auto &[data, reason] : {std::pair("throw", "out of greetings"), std::pair("large", "1 MiB")}) {
+        CHECK(ada.request("bob", "greet", data, patience, {code, why}).empty());
+        CHECK(code == gossip::errc::request_failed && std::strstr(why.message(), reason) != nullptr);
+    }
+    THROWS(gossip::errc::invalid_state, (void)bob.serve("greet", greet));
+    CHECK(!bob.serve("other", greet, {1, 0}, code) && code == gossip::errc::invalid_arg);
+    THROWS(gossip::errc::invalid_arg, ada.request("bob", std::string_view("a\0b", 3), "", patience));
+
+    // The assignment stops the first server.
+    server = bob.serve("count", [count = std::make_unique<int>(0)](gossip::bytes, gossip::message) { return std::to_string(++*count); });
+    THROWS(gossip::errc::not_taken, ada.request("bob", "greet", "hello", patience));
+    CHECK(ada.request("bob", "count", "", patience) == "1");
+    server.stop();
+    CHECK(!server && bob.serve("count", greet));
+}
+
+void a_handler_may_answer_later(const gossip::pool &ada, const gossip::pool &bob)
+{
+    const gossip::queue results(10, 1 << 20);
+    std::promise<gossip::event> kept;
+    gossip::server server = bob.serve("later", [&](gossip::event &request) { kept.set_value(std::move(request)); }, {1, 1});
+
+    ada.request_async("bob", "later", "first", patience, results, 5);
+    const gossip::event request = kept.get_future().get();
+    THROWS(gossip::errc::not_taken, ada.request("bob", "later", "above the limit", patience));
+    server.stop();
+    request.reply("done");
+
+    const gossip::event result = results.poll(patience);
+    result.result();
+    CHECK(result.tag() == 5 && result.data() == "done");
+}
+
+void threads_run_at_once_and_stopping_waits_for_them(const gossip::pool &ada, const gossip::pool &bob)
+{
+    const gossip::queue results(10, 1 << 20);
+    std::atomic<int> begun{0}, ended{0};
+    {
+        const auto meet = [&](gossip::bytes, gossip::message) {
+            begun++;
+            EVENTUALLY(begun == 3);
+            ended++;
+            return "met";
+        };
+        const gossip::server server = bob.serve("meet", meet, {10, 2});
+        for (std::uint64_t tag = 0; tag < 2; tag++)
+            ada.request_async("bob", "meet", "", patience, results, tag);
+        EVENTUALLY(begun == 2);
+        begun++;
+    }
+    CHECK(ended == 2);
+    for (int i = 0; i < 2; i++)
+        CHECK(results.poll(patience).data() == "met");
+}
+
+void a_handler_may_stop_its_own_server(const gossip::pool &ada, const gossip::pool &bob)
+{
+    auto captured = std::make_shared<std::string>("stopped");
+    const std::weak_ptr<std::string> watched = captured;
+    std::promise<gossip::server> own;
+    own.set_value(bob.serve("stop", [server = own.get_future(), text = std::move(captured)](gossip::bytes, gossip::message) mutable {
+        server.get().stop();
+        return *text;
+    }));
+
+    CHECK(ada.request("bob", "stop", "", patience) == "stopped");
+    EVENTUALLY(watched.expired());
+}
+
+void an_event_loop_serves_from_its_queue(const gossip::pool &ada, const gossip::pool &bob)
+{
+    const gossip::queue events(10, 1 << 20);
+    bob.serve("loop", events, 3);
+    ada.request_async("bob", "loop", "question", patience, events, 4);
+
+    const gossip::event request = events.poll(patience);
+    CHECK(request.type() == gossip::event_type::request && request.tag() == 3);
+    CHECK(request.topic() == "loop" && request.data() == "question" && request.deadline() > 0ms);
+    request.reply(gossip::verdict::reject, "no");
+    THROWS(gossip::errc::request_failed, events.poll(patience).result());
+
+    bob.stop_serving("loop");
+    THROWS(gossip::errc::not_taken, ada.request("bob", "loop", "", patience));
+    THROWS(gossip::errc::null_arg, bob.serve("loop", gossip::queue()));
+}
+
+} // namespace
+
+int main()
+{
+    start_watchdog();
+    gossip::server outliving;
+    const gossip::node ada_node = open_node("ada"), bob_node = open_node("bob");
+    const gossip::pool ada = ada_node.register_pool(patient_pool()), bob = bob_node.register_pool(patient_pool());
+    outliving = bob.serve("early", greet);
+    ada_node.start();
+    bob_node.start();
+    join_two(ada, bob, bob_node);
+    CHECK(ada.request("bob", "early", "hello", patience) == "hello, ada");
+
+    a_handler_returns_the_reply_or_throws(ada, bob);
+    a_handler_may_answer_later(ada, bob);
+    threads_run_at_once_and_stopping_waits_for_them(ada, bob);
+    a_handler_may_stop_its_own_server(ada, bob);
+    an_event_loop_serves_from_its_queue(ada, bob);
+}
