@@ -53,7 +53,7 @@ PORTABLE = {
     "node": [],
     "port": [],
     "runtime": ["events::", "membership::"],
-    "runtime_inherited": [],
+    "process_inherited_sockets": [],
     "table": [],
 }
 

@@ -52,7 +52,7 @@ CORE_TESTS = {
     "port": [],
     "protocol": ["golden::", "acknowledged::", "broadcast_queue::", "pool_config::", "routing::"],
     "runtime": ["addresses::", "config::", "membership::"],
-    "runtime_inherited": [],
+    "process_inherited_sockets": [],
 }
 # C and C++ programs that can't run under qemu, and why.
 NOT_EMULATED = {

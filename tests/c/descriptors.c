@@ -4,16 +4,16 @@
  * ------------------------------------------------  -------------------------------------------------
  * one pending byte keeps no thread busy             sniff.rs: a_byte_that_waits_for_the_next_keeps_nobody_busy
  * low-water mark 1, and a single byte wakes poll    a_single_byte_wakes_poll
- * a silent peer is native, or closed                mux_tcp.rs: a_client_that_waits_for_the_server_to_speak_is_native,
+ * a silent peer is native, or closed                port/tcp.rs: a_client_that_waits_for_the_server_to_speak_is_native,
  *                                                   a_silent_client_is_closed_where_nobody_speaks_first
- * silent peers are limited and delay no one         mux_tcp.rs: silent_clients_delay_nobody,
+ * silent peers are limited and delay no one         port/tcp.rs: silent_clients_delay_nobody,
  *                                                   connections_being_looked_at_are_limited_by_source_and_in_all
- * one byte and the end are native, with the byte    an_end_after_one_byte_is_native; mux_ends.rs, every stage
+ * one byte and the end are native, with the byte    an_end_after_one_byte_is_native; port/ends.rs, every stage
  * a full backlog delays no one, and is counted      port.c: a_port_tells_of_its_listeners;
- *                                                   mux_tcp.rs: a_listener_nobody_accepts_from_stalls_nobody_else
+ *                                                   port/tcp.rs: a_listener_nobody_accepts_from_stalls_nobody_else
  * without an owner closed at once, and counted      without_an_owner_it_is_closed_and_counted
  * no descriptor left: calls say so, peers are       without_descriptors_calls_say_so_and_the_node_recovers;
- *   turned away, the node recovers                  mux_port.rs: a_process_out_of_descriptors_turns_peers_away_and_recovers
+ *   turned away, the node recovers                  process/descriptor_limit.rs: a_process_out_of_descriptors_turns_peers_away_and_recovers
  * close-on-exec                                     nothing_of_the_library_survives_exec
  * blocking unless asked, TCP_NODELAY, keep-alive    the_descriptor_is_as_promised, for both ends
  * ours alone: closing it is final, and its number   a_number_that_was_closed_is_never_touched_again
@@ -22,13 +22,13 @@
  * it outlives listener and node                     a_connection_outlives_its_node
  * bytes intact, exactly the two of the id are gone  bytes_are_intact_in_both_directions
  * half close, both ways                             each_direction_ends_on_its_own
- * a reset reads as such                             mux_ends.rs: ..._reset_in_the_backlog_is_accepted_and_reads_as_reset
+ * a reset reads as such                             port/ends.rs: ..._reset_in_the_backlog_is_accepted_and_reads_as_reset
  * urgent data arrives, and does no harm             urgent_data_arrives, urgent_data_before_there_is_an_owner
  * SIGPIPE is the program's, none comes from us      process.c: peers_that_vanish_raise_no_sigpipe
  * ids of pools are refused, those of known          port.c: impossible_ids_are_refused;
- *   protocols warned of                             mux_warnings.rs
+ *   protocols warned of                             port/warnings.rs
  * the id goes out at once (TCP_NODELAY first)       the_id_is_not_held_back
- * exactly two bytes are consumed after a peek       bytes_are_intact_in_both_directions; mux_tcp.rs
+ * exactly two bytes are consumed after a peek       bytes_are_intact_in_both_directions; port/tcp.rs
  * a descriptor to watch, as long as its handle      port.c: descriptors_tell_an_event_loop_when_to_take;
  *   lives; readable for ever once closed            handover.rs (races)
  * accept after the end is CLOSED, who waits wakes   lifecycle.c, port.c: the_end_wakes_those_who_wait

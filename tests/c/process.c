@@ -16,7 +16,7 @@
  * a child may have nodes of its own                the_threads_of_a_child_are_woken
  * nothing happens at load time, nothing stays       loading.c
  * a panic becomes a status                          entry.rs: a_panic_becomes_a_status_and_an_error
- * threads, descriptors, memory are given back       soak.c, runtime_resources.rs
+ * threads, descriptors, memory are given back       soak.c, process/resources.rs
  */
 #include "check.h"
 

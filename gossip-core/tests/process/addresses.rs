@@ -1,7 +1,7 @@
 //! The addresses that a node binds and advertises: several, both families at once, a free port, an explicit one, and
 //! mapped IPv4.
 
-#[path = "runtime/support.rs"]
+#[path = "../runtime/support.rs"]
 #[allow(dead_code, reason = "this binary uses a part")]
 mod support;
 

@@ -2,7 +2,7 @@
 
 #![cfg(unix)]
 
-#[path = "port/support.rs"]
+#[path = "../port/support.rs"]
 mod support;
 
 use std::io::{BufRead, BufReader, Read, Write};

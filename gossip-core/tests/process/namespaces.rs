@@ -3,7 +3,7 @@
 #![cfg(target_os = "linux")]
 #![allow(clippy::disallowed_methods, reason = "tests read the clock")]
 
-#[path = "runtime/support.rs"]
+#[path = "../runtime/support.rs"]
 #[allow(dead_code, reason = "this binary uses a part")]
 mod support;
 

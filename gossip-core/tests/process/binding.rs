@@ -3,7 +3,7 @@
 //! No test here starts a process. Until it executes its program, a new process holds copies of all sockets, so a port
 //! that another test has closed would stay in use.
 
-#[path = "port/support.rs"]
+#[path = "../port/support.rs"]
 mod support;
 
 use std::io::{ErrorKind, Write};

@@ -1,6 +1,6 @@
 //! Gossip streams whose first bytes come later than `sniff_timeout`, on a port that the application serves, too.
 
-#[path = "runtime/support.rs"]
+#[path = "../runtime/support.rs"]
 #[allow(dead_code, reason = "this binary uses a part")]
 mod support;
 

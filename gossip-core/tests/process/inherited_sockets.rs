@@ -1,6 +1,6 @@
 //! Nodes over sockets that another program has bound, as a service manager does.
 
-#[path = "runtime/support.rs"]
+#[path = "../runtime/support.rs"]
 #[allow(dead_code, reason = "this binary uses a part")]
 mod support;
 
