@@ -54,7 +54,8 @@ newest)
     cd bindings/python/tests
     "$home/bin/python" -m pytest -q aio api/test_arguments.py api/test_config.py api/test_delegates.py api/test_events.py \
         api/test_hooks.py api/test_map.py api/test_questions.py api/test_values.py package/test_imports.py \
-        process/test_frozen_time.py servers/test_listeners.py servers/test_relay.py servers/test_shutdown.py servers/test_tls.py \
+        process/test_frozen_time.py rpc/test_coroutines.py rpc/test_process.py rpc/test_threads.py \
+        servers/test_listeners.py servers/test_relay.py servers/test_shutdown.py servers/test_tls.py \
         servers/test_workers.py simulation/test_coroutines.py simulation/test_hooks.py
     ;;
 types)

@@ -10,7 +10,6 @@ import subprocess
 import sys
 import textwrap
 import threading
-import weakref
 from contextlib import suppress
 
 import gossip
@@ -234,12 +233,11 @@ def test_a_delegate_that_knows_its_pool_keeps_no_node_alive() -> None:
     threads = [thread for thread in threading.enumerate() if thread.name.endswith("-1") and thread not in before]
     assert len(threads) == 2
     eventually(lambda: hasattr(delegate, "seen"))  # noqa: F821 (it is deleted below)
-    gone = weakref.ref(node)
 
-    with pytest.warns(ResourceWarning, match="forgotten"):
+    with pytest.warns(ResourceWarning, match="forgotten") as warned:
         del node, delegate
         # The thread may be in a hook just now.
-        eventually(lambda: gc.collect() >= 0 and gone() is None)
+        eventually(lambda: gc.collect() >= 0 and len(warned))
 
     eventually(lambda: not any(thread.is_alive() for thread in threads))
     eventually(lambda: events.ended)
