@@ -4,7 +4,6 @@ import gc
 import pickle
 import sys
 import threading
-import weakref
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from queue import Queue
@@ -206,14 +205,14 @@ def test_a_handler_can_close_its_server_and_shut_its_node_down(node: gossip.Goss
 
 
 def test_a_handler_that_refers_to_its_pool_does_not_keep_the_node() -> None:
-    def forgotten() -> "weakref.ref[gossip.Gossip]":
+    def forget_a_node() -> None:
         node = gossip.Gossip(config("a")).start()
         pool = node.register_pool(QUIET)
         pool.serve("t", lambda _: pool.local_node.name.encode())
         assert pool.request("a", "t", b"", timeout=DEADLINE) == b"a"
-        return weakref.ref(node)
 
-    with pytest.warns(ResourceWarning, match="unclosed"):
-        node = forgotten()
-        eventually(lambda: gc.collect() >= 0 and node() is None)
+    with pytest.warns(ResourceWarning, match="unclosed") as warned:
+        forget_a_node()
+        # A weak reference would stay alive in newer Pythons, because the recorded warning refers to the node.
+        eventually(lambda: gc.collect() >= 0 and len(warned))
     eventually(lambda: not handler_threads())
