@@ -202,7 +202,8 @@ pub enum Notice {
     },
     /// The pool has ended; this is its last event. It comes from the host of the machine.
     Ended,
-    /// A member was restarted before anyone noticed that it was gone, so it has lost what it kept in memory.
+    /// A member was restarted, so it has lost what it kept in memory. Either it was never declared dead, or it has
+    /// returned within seconds of a crash, in which case this event follows `Left` and `Joined`.
     /// Only members that run this library can be recognised. This event is never dropped.
     Restarted(Member),
     /// A member is suspected of having failed. [`Left`](Self::Left) follows unless it refutes the suspicion.

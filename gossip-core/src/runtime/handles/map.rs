@@ -25,7 +25,8 @@ brief!(
         self.write(key, None, Put { own, ttl: None }).await
     }
 
-    /// What the recent deletions of these shared keys count towards `map_size`. Writing the keys again frees it.
+    /// The bytes that recent deletions of these shared keys count towards `map_size`. Writing the keys again frees
+    /// them.
     #[doc(hidden)]
     pub async fn recent_deletion_bytes(&self, keys: Vec<String>) -> Result<usize, Error> {
         self.0.with_machine(move |machine, _| machine.recent_deletion_bytes(&keys)).await

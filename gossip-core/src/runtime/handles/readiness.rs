@@ -14,7 +14,7 @@ interruptible!(
     /// Waits until this node has joined another member and loaded the shared map, or `timeout` has expired, and says
     /// which. Meanwhile it resolves and tries the pool's seeds every second. Call it once, before the program serves.
     ///
-    /// A timeout is not an error, because the first node has nobody to join. A pool without seeds and members returns
+    /// A timeout is not an error, because the first node has no member to join. A pool without seeds and members returns
     /// [`Readiness::Alone`] at once. After [`Readiness::Joined`], later calls return that at once, even during a
     /// network partition. The call fails after a leave.
     ///

@@ -1,0 +1,119 @@
+//! The part of the driver that sends the machine's datagrams and performs its actions.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use tracing::{debug, trace};
+
+use crate::base::ids::ExchangeId;
+use crate::base::limit::warn_limited;
+use crate::base::time::Time;
+use crate::net::error::NetError;
+use crate::pool::api::action::kinds::EventKind;
+use crate::pool::api::action::{Action, Notice};
+use crate::pool::exchange::{Broken, Exchange, Opening, Refusal};
+use crate::runtime::driver::{Driver, nonces};
+use crate::runtime::events::subscriber::PendingNotice;
+use crate::runtime::node::pool::PoolInner;
+
+/// Programs filter by log target, so it does not follow the module path.
+const LOG: &str = "gossip_core::runtime::driver";
+
+impl Driver {
+    /// Performs the machine's pending sends and actions. Required after each input.
+    pub(super) fn drain(&mut self, now: Time) {
+        loop {
+            while let Some(to) = self.core.machine.poll_transmit(now, &mut self.datagram) {
+                self.transmit(now, to);
+                self.datagram.clear();
+            }
+            let Some(action) = self.core.poll_action() else { return };
+            self.act(now, action);
+        }
+    }
+
+    fn transmit(&mut self, now: Time, to: SocketAddr) {
+        let source = match self.reply_route {
+            // A response is sent from the address at which the request arrived.
+            Some((peer, asked)) if peer == to => Some(asked),
+            _ => self.address.source(to),
+        };
+        let Err(error) = self.sender.try_send_from(source, &self.datagram, to) else {
+            return trace!(target: LOG, %to, bytes = self.datagram.len(), "datagram sent");
+        };
+        trace!(target: LOG, %to, %error, "datagram not sent");
+        self.core.machine.handle_unsent(to, || {
+            let os_error = error.io_error().and_then(std::io::Error::raw_os_error);
+            Broken { text: error.to_string(), os_error }
+        });
+        self.shared.resources.counters.send_dropped.raise();
+        match &error {
+            NetError::Closed => {}
+            NetError::Send { reason, .. } if reason.kind() == std::io::ErrorKind::WouldBlock => {
+                warn_limited!(
+                    target: LOG,
+                    self.limiter, now, "send buffer full, datagrams are dropped",
+                    hint: "check the load on the network interface, or raise gossip_interval", %to
+                );
+            }
+            _ => warn_limited!(
+                target: LOG,
+                self.limiter, now, "datagrams cannot be sent",
+                hint: "check route, firewall and bind_addr of this host", %to, %error
+            ),
+        }
+    }
+
+    fn act(&mut self, now: Time, action: Action) {
+        match action {
+            Action::Open { id, to, opening, deadline } => self.open(now, id, to.addr, opening, deadline),
+            Action::Answer { .. }
+            | Action::Say { .. }
+            | Action::Settle { .. }
+            | Action::Reply { .. }
+            | Action::Finish { .. } => {
+                if let Some((id, input)) = action.into_exchange() {
+                    self.streams.instruct(id, input);
+                }
+            }
+            Action::Relabel { labels } => {
+                let changed = self.relabel(labels);
+                if let Err(error) = &changed {
+                    debug!(target: LOG, %error, "the label of a migration was refused");
+                }
+                self.core.machine.handle_relabelled(now, changed.is_ok());
+            }
+            Action::Progress { id, progress } => self.calls.progress(id, progress),
+            Action::Drop { id } => self.streams.close(id),
+            Action::Resolve => self.look_up_seeds(),
+            Action::Tell(notice) => {
+                if let Notice::Migrated(_) = notice {
+                    self.shared.publish_limit(&self.core.machine);
+                }
+                self.emit(notice);
+            }
+            Action::Deliver { id, message } => {
+                if self.wants.contains(EventKind::Message) {
+                    let verdict = Some((id, Err(Refusal::Unheard)));
+                    self.queue_notice(PendingNotice { notice: Notice::Message(message), verdict });
+                } else {
+                    self.core.machine.handle_verdict(now, id, Err(Refusal::Unheard));
+                }
+            }
+            Action::Ask { id, question, deadline } => {
+                let PoolInner { subscribers, callbacks, .. } = &*self.shared;
+                let answer = callbacks.answer_to(id, &question, deadline);
+                subscribers.ask(self.shared.id(), question, answer, callbacks);
+            }
+            Action::Done { id, outcome } => self.calls.end_task(id, outcome),
+        }
+    }
+
+    /// Not inlined, to keep the large stack frame of an exchange off the path of datagrams.
+    #[inline(never)]
+    fn open(&mut self, now: Time, id: ExchangeId, to: SocketAddr, opening: Opening, deadline: Time) {
+        let timeout = self.shared.config.tuning().stream_timeout;
+        let wire = Arc::clone(self.core.machine.wire_of(id, to));
+        self.streams.connect(id, Exchange::outbound(now, wire, nonces(), opening, deadline, timeout), to);
+    }
+}
