@@ -25,7 +25,8 @@
 //! # Where to start
 //!
 //! In the repository, `docs/concepts.md` explains pools and members, `docs/rust.md` has examples, and `docs/go.md`
-//! compares the library with Go memberlist. Everything that an application needs is at the root of this crate:
+//! compares the library with Go memberlist. `gossip-core/GLOSSARY.md` explains unusual names.
+//! Everything that an application needs is at the root of this crate:
 //!
 //! | to | see |
 //! | --- | --- |
@@ -44,7 +45,7 @@
 //!
 //! The library logs through `tracing`, in spans that name the node and the pool. Install your subscriber before you
 //! create the node, or call [`Gossip::set_log`]. Without either, warnings go to stderr. A warning is repeated at most
-//! once a minute for each pool, and its `hint` says what to do; `docs/logging.md` lists them.
+//! once a minute for each pool, and its `hint` says what to do.
 //!
 //! # A map of the code
 //!

@@ -68,7 +68,7 @@ pub enum Response {
 #[must_use = "dropping a call cancels it"]
 pub struct Call(pub(super) Running);
 
-/// What carries out a call.
+/// The task or command that runs a call.
 #[derive(Debug)]
 pub(super) enum Running {
     Task(AbortHandle),

@@ -15,7 +15,7 @@ use crate::node;
 use crate::serve::serve;
 use workload::{ENTRIES_EACH, LIMIT, PAUSE, READER, key, poll_after, read_at, value, writer};
 
-/// The threads that fill a seed. In older releases each `put` waits for the pool, so one thread would take a minute.
+/// The threads that fill a seed. If `put` waits for the pool, as it may with `BENCH_FORMER`, one thread takes a minute.
 const FILLERS: usize = 32;
 
 fn config() -> PoolConfig {

@@ -77,7 +77,7 @@ impl Receipts {
     }
 }
 
-/// Older releases name no slot, so each of their messages occupies one.
+/// Some senders name no slot, so each of their messages occupies one.
 fn slot(ticket: &Ticket) -> (u64, u64) {
     (ticket.instance, ticket.to.as_ref().map_or(ticket.sequence, |to| to.slot.into()))
 }

@@ -356,8 +356,8 @@ impl Sending {
         self.send_queued(context);
     }
 
-    /// Sends a message again in this `way`, unless the member has restarted. Without encryption, an older release
-    /// wouldn't notice that the message is for its predecessor.
+    /// Sends a message again in this `way`, unless the member has restarted. Without encryption, a node
+    /// that checks the epoch only in encrypted messages wouldn't notice that the message is for its predecessor.
     fn repeat(
         &mut self,
         context: &mut Context,
