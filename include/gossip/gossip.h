@@ -662,8 +662,8 @@ typedef enum {
     GOSSIP_EVENT_BROADCASTS_LOST = 19,
     /// An asynchronous call has finished: `tag`, `result`. Never dropped.
     GOSSIP_EVENT_RESULT = 20,
-    /// The process of `member` was restarted before it was declared dead, so it has lost its
-    /// state. Only members that run this library are recognised. Never dropped.
+    /// The process of `member` was restarted, so it has lost its state. Only members that run this
+    /// library are recognised. Never dropped.
     GOSSIP_EVENT_RESTART = 21,
     /// `member` has become suspect. Off by default: see `gossip_pool_config_set_queue_events`.
     GOSSIP_EVENT_SUSPECT = 22,
@@ -881,8 +881,8 @@ typedef struct gossip_delegate_t {
     /// `gossip_migration_kind_t` and `step` a `gossip_step_t`. Save the new values, or the node
     /// can't rejoin after a restart.
     void (*notify_migrated)(void *user_data, int32_t kind, int32_t step, const char *by);
-    /// The process of a member was restarted before it was declared dead, so it has lost its
-    /// state. Only members that run this library are recognised.
+    /// The process of a member was restarted, so it has lost its state. Only members that run this
+    /// library are recognised.
     void (*notify_restart)(void *user_data, const gossip_member_t *member);
     /// A member has become suspect.
     void (*notify_suspect)(void *user_data, const gossip_member_t *member);

@@ -1573,7 +1573,7 @@ public:
     /// A member has changed its metadata.
     virtual void notify_update(member who) { (void)who; }
 
-    /// The process of a member was restarted before it was declared dead, so it has lost its state.
+    /// The process of a member was restarted, so it has lost its state.
     virtual void notify_restart(member who) { (void)who; }
 
     /// A member has become suspect.

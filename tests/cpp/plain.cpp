@@ -69,6 +69,9 @@ int main()
     (void)one.get_pool(77, ec);
     CHECK(ec == gossip::errc::not_found);
 
+    const gossip::server echo = at_one.serve("echo", [](gossip::bytes data, gossip::message) { return data; }, {}, ec);
+    CHECK(at_two.request("one", "echo", "hi", patience, ec) == "hi" && !ec);
+
     one.leave(patience, ec);
     one.shutdown(patience, ec);
     CHECK(!ec && told.use_count() == 1);

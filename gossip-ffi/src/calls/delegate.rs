@@ -119,8 +119,8 @@ pub struct gossip_delegate_t {
     /// can't rejoin after a restart.
     pub notify_migrated:
         Option<unsafe extern "C" fn(user_data: *mut c_void, kind: i32, step: i32, by: *const c_char)>,
-    /// The process of a member was restarted before it was declared dead, so it has lost its
-    /// state. Only members that run this library are recognised.
+    /// The process of a member was restarted, so it has lost its state. Only members that run this
+    /// library are recognised.
     pub notify_restart: Option<unsafe extern "C" fn(user_data: *mut c_void, member: *const gossip_member_t)>,
     /// A member has become suspect.
     pub notify_suspect: Option<unsafe extern "C" fn(user_data: *mut c_void, member: *const gossip_member_t)>,

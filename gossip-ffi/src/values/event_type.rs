@@ -60,8 +60,8 @@ pub enum gossip_event_type_t {
     GOSSIP_EVENT_BROADCASTS_LOST = 19,
     /// An asynchronous call has finished: `tag`, `result`. Never dropped.
     GOSSIP_EVENT_RESULT = 20,
-    /// The process of `member` was restarted before it was declared dead, so it has lost its
-    /// state. Only members that run this library are recognised. Never dropped.
+    /// The process of `member` was restarted, so it has lost its state. Only members that run this
+    /// library are recognised. Never dropped.
     GOSSIP_EVENT_RESTART = 21,
     /// `member` has become suspect. Off by default: see `gossip_pool_config_set_queue_events`.
     GOSSIP_EVENT_SUSPECT = 22,
