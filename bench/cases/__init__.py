@@ -14,6 +14,7 @@ from .dial import dial
 from .flood import flood
 from .idle import idle
 from .join import big_join, join
+from .links import compression, distance, requests
 from .map_join import map_join
 from .map_read import map_read
 from .map_write import map_burst, map_write
@@ -49,8 +50,11 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "flood": (flood, 27),
     "codec": (codec, 20),
     "python": (python, 55),
+    "requests": (requests, 8),
+    "compression": (compression, 6),
+    "distance": (distance, 60),
     # Last, because it leaves thousands of sockets in TIME_WAIT.
-    "messages": (messages, 30),
+    "messages": (messages, 36),
 }
 """For each name: the case, and about how many seconds it takes on two idle CPUs."""
 

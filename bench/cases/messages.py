@@ -7,7 +7,7 @@ from random import Random
 from harness.case import Options
 from harness.peers import GO
 from harness.programs import c_with_library
-from harness.runs import Figures, Samples, interleaved, lines
+from harness.runs import Command, Figures, Samples, interleaved, lines
 from harness.tables import HEADLINE_SAMPLES, Table, ratio
 from harness.units import cost, duration, rate
 
@@ -15,8 +15,23 @@ from .clusters import program
 
 TCP = "a kept TCP connection"
 RANDOM = Random(0).randbytes(100)
-RECORDS = [{"id": 1000 + 37 * at, "user": f"user-{at}", "state": "active", "zone": "eu-1"} for at in range(7)]
-JSON = json.dumps(RECORDS).encode()[:400]
+KEYED = "this library with a key"
+MODES = {"gossip": "default", KEYED: "key", TCP: "tcp"}
+"""The first argument of bench/c/calls.h for each contender."""
+
+
+def records(count: int) -> list[dict[str, int | str]]:
+    """Data that compresses like the JSON of a typical service."""
+    return [{"id": 1000 + 37 * at, "user": f"user-{at}", "state": "active", "zone": "eu-1"} for at in range(count)]
+
+
+JSON = json.dumps(records(7)).encode()[:400]
+
+
+def calls(command: Command, data: str, in_flight: int, seconds: float) -> Figures:
+    """One sample of a program with the arguments of bench/c/calls.h."""
+    figures = lines([*command, data, str(in_flight), str(seconds)])[0]
+    return figures | {"round trip": 1 / figures["rate"]}
 
 
 def messages(table: Table, options: Options) -> None:
@@ -27,19 +42,19 @@ def messages(table: Table, options: Options) -> None:
         if name == GO:
             command = [*program(GO), "messages", "uncompressed" if message == RANDOM else "default"]
         else:
-            command = [sender, "tcp" if name == TCP else "default"]
-        told = lines([*command, message.hex(), str(in_flight), str(options.of(0.5, 0.1))])[0]
-        return told | {"round trip": 1 / told["rate"]}
+            command = [sender, MODES[name]]
+        return calls(command, message.hex(), in_flight, options.of(0.5, 0.1))
 
     def measure(message: bytes, in_flight: int, *peers: str) -> Samples:
         contenders = {name: partial(send, name, message, in_flight) for name in ("gossip", *peers)}
         return interleaved(contenders, options.rounds(HEADLINE_SAMPLES))
 
-    samples = measure(RANDOM, 1, TCP, GO)
+    samples = measure(RANDOM, 1, KEYED, TCP, GO)
     table.add("reliable message: one way", duration(), samples, "one_way", GO)
     table.headline(readme=True)
-    table.add("reliable message: round trip", duration(), samples, "round trip", TCP)
+    table.add("reliable message: round trip", duration(), samples, "round trip", TCP, ratio(3.5))
     table.headline(readme=True)
+    table.add("reliable message with a key: round trip", duration(), samples, "round trip", TCP, ratio(3.5), own=KEYED)
     for peer in (GO, TCP):
         table.add("reliable message: CPU time", cost("µs"), samples, "cpu_us", peer)
 
@@ -47,9 +62,10 @@ def messages(table: Table, options: Options) -> None:
     table.add(f"{len(JSON)} bytes of JSON, compressed: one way", duration(), samples, "one_way", GO)
     table.add(f"{len(JSON)} bytes of JSON, compressed: CPU time", cost("µs"), samples, "cpu_us", GO)
 
-    samples = measure(RANDOM, 64, TCP, GO)
-    for peer in (GO, TCP):
-        table.add("reliable messages, 64 in flight", rate(), samples, "rate", peer)
+    samples = measure(RANDOM, 64, KEYED, TCP, GO)
+    for peer, goal in ((GO, None), (TCP, ratio(1))):
+        table.add("reliable messages, 64 in flight", rate(), samples, "rate", peer, goal)
+    table.add("reliable messages with a key, 64 in flight", rate(), samples, "rate", TCP, ratio(1), own=KEYED)
     for peer, goal in ((GO, None), (TCP, ratio(2.5))):
         table.add("reliable messages, 64 in flight: CPU time", cost("µs"), samples, "cpu_us", peer, goal)
     table.note(
@@ -60,4 +76,7 @@ def messages(table: Table, options: Options) -> None:
         "Messages have 100 random bytes, unless the row names others. This library doesn't compress those, so Go's "
         "compression is off. With JSON, both have their default settings and compress."
     )
-    table.note("On the TCP connection, each message and each ack is one write. It has no framing, timeouts or retries.")
+    table.note(
+        "On the TCP connection, each message and each ack is one write. It has no framing, timeouts or retries, "
+        "and is never encrypted."
+    )

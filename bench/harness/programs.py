@@ -67,13 +67,13 @@ def gossip_bench() -> Path:
 
 @cache
 def former(commit: str) -> Path:
-    """Builds today's bench/rust with the library of another commit."""
+    """Builds the C library of another commit, and today's bench/rust with its core."""
     copied = run(["sh", BENCH / "former.sh", commit], ROOT)
     if copied.returncode != 0:
         raise Broken(f"BENCH_FORMER={commit} is not a commit of this checkout: {last_line(copied.stderr)}")
     copy = Path(copied.stdout.strip())
-    command: list[str | Path] = [CARGO, "build", "--locked", *PROFILE.flags(), "-p", "gossip-bench"]
-    built = run([*command, "--bin", "gossip-bench"], copy, CARGO_TARGET_DIR=str(copy / "target"))
+    command: list[str | Path] = [CARGO, "build", "--locked", *PROFILE.flags(), "-p", "gossip-bench", "-p", "gossip-ffi"]
+    built = run([*command, "--lib", "--bin", "gossip-bench"], copy, CARGO_TARGET_DIR=str(copy / "target"))
     if built.returncode != 0:
         raise Broken(built.stderr)
     return PROFILE.folder(copy / "target") / "gossip-bench"
@@ -99,23 +99,33 @@ def c(name: str) -> Path:
 @cache
 def c_with_library(name: str) -> Path:
     """A program of bench/c against the library."""
-    gossip_bench()
-    library = PROFILE.folder() / "libgossip.so"
+    return link_c(name, gossip_bench().with_name("libgossip.so"), OUT)
+
+
+@cache
+def c_with_former_library(name: str, commit: str) -> Path:
+    """A program of bench/c against the library of another commit. It must use only functions that this library has."""
+    library = former(commit).with_name("libgossip.so")
+    return link_c(name, library, library.parent.parent / "bench")
+
+
+def link_c(name: str, library: Path, folder: Path) -> Path:
+    """Compiles `bench/c/NAME.c` into `folder`, where it finds `library`."""
     header = run(["readelf", "-d", library], ROOT).stdout
     soname = header.partition("soname: [")[2].partition("]")[0]
     if not soname:
         raise Broken(f"{library} has no soname, or readelf (binutils) is missing")
-    OUT.mkdir(parents=True, exist_ok=True)
-    link = OUT / soname
+    folder.mkdir(parents=True, exist_ok=True)
+    link = folder / soname
     link.unlink(missing_ok=True)
     link.symlink_to(library)
-    return compile_c(name, [f"-I{ROOT}/include", link, f"-Wl,-rpath,{OUT}"])
+    return compile_c(name, [f"-I{ROOT}/include", link, f"-Wl,-rpath,{folder}"], folder)
 
 
-def compile_c(name: str, more: list[str | Path]) -> Path:
+def compile_c(name: str, more: list[str | Path], folder: Path = OUT) -> Path:
     """Compiles `bench/c/NAME.c`."""
-    OUT.mkdir(parents=True, exist_ok=True)
-    out = OUT / name
+    folder.mkdir(parents=True, exist_ok=True)
+    out = folder / name
     compiler = os.environ.get("CC", "cc")
     flags = ["-std=c11", "-D_GNU_SOURCE", "-O2", "-Wall", "-Wextra", "-Werror"]
     built = run([compiler, *flags, BENCH / "c" / f"{name}.c", "-o", out, "-pthread", *more], ROOT)
