@@ -44,6 +44,7 @@ LONG = {
     "panics": 20,
     "sim": 300,
     "promises": 150,
+    "links": 20,
 }
 
 # The programs that run a second time with the code for macOS (`gossip_os::use_linux`), and their filters.
