@@ -2,7 +2,7 @@
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::mpsc;
+use std::sync::{Arc, Condvar, Mutex, PoisonError, mpsc};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, bounded};
@@ -66,18 +66,39 @@ pub(crate) fn for_call<T: Send + 'static>(
     begin: impl FnOnce(Done<T>) -> Result<Call, Error> + Send,
 ) -> PyResult<Result<T, Error>> {
     interrupt::check()?;
-    let (sender, receiver) = bounded(1);
+    let slot = Arc::new(ResultSlot { result: Mutex::new(None), is_filled: Condvar::new() });
+    let filled = Arc::clone(&slot);
     // Most calls end within the first slice, and so release the interpreter only once.
-    let (_call, early) = detached(py, || {
-        let call = begin(Box::new(move |result| drop(sender.send(result))))?;
-        Ok::<_, Error>((call, receiver.recv_timeout(SLICE).ok()))
+    let (_call, mut result) = detached(py, || {
+        let call = begin(Box::new(move |result| filled.put(result)))?;
+        Ok::<_, Error>((call, slot.take(SLICE)))
     })?;
-    match early {
-        Some(result) => Ok(result),
-        None => {
-            check_signals_and_interrupt(py)?;
-            wait_for_result(py, &receiver, check_signals_and_interrupt)
+    loop {
+        if let Some(result) = result {
+            return Ok(result);
         }
+        check_signals_and_interrupt(py)?;
+        result = py.detach(|| slot.take(SLICE));
+    }
+}
+
+/// Passes one result to a waiting thread. A channel would spin and yield first, which takes CPU time from the threads
+/// that produce the result.
+struct ResultSlot<T> {
+    result: Mutex<Option<T>>,
+    is_filled: Condvar,
+}
+
+impl<T> ResultSlot<T> {
+    fn put(&self, result: T) {
+        *self.result.lock().unwrap_or_else(PoisonError::into_inner) = Some(result);
+        self.is_filled.notify_one();
+    }
+
+    fn take(&self, timeout: Duration) -> Option<T> {
+        let result = self.result.lock().unwrap_or_else(PoisonError::into_inner);
+        let waited = self.is_filled.wait_timeout_while(result, timeout, |result| result.is_none());
+        waited.unwrap_or_else(PoisonError::into_inner).0.take()
     }
 }
 
