@@ -122,8 +122,8 @@ impl Inner {
     }
 
     /// Starts a migration with progress reports.
-    fn migrate(&self, pool: &Pool, wanted: MigrationRequest, timeout: Option<f64>) -> PyResult<u64> {
-        let (pool, (to, options)) = (pool.core()?, wanted.into_core()?);
+    fn migrate(&self, pool: &Pool, change: MigrationRequest, timeout: Option<f64>) -> PyResult<u64> {
+        let (pool, (to, options)) = (pool.core()?, change.into_core()?);
         self.begin(|number| {
             let ((reporter, reports), (sender, answer)) = (mpsc::channel(), bounded(1));
             let ended = Arc::clone(&self.ended);
@@ -152,7 +152,7 @@ impl Calls {
     }
 
     /// A socket that is readable while results are queued. The caller owns it, and must only watch it.
-    fn face(&self) -> PyResult<RawFd> {
+    fn readiness_fd(&self) -> PyResult<RawFd> {
         let pending = self.inner.get()?.ended.0.lock();
         let (_, reader) =
             pending.wakeup.as_ref().ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected))?;
@@ -289,15 +289,15 @@ impl Calls {
     fn migrate(
         &self,
         pool: PyRef<'_, Pool>,
-        wanted: MigrationRequest,
+        change: MigrationRequest,
         timeout: Option<f64>,
         progress: bool,
     ) -> PyResult<u64> {
         let inner = self.inner.get()?;
         if progress {
-            return inner.migrate(&pool, wanted, timeout);
+            return inner.migrate(&pool, change, timeout);
         }
-        let (to, options) = wanted.into_core()?;
+        let (to, options) = change.into_core()?;
         inner.call(&pool, Request::Migrate(to, options, None), timeout)
     }
 }

@@ -20,7 +20,7 @@ static CLASSES: PyOnceLock<Py<PyDict>> = PyOnceLock::new();
 
 /// Registers exception classes, and returns the ones in use: the first registration of a name wins.
 #[pyfunction]
-pub(crate) fn raise_these<'py>(classes: &Bound<'py, PyDict>) -> PyResult<Bound<'py, PyDict>> {
+pub(crate) fn register_errors<'py>(classes: &Bound<'py, PyDict>) -> PyResult<Bound<'py, PyDict>> {
     let (py, raised) = (classes.py(), PyDict::new(classes.py()));
     let all = CLASSES.get_or_init(py, || PyDict::new(py).unbind()).bind(py);
     for (name, class) in classes {

@@ -25,7 +25,7 @@ const FLAGS: RecvFlags = RecvFlags::empty();
 #[pyclass(frozen, module = "gossip._core")]
 pub(crate) struct Sockets {
     receiver: Socket,
-    entrance: Mutex<Option<Socket>>,
+    sender: Mutex<Option<Socket>>,
     taken: Mutex<CoreSockets>,
 }
 
@@ -40,15 +40,15 @@ impl Sockets {
 impl Sockets {
     #[new]
     fn new() -> PyResult<Self> {
-        let (receiver, entrance) = Socket::pair(Domain::UNIX, Type::STREAM, None)?;
+        let (receiver, sender) = Socket::pair(Domain::UNIX, Type::STREAM, None)?;
         receiver.set_nonblocking(true)?;
-        Ok(Self { receiver, entrance: Mutex::new(Some(entrance)), taken: Mutex::default() })
+        Ok(Self { receiver, sender: Mutex::new(Some(sender)), taken: Mutex::default() })
     }
 
     /// The socket on which Python sends file descriptors, one at a time. The caller owns it.
-    fn entrance(&self) -> PyResult<RawFd> {
-        let entrance = self.entrance.lock().take();
-        entrance.map(Socket::into_raw_fd).ok_or_else(|| PyValueError::new_err("entrance must be called once"))
+    fn sender(&self) -> PyResult<RawFd> {
+        let sender = self.sender.lock().take();
+        sender.map(Socket::into_raw_fd).ok_or_else(|| PyValueError::new_err("sender must be called once"))
     }
 
     /// Receives the file descriptor that was sent last.

@@ -51,7 +51,7 @@ mod _core {
     #[pymodule_export]
     use crate::dial::dial;
     #[pymodule_export]
-    use crate::errors::raise_these;
+    use crate::errors::register_errors;
     #[pymodule_export]
     use crate::exit::before_exit;
     #[pymodule_export]

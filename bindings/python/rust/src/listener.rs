@@ -42,7 +42,7 @@ impl Listener {
 #[pymethods]
 impl Listener {
     /// A socket that is readable while a connection is queued, and after the end. The caller owns it.
-    fn face(&self) -> PyResult<RawFd> {
+    fn readiness_fd(&self) -> PyResult<RawFd> {
         Ok(self.listener.get()?.readiness_socket()?.try_clone_to_owned()?.into_raw_fd())
     }
 
@@ -57,10 +57,10 @@ impl Listener {
         &self,
         py: Python<'py>,
         timeout: Option<f64>,
-        serves_signals: bool,
+        handles_signals: bool,
     ) -> PyResult<Option<Accepted<'py>>> {
         let listener = self.listener.get()?;
-        to_python(py, wait::for_item(py, timeout, serves_signals, |timeout| listener.accept(timeout))?)
+        to_python(py, wait::for_item(py, timeout, handles_signals, |timeout| listener.accept(timeout))?)
     }
 
     /// Its name, as `id 0x0101`, `prefix SSH-` or `native`.

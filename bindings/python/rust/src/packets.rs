@@ -37,7 +37,7 @@ impl Packets {
 #[pymethods]
 impl Packets {
     /// A socket that is readable while a datagram is queued, and after the end. The caller owns it.
-    fn face(&self) -> PyResult<RawFd> {
+    fn readiness_fd(&self) -> PyResult<RawFd> {
         Ok(self.packets.get()?.readiness_socket()?.try_clone_to_owned()?.into_raw_fd())
     }
 
@@ -52,10 +52,10 @@ impl Packets {
         &self,
         py: Python<'py>,
         timeout: Option<f64>,
-        serves_signals: bool,
+        handles_signals: bool,
     ) -> PyResult<Option<Received<'py>>> {
         let packets = self.packets.get()?;
-        to_python(py, wait::for_item(py, timeout, serves_signals, |timeout| packets.recv(timeout))?)
+        to_python(py, wait::for_item(py, timeout, handles_signals, |timeout| packets.recv(timeout))?)
     }
 
     fn send_to(&self, py: Python<'_>, data: Payload, to: Address) -> PyResult<()> {

@@ -267,12 +267,12 @@ impl Pool {
     fn migrate<'py>(
         &self,
         py: Python<'py>,
-        wanted: MigrationRequest,
+        change: MigrationRequest,
         timeout: Option<f64>,
         progress: Option<Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyDict>> {
         let (pool, limit) = (self.pool.get()?, convert::limit(timeout));
-        let (to, options) = wanted.into_core()?;
+        let (to, options) = change.into_core()?;
         let begin = |reporter, done| pool.call(Request::Migrate(to, options, Some(reporter)), limit, done);
         let answer = wait::for_call_with_progress(py, begin, |report| {
             let Some(progress) = &progress else { return Ok(()) };

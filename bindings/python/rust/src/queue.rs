@@ -65,14 +65,18 @@ impl Events {
         py: Python<'py>,
         limit: usize,
         timeout: Option<f64>,
-        serves_signals: bool,
+        handles_signals: bool,
     ) -> PyResult<Option<Bound<'py, PyList>>> {
         let queue = self.queue()?;
-        to_python(py, wait::for_item(py, timeout, serves_signals, |timeout| queue.take(limit, timeout))?)
+        to_python(py, wait::for_item(py, timeout, handles_signals, |timeout| queue.take(limit, timeout))?)
     }
 
     /// The same for a thread that calls the hooks of a delegate.
-    fn serve<'py>(&self, py: Python<'py>, limit: usize) -> PyResult<Option<Bound<'py, PyList>>> {
+    fn wait_on_hook_thread<'py>(
+        &self,
+        py: Python<'py>,
+        limit: usize,
+    ) -> PyResult<Option<Bound<'py, PyList>>> {
         exit::mark_hook_thread();
         self.wait(py, limit, None, false)
     }

@@ -131,13 +131,13 @@ pub(crate) fn for_call_with_progress<N: Send>(
 pub(crate) fn for_item<T: Send>(
     py: Python<'_>,
     timeout: Option<f64>,
-    serves_signals: bool,
+    handles_signals: bool,
     take: impl Fn(Option<Duration>) -> Result<T, WaitError> + Sync,
 ) -> PyResult<Result<T, WaitError>> {
     let begun = Instant::now();
     // A timeout that is too long to represent means no limit.
     let timeout = timeout.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-    let is_sliced = serves_signals || interrupt::is_attached();
+    let is_sliced = handles_signals || interrupt::is_attached();
     loop {
         let left = timeout.map(|timeout| timeout.saturating_sub(begun.elapsed()));
         let wait = if is_sliced { Some(left.map_or(SLICE, |left| left.min(SLICE))) } else { left };

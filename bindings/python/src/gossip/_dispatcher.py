@@ -113,7 +113,7 @@ class _HookThread(threading.Thread):
         """Serves until the queue is closed and empty, or the dispatcher is gone."""
         current_hook_runner.set(self)
         try:
-            while (batch := with_signals_blocked(self._queue.serve, 256)) is not None:
+            while (batch := with_signals_blocked(self._queue.wait_on_hook_thread, 256)) is not None:
                 if (serve := self._serve()) is None:
                     return
                 _each(serve, batch)

@@ -68,9 +68,9 @@ def adopt(config: Config, sockets: list[socket.socket]) -> _core.Gossip:
 def _collect(sockets: Iterable[socket.socket]) -> _core.Sockets:
     """Duplicates the sockets for the core."""
     collected = _core.Sockets()
-    with socket.socket(fileno=collected.entrance()) as entrance:
+    with socket.socket(fileno=collected.sender()) as sender:
         for given in sockets:
-            socket.send_fds(entrance, [b"\0"], [given.fileno()])
+            socket.send_fds(sender, [b"\0"], [given.fileno()])
             collected.take()
     return collected
 

@@ -230,16 +230,16 @@ class Channel:
     """
 
     def __init__(self, listener: _Accepting) -> None:
-        entrance, self._exit = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
-        entrance.setblocking(True)
-        _private.add(entrance)
+        sender, self._exit = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
+        sender.setblocking(True)
+        _private.add(sender)
         _private.add(self._exit)
         self._address = listener.getsockname()
         self._id = listener.id
         self._at_end: list[Callable[[], object]] = []
         # Reentrant, because a signal handler may close the listener.
         self._lock = threading.RLock()
-        self._feeder = threading.Thread(target=self._feed, args=(listener, entrance), name="gossip-share", daemon=True)
+        self._feeder = threading.Thread(target=self._feed, args=(listener, sender), name="gossip-share", daemon=True)
 
     def share(self, at_end: Callable[[], object] | None) -> SharedListener | None:
         """Returns a copy of the workers' end, or `None` if the channel is closed.
@@ -263,15 +263,15 @@ class Channel:
             with self._lock:
                 self._exit.close()
 
-    def _feed(self, listener: _Accepting, entrance: socket.socket) -> None:
-        with entrance:
-            _pass_all(listener, entrance)
+    def _feed(self, listener: _Accepting, sender: socket.socket) -> None:
+        with sender:
+            _pass_all(listener, sender)
             self.close()
             for at_end in self._at_end:
                 at_end()
 
 
-def _pass_all(listener: _Accepting, entrance: socket.socket) -> None:
+def _pass_all(listener: _Accepting, sender: socket.socket) -> None:
     """Passes connections on, until the listener is closed."""
     while True:
         try:
@@ -283,7 +283,7 @@ def _pass_all(listener: _Accepting, entrance: socket.socket) -> None:
             continue
         mark = _PROXIED if isinstance(connection, ProxiedSocket) else b""
         try:
-            if not _pass_on(entrance, connection, (mark + " ".join(map(str, address)).encode()).ljust(_RECORD)):
+            if not _pass_on(sender, connection, (mark + " ".join(map(str, address)).encode()).ljust(_RECORD)):
                 return
         finally:
             with _forking:
@@ -303,16 +303,16 @@ def _next(listener: _Accepting) -> tuple[socket.socket, Any]:
             readable(descriptor, deadline_of(1.0))
 
 
-def _pass_on(entrance: socket.socket, connection: socket.socket, name: bytes) -> bool:
+def _pass_on(sender: socket.socket, connection: socket.socket, name: bytes) -> bool:
     """Passes a connection to the workers. Returns false if no worker is left."""
     while True:
         try:
-            socket.send_fds(entrance, [name], [connection.fileno()])
+            socket.send_fds(sender, [name], [connection.fileno()])
             if ACKNOWLEDGE:
                 with suppress(TimeoutError):
-                    readable(entrance.fileno(), deadline_of(_ACK_TIMEOUT))
+                    readable(sender.fileno(), deadline_of(_ACK_TIMEOUT))
                     # Also reads confirmations that came too late.
-                    entrance.recv(4096)
+                    sender.recv(4096)
             return True
         except OSError as error:
             # For ordinary users, Linux limits the file descriptors in transit to `RLIMIT_NOFILE`.

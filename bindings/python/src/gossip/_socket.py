@@ -33,7 +33,7 @@ NO_DESCRIPTOR = (
 class Source(Protocol[T_co]):
     """A queue of the core."""
 
-    def face(self) -> int: ...
+    def readiness_fd(self) -> int: ...
     def take(self) -> T_co | None: ...
     def wait(self, timeout: float | None, handles_signals: bool) -> T_co | None: ...
     def stats(self) -> tuple[int, int, int, int]: ...
@@ -95,7 +95,7 @@ class QueueSocket(WatchedSocket, Generic[T]):
     """A socket that is readable while a queue of the core has items."""
 
     def __init__(self, source: Source[T], address: HostPort, kind: socket.SocketKind) -> None:
-        super().__init__(source.face())
+        super().__init__(source.readiness_fd())
         self._source: Source[T] | ClosedSource = source
         self._address = address
         self._kind = kind

@@ -263,4 +263,4 @@ class Rejected(GossipError):
 
 
 # The package may be imported twice, or vendored. All copies share one set of classes, so that `except` works.
-globals().update(_core.raise_these({name: globals()[name] for name in __all__}))
+globals().update(_core.register_errors({name: globals()[name] for name in __all__}))

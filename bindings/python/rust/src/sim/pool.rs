@@ -145,8 +145,8 @@ impl SimulatedPool {
         self.begin(Task::Doctor(to.into()), Some(timeout))
     }
 
-    fn migrate(&self, wanted: MigrationRequest, timeout: Option<f64>) -> PyResult<u64> {
-        let (to, options) = wanted.into_core()?;
+    fn migrate(&self, change: MigrationRequest, timeout: Option<f64>) -> PyResult<u64> {
+        let (to, options) = change.into_core()?;
         self.begin(Task::Migrate(to, options), timeout)
     }
 

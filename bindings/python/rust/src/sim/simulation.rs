@@ -138,13 +138,13 @@ impl Simulation {
     }
 
     /// Answers a question with a state, or with yes.
-    fn reply(&self, host: usize, life: u32, ask: u64, state: Option<Payload>) -> PyResult<()> {
+    fn reply(&self, host: usize, boot: u32, ask: u64, state: Option<Payload>) -> PyResult<()> {
         let reply = state.map_or(Reply::Admit, |state| Reply::State(state.0.into()));
-        self.0.update(|sim| sim.world.reply(sim.hosts[host], life, AskId(ask), reply))
+        self.0.update(|sim| sim.world.reply(sim.hosts[host], boot, AskId(ask), reply))
     }
 
-    fn refuse(&self, host: usize, life: u32, ask: u64, reason: &str) -> PyResult<()> {
-        self.0.update(|sim| sim.world.refuse(sim.hosts[host], life, AskId(ask), reason))
+    fn refuse(&self, host: usize, boot: u32, ask: u64, reason: &str) -> PyResult<()> {
+        self.0.update(|sim| sim.world.refuse(sim.hosts[host], boot, AskId(ask), reason))
     }
 
     // Time

@@ -41,7 +41,7 @@ class ViolationError(SimulationError):
 
 
 _ERRORS = ("SimulationError", "UnreachedError", "ViolationError")
-globals().update(_core.raise_these({name: globals()[name] for name in _ERRORS}))
+globals().update(_core.register_errors({name: globals()[name] for name in _ERRORS}))
 
 
 def repeat(seed: int) -> str:
