@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use gossip_core::{
-    Delivery, Error, Events as CoreEvents, Key, Member, Pool as CorePool, Request, Response,
+    Delivery, Error, EventKinds, Events as CoreEvents, Key, Member, Pool as CorePool, Request, Response,
     SubscribeOptions, Target, Time, View as CoreView,
 };
 use pyo3::exceptions::PyValueError;
@@ -217,7 +217,13 @@ impl Pool {
 
     fn serve(&self, py: Python<'_>, topic: &str, limit: usize) -> PyResult<Server> {
         let pool = self.pool.get()?;
-        wait::detached(py, || Server::new(pool, topic, limit))
+        let queue = CoreEvents::new(limit);
+        // The queue closes with the pool, however that ends, so that no reader waits for ever.
+        let options = SubscribeOptions { kinds: EventKinds::NONE, closes_queue: true, ..Default::default() };
+        wait::detached(py, || {
+            let server = Server::new(pool, topic, limit, Arc::clone(&queue))?;
+            subscribe(pool, &queue, options).map(|()| server)
+        })
     }
 
     /// The time of day, in seconds since 1970, so many seconds after the start of the node.

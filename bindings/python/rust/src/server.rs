@@ -29,8 +29,7 @@ struct Topic {
 type Request<'py> = (Bound<'py, PyTuple>, Responder);
 
 impl Server {
-    pub(crate) fn new(pool: &Pool, topic: &str, limit: usize) -> Result<Self, Error> {
-        let queue = Events::new(limit);
+    pub(crate) fn new(pool: &Pool, topic: &str, limit: usize, queue: Arc<Events>) -> Result<Self, Error> {
         let server = Mutex::new(Some(pool.serve(topic, limit, &queue, 0)?));
         Ok(Self(PerProcess::new(Topic { queue, server })))
     }

@@ -179,6 +179,14 @@ def test_serving_can_begin_before_the_start_and_needs_no_reference() -> None:
     eventually(lambda: not handler_threads())
 
 
+def test_the_threads_end_with_the_pool_although_its_shutdown_has_missed_them(node: gossip.Gossip) -> None:
+    pool = node.register_pool(QUIET)
+    server = pool.serve("t", echo, threads=2)
+    # As if `serve` had returned just after another thread's `shutdown` looked for servers.
+    pool._core.shutdown(DEADLINE)
+    assert server.drain(DEADLINE)
+
+
 def test_a_handler_can_close_its_server_and_shut_its_node_down(node: gossip.Gossip) -> None:
     pool, done = node.register_pool(QUIET), threading.Event()
 
