@@ -8,12 +8,15 @@
 // served it. Only the owner stores a value: while it doesn't respond, GET misses, and SET fails and
 // may or may not have taken effect. During a network partition each side has its own owners, so a
 // client may get an older value until that expires.
+//
+// The copies encrypt their traffic with the 16, 24 or 32 characters in the variable CACHE_KEY. Clients aren't authenticated.
 #include <gossip/gossip.hpp>
 
 #include <algorithm>
 #include <cerrno>
 #include <condition_variable>
 #include <csignal>
+#include <cstdlib>
 #include <functional>
 #include <iostream>
 #include <map>
@@ -23,7 +26,6 @@
 #include <thread>
 
 #include <sys/socket.h>
-#include <sys/time.h>
 
 using namespace std::chrono_literals;
 
@@ -31,8 +33,8 @@ namespace {
 
 using steady = std::chrono::steady_clock;
 
-// The listener for requests from other copies. They aren't forwarded again, so they can't circulate.
-constexpr std::int32_t forwarded = 0x0101;
+// The topic for requests from other copies. They aren't forwarded again, so they can't circulate.
+constexpr std::string_view topic = "cache";
 // The metadata of the members that own keys. An agent that joins to look at the cluster doesn't have it.
 constexpr std::string_view role = "role=cache";
 // How long an owner has to respond.
@@ -46,7 +48,7 @@ constexpr std::size_t longest_line = 65536;
 // A blocking connection that carries lines.
 class lines {
 public:
-    lines(gossip::unique_fd fd, std::size_t limit) : fd_(std::move(fd)), limit_(limit) {}
+    explicit lines(gossip::unique_fd fd) : fd_(std::move(fd)) {}
 
     int fd() const { return fd_.get(); }
 
@@ -66,7 +68,7 @@ public:
     std::optional<std::string> read()
     {
         std::size_t end = buffer_.find('\n');
-        while (end == std::string::npos && buffer_.size() <= limit_) {
+        while (end == std::string::npos && buffer_.size() <= longest_line) {
             char data[4096];
             const ssize_t size = ::recv(fd(), data, sizeof data, 0);
             if (size < 0 && errno == EINTR)
@@ -77,7 +79,7 @@ public:
             buffer_.append(data, static_cast<std::size_t>(size));
             end = buffer_.find('\n', searched);
         }
-        if (end > limit_)
+        if (end > longest_line)
             return std::nullopt;
         std::string line = buffer_.substr(0, end);
         buffer_.erase(0, end + 1);
@@ -86,7 +88,6 @@ public:
 
 private:
     gossip::unique_fd fd_;
-    std::size_t limit_;
     std::string buffer_;
 };
 
@@ -177,7 +178,7 @@ public:
         const std::string key = take_word(words);
         const gossip::members members = pool_.members();
         if (const std::optional<gossip::member> owner = owner_of(key, members); owner && owner->name() != name_) {
-            if (std::optional<std::string> response = forward(*owner, request))
+            if (std::optional<std::string> response = forward(std::string(owner->name()), request))
                 return *response;
         }
         return shard_.respond(request);
@@ -206,74 +207,41 @@ public:
     }
 
 private:
-    struct peer {
-        std::vector<lines> idle;
-        steady::time_point skipped_until;
-    };
-
-    static std::optional<lines> connect(const gossip::member &owner)
+    std::optional<std::string> forward(const std::string &owner, std::string_view request)
     {
-        std::error_code failed;
-        gossip::unique_fd fd = gossip::dial(owner.addr_text(), forwarded, response_timeout, gossip::blocking, failed);
-        if (failed)
+        if (const std::lock_guard<std::mutex> lock(mutex_); steady::now() < skipped_until_[owner])
             return std::nullopt;
-        const timeval limit = {0, std::chrono::microseconds(response_timeout).count()};
-        ::setsockopt(fd.get(), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
-        ::setsockopt(fd.get(), SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
-        return lines(std::move(fd), 2 * longest_line);
-    }
-
-    std::optional<std::string> forward(const gossip::member &owner, std::string_view request)
-    {
-        const std::string name(owner.name());
-        std::optional<lines> connection;
-        {
-            const std::lock_guard<std::mutex> lock(mutex_);
-            peer &known = peers_[name];
-            if (steady::now() < known.skipped_until)
-                return std::nullopt;
-            if (!known.idle.empty()) {
-                connection = std::move(known.idle.back());
-                known.idle.pop_back();
-            }
-        }
-        if (!connection)
-            connection = connect(owner);
-        std::optional<std::string> response;
-        if (connection && connection->write(std::string(request)))
-            response = connection->read();
-
-        // After a failure the connection is closed: a late response must not be taken for that of the next request.
+        std::error_code failed;
+        const gossip::bytes response = pool_.request(owner, topic, request, response_timeout, failed);
+        if (!failed)
+            return response.str();
         const std::lock_guard<std::mutex> lock(mutex_);
-        if (response)
-            peers_[name].idle.push_back(std::move(*connection));
-        else
-            peers_[name] = {{}, steady::now() + skip_time};
-        return response;
+        skipped_until_[owner] = steady::now() + skip_time;
+        return std::nullopt;
     }
 
     void forget(const gossip::member &member)
     {
         const std::lock_guard<std::mutex> lock(mutex_);
-        peers_.erase(std::string(member.name()));
+        skipped_until_.erase(std::string(member.name()));
     }
 
     const std::string name_;
     const gossip::pool &pool_;
     shard &shard_;
     std::mutex mutex_;
-    std::map<std::string, peer> peers_;
+    std::map<std::string, steady::time_point> skipped_until_;
 };
 
 // Responds to each line on the connections of a listener.
-class server {
+class line_server {
 public:
-    server(gossip::listener listener, std::function<std::string(std::string_view)> respond)
+    line_server(gossip::listener listener, std::function<std::string(std::string_view)> respond)
         : listener_(std::move(listener)), respond_(std::move(respond)), accepting_([this] { accept_all(); })
     {
     }
 
-    ~server()
+    ~line_server()
     {
         listener_.close();
         if (accepting_.joinable())
@@ -300,7 +268,7 @@ private:
             const std::lock_guard<std::mutex> lock(mutex_);
             const int fd = got.fd.get();
             try {
-                std::thread(&server::serve, this, lines(std::move(got.fd), longest_line)).detach();
+                std::thread(&line_server::serve, this, lines(std::move(got.fd))).detach();
                 open_.insert(fd);
             } catch (const std::system_error &error) {
                 std::cerr << "closed a connection, because no thread can be started: " << error.what() << "\n";
@@ -338,13 +306,15 @@ void run(const std::string &name, const std::vector<std::string> &seeds)
     sigaddset(&stop, SIGTERM);
     pthread_sigmask(SIG_BLOCK, &stop, nullptr);
 
+    const char *const from_environment = std::getenv("CACHE_KEY");
+    const char *const key = from_environment != nullptr ? from_environment : "only for trying this on loopback";
     const gossip::queue events(10000, 64 << 20);
     const gossip::node node(gossip::config().set("name", name).set("bind_addr", "127.0.0.1").set("bind_port", 0));
-    const gossip::pool pool = node.register_pool(gossip::pool_config(1).set_queue(events));
+    const gossip::pool pool = node.register_pool(gossip::pool_config(1).add_key(key).set_queue(events));
     shard own(name, pool);
     router routes(name, pool, own);
-    server copies(node.listen(forwarded), [&](std::string_view request) { return own.respond(request); });
-    server clients(node.listen_tcp(), [&](std::string_view request) { return routes.respond(request); });
+    const gossip::server copies = pool.serve(topic, [&](gossip::bytes request, gossip::message) { return own.respond(request.text()); });
+    line_server clients(node.listen_tcp(), [&](std::string_view request) { return routes.respond(request); });
     node.start();
 
     // `add_seeds` keeps trying if the join fails, and metadata still spreads after a timeout.

@@ -11,19 +11,20 @@ network partition each side has its own owners, so a client may get an older val
 
 import asyncio
 import logging
+import os
 import signal
 import sys
-from collections import defaultdict
-from collections.abc import Awaitable, Callable
 from contextlib import closing, suppress
-from functools import partial
 from time import monotonic
 
 import gossip
 from gossip import aio
 
-FORWARDED = 0x0101
-"""The listener for requests from other copies. They aren't forwarded again, so they can't circulate."""
+TOPIC = "cache"
+"""The requests for a key's owner. They aren't forwarded again, so they can't circulate."""
+
+KEY = os.environb.get(b"CACHE_KEY", b"only for trying this on loopback")
+"""Protects the traffic between copies, but not that of clients. Set CACHE_KEY to `openssl rand -base64 24`."""
 
 ROLE = b"role=cache"
 """The metadata of the members that own keys. An agent that joins to look at the cluster doesn't have it."""
@@ -37,8 +38,6 @@ PAUSE = 2.0
 TTL = 60.0
 MOST_VALUES = 10_000
 LONGEST_LINE = 65_536
-
-Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 class Shard:
@@ -56,7 +55,7 @@ class Shard:
     def owns(self, key: bytes) -> bool:
         return (owner := self.owner(key)) is not None and owner.name.encode() == self.name
 
-    async def respond(self, request: bytes) -> bytes:
+    def respond(self, request: bytes) -> bytes:
         match request.split(b" ", 2):
             case [b"SET", key, _] if not self.owns(key):
                 # The owner would never learn of this value, and would go on serving its own.
@@ -78,74 +77,38 @@ class Shard:
 class Router:
     """Sends each request to the owner of its key."""
 
-    def __init__(self, node: aio.Gossip, pool: aio.Pool, shard: Shard) -> None:
-        self.node = node
+    def __init__(self, pool: aio.Pool, shard: Shard) -> None:
         self.pool = pool
         self.shard = shard
-        self.idle: defaultdict[str, list[Connection]] = defaultdict(list)
         self.skipped_until: dict[str, float] = {}
 
     async def respond(self, request: bytes) -> bytes:
-        key = request.partition(b" ")[2].partition(b" ")[0]
-        owner = self.shard.owner(key)
-        if owner and owner.name != self.node.node_name and monotonic() >= self.skipped_until.get(owner.name, 0.0):
+        owner = self.shard.owner(request.partition(b" ")[2].partition(b" ")[0])
+        if owner and owner.name.encode() != self.shard.name and monotonic() >= self.skipped_until.get(owner.name, 0.0):
             try:
-                async with asyncio.timeout(TIMEOUT):
-                    return await self.forward(owner, request)
-            except (OSError, EOFError, asyncio.LimitOverrunError):
-                self.forget(owner.name)
+                return await self.pool.request(owner, TOPIC, request, timeout=TIMEOUT)
+            except (gossip.NotTakenError, gossip.RequestError, TimeoutError, ConnectionError):
                 self.skipped_until[owner.name] = monotonic() + PAUSE
-        return await self.shard.respond(request)
+        return self.shard.respond(request)
 
-    async def forward(self, owner: gossip.Member, request: bytes) -> bytes:
-        if idle := self.idle[owner.name]:
-            reader, writer = idle.pop()
-        else:
-            reader, writer = await self.node.open_connection(owner, FORWARDED, limit=2 * LONGEST_LINE)
-        try:
-            writer.write(request + b"\n")
-            response = await reader.readuntil(b"\n")
-        except BaseException:
-            # A late response must not be taken for that of the next request.
-            writer.transport.abort()
-            raise
-        self.idle[owner.name].append((reader, writer))
-        return response[:-1]
-
-    def forget(self, name: str) -> None:
-        self.skipped_until.pop(name, None)
-        for _, writer in self.idle.pop(name, []):
-            writer.close()
+    async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Responds to each line of a client."""
+        with closing(writer), suppress(OSError, EOFError, asyncio.LimitOverrunError):
+            while True:
+                request = (await reader.readuntil(b"\n")).removesuffix(b"\n").removesuffix(b"\r")
+                writer.write(await self.respond(request) + b"\n")
+                await writer.drain()
 
     async def follow(self) -> None:
         """Drops the values that another copy may replace. They would be outdated if their keys came back."""
         kinds = gossip.MemberJoined, gossip.MemberUpdated, gossip.MemberLeft, gossip.MemberRestarted
         async for event in self.pool.events(*kinds, gossip.DeclaredDead):
-            match event:
-                case gossip.DeclaredDead():
-                    self.shard.values.clear()
-                    print("declared dead: dropped all values", flush=True)
-                case gossip.MemberJoined(member=member) | gossip.MemberUpdated(member=member):
-                    self.forget(member.name)
-                    self.drop_foreign_values()
-                case gossip.MemberLeft(member=member) | gossip.MemberRestarted(member=member):
-                    self.forget(member.name)
-
-    def drop_foreign_values(self) -> None:
-        for key in list(self.shard.values):
-            if not self.shard.owns(key):
-                del self.shard.values[key]
-
-
-async def serve(
-    respond: Callable[[bytes], Awaitable[bytes]], reader: asyncio.StreamReader, writer: asyncio.StreamWriter
-) -> None:
-    """Responds to each line of a connection."""
-    with closing(writer), suppress(OSError, EOFError, asyncio.LimitOverrunError):
-        while True:
-            request = (await reader.readuntil(b"\n")).removesuffix(b"\n").removesuffix(b"\r")
-            writer.write(await respond(request) + b"\n")
-            await writer.drain()
+            if isinstance(event, gossip.DeclaredDead):
+                self.shard.values.clear()
+                print("declared dead: dropped all values", flush=True)
+            elif isinstance(event, kinds):
+                self.skipped_until.pop(event.member.name, None)
+                self.shard.values = {key: value for key, value in self.shard.values.items() if self.shard.owns(key)}
 
 
 async def main(name: str, *seeds: str) -> None:
@@ -155,13 +118,13 @@ async def main(name: str, *seeds: str) -> None:
         asyncio.get_running_loop().add_signal_handler(number, stop.set)
 
     async with aio.Gossip(gossip.Config(name=name, bind_addr="127.0.0.1", bind_port=0)) as node:
-        pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds))
+        pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds, keys=[KEY]))
         shard = Shard(name, pool)
-        router = Router(node, pool, shard)
+        router = Router(pool, shard)
         following = asyncio.create_task(router.follow())
         async with (
-            await aio.start_server(partial(serve, shard.respond), node.listen(FORWARDED), limit=LONGEST_LINE),
-            await aio.start_server(partial(serve, router.respond), node.listen_tcp(), limit=LONGEST_LINE) as clients,
+            pool.serve(TOPIC, lambda request: shard.respond(request.data)),
+            await aio.start_server(router.serve, node.listen_tcp(), limit=LONGEST_LINE) as clients,
         ):
             if seeds:
                 with suppress(gossip.JoinError):  # the setting `seeds` keeps trying
@@ -179,8 +142,6 @@ async def main(name: str, *seeds: str) -> None:
             await clients.drain(timeout=2)
             await node.leave()
         following.cancel()
-        for peer in list(router.idle):
-            router.forget(peer)
 
 
 if __name__ == "__main__":

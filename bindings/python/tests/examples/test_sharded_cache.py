@@ -12,6 +12,7 @@ import subprocess
 import sys
 import threading
 import time
+from base64 import b64encode
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -22,7 +23,7 @@ import pytest
 from cli import StartAgent
 from support import DEADLINE, eventually
 
-from examples.test_examples import EXAMPLES, Process
+from examples.test_examples import ENVIRONMENT, EXAMPLES, Process
 
 ROOT = EXAMPLES.parents[1]
 LIBRARY = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve() / "debug" / "libgossip.so"
@@ -32,6 +33,8 @@ INTERVAL = 0.02
 
 SLOW = 0.1
 """Seconds after which a request counts as slow. That is reported, but not asserted."""
+
+KEY = b"the key of the cache in the test"
 
 REFUSED = "ERROR the owner is unavailable"
 
@@ -189,12 +192,13 @@ def pause(cluster: Cluster, owner: str, client: Client) -> None:
 
 
 def test_no_read_fails_while_copies_come_and_go(
-    programs: dict[str, list[str]], node: gossip.Gossip, agent: StartAgent
+    programs: dict[str, list[str]], node: gossip.Gossip, agent: StartAgent, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setitem(ENVIRONMENT, "CACHE_KEY", KEY.decode())
     with ExitStack() as stack:
         cluster = Cluster(programs, stack)
         seed = cluster.addresses["python-0"]
-        witness = node.register_pool(gossip.PoolConfig.lan(1, seeds=[seed]))
+        witness = node.register_pool(gossip.PoolConfig.lan(1, seeds=[seed], keys=[KEY]))
         with cluster.load():
             cluster.settle()
             pause(cluster, "cpp-0", cluster.clients[0])
@@ -206,7 +210,7 @@ def test_no_read_fails_while_copies_come_and_go(
             cluster.settle()
 
             cluster.step = "agent"
-            visitor = agent("agent", "--seed", seed, pool="1")
+            visitor = agent("agent", "--seed", seed, pool="1", GOSSIP_KEY=b64encode(KEY).decode())
             witness.wait_for(lambda pool: "agent" in pool, timeout=DEADLINE)
             cluster.settle()
             assert visitor.stop() == 0
