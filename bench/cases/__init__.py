@@ -23,6 +23,7 @@ from .messages import messages
 from .process import process
 from .push_pull import push_pull
 from .python import python
+from .python_requests import python_requests
 from .shared_map import shared_map
 from .steady import steady
 from .sustained import sustained
@@ -50,6 +51,7 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "flood": (flood, 27),
     "codec": (codec, 20),
     "python": (python, 55),
+    "pyrequests": (python_requests, 45),
     "requests": (requests, 8),
     "compression": (compression, 6),
     "distance": (distance, 60),

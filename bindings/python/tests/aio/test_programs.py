@@ -87,7 +87,7 @@ def test_importing_gossip_does_not_import_asyncio() -> None:
 def test_everything_of_the_synchronous_api_is_here() -> None:
     """No method is forgotten, and each that waits is a coroutine."""
     waits = {"join", "leave", "shutdown", "close", "broadcast", "send", "send_reliable", "ping", "doctor",
-             "rotate_key", "migrate", "update_node", "wait_for", "wait_ready",
+             "rotate_key", "migrate", "update_node", "wait_for", "wait_ready", "request",
              "start", "accept", "recv", "recvfrom", "get", "dial"}  # fmt: skip
     renamed = {"recv_many"}
     pairs = [
@@ -108,7 +108,9 @@ def test_everything_of_the_synchronous_api_is_here() -> None:
                 assert inspect.iscoroutinefunction(getattr(here, name)) == coroutine, name
                 if name not in ("get", "register_pool"):
                     ours = inspect.signature(getattr(here, name)).parameters
-                    assert list(ours) == list(inspect.signature(value).parameters), name
+                    # Tasks take the place of a server's threads.
+                    expected = [each for each in inspect.signature(value).parameters if each != "threads"]
+                    assert list(ours) == expected, name
 
 
 def test_every_public_name_has_a_docstring() -> None:
