@@ -5,7 +5,7 @@
 
 use super::listener::ListenerName;
 use super::prefix::{Framing, MAX_LABEL};
-use super::routes::{Rest, RouteError, Routes, Routing, listener_id};
+use super::routes::{MoreBytes, RouteError, Routes, Routing, listener_id};
 use crate::base::ids::PoolId;
 
 /// The bytes arrive one by one. A decision never changes, and at the end there always is one.
@@ -14,7 +14,7 @@ pub fn first_bytes(bytes: &[u8]) {
     let mut decided = None;
     for seen in 0..=bytes.len().min(2 + MAX_LABEL) {
         let seen = bytes.get(..seen).unwrap_or_default();
-        let routing = routes.judge_stream(seen, Rest::Coming);
+        let routing = routes.judge_stream(seen, MoreBytes::Possible);
         let before = decided.get_or_insert_with(|| routing.clone());
         if *before == Routing::Undecided {
             *before = routing;
@@ -22,7 +22,7 @@ pub fn first_bytes(bytes: &[u8]) {
             debug_assert_eq!(*before, routing, "another owner after {} bytes", seen.len());
         }
     }
-    debug_assert_ne!(routes.judge_stream(bytes, Rest::Ended), Routing::Undecided);
+    debug_assert_ne!(routes.judge_stream(bytes, MoreBytes::Ended), Routing::Undecided);
     debug_assert_ne!(routes.judge_datagram(bytes), Routing::Undecided);
 }
 

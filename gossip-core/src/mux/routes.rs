@@ -73,9 +73,9 @@ pub enum Routing {
 
 /// Whether more first bytes may come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Rest {
+pub enum MoreBytes {
     /// The peer may send more.
-    Coming,
+    Possible,
     /// The peer has finished sending, or waits for the first bytes of this node.
     Ended,
 }
@@ -223,8 +223,8 @@ impl Routes {
     }
 
     /// The owner of a connection that begins with `seen`: rows T1 to T10 in `WIRE.md`.
-    pub fn judge_stream(&self, seen: &[u8], rest: Rest) -> Routing {
-        if rest == Rest::Coming && self.needs_more(seen) {
+    pub fn judge_stream(&self, seen: &[u8], rest: MoreBytes) -> Routing {
+        if rest == MoreBytes::Possible && self.needs_more(seen) {
             return Routing::Undecided;
         }
         let fitting = self.openings_like(seen).filter(|(opening, _)| seen.starts_with(opening));

@@ -20,7 +20,7 @@ use crate::net::bind::Bound;
 use crate::net::error::NetError;
 use crate::net::inbound::InboundStream;
 use crate::net::inherited::Sockets;
-use crate::net::owners::{Owners, PoolInbox};
+use crate::net::port_routes::{PoolInbox, PortRoutes};
 use crate::net::scope::Scope;
 use crate::net::stats::{Counters, PoolCounters, PoolPortStats, PortStats};
 use crate::net::tcp::accept_loop::{AcceptLoop, AcceptSocket, Spare};
@@ -84,7 +84,7 @@ pub const POOL_STREAMS: usize = 1024;
 #[derive(Debug)]
 pub struct Port {
     config: PortConfig,
-    owners: Arc<Owners>,
+    port_routes: Arc<PortRoutes>,
     buffers: Arc<Buffers>,
     sniffing: Arc<ConnectionLimit>,
     counters: Arc<Counters>,
@@ -174,7 +174,7 @@ impl Port {
         Ok(Self {
             config,
             sniffing,
-            owners: Owners::new(bound.addrs.clone()),
+            port_routes: PortRoutes::new(bound.addrs.clone()),
             buffers: Buffers::new(),
             counters,
             sender,
@@ -200,12 +200,12 @@ impl Port {
 
     /// The first of the bound addresses, with the real port.
     pub fn local_addr(&self) -> SocketAddr {
-        self.owners.addr()
+        self.port_routes.addr()
     }
 
     /// The bound addresses, with the real port.
     pub fn local_addrs(&self) -> &[SocketAddr] {
-        self.owners.addrs()
+        self.port_routes.addrs()
     }
 
     /// Starts to receive and accept, in tasks on the runtime behind `handle`, which needs
@@ -254,7 +254,7 @@ impl Port {
             counters: Arc::clone(&counters),
             limiter: Mutex::default(),
         };
-        self.owners.change(|table| {
+        self.port_routes.change(|table| {
             table.routes.add_pool_under(id, framing, other)?;
             table.pools.insert(id, Arc::new(inbox));
             Ok(())
@@ -264,12 +264,12 @@ impl Port {
 
     /// Changes the framings of a pool. On an error nothing changes.
     pub fn set_framing(&self, id: PoolId, framing: Framing, other: Option<Framing>) -> Result<(), NetError> {
-        self.owners.change(|table| Ok(table.routes.set_framing(id, framing, other)?))
+        self.port_routes.change(|table| Ok(table.routes.set_framing(id, framing, other)?))
     }
 
     /// Removes a pool; its channels end, and later traffic counts as that of an unknown pool.
     pub fn remove_pool(&self, id: PoolId) {
-        self.owners.forget(|table| {
+        self.port_routes.unregister(|table| {
             table.routes.remove_pool(id);
             table.pools.remove(&id);
         });
@@ -282,7 +282,7 @@ impl Port {
             ListenerName::Native | ListenerName::Prefix(_) => None,
         };
         let backlog = options.backlog.unwrap_or(self.config.listener_backlog);
-        let listener = Listener::register(&self.owners, name, backlog)?;
+        let listener = Listener::register(&self.port_routes, name, backlog)?;
         if let Some(protocol) = native_protocol {
             self.scope.enter(|| {
                 warn!(
@@ -298,7 +298,7 @@ impl Port {
 
     /// Registers the receiver for datagrams that aren't for a pool.
     pub fn packets(&self) -> Result<Packets, NetError> {
-        Packets::register(&self.owners, &self.buffers, self.sender(), self.config.packet_queue)
+        Packets::register(&self.port_routes, &self.buffers, self.sender(), self.config.packet_queue)
     }
 
     /// Sends datagrams from the port.
@@ -325,18 +325,18 @@ impl Port {
 
     /// The counters of a registered pool.
     pub fn pool_stats(&self, id: PoolId) -> Option<PoolPortStats> {
-        Some(self.owners.table().pools.get(&id)?.counters.snapshot())
+        Some(self.port_routes.table().pools.get(&id)?.counters.snapshot())
     }
 
     /// The counters of each listener, sorted by name.
     pub fn listener_stats(&self) -> Vec<(ListenerName, QueueStats)> {
-        let table = self.owners.table();
+        let table = self.port_routes.table();
         table.listeners.iter().map(|(name, queue)| (name.clone(), queue.stats())).collect()
     }
 
     /// The counters of the packet receiver, if there is one.
     pub fn packet_stats(&self) -> Option<QueueStats> {
-        Some(self.owners.table().packets.as_ref()?.queue.stats())
+        Some(self.port_routes.table().packets.as_ref()?.queue.stats())
     }
 
     /// Closes the listening sockets. Accepted connections are still routed, and each listener closes when its queue is
@@ -360,7 +360,7 @@ impl Port {
         if let PortState::Running { accepts, kept, .. } = &mut *self.state.lock() {
             let kept = if accepts.is_some() { self.kept() } else { kept.take() };
             if let Some(socket) = kept {
-                self.owners.handover.expect(socket);
+                self.port_routes.handover.expect(socket);
             }
         }
         self.release();
@@ -379,7 +379,7 @@ impl Port {
 
     /// Closes everything except the receiving sockets.
     fn release(&self) {
-        self.owners.close();
+        self.port_routes.close();
         self.sender.close();
     }
 
@@ -393,7 +393,7 @@ impl Port {
         let sniff_timeout = self.config.sniff_timeout;
         let deferred = if use_linux() && sniff_timeout >= 2 * DEFERRED { DEFERRED } else { Duration::ZERO };
         let sniffer = Arc::new(Sniffer {
-            owners: Arc::clone(&self.owners),
+            port_routes: Arc::clone(&self.port_routes),
             counters: Arc::clone(&self.counters),
             sniff_timeout,
             deferred,
@@ -419,7 +419,7 @@ impl Port {
         for (udp, &destination) in bound.udp.into_iter().zip(&self.destinations) {
             let scratch = scratch().map_err(NetError::Register)?;
             let packet_loop = PacketLoop {
-                owners: Arc::clone(&self.owners),
+                port_routes: Arc::clone(&self.port_routes),
                 counters: Arc::clone(&self.counters),
                 clock: clock.clone(),
                 destination,

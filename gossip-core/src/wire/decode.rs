@@ -83,18 +83,18 @@ pub(super) fn split_node_record(bytes: &[u8]) -> Result<(NodeRecord<'_>, &[u8]),
 fn split_sorted_node_record(bytes: &[u8]) -> Option<(NodeRecord<'_>, &[u8])> {
     let (&head, fields) = bytes.split_first()?;
     let mut reader = Reader::new(fields);
-    let addr = reader.value_of(b"\xa4Addr")?.short()?;
-    let incarnation = reader.value_of(b"\xabIncarnation")?.usual_number()?;
+    let addr = reader.value_of(b"\xa4Addr")?.short_string()?;
+    let incarnation = reader.value_of(b"\xabIncarnation")?.fast_u32()?;
     let meta = match reader.value_of(b"\xa4Meta\xc0") {
         Some(_) => None,
-        None => Some(reader.value_of(b"\xa4Meta")?.short()?),
+        None => Some(reader.value_of(b"\xa4Meta")?.short_string()?),
     };
-    let name = reader.value_of(b"\xa4Name")?.short()?;
-    let port = reader.value_of(b"\xa4Port")?.usual_number()?.try_into().ok()?;
-    let features = reader.value_of(b"\xa5Relay").map(Reader::usual_number);
-    let start = reader.value_of(b"\xa5Start").map(Reader::usual_number);
-    let state = reader.value_of(b"\xa5State")?.usual_number()?.into();
-    let versions = reader.value_of(b"\xa3Vsn")?.short()?;
+    let name = reader.value_of(b"\xa4Name")?.short_string()?;
+    let port = reader.value_of(b"\xa4Port")?.fast_u32()?.try_into().ok()?;
+    let features = reader.value_of(b"\xa5Relay").map(Reader::fast_u32);
+    let start = reader.value_of(b"\xa5Start").map(Reader::fast_u32);
+    let state = reader.value_of(b"\xa5State")?.fast_u32()?.into();
+    let versions = reader.value_of(b"\xa3Vsn")?.short_string()?;
     let count = 7 + u8::from(features.is_some()) + u8::from(start.is_some());
     let relay = features.unwrap_or(Some(0))? as u8;
     let start = start.unwrap_or(Some(0))?.into();

@@ -5,7 +5,7 @@ use gossip_core::base::ids::PoolId;
 use gossip_core::mux::listener::ListenerName;
 use gossip_core::mux::prefix::Framing;
 use gossip_core::mux::routes::Routing::{Owned, Undecided};
-use gossip_core::mux::routes::{Owner, Rest, RouteError, Routes, Routing, Stray, listener_id};
+use gossip_core::mux::routes::{MoreBytes, Owner, RouteError, Routes, Routing, Stray, listener_id};
 
 const NATIVE: Routing = Owned { owner: Owner::Listener(ListenerName::Native), skip: 0 };
 const PACKETS: Routing = Owned { owner: Owner::Packets, skip: 0 };
@@ -56,14 +56,14 @@ fn unknown(id: u8) -> Routing {
 }
 
 fn stream(routes: &Routes, seen: &[u8]) -> Routing {
-    routes.judge_stream(seen, Rest::Coming)
+    routes.judge_stream(seen, MoreBytes::Possible)
 }
 
 #[test]
 fn t2_silence_and_an_incomplete_mark_of_a_pool_are_native_at_the_end() {
     for seen in [&b""[..], b"\xFE"] {
         assert_eq!(stream(&Routes::default(), seen), Undecided, "{seen:02x?}");
-        assert_eq!(routes().judge_stream(seen, Rest::Ended), NATIVE, "{seen:02x?}");
+        assert_eq!(routes().judge_stream(seen, MoreBytes::Ended), NATIVE, "{seen:02x?}");
     }
 }
 
@@ -81,7 +81,7 @@ fn a_single_byte_waits_for_the_next_only_while_that_may_name_an_owner() {
 
     for (seen, awaited, who) in seen_and_awaited {
         assert_eq!(stream(&routes, seen) == Undecided, awaited, "{who}");
-        assert_eq!(routes.judge_stream(seen, Rest::Ended), NATIVE, "{who}");
+        assert_eq!(routes.judge_stream(seen, MoreBytes::Ended), NATIVE, "{who}");
     }
 }
 
@@ -120,7 +120,7 @@ fn a_label_is_awaited_only_while_it_may_become_a_known_one() {
     assert_eq!(stream(&routes(), b"\xF4\x08dc3"), NATIVE);
     assert_eq!(stream(&routes(), b"\xF4\x05"), NATIVE);
     assert_eq!(stream(&routes(), b"\xF4\x00"), NATIVE);
-    assert_eq!(routes().judge_stream(b"\xF4\x03dc", Rest::Ended), NATIVE);
+    assert_eq!(routes().judge_stream(b"\xF4\x03dc", MoreBytes::Ended), NATIVE);
 }
 
 #[test]
@@ -156,8 +156,8 @@ fn t8_the_longest_prefix_selects_its_listener() {
     assert_eq!(stream(&routes, b"PRI * HTTP/3.0"), listener(prefix(b"PRI"), 0));
     assert_eq!(stream(&routes, b"PR"), Undecided);
     assert_eq!(stream(&routes, b"PRI * HT"), Undecided);
-    assert_eq!(routes.judge_stream(b"PRI * HT", Rest::Ended), listener(prefix(b"PRI"), 0));
-    assert_eq!(routes.judge_stream(b"PR", Rest::Ended), NATIVE);
+    assert_eq!(routes.judge_stream(b"PRI * HT", MoreBytes::Ended), listener(prefix(b"PRI"), 0));
+    assert_eq!(routes.judge_stream(b"PR", MoreBytes::Ended), NATIVE);
     assert_eq!(stream(&routes, b"PUT"), NATIVE, "at once");
     assert_eq!(stream(&routes, b"\x16\x02"), NATIVE);
 }
@@ -197,8 +197,8 @@ fn t10_without_a_native_listener_native_connections_are_stray() {
     routes.remove_listener(&ListenerName::Native);
 
     assert_eq!(stream(&routes, b"GET"), NO_NATIVE);
-    assert_eq!(routes.judge_stream(b"", Rest::Ended), NO_NATIVE);
-    assert_eq!(routes.judge_stream(b"\xFE", Rest::Ended), NO_NATIVE);
+    assert_eq!(routes.judge_stream(b"", MoreBytes::Ended), NO_NATIVE);
+    assert_eq!(routes.judge_stream(b"\xFE", MoreBytes::Ended), NO_NATIVE);
     assert_eq!(stream(&routes, b"G"), NO_NATIVE);
 }
 
@@ -310,7 +310,7 @@ fn every_two_bytes_have_one_answer_that_more_bytes_do_not_change() {
         let awaited = matches!(early, Undecided);
         assert!(awaited || early == late, "{pair:#06x}: {early:?}, then {late:?}");
         assert_eq!(awaited, first == 0xF4 && [3, 8].contains(&second), "{pair:#06x}");
-        assert!(!matches!(routes.judge_stream(&[first, second], Rest::Ended), Undecided), "{pair:#06x}");
+        assert!(!matches!(routes.judge_stream(&[first, second], MoreBytes::Ended), Undecided), "{pair:#06x}");
     }
 }
 
@@ -334,7 +334,7 @@ fn later_bytes_do_not_change_a_route() {
                 awaited += 1;
             } else {
                 assert_eq!(stream(&routes, seen), early, "{seen:02x?}");
-                assert_eq!(routes.judge_stream(seen, Rest::Ended), early, "{seen:02x?}");
+                assert_eq!(routes.judge_stream(seen, MoreBytes::Ended), early, "{seen:02x?}");
             }
         }
         beginnings = next;
@@ -506,7 +506,7 @@ fn unhex(hex: &str) -> Vec<u8> {
 #[test]
 fn a_pool_with_two_labels_gets_the_traffic_of_both() {
     let owned = |routes: &Routes, bytes: &[u8]| {
-        let verdicts = [routes.judge_stream(bytes, Rest::Coming), routes.judge_datagram(bytes)];
+        let verdicts = [routes.judge_stream(bytes, MoreBytes::Possible), routes.judge_datagram(bytes)];
         verdicts.map(|verdict| verdict == Owned { owner: Owner::Pool(PoolId(1)), skip: 0 })
     };
     let (plain, blue, red) = (b"\x08\x81plain", b"\xF4\x04blue", b"\xF4\x03red");

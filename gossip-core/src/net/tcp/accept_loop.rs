@@ -142,7 +142,7 @@ impl AcceptLoop {
 
     fn admit(&mut self, sniffing: &mut JoinSet<()>, connection: Accepted) {
         self.sniffer.counters.connections_accepted.raise();
-        let Some(connection) = self.sniffer.owners.handover.keep(connection, None) else { return };
+        let Some(connection) = self.sniffer.port_routes.handover.keep(connection, None) else { return };
         let Some((connection, time_left)) = self.sniffer.admit_at_once(connection) else { return };
         let mut permit = match self.limit.enter(connection.peer.ip()) {
             Ok((permit, None)) => permit,
@@ -228,7 +228,7 @@ impl Spare {
 mod tests {
     use super::*;
     use crate::base::time::Time;
-    use crate::net::owners::Owners;
+    use crate::net::port_routes::PortRoutes;
     use crate::net::wait::clock::TimeSource;
 
     #[tokio::test]
@@ -239,9 +239,9 @@ mod tests {
         let _client = std::net::TcpStream::connect(addr).unwrap();
         let (stream, peer) = listener.accept().unwrap();
         let (_stop, accepts) = watch::channel(());
-        let owners = Owners::new(vec![addr]);
+        let port_routes = PortRoutes::new(vec![addr]);
         let sniffer = Sniffer {
-            owners: Arc::clone(&owners),
+            port_routes: Arc::clone(&port_routes),
             counters: Arc::default(),
             sniff_timeout: Duration::MAX,
             deferred: Duration::ZERO,
@@ -257,7 +257,7 @@ mod tests {
         let mut sniffing = JoinSet::new();
 
         accepting.admit(&mut sniffing, Accepted { stream, peer, is_silent: false });
-        owners.handover.expect(socket);
+        port_routes.handover.expect(socket);
         sniffing.shutdown().await;
 
         assert_eq!(handover::take(&socket).len(), 1);

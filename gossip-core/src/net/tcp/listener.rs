@@ -15,7 +15,7 @@ use crate::base::config_error::ConfigError;
 use crate::mux::listener::ListenerName;
 use crate::net::error::{NetError, WaitError};
 use crate::net::inbound::Accepted;
-use crate::net::owners::Owners;
+use crate::net::port_routes::PortRoutes;
 use crate::net::wait::monitor::Taker;
 use crate::net::wait::queue::{Queue, QueueStats};
 
@@ -51,18 +51,18 @@ impl ListenOptions {
 struct ListenerRegistration {
     name: ListenerName,
     queue: Arc<Queue<Accepted>>,
-    owners: Arc<Owners>,
+    port_routes: Arc<PortRoutes>,
     origin: Origin,
 }
 
 impl Listener {
     pub(in crate::net) fn register(
-        owners: &Arc<Owners>,
+        port_routes: &Arc<PortRoutes>,
         name: ListenerName,
         backlog: usize,
     ) -> Result<Self, NetError> {
         let queue = Arc::new(Queue::new(backlog));
-        owners.change(|table| {
+        port_routes.change(|table| {
             table.routes.add_listener(name.clone())?;
             table.listeners.insert(name.clone(), Arc::clone(&queue));
             if table.has_stopped_accepting {
@@ -73,7 +73,7 @@ impl Listener {
         Ok(Self(Arc::new(ListenerRegistration {
             name,
             queue,
-            owners: Arc::clone(owners),
+            port_routes: Arc::clone(port_routes),
             origin: Origin::here(),
         })))
     }
@@ -137,12 +137,12 @@ impl Listener {
 
     /// The first address of the port, with the real port number.
     pub fn local_addr(&self) -> SocketAddr {
-        self.0.owners.addr()
+        self.0.port_routes.addr()
     }
 
     /// Every address of the port, with the real port number.
     pub fn local_addrs(&self) -> &[SocketAddr] {
-        self.0.owners.addrs()
+        self.0.port_routes.addrs()
     }
 
     /// Closes the listener: wakes all threads blocked in [`accept`](Self::accept), closes the
@@ -161,7 +161,7 @@ pub(in crate::net) type Connections = Taker<Arc<Queue<Accepted>>>;
 
 impl ListenerRegistration {
     fn close(&self) {
-        self.owners.forget(|table| {
+        self.port_routes.unregister(|table| {
             // Another listener may already use the name.
             if table.listeners.get(&self.name).is_some_and(|holder| Arc::ptr_eq(holder, &self.queue)) {
                 table.routes.remove_listener(&self.name);

@@ -24,9 +24,9 @@ use crate::base::time::Time;
 use crate::mux::listener::ListenerName;
 use crate::mux::prefix::MAX_LABEL;
 use crate::mux::proxy_protocol::after_header;
-use crate::mux::routes::{Owner, Rest, Routing, Stray};
+use crate::mux::routes::{MoreBytes, Owner, Routing, Stray};
 use crate::net::inbound::{Accepted, InboundStream};
-use crate::net::owners::{Owners, PoolInbox};
+use crate::net::port_routes::{PoolInbox, PortRoutes};
 use crate::net::stats::Counters;
 use crate::net::wait::clock::TimeSource;
 use crate::net::wait::queue::{Queue, Refused};
@@ -53,7 +53,7 @@ const PROXIED_PAUSE: Duration = Duration::from_millis(20);
 /// Routes new connections. Shared by the accept loops of a port, and dropped with the last of them.
 #[derive(Debug)]
 pub(in crate::net) struct Sniffer {
-    pub(in crate::net) owners: Arc<Owners>,
+    pub(in crate::net) port_routes: Arc<PortRoutes>,
     pub(in crate::net) counters: Arc<Counters>,
     pub(in crate::net) sniff_timeout: Duration,
     /// The part of `sniff_timeout` that a silent connection spends in the kernel (`TCP_DEFER_ACCEPT`).
@@ -69,7 +69,7 @@ pub(in crate::net) struct Sniffer {
 impl Drop for Sniffer {
     /// Notifies the listeners that no further connections will arrive.
     fn drop(&mut self) {
-        self.owners.forget(|table| {
+        self.port_routes.unregister(|table| {
             table.has_stopped_accepting = true;
             table.listeners.values().for_each(|queue| queue.end());
         });
@@ -87,7 +87,7 @@ impl Sniffer {
             Ok(Some(seen)) if self.check_proxied(seen, peer) && self.may_wait_for_proxied() => {
                 return Some((connection, self.sniff_timeout));
             }
-            Ok(Some(seen)) => match self.route(seen, Rest::Coming) {
+            Ok(Some(seen)) => match self.route(seen, MoreBytes::Possible) {
                 None => return Some((connection, self.sniff_timeout)),
                 Some(decided) => match connection.stream.take_error() {
                     Ok(None) => self.deliver(connection, decided),
@@ -107,8 +107,11 @@ impl Sniffer {
     /// Must be called inside the runtime.
     pub(in crate::net) fn hold(&self, Accepted { stream, peer, .. }: Accepted) -> Option<Unrouted> {
         let stream = stream.set_nonblocking(true).and_then(|()| TcpStream::from_std(stream));
-        let unrouted =
-            stream.map(|stream| Unrouted { stream: Some(stream), peer, owners: Arc::clone(&self.owners) });
+        let unrouted = stream.map(|stream| Unrouted {
+            stream: Some(stream),
+            peer,
+            port_routes: Arc::clone(&self.port_routes),
+        });
         unrouted.map_err(|error| self.note_broken(Err(error), peer)).ok()
     }
 
@@ -128,8 +131,9 @@ impl Sniffer {
         };
         let watched = timeout(time_left, watch(stream, route)).await;
         if is_bare_header {
-            let has_more =
-                |seen: &[u8], rest| (!self.check_proxied(seen, peer) || rest == Rest::Ended).then_some(());
+            let has_more = |seen: &[u8], rest| {
+                (!self.check_proxied(seen, peer) || rest == MoreBytes::Ended).then_some(())
+            };
             // The route doesn't depend on the bytes that follow.
             let _ = timeout(PROXIED_WITHIN.min(time_left), watch(stream, has_more)).await;
         }
@@ -140,15 +144,15 @@ impl Sniffer {
             Err(_) => {
                 let mut first = [0; PEEK_MAX];
                 let bytes = peek(&stream, &mut first)?.unwrap_or_default();
-                let routing = self.owners.table().routes.judge_stream(bytes, Rest::Ended);
+                let routing = self.port_routes.table().routes.judge_stream(bytes, MoreBytes::Ended);
                 self.deliver(Accepted { stream, peer, is_silent: bytes.is_empty() }, (routing, bytes.len()))
             }
         }
     }
 
     /// The routing and the length of `seen`; `None` if more bytes are needed.
-    fn route(&self, seen: &[u8], rest: Rest) -> Option<(Routing, usize)> {
-        match self.owners.table().routes.judge_stream(seen, rest) {
+    fn route(&self, seen: &[u8], rest: MoreBytes) -> Option<(Routing, usize)> {
+        match self.port_routes.table().routes.judge_stream(seen, rest) {
             Routing::Undecided => None,
             routing => Some((routing, seen.len())),
         }
@@ -157,7 +161,7 @@ impl Sniffer {
     /// Warns if `seen` is gossip behind a PROXY header. Returns whether the header is all that has arrived.
     fn check_proxied(&self, seen: &[u8], peer: SocketAddr) -> bool {
         let Some(rest) = after_header(seen) else { return false };
-        let routing = self.owners.table().routes.judge_stream(rest, Rest::Coming);
+        let routing = self.port_routes.table().routes.judge_stream(rest, MoreBytes::Possible);
         if let Routing::Owned { owner: Owner::Pool(_), .. } | Routing::Stray(Stray::UnknownPool(_)) = routing
         {
             warn_limited!(
@@ -222,7 +226,7 @@ impl Sniffer {
         connection: Accepted,
     ) -> Option<Accepted> {
         let Some(name) = listener else { return Some(connection) };
-        let queue = self.owners.table().listeners.get(name).cloned();
+        let queue = self.port_routes.table().listeners.get(name).cloned();
         if queue.is_none() && !matches!(name, ListenerName::Id(_)) {
             return Some(connection);
         }
@@ -239,7 +243,7 @@ impl Sniffer {
             return self.hand_over(connection, owner, skip);
         }
         // The port may have been closed meanwhile.
-        let Some(connection) = self.owners.handover.keep(connection, None) else { return Ok(()) };
+        let Some(connection) = self.port_routes.handover.keep(connection, None) else { return Ok(()) };
         match routing {
             Routing::Stray(Stray::UnknownPool(id)) => {
                 debug!(target: LOG, peer = %connection.peer, pool = %id, "connection for an unknown pool");
@@ -259,7 +263,7 @@ impl Sniffer {
             connection.stream.set_nonblocking(false)?;
             crate::net::bind::set_stream_options(&connection.stream)?;
         }
-        let table = self.owners.table();
+        let table = self.port_routes.table();
         match owner {
             Owner::Pool(id) => self.hand_to_pool(id, connection, table.pools.get(&id))?,
             Owner::Listener(name) => self.hand_to_application(connection, &name, table.listeners.get(&name)),
@@ -322,7 +326,7 @@ impl Sniffer {
                 );
             }
             Err(Refused::Closed) => {
-                let left = connection.and_then(|left| self.owners.handover.keep(left, Some(name)));
+                let left = connection.and_then(|left| self.port_routes.handover.keep(left, Some(name)));
                 if left.is_some() {
                     self.counters.connections_no_listener.raise();
                 }
@@ -336,7 +340,7 @@ impl Sniffer {
 pub(in crate::net) struct Unrouted {
     stream: Option<TcpStream>,
     peer: SocketAddr,
-    owners: Arc<Owners>,
+    port_routes: Arc<PortRoutes>,
 }
 
 impl Unrouted {
@@ -349,7 +353,7 @@ impl Unrouted {
 
 impl Drop for Unrouted {
     fn drop(&mut self) {
-        let handover = &self.owners.handover;
+        let handover = &self.port_routes.handover;
         if let Some(stream) = self.stream.take().filter(|_| handover.is_expected())
             && let Ok(stream) = stream.into_std()
             && stream.set_nonblocking(false).is_ok()
@@ -363,7 +367,7 @@ impl Drop for Unrouted {
 ///
 /// Bytes that stay in the socket keep it readable, so readiness is cleared by hand: the
 /// next wake-up is the next segment, or the end.
-async fn watch<T>(stream: &TcpStream, mut route: impl FnMut(&[u8], Rest) -> Option<T>) -> io::Result<T> {
+async fn watch<T>(stream: &TcpStream, mut route: impl FnMut(&[u8], MoreBytes) -> Option<T>) -> io::Result<T> {
     loop {
         // Lets other tasks and the timeout run, even if the socket is always ready.
         consume_budget().await;
@@ -376,7 +380,7 @@ async fn watch<T>(stream: &TcpStream, mut route: impl FnMut(&[u8], Rest) -> Opti
         let look = || {
             let mut first = [0; PEEK_MAX];
             let seen = peek(stream, &mut first)?.ok_or(io::ErrorKind::WouldBlock)?;
-            let rest = if ended || seen.is_empty() { Rest::Ended } else { Rest::Coming };
+            let rest = if ended || seen.is_empty() { MoreBytes::Ended } else { MoreBytes::Possible };
             route(seen, rest).ok_or_else(|| io::ErrorKind::WouldBlock.into())
         };
         match stream.try_io(Interest::READABLE, look) {

@@ -30,7 +30,7 @@ use crate::net::bind::unmapped;
 use crate::net::error::NetError;
 use crate::net::inbound::Datagram;
 use crate::net::inherited::addrs_of;
-use crate::net::owners::{Owners, PacketInbox, PoolInbox, Table};
+use crate::net::port_routes::{PacketInbox, PoolInbox, PortRoutes, Table};
 use crate::net::stats::Counters;
 use crate::net::udp::coalescing::Coalescing;
 use crate::net::wait::clock::TimeSource;
@@ -81,7 +81,7 @@ struct Batch {
 /// Reads the datagrams of one socket and puts each into the queue of its owner.
 #[derive(Debug)]
 pub(super) struct PacketLoop {
-    pub(super) owners: Arc<Owners>,
+    pub(super) port_routes: Arc<PortRoutes>,
     pub(super) counters: Arc<Counters>,
     pub(super) clock: TimeSource,
     pub(super) destination: Option<IpAddr>,
@@ -168,7 +168,7 @@ impl PacketLoop {
         batch: &mut Batch,
         turn: usize,
     ) -> std::io::Result<bool> {
-        let table = self.owners.table();
+        let table = self.port_routes.table();
         let mut result = Ok(true);
         let mut most = AT_FIRST;
         let mut count = 0;

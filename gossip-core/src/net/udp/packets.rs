@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use crate::base::ids::PoolId;
 use crate::net::error::{NetError, WaitError};
 use crate::net::inbound::Datagram;
-use crate::net::owners::{Owners, PacketInbox};
+use crate::net::port_routes::{PacketInbox, PortRoutes};
 use crate::net::udp::UdpSender;
 use crate::net::udp::buffers::Buffers;
 use crate::net::wait::monitor::Taker;
@@ -36,7 +36,7 @@ pub struct Packets(Arc<PacketReceiver>);
 struct PacketReceiver {
     inbox: Arc<PacketInbox>,
     sender: UdpSender,
-    owners: Arc<Owners>,
+    port_routes: Arc<PortRoutes>,
     asked: Mutex<ReplySources>,
     origin: Origin,
 }
@@ -76,21 +76,27 @@ impl ReplySources {
 
 impl Packets {
     pub(in crate::net) fn register(
-        owners: &Arc<Owners>,
+        port_routes: &Arc<PortRoutes>,
         buffers: &Arc<Buffers>,
         sender: UdpSender,
         limit: usize,
     ) -> Result<Self, NetError> {
         buffers.make_room(limit);
         let inbox = Arc::new(PacketInbox { queue: Queue::new(limit), account: buffers.open_account() });
-        owners.change(|table| {
+        port_routes.change(|table| {
             table.routes.add_packet_receiver()?;
             table.packets = Some(Arc::clone(&inbox));
             Ok(())
         })?;
         let asked = Mutex::default();
         let origin = Origin::here();
-        Ok(Self(Arc::new(PacketReceiver { inbox, sender, owners: Arc::clone(owners), asked, origin })))
+        Ok(Self(Arc::new(PacketReceiver {
+            inbox,
+            sender,
+            port_routes: Arc::clone(port_routes),
+            asked,
+            origin,
+        })))
     }
 
     /// Waits up to `timeout` for the next datagram, or without a limit for `None`. Its buffer belongs to the node, so
@@ -153,13 +159,13 @@ impl Packets {
 
     /// The first address of the port, with the real port number.
     pub fn local_addr(&self) -> SocketAddr {
-        self.0.owners.addr()
+        self.0.port_routes.addr()
     }
 
     /// All bound addresses, with the actual port. A datagram that isn't a reply is sent from the one that best matches
     /// its destination.
     pub fn local_addrs(&self) -> &[SocketAddr] {
-        self.0.owners.addrs()
+        self.0.port_routes.addrs()
     }
 
     /// Wakes all threads blocked in [`recv`](Self::recv) and drops queued datagrams. A new receiver can then be
@@ -176,7 +182,7 @@ impl Packets {
 
 impl PacketReceiver {
     fn close(&self) {
-        self.owners.forget(|table| {
+        self.port_routes.unregister(|table| {
             // Another receiver may already be registered.
             if table.packets.as_ref().is_some_and(|holder| Arc::ptr_eq(holder, &self.inbox)) {
                 table.routes.remove_packet_receiver();

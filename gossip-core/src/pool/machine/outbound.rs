@@ -51,7 +51,7 @@ impl Machine {
                 let has_update = packer.parts() > 1 || matches!(body, Body::Alive);
                 let crc = crc
                     || has_update && self.context.peer_at(to).is_some_and(|(node, _)| node.understands(5));
-                self.close(to, crc, packer, out);
+                self.wrap(to, crc, packer, out);
                 return Some(to);
             }
         }
@@ -59,18 +59,18 @@ impl Machine {
             && let Some(to) = map.take_packet(self.context.now(), packer)
         {
             // With a checksum in front, a port recognises the datagram as gossip even if the pool has no prefix.
-            self.close(to, true, packer, out);
+            self.wrap(to, true, packer, out);
             return Some(to);
         }
         let limit = self.context.packet_room().saturating_sub(COMPOUND_OVERHEAD);
         let room = Room { overhead: COMPOUND_PART_OVERHEAD, limit, parts: COMPOUND_PARTS_SAFE };
         let (to, crc) = self.broadcast.take_packets(room, packer)?;
-        self.close(to, crc, packer, out);
+        self.wrap(to, crc, packer, out);
         Some(to)
     }
 
     /// Wraps the packed messages in the layers.
-    fn close(&mut self, to: SocketAddr, crc: bool, packer: &mut Packer, out: &mut Vec<u8>) {
+    fn wrap(&mut self, to: SocketAddr, crc: bool, packer: &mut Packer, out: &mut Vec<u8>) {
         self.packed += 1;
         let start = out.len();
         let mut scratch = self.scratch.take().unwrap_or_default();

@@ -105,7 +105,7 @@ impl WaitingCalls {
     }
 
     /// Sends the outcomes that were held back.
-    pub(crate) fn answer(&mut self) {
+    pub(crate) fn send_outcomes(&mut self) {
         for (reply, outcome) in mem::take(&mut self.done) {
             reply.send(Ok(outcome));
         }

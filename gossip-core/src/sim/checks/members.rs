@@ -2,7 +2,7 @@
 //!
 //! An [`Observer`] compares its host's member list with the one at the previous check. For each member, the incarnation
 //! and then the state (alive, suspect, gone) may only rise, unless the member was forgotten in between or its name has
-//! moved. The [`Ledger`] records the incarnations that nodes have announced, so that no host can list a higher one. It
+//! moved. The [`GroundTruth`] records the incarnations that nodes have announced, so that no host can list a higher one. It
 //! also records where they run, so that no name moves away from a running process.
 //!
 //! Checks are cheap: they run only when a machine's version has changed, and members that have kept their position in
@@ -22,13 +22,13 @@ use crate::swim::node::{Member, State};
 /// The highest incarnation that each node has announced in any of its runs, and the addresses of the running processes
 /// with its name.
 #[derive(Debug, Default)]
-pub(crate) struct Ledger {
+pub(crate) struct GroundTruth {
     claims: BTreeMap<NodeName, u32>,
     homes: BTreeSet<(NodeName, NodeAddr)>,
     pub(crate) expiries: Expiries,
 }
 
-impl Ledger {
+impl GroundTruth {
     /// Records that the node `name` has announced this incarnation.
     pub(crate) fn claim(&mut self, name: &NodeName, incarnation: u32) {
         let claimed = self.claims.entry(name.clone()).or_default();
@@ -124,7 +124,7 @@ impl Observer {
         &mut self,
         now: Time,
         members: impl Iterator<Item = Member>,
-        ledger: &Ledger,
+        truth: &GroundTruth,
     ) -> Result<[u64; 4], String> {
         self.changes.clear();
         let before = std::mem::take(&mut self.entries);
@@ -139,7 +139,7 @@ impl Observer {
             if stayed.is_none() {
                 self.places.insert(member.name().clone(), place);
             }
-            let entry = self.compare(now, known, member, ledger)?;
+            let entry = self.compare(now, known, member, truth)?;
             self.entries.push(entry);
         }
         if met < before.len() {
@@ -160,14 +160,14 @@ impl Observer {
         now: Time,
         known: Option<&SeenMember>,
         member: Member,
-        ledger: &Ledger,
+        truth: &GroundTruth,
     ) -> Result<SeenMember, String> {
         if let Some(entry) = known.filter(|entry| is_unchanged(&entry.member, &member)) {
             return Ok(SeenMember { member, since: entry.since });
         }
-        ledger.allows(&member)?;
+        truth.allows(&member)?;
         if let Some(entry) = known {
-            self.check_transition(now, entry, &member, ledger)?;
+            self.check_transition(now, entry, &member, truth)?;
         }
         let state = known.map(|entry| entry.member.state);
         if state != Some(member.state) {
@@ -186,7 +186,7 @@ impl Observer {
         now: Time,
         old: &SeenMember,
         new: &Member,
-        ledger: &Ledger,
+        truth: &GroundTruth,
     ) -> Result<(), String> {
         let before = &old.member;
         // In one event, a host may remove a dead member and add it again. That creates a new record.
@@ -196,7 +196,7 @@ impl Observer {
         let violation = if before.node.addr != new.node.addr {
             let reclaimable = !self.reclaim.is_zero() && now.since(old.since) > self.reclaim;
             let free = before.state == State::Left || before.state == State::Dead && reclaimable;
-            let free = free || ledger.is_vacant(before);
+            let free = free || truth.is_vacant(before);
             (!free).then_some("moves a name that is not free")
         } else if to < from && !is_new_record {
             Some("goes back")
@@ -261,27 +261,27 @@ mod tests {
     }
 
     /// An observer that has seen one member, at incarnation 3.
-    fn observer_with(state: State) -> (Observer, Ledger) {
+    fn observer_with(state: State) -> (Observer, GroundTruth) {
         let mut observer = Observer::new(Duration::ZERO);
-        let mut ledger = Ledger::default();
-        ledger.claim(&"a".into(), 9);
+        let mut truth = GroundTruth::default();
+        truth.claim(&"a".into(), 9);
         observer.on_notice(&Notice::Joined(member("a", State::Alive, 3))).unwrap();
         if !state.is_live() {
             observer.on_notice(&Notice::Left(member("a", state, 3))).unwrap();
         }
-        observer.check(Time::ZERO, [member("a", state, 3)].into_iter(), &ledger).unwrap();
-        (observer, ledger)
+        observer.check(Time::ZERO, [member("a", state, 3)].into_iter(), &truth).unwrap();
+        (observer, truth)
     }
 
     fn then(before: State, members: &[Member]) -> Result<(), String> {
-        let (mut observer, ledger) = observer_with(before);
+        let (mut observer, truth) = observer_with(before);
         for member in members.iter().filter(|member| member.state.is_live() && !before.is_live()) {
             observer.on_notice(&Notice::Joined(member.clone())).unwrap();
         }
         let node = &observer.entries[0].member.node.clone();
         let of_the_same_record =
             members.iter().map(|member| Member { node: Arc::clone(node), ..member.clone() });
-        observer.check(Time::ZERO, of_the_same_record, &ledger).map(|_| ())
+        observer.check(Time::ZERO, of_the_same_record, &truth).map(|_| ())
     }
 
     #[test]
@@ -313,11 +313,11 @@ mod tests {
 
     #[test]
     fn a_forgotten_member_may_return_with_a_lower_incarnation() {
-        let (mut observer, ledger) = observer_with(State::Dead);
+        let (mut observer, truth) = observer_with(State::Dead);
         let reborn = member("a", State::Alive, 1);
         observer.on_notice(&Notice::Joined(reborn.clone())).unwrap();
 
-        assert!(observer.check(Time::ZERO, [reborn].into_iter(), &ledger).is_ok());
+        assert!(observer.check(Time::ZERO, [reborn].into_iter(), &truth).is_ok());
     }
 
     #[test]

@@ -4,7 +4,7 @@ use crate::base::time::Time;
 use crate::pool::core::PoolCore;
 use crate::pool::machine::Machine;
 use crate::pool::machine::relay_limits::{MISSING_MAX, OUTBOX_MAX, STORE_MAX, origins_max};
-use crate::sim::checks::members::Ledger;
+use crate::sim::checks::members::GroundTruth;
 use crate::sim::host::{Host, LATENESS};
 use crate::swim::node::State;
 
@@ -14,21 +14,21 @@ impl Host {
         &mut self,
         now: Time,
         stalled_until: Option<Time>,
-        ledger: &mut Ledger,
+        truth: &mut GroundTruth,
     ) -> Result<(), String> {
         if let Some(what) = self.violation.take() {
             return Err(what);
         }
         let Some(PoolCore { machine, .. }) = &self.core else { return Ok(()) };
         if self.observer.is_some() {
-            let result = self.map_observer.check(now, machine, stalled_until, &mut ledger.expiries);
+            let result = self.map_observer.check(now, machine, stalled_until, &mut truth.expiries);
             result.map_err(|what| format!("in its map, {what}"))?;
         }
         if self.checked_version.replace(machine.version()) == Some(machine.version()) {
             return Ok(());
         }
         let Some(local) = machine.local() else { return Err("does not know itself".to_owned()) };
-        ledger.claim(local.name(), local.incarnation);
+        truth.claim(local.name(), local.incarnation);
         // A node that leaves stays alive until it has delivered its data.
         let has_announced = machine.has_left() && local.state != State::Alive;
         let believed = if has_announced { State::Left } else { State::Alive };
@@ -36,7 +36,7 @@ impl Host {
             return Err(format!("holds itself {}, not {believed}", local.state));
         }
         let Some(observer) = &mut self.observer else { return Ok(()) };
-        let counted = observer.check(now, machine.members(), ledger)?;
+        let counted = observer.check(now, machine.members(), truth)?;
         self.check_stats(machine, counted)
     }
 

@@ -35,7 +35,7 @@ use crate::pool::core::PoolCore;
 use crate::pool::machine::{Identity, Machine};
 use crate::sim::app::Script;
 use crate::sim::bounds;
-use crate::sim::checks::members::Ledger;
+use crate::sim::checks::members::GroundTruth;
 use crate::sim::host::Host;
 use crate::sim::network::event_queue::SimEvent;
 use crate::sim::network::fabric::{Fabric, Rule, RuleGuard};
@@ -56,7 +56,7 @@ pub struct World {
     pub(crate) seed: u64,
     rng: Rng,
     names: BTreeMap<NodeName, HostId>,
-    pub(crate) ledgers: BTreeMap<PoolId, Ledger>,
+    pub(crate) ledgers: BTreeMap<PoolId, GroundTruth>,
     scheduled: BTreeMap<u64, Scheduled>,
     cues_given: u64,
     /// Exists once a host has a delegate.
@@ -328,8 +328,8 @@ impl World {
     pub(crate) fn inspect(&mut self, id: HostId) {
         let now = self.fabric.now;
         let host = &mut self.hosts[id.index()];
-        let ledger = self.ledgers.entry(host.pool_id()).or_default();
-        if let Err(what) = host.check(now, self.fabric.stalled_until, ledger) {
+        let truth = self.ledgers.entry(host.pool_id()).or_default();
+        if let Err(what) = host.check(now, self.fabric.stalled_until, truth) {
             let what = format!("{}: {what}", host.identity.name);
             self.fail(&what);
         }

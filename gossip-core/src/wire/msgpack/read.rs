@@ -45,7 +45,7 @@ impl<'a> Reader<'a> {
             },
         };
         for _ in 0..count {
-            let key = match self.short() {
+            let key = match self.short_string() {
                 Some(key) => Cow::Borrowed(key),
                 None => self.bytes()?,
             };
@@ -80,7 +80,7 @@ impl<'a> Reader<'a> {
     /// An unsigned field of any width.
     #[inline]
     pub(in crate::wire) fn unsigned<T: TryFrom<i128>>(&mut self) -> Result<T, Refused> {
-        match self.usual_number() {
+        match self.fast_u32() {
             Some(number) => T::try_from(number.into()).map_err(|_| Refused::RecordRange),
             None => self.number(|value| T::try_from(value).ok()),
         }
@@ -94,15 +94,15 @@ impl<'a> Reader<'a> {
     /// A Go `int`; what only fits unsigned wraps, as in Go.
     #[inline]
     pub(in crate::wire) fn int(&mut self) -> Result<i64, Refused> {
-        match self.usual_number() {
+        match self.fast_u32() {
             Some(number) => Ok(number.into()),
             None => self.number(|value| Some(value as i64)),
         }
     }
 
-    /// An unsigned number of up to 32 bits, in one of the usual forms.
+    /// An unsigned number of up to 32 bits, in one of the encodings that memberlist writes.
     #[inline(always)]
-    pub(in crate::wire) fn usual_number(&mut self) -> Option<u32> {
+    pub(in crate::wire) fn fast_u32(&mut self) -> Option<u32> {
         let (number, rest) = match *self.rest {
             [small @ 0..=0x7f, ref rest @ ..] | [0xcc, small, ref rest @ ..] => (small.into(), rest),
             [0xcd, a, b, ref rest @ ..] => (u16::from_be_bytes([a, b]).into(), rest),
@@ -136,7 +136,7 @@ impl<'a> Reader<'a> {
 
     #[inline]
     pub(in crate::wire) fn text(&mut self) -> Result<Text<'a>, Refused> {
-        match self.short() {
+        match self.short_string() {
             Some(bytes) => Ok(Cow::Borrowed(bytes)),
             None => Ok(self.any_blob()?.unwrap_or_default()),
         }
@@ -144,7 +144,7 @@ impl<'a> Reader<'a> {
 
     #[inline]
     pub(in crate::wire) fn blob(&mut self) -> Result<Blob<'a>, Refused> {
-        match self.short() {
+        match self.short_string() {
             Some(bytes) => Ok(Some(Cow::Borrowed(bytes))),
             None => self.any_blob(),
         }
@@ -178,9 +178,9 @@ impl<'a> Reader<'a> {
         Some((head & 0x0f).into())
     }
 
-    /// A string in one of the usual forms.
+    /// A string in one of the encodings that memberlist writes.
     #[inline(always)]
-    pub(in crate::wire) fn short(&mut self) -> Option<&'a [u8]> {
+    pub(in crate::wire) fn short_string(&mut self) -> Option<&'a [u8]> {
         let (len, rest) = match self.rest {
             [head @ 0xa0..=0xbf, rest @ ..] => (usize::from(head & 0x1f), rest),
             [0xda, high, low, rest @ ..] => (usize::from(u16::from_be_bytes([*high, *low])), rest),

@@ -25,7 +25,7 @@ use crate::net::udp::pool_inbox::InboxSender;
 use crate::net::wait::queue::Queue;
 
 #[derive(Debug)]
-pub(super) struct Owners {
+pub(super) struct PortRoutes {
     /// At least one.
     addrs: Vec<SocketAddr>,
     table: ArcSwap<Table>,
@@ -64,7 +64,7 @@ pub(super) struct PacketInbox {
     pub(super) account: Arc<Account>,
 }
 
-impl Owners {
+impl PortRoutes {
     pub(super) fn new(addrs: Vec<SocketAddr>) -> Arc<Self> {
         Arc::new(Self {
             addrs,
@@ -114,7 +114,7 @@ impl Owners {
     }
 
     /// For removals. A closed port has nothing left to remove.
-    pub(super) fn forget(&self, edit: impl FnOnce(&mut Table)) {
+    pub(super) fn unregister(&self, edit: impl FnOnce(&mut Table)) {
         let _closed = self.change(|table| {
             edit(table);
             Ok(())
