@@ -128,7 +128,7 @@ pub use wire::limits::USER_STATE_MAX;
 pub use net::{
     error::{NetError, WaitError},
     inherited::Sockets,
-    owners::Datagram,
+    port_routes::Datagram,
     stats::PortStats,
     tcp::async_listener::AsyncListener,
     tcp::listener::{ListenOptions, Listener},

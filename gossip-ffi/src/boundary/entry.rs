@@ -3,7 +3,7 @@
 //! | the function | wrapper |
 //! | --- | --- |
 //! | may block, or is typically called in a loop | [`cancellable`] |
-//! | only reads or frees a value, and returns no status | [`getter`] |
+//! | only reads or frees a value, and returns no status | [`or_on_panic`] |
 //! | any other | [`uncancellable`] |
 
 use std::mem::MaybeUninit;
@@ -48,7 +48,7 @@ pub(crate) fn uncancellable(
 
 /// Runs `body`, and returns `neutral` if it panics. `body` must not use a [`Shared`](super::handle::Shared) handle or
 /// reach a cancellation point. The wrapper touches no thread-local data, so it is safe in a signal handler.
-pub(crate) fn getter<T>(neutral: T, body: impl FnOnce() -> T) -> T {
+pub(crate) fn or_on_panic<T>(neutral: T, body: impl FnOnce() -> T) -> T {
     catch_panic(body).unwrap_or(neutral)
 }
 

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 use gossip_core::{CONFIG_KEYS as KEYS, Config, config_keys as keys};
 
-use crate::boundary::entry::{cancellable, getter, uncancellable};
+use crate::boundary::entry::{cancellable, or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, c_text, gossip_error_t};
 use crate::boundary::pointers::{fill_text, required, text, write_handle, write_optional};
 use crate::boundary::status::gossip_status_t;
@@ -93,7 +93,7 @@ pub unsafe extern "C-unwind" fn gossip_config_get(
 /// Memory: frees `config`. Threads: one at a time. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_config_free(config: Option<Box<gossip_config_t>>) {
-    getter((), || drop(config));
+    or_on_panic((), || drop(config));
 }
 
 /// Returns the number of settings in a node configuration.
@@ -101,7 +101,7 @@ pub extern "C" fn gossip_config_free(config: Option<Box<gossip_config_t>>) {
 /// Memory: none. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_config_key_count() -> usize {
-    getter(0, || KEYS.len())
+    or_on_panic(0, || KEYS.len())
 }
 
 /// Describes the setting at `index`: its name, its `gossip_key_kind_t`, its range and its meaning.

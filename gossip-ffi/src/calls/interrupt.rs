@@ -4,7 +4,7 @@ use std::mem::MaybeUninit;
 
 use gossip_core::Interrupt;
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::pointers::write_handle;
 use crate::boundary::status::gossip_status_t;
 
@@ -52,7 +52,7 @@ pub extern "C-unwind" fn gossip_interrupt_attach(interrupt: Option<&gossip_inter
 /// Memory: borrows `interrupt`. Threads: any, including signal handlers. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_interrupt_raise(interrupt: Option<&gossip_interrupt_t>) {
-    getter((), || {
+    or_on_panic((), || {
         if let Some(interrupt) = interrupt {
             interrupt.interrupt.raise();
         }
@@ -64,5 +64,5 @@ pub extern "C" fn gossip_interrupt_raise(interrupt: Option<&gossip_interrupt_t>)
 /// Memory: frees `interrupt`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_interrupt_free(interrupt: Option<Box<gossip_interrupt_t>>) {
-    getter((), || drop(interrupt));
+    or_on_panic((), || drop(interrupt));
 }

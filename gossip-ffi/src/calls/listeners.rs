@@ -5,7 +5,7 @@ use std::mem::MaybeUninit;
 
 use gossip_core::QueueStats;
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, c_text};
 use crate::boundary::pointers::{required, write_handle, write_optional};
 use crate::boundary::status::gossip_status_t;
@@ -38,7 +38,7 @@ pub extern "C-unwind" fn gossip_listeners(
 /// Memory: borrows `listeners`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_listeners_len(listeners: Option<&gossip_listeners_t>) -> usize {
-    getter(0, || listeners.map_or(0, |listeners| listeners.rows.len()))
+    or_on_panic(0, || listeners.map_or(0, |listeners| listeners.rows.len()))
 }
 
 /// Returns the name and counters of the listener at `index`, like `gossip_listener_name` and
@@ -70,5 +70,5 @@ pub extern "C-unwind" fn gossip_listeners_at(
 /// Memory: frees `listeners` and the names. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_listeners_free(listeners: Option<Box<gossip_listeners_t>>) {
-    getter((), || drop(listeners));
+    or_on_panic((), || drop(listeners));
 }

@@ -8,7 +8,7 @@ use gossip_core::{
     ConfigError, EventKinds, Framing, Key, POOL_KEYS as KEYS, PoolConfig, config_keys as keys,
 };
 
-use crate::boundary::entry::{cancellable, getter, uncancellable};
+use crate::boundary::entry::{cancellable, or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, gossip_error_t};
 use crate::boundary::pointers::{
     DATAGRAM_MAX, bytes, bytes_up_to, fill_text, required, text, write_handle, write_optional,
@@ -245,7 +245,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_config_set_label(
 /// Memory: frees `config`. Threads: one at a time. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_pool_config_free(config: Option<Box<gossip_pool_config_t>>) {
-    getter((), || drop(config));
+    or_on_panic((), || drop(config));
 }
 
 /// Returns the number of settings in a pool configuration.
@@ -253,7 +253,7 @@ pub extern "C" fn gossip_pool_config_free(config: Option<Box<gossip_pool_config_
 /// Memory: none. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_pool_config_key_count() -> usize {
-    getter(0, || KEYS.len())
+    or_on_panic(0, || KEYS.len())
 }
 
 /// Describes the setting at `index`: its name, its `gossip_key_kind_t`, its range and its meaning.

@@ -2,7 +2,7 @@
 
 use std::ffi::c_void;
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::failure::Failure;
 use crate::boundary::pointers::{bytes, required};
 use crate::boundary::status::Status::GOSSIP_ERR_TOO_LARGE;
@@ -66,7 +66,7 @@ pub extern "C-unwind" fn gossip_buffer_clear(buffer: Option<&mut gossip_buffer_t
 /// Memory: borrows `buffer`. Threads: the callback's. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_buffer_len(buffer: Option<&gossip_buffer_t>) -> usize {
-    getter(0, || buffer.map_or(0, |buffer| buffer.bytes.len()))
+    or_on_panic(0, || buffer.map_or(0, |buffer| buffer.bytes.len()))
 }
 
 /// Returns the maximum size of a callback's answer in bytes, or 0 for NULL.
@@ -74,7 +74,7 @@ pub extern "C" fn gossip_buffer_len(buffer: Option<&gossip_buffer_t>) -> usize {
 /// Memory: borrows `buffer`. Threads: the callback's. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_buffer_limit(buffer: Option<&gossip_buffer_t>) -> usize {
-    getter(0, || buffer.map_or(0, |buffer| buffer.limit))
+    or_on_panic(0, || buffer.map_or(0, |buffer| buffer.limit))
 }
 
 #[cfg(test)]

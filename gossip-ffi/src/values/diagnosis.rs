@@ -5,7 +5,7 @@ use std::mem::MaybeUninit;
 
 use gossip_core::Diagnosis;
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, c_text};
 use crate::boundary::pointers::{required, write_optional};
 use crate::boundary::status::gossip_status_t;
@@ -128,7 +128,7 @@ impl From<Diagnosis> for gossip_diagnosis_t {
 /// Memory: the string lives as long as `diagnosis`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_diagnosis_text(diagnosis: Option<&gossip_diagnosis_t>) -> *const c_char {
-    getter(c"".as_ptr(), || diagnosis.map_or(c"".as_ptr(), |diagnosis| diagnosis.text.as_ptr()))
+    or_on_panic(c"".as_ptr(), || diagnosis.map_or(c"".as_ptr(), |diagnosis| diagnosis.text.as_ptr()))
 }
 
 /// Returns 1 if no problem was found, and 0 otherwise or for NULL.
@@ -136,7 +136,7 @@ pub extern "C" fn gossip_diagnosis_text(diagnosis: Option<&gossip_diagnosis_t>) 
 /// Memory: borrows `diagnosis`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_diagnosis_is_healthy(diagnosis: Option<&gossip_diagnosis_t>) -> i32 {
-    getter(0, || diagnosis.map_or(0, |diagnosis| diagnosis.is_healthy.into()))
+    or_on_panic(0, || diagnosis.map_or(0, |diagnosis| diagnosis.is_healthy.into()))
 }
 
 /// Returns the number of conclusions, which is at least 1, or 0 for NULL.
@@ -144,7 +144,7 @@ pub extern "C" fn gossip_diagnosis_is_healthy(diagnosis: Option<&gossip_diagnosi
 /// Memory: borrows `diagnosis`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_diagnosis_finding_count(diagnosis: Option<&gossip_diagnosis_t>) -> usize {
-    getter(0, || diagnosis.map_or(0, |diagnosis| diagnosis.findings.len()))
+    or_on_panic(0, || diagnosis.map_or(0, |diagnosis| diagnosis.findings.len()))
 }
 
 /// Returns the conclusion at `index`: its `gossip_finding_t`, its name (such as `udp_blocked`), and
@@ -176,7 +176,7 @@ pub extern "C-unwind" fn gossip_diagnosis_finding_at(
 /// Memory: borrows `diagnosis`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_diagnosis_check_count(diagnosis: Option<&gossip_diagnosis_t>) -> usize {
-    getter(0, || diagnosis.map_or(0, |diagnosis| diagnosis.checks.len()))
+    or_on_panic(0, || diagnosis.map_or(0, |diagnosis| diagnosis.checks.len()))
 }
 
 /// Returns the check at `index`: its name (`lookup`, `send`, `tcp_out`, `talk`, `tcp_in`, `udp`,
@@ -210,7 +210,7 @@ pub extern "C-unwind" fn gossip_diagnosis_check_at(
 /// Memory: frees `diagnosis` and its strings. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_diagnosis_free(diagnosis: Option<Box<gossip_diagnosis_t>>) {
-    getter((), || drop(diagnosis));
+    or_on_panic((), || drop(diagnosis));
 }
 
 #[cfg(test)]

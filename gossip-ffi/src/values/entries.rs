@@ -8,7 +8,7 @@ use std::time::UNIX_EPOCH;
 
 use gossip_core::{MapChange, MapEntry, Time};
 
-use crate::boundary::entry::getter;
+use crate::boundary::entry::or_on_panic;
 use crate::boundary::pointers::{bytes_ptr, terminated, terminated_ptr, write_optional};
 use crate::boundary::timeout::nanos;
 
@@ -61,7 +61,7 @@ impl gossip_entry_t {
 /// Memory: borrows `entries`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_entries_len(entries: Option<&gossip_entries_t>) -> usize {
-    getter(0, || entries.map_or(0, |list| list.entries.len()))
+    or_on_panic(0, || entries.map_or(0, |list| list.entries.len()))
 }
 
 /// Returns the entry at `index`, or NULL if `index` is out of range.
@@ -72,7 +72,7 @@ pub extern "C" fn gossip_entries_get(
     entries: Option<&gossip_entries_t>,
     index: usize,
 ) -> Option<&gossip_entry_t> {
-    getter(None, || entries?.entries.get(index))
+    or_on_panic(None, || entries?.entries.get(index))
 }
 
 /// Frees a list of entries.
@@ -80,7 +80,7 @@ pub extern "C" fn gossip_entries_get(
 /// Memory: frees `entries` and its contents. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_entries_free(entries: Option<Box<gossip_entries_t>>) {
-    getter((), || drop(entries));
+    or_on_panic((), || drop(entries));
 }
 
 /// Returns the key of an entry. Empty for NULL.
@@ -88,7 +88,7 @@ pub extern "C" fn gossip_entries_free(entries: Option<Box<gossip_entries_t>>) {
 /// Memory: lives as long as `entry`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_entry_key(entry: Option<&gossip_entry_t>) -> *const c_char {
-    terminated_ptr(getter(None, || entry.map(gossip_entry_t::key)), None)
+    terminated_ptr(or_on_panic(None, || entry.map(gossip_entry_t::key)), None)
 }
 
 /// Returns the value of an entry, which isn't NUL-terminated. Returns NULL and a length of 0 if an
@@ -100,7 +100,8 @@ pub extern "C" fn gossip_entry_value(
     entry: Option<&gossip_entry_t>,
     len: Option<&mut MaybeUninit<usize>>,
 ) -> *const c_void {
-    let value = getter(None, || entry.filter(|entry| !entry.is_removed).map(|entry| entry.entry.value()));
+    let value =
+        or_on_panic(None, || entry.filter(|entry| !entry.is_removed).map(|entry| entry.entry.value()));
     write_optional(len, value.map_or(0, <[u8]>::len));
     value.map_or(ptr::null(), |value| bytes_ptr(value).cast())
 }
@@ -113,7 +114,7 @@ pub extern "C" fn gossip_entry_writer(
     entry: Option<&gossip_entry_t>,
     len: Option<&mut MaybeUninit<usize>>,
 ) -> *const c_char {
-    terminated_ptr(getter(None, || entry.map(gossip_entry_t::writer)), len)
+    terminated_ptr(or_on_panic(None, || entry.map(gossip_entry_t::writer)), len)
 }
 
 /// Returns 1 if an entry was written with GOSSIP_PUT_OWN, and 0 otherwise.
@@ -121,7 +122,7 @@ pub extern "C" fn gossip_entry_writer(
 /// Memory: borrows `entry`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_entry_is_own(entry: Option<&gossip_entry_t>) -> i32 {
-    getter(0, || entry.is_some_and(|entry| entry.entry.is_own()).into())
+    or_on_panic(0, || entry.is_some_and(|entry| entry.entry.is_own()).into())
 }
 
 /// Returns when an entry was written, in nanoseconds since 1970 by the writer's clock, or -1 for NULL.
@@ -129,7 +130,9 @@ pub extern "C" fn gossip_entry_is_own(entry: Option<&gossip_entry_t>) -> i32 {
 /// Memory: borrows `entry`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_entry_written_ns(entry: Option<&gossip_entry_t>) -> i64 {
-    getter(-1, || nanos(entry.and_then(|entry| entry.entry.written_at().duration_since(UNIX_EPOCH).ok())))
+    or_on_panic(-1, || {
+        nanos(entry.and_then(|entry| entry.entry.written_at().duration_since(UNIX_EPOCH).ok()))
+    })
 }
 
 /// Returns when an entry expires, in nanoseconds since the start of the node, or 0 if it doesn't.
@@ -138,5 +141,5 @@ pub extern "C" fn gossip_entry_written_ns(entry: Option<&gossip_entry_t>) -> i64
 /// Memory: borrows `entry`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_entry_expires_ns(entry: Option<&gossip_entry_t>) -> u64 {
-    getter(0, || entry.and_then(|entry| entry.entry.expires()).map_or(0, Time::as_nanos))
+    or_on_panic(0, || entry.and_then(|entry| entry.entry.expires()).map_or(0, Time::as_nanos))
 }

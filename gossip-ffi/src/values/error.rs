@@ -3,7 +3,7 @@
 use std::ffi::c_char;
 use std::mem::MaybeUninit;
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, gossip_error_t};
 use crate::boundary::pointers::{required, write_optional};
 use crate::boundary::status::Status::GOSSIP_OK;
@@ -15,7 +15,7 @@ use crate::boundary::status::gossip_status_t;
 /// Status: that of the call.
 #[unsafe(no_mangle)]
 pub extern "C-unwind" fn gossip_error_code(error: Option<&gossip_error_t>) -> gossip_status_t {
-    getter(GOSSIP_OK as i32, || error.map_or(GOSSIP_OK, |error| error.status) as i32)
+    or_on_panic(GOSSIP_OK as i32, || error.map_or(GOSSIP_OK, |error| error.status) as i32)
 }
 
 /// Returns a readable description of the error. Empty for NULL.
@@ -23,7 +23,7 @@ pub extern "C-unwind" fn gossip_error_code(error: Option<&gossip_error_t>) -> go
 /// Memory: the string lives as long as `error`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_error_message(error: Option<&gossip_error_t>) -> *const c_char {
-    getter(c"", || error.map_or(c"", |error| &error.message)).as_ptr()
+    or_on_panic(c"", || error.map_or(c"", |error| &error.message)).as_ptr()
 }
 
 /// Returns the `errno` of the system call that failed, or 0 if none did.
@@ -31,7 +31,7 @@ pub extern "C" fn gossip_error_message(error: Option<&gossip_error_t>) -> *const
 /// Memory: borrows `error`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_error_os_errno(error: Option<&gossip_error_t>) -> i32 {
-    getter(0, || error.map_or(0, |error| error.os_errno))
+    or_on_panic(0, || error.map_or(0, |error| error.os_errno))
 }
 
 /// Returns the configuration key or argument that caused the error, or an empty string.
@@ -39,7 +39,7 @@ pub extern "C" fn gossip_error_os_errno(error: Option<&gossip_error_t>) -> i32 {
 /// Memory: the string lives as long as `error`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_error_field(error: Option<&gossip_error_t>) -> *const c_char {
-    getter(c"", || error.map_or(c"", |error| &error.field)).as_ptr()
+    or_on_panic(c"", || error.map_or(c"", |error| &error.field)).as_ptr()
 }
 
 /// Returns the number of problems that an error lists: one for each invalid configuration value,
@@ -49,7 +49,7 @@ pub extern "C" fn gossip_error_field(error: Option<&gossip_error_t>) -> *const c
 /// Memory: borrows `error`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_error_problem_count(error: Option<&gossip_error_t>) -> usize {
-    getter(0, || error.map_or(0, |error| error.problems.len()))
+    or_on_panic(0, || error.map_or(0, |error| error.problems.len()))
 }
 
 /// Returns the problem at `index` as three strings. Each out-parameter may be NULL.
@@ -83,5 +83,5 @@ pub extern "C-unwind" fn gossip_error_problem_at(
 /// Memory: frees `error` and its strings. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_error_free(error: Option<Box<gossip_error_t>>) {
-    getter((), || drop(error));
+    or_on_panic((), || drop(error));
 }

@@ -12,7 +12,7 @@ use gossip_core::{
 };
 use gossip_os::Origin;
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::failure::Failure;
 use crate::boundary::pointers::{bytes_ptr, required, terminated, terminated_ptr, write_optional};
 use crate::boundary::status::Status::{GOSSIP_ERR_NOT_FOUND, GOSSIP_OK};
@@ -242,7 +242,7 @@ fn name_bytes(name: &NodeName) -> Bytes {
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_type(event: Option<&gossip_event_t>) -> i32 {
-    getter(GOSSIP_EVENT_NONE as i32, || event.map_or(GOSSIP_EVENT_NONE, |event| event.kind) as i32)
+    or_on_panic(GOSSIP_EVENT_NONE as i32, || event.map_or(GOSSIP_EVENT_NONE, |event| event.kind) as i32)
 }
 
 /// Returns the id of the event's pool, or -1 if it has none.
@@ -250,7 +250,7 @@ pub extern "C" fn gossip_event_type(event: Option<&gossip_event_t>) -> i32 {
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_pool_id(event: Option<&gossip_event_t>) -> i32 {
-    getter(-1, || event.map_or(-1, |event| event.pool_id))
+    or_on_panic(-1, || event.map_or(-1, |event| event.pool_id))
 }
 
 /// Returns the `tag` that you passed to `gossip_pool_config_set_queue`, to `gossip_set_log_queue`,
@@ -259,7 +259,7 @@ pub extern "C" fn gossip_event_pool_id(event: Option<&gossip_event_t>) -> i32 {
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_tag(event: Option<&gossip_event_t>) -> u64 {
-    getter(0, || event.map_or(0, |event| event.tag))
+    or_on_panic(0, || event.map_or(0, |event| event.tag))
 }
 
 /// Returns the member that an event is about, or NULL.
@@ -267,7 +267,7 @@ pub extern "C" fn gossip_event_tag(event: Option<&gossip_event_t>) -> u64 {
 /// Memory: the member lives as long as `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_member(event: Option<&gossip_event_t>) -> Option<&gossip_member_t> {
-    getter(None, || event?.member.as_deref())
+    or_on_panic(None, || event?.member.as_deref())
 }
 
 /// Returns the node that claims a member's name in a CONFLICT, or NULL.
@@ -275,7 +275,7 @@ pub extern "C" fn gossip_event_member(event: Option<&gossip_event_t>) -> Option<
 /// Memory: the member lives as long as `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_other_member(event: Option<&gossip_event_t>) -> Option<&gossip_member_t> {
-    getter(None, || event?.other_member.as_deref())
+    or_on_panic(None, || event?.other_member.as_deref())
 }
 
 /// Returns the members of an ASK_MERGE, or NULL.
@@ -283,7 +283,7 @@ pub extern "C" fn gossip_event_other_member(event: Option<&gossip_event_t>) -> O
 /// Memory: the snapshot lives as long as `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_members(event: Option<&gossip_event_t>) -> Option<&gossip_members_t> {
-    getter(None, || event?.members.as_deref())
+    or_on_panic(None, || event?.members.as_deref())
 }
 
 /// Returns the `gossip_migration_kind_t` of a MIGRATED event, or 0.
@@ -291,7 +291,7 @@ pub extern "C" fn gossip_event_members(event: Option<&gossip_event_t>) -> Option
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_migration_kind(event: Option<&gossip_event_t>) -> i32 {
-    getter(0, || event.map_or(0, |event| event.migrated.0))
+    or_on_panic(0, || event.map_or(0, |event| event.migrated.0))
 }
 
 /// Returns the `gossip_step_t` of a MIGRATED event, or 0.
@@ -299,7 +299,7 @@ pub extern "C" fn gossip_event_migration_kind(event: Option<&gossip_event_t>) ->
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_step(event: Option<&gossip_event_t>) -> i32 {
-    getter(0, || event.map_or(0, |event| event.migrated.1))
+    or_on_panic(0, || event.map_or(0, |event| event.migrated.1))
 }
 
 /// Returns the bytes of a message, request, reply, state, ack payload or name, depending on the
@@ -312,7 +312,7 @@ pub extern "C" fn gossip_event_data(
     event: Option<&gossip_event_t>,
     len: Option<&mut MaybeUninit<usize>>,
 ) -> *const u8 {
-    let data: &[u8] = getter(&[], || event.map_or(&[], gossip_event_t::data));
+    let data: &[u8] = or_on_panic(&[], || event.map_or(&[], gossip_event_t::data));
     write_optional(len, data.len());
     bytes_ptr(data)
 }
@@ -322,7 +322,7 @@ pub extern "C" fn gossip_event_data(
 /// Memory: the string lives as long as `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_topic(event: Option<&gossip_event_t>) -> *const c_char {
-    terminated_ptr(getter(None, || Some(event?.request.as_ref()?.topic())), None)
+    terminated_ptr(or_on_panic(None, || Some(event?.request.as_ref()?.topic())), None)
 }
 
 /// Returns the source address of a MESSAGE or REQUEST, like `gossip_message_from`.
@@ -334,7 +334,7 @@ pub extern "C-unwind" fn gossip_event_from(
     event: Option<&gossip_event_t>,
     addr: Option<&mut MaybeUninit<gossip_addr_t>>,
 ) -> gossip_status_t {
-    let from = getter(None, || message_of(event).map(gossip_message_t::addr));
+    let from = or_on_panic(None, || message_of(event).map(gossip_message_t::addr));
     if let (Some(from), Some(addr)) = (from, addr) {
         addr.write(from);
         return GOSSIP_OK as i32;
@@ -351,7 +351,7 @@ pub extern "C-unwind" fn gossip_event_from(
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_is_reliable(event: Option<&gossip_event_t>) -> i32 {
-    getter(0, || message_of(event).is_some_and(gossip_message_t::is_reliable).into())
+    or_on_panic(0, || message_of(event).is_some_and(gossip_message_t::is_reliable).into())
 }
 
 /// Returns the details of a MESSAGE or REQUEST, such as its sender, or NULL.
@@ -359,7 +359,7 @@ pub extern "C" fn gossip_event_is_reliable(event: Option<&gossip_event_t>) -> i3
 /// Memory: lives as long as `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_message(event: Option<&gossip_event_t>) -> Option<&gossip_message_t> {
-    getter(None, || message_of(event))
+    or_on_panic(None, || message_of(event))
 }
 
 fn message_of(event: Option<&gossip_event_t>) -> Option<&gossip_message_t> {
@@ -371,7 +371,7 @@ fn message_of(event: Option<&gossip_event_t>) -> Option<&gossip_message_t> {
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_is_join(event: Option<&gossip_event_t>) -> i32 {
-    getter(0, || event.is_some_and(|event| event.is_join).into())
+    or_on_panic(0, || event.is_some_and(|event| event.is_join).into())
 }
 
 /// Returns the sender of a REMOTE_STATE event. `name` receives the name of the member, which is
@@ -402,7 +402,7 @@ pub extern "C-unwind" fn gossip_event_state_sender(
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_rtt_ns(event: Option<&gossip_event_t>) -> i64 {
-    getter(0, || event.map_or(0, |event| event.rtt_ns))
+    or_on_panic(0, || event.map_or(0, |event| event.rtt_ns))
 }
 
 /// Returns the number of dropped events that an OVERFLOW reports, or 0.
@@ -410,7 +410,7 @@ pub extern "C" fn gossip_event_rtt_ns(event: Option<&gossip_event_t>) -> i64 {
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_dropped(event: Option<&gossip_event_t>) -> u64 {
-    getter(0, || event.map_or(0, |event| event.dropped))
+    or_on_panic(0, || event.map_or(0, |event| event.dropped))
 }
 
 /// Returns the number of lost members that are back after HEALED, or 0.
@@ -418,7 +418,7 @@ pub extern "C" fn gossip_event_dropped(event: Option<&gossip_event_t>) -> u64 {
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_returned(event: Option<&gossip_event_t>) -> usize {
-    getter(0, || event.map_or(0, |event| event.returned))
+    or_on_panic(0, || event.map_or(0, |event| event.returned))
 }
 
 /// Returns the number of members that are still lost after HEALED, or 0.
@@ -426,7 +426,7 @@ pub extern "C" fn gossip_event_returned(event: Option<&gossip_event_t>) -> usize
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_missing(event: Option<&gossip_event_t>) -> usize {
-    getter(0, || event.map_or(0, |event| event.missing))
+    or_on_panic(0, || event.map_or(0, |event| event.missing))
 }
 
 /// Returns the result for each seed of a SEEDS_TRIED or a successful `gossip_pool_join_async`, or
@@ -435,7 +435,7 @@ pub extern "C" fn gossip_event_missing(event: Option<&gossip_event_t>) -> usize 
 /// Memory: lives as long as `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_joined(event: Option<&gossip_event_t>) -> Option<&gossip_joined_t> {
-    getter(None, || event?.joined.as_deref())
+    or_on_panic(None, || event?.joined.as_deref())
 }
 
 /// Returns the entry of an ENTRY event. It is NULL if you should read the whole map, and for other
@@ -444,7 +444,7 @@ pub extern "C" fn gossip_event_joined(event: Option<&gossip_event_t>) -> Option<
 /// Memory: lives as long as `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_entry(event: Option<&gossip_event_t>) -> Option<&gossip_entry_t> {
-    getter(None, || event?.entry.as_deref())
+    or_on_panic(None, || event?.entry.as_deref())
 }
 
 /// Returns the record of a LOG event, or NULL.
@@ -452,7 +452,7 @@ pub extern "C" fn gossip_event_entry(event: Option<&gossip_event_t>) -> Option<&
 /// Memory: lives as long as `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_record(event: Option<&gossip_event_t>) -> Option<&gossip_record_t> {
-    getter(None, || event?.record.as_deref())
+    or_on_panic(None, || event?.record.as_deref())
 }
 
 /// Frees an event. An unanswered question gets its default answer immediately, and an unanswered
@@ -467,7 +467,7 @@ pub extern "C" fn gossip_event_free(event: Option<Box<gossip_event_t>>) {
         .is_none_or(|event| event.answer.is_none() && event.request.is_none() && event.outcome.is_none());
     let free = || event.into_iter().for_each(gossip_event_t::free);
     if is_plain {
-        return getter((), free);
+        return or_on_panic((), free);
     }
     uncancellable(None, || {
         free();

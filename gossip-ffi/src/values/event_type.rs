@@ -4,7 +4,7 @@ use std::ffi::{CStr, c_char};
 
 use gossip_core::{EventKind, EventKinds};
 
-use crate::boundary::entry::getter;
+use crate::boundary::entry::or_on_panic;
 
 /// The types of events. A name such as `member` stands for the getter `gossip_event_member`. The
 /// numbers never change; ignore types that you don't know.
@@ -133,7 +133,7 @@ pub(crate) fn kinds_of(mask: u64) -> EventKinds {
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_type_name(event_type: i32) -> *const c_char {
     let kind = || usize::try_from(event_type).ok().and_then(|index| TYPES.get(index));
-    getter(c"unknown", || kind().map_or(c"unknown", |(_, name, _)| name)).as_ptr()
+    or_on_panic(c"unknown", || kind().map_or(c"unknown", |(_, name, _)| name)).as_ptr()
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::mem::MaybeUninit;
 
 use gossip_core::{Explanation, NodeName, PathState};
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, c_text};
 use crate::boundary::pointers::{required, write_optional};
 use crate::boundary::status::gossip_status_t;
@@ -60,7 +60,7 @@ use gossip_path_t::*;
 /// Memory: the string lives as long as `explanation`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_explanation_text(explanation: Option<&gossip_explanation_t>) -> *const c_char {
-    getter(c"".as_ptr(), || explanation.map_or(c"".as_ptr(), |explanation| explanation.text.as_ptr()))
+    or_on_panic(c"".as_ptr(), || explanation.map_or(c"".as_ptr(), |explanation| explanation.text.as_ptr()))
 }
 
 /// Returns the member in the state that is explained, or NULL for NULL.
@@ -70,7 +70,7 @@ pub extern "C" fn gossip_explanation_text(explanation: Option<&gossip_explanatio
 pub extern "C" fn gossip_explanation_member(
     explanation: Option<&gossip_explanation_t>,
 ) -> *const gossip_member_t {
-    getter(std::ptr::null(), || {
+    or_on_panic(std::ptr::null(), || {
         explanation.map_or(std::ptr::null(), |explanation| &raw const explanation.member)
     })
 }
@@ -89,7 +89,7 @@ pub extern "C" fn gossip_explanation_path(explanation: Option<&gossip_explanatio
         PathState::Cut => GOSSIP_PATH_CUT,
         _ => GOSSIP_PATH_UNKNOWN,
     };
-    getter(-1, || explanation.map_or(-1, |explanation| number(explanation.inner.path) as i32))
+    or_on_panic(-1, || explanation.map_or(-1, |explanation| number(explanation.inner.path) as i32))
 }
 
 /// Returns durations in nanoseconds, or -1 where they don't apply. `since_ns` is the time since the
@@ -126,7 +126,7 @@ pub extern "C-unwind" fn gossip_explanation_times(
 /// Memory: borrows `explanation`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_explanation_accuser_count(explanation: Option<&gossip_explanation_t>) -> usize {
-    getter(0, || explanation.map_or(0, |explanation| explanation.suspecters.len()))
+    or_on_panic(0, || explanation.map_or(0, |explanation| explanation.suspecters.len()))
 }
 
 /// Returns the name of the suspecting member at `index`. The member that started the suspicion
@@ -154,5 +154,5 @@ pub extern "C-unwind" fn gossip_explanation_accuser_at(
 /// Memory: frees `explanation`, its strings and its member. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_explanation_free(explanation: Option<Box<gossip_explanation_t>>) {
-    getter((), || drop(explanation));
+    or_on_panic((), || drop(explanation));
 }

@@ -5,7 +5,7 @@ use std::mem::MaybeUninit;
 
 use gossip_core::Joined;
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, c_text};
 use crate::boundary::pointers::{required, write_optional};
 use crate::boundary::status::gossip_status_t;
@@ -34,7 +34,7 @@ impl From<Joined> for gossip_joined_t {
 /// Memory: borrows `joined`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_joined_len(joined: Option<&gossip_joined_t>) -> usize {
-    getter(0, || joined.map_or(0, |joined| joined.addrs.len()))
+    or_on_panic(0, || joined.map_or(0, |joined| joined.addrs.len()))
 }
 
 /// Returns the number of addresses with which state was exchanged, or 0 for NULL.
@@ -42,7 +42,7 @@ pub extern "C" fn gossip_joined_len(joined: Option<&gossip_joined_t>) -> usize {
 /// Memory: borrows `joined`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_joined_reached(joined: Option<&gossip_joined_t>) -> usize {
-    getter(0, || joined.map_or(0, |joined| joined.reached))
+    or_on_panic(0, || joined.map_or(0, |joined| joined.reached))
 }
 
 /// Returns the number of addresses that were skipped, or 0 for NULL. If a host name has more than
@@ -51,7 +51,7 @@ pub extern "C" fn gossip_joined_reached(joined: Option<&gossip_joined_t>) -> usi
 /// Memory: borrows `joined`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_joined_untried(joined: Option<&gossip_joined_t>) -> usize {
-    getter(0, || joined.map_or(0, |joined| joined.untried))
+    or_on_panic(0, || joined.map_or(0, |joined| joined.untried))
 }
 
 /// Returns the address at `index`; those that were reached come first. If the seed didn't resolve,
@@ -81,5 +81,5 @@ pub extern "C-unwind" fn gossip_joined_at(
 /// Memory: frees `joined` and its strings. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_joined_free(joined: Option<Box<gossip_joined_t>>) {
-    getter((), || drop(joined));
+    or_on_panic((), || drop(joined));
 }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use gossip_core::{Member, Node, State, View};
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::pointers::{
     bytes, copy_out, required, terminated, terminated_ptr, write_handle, write_out,
 };
@@ -112,7 +112,7 @@ fn text_ptr<'a>(
     part: impl FnOnce(&'a Texts) -> &'a [u8],
     len: Option<&mut MaybeUninit<usize>>,
 ) -> *const u8 {
-    terminated_ptr(getter(None, || Some(part(member?.texts()))), len).cast()
+    terminated_ptr(or_on_panic(None, || Some(part(member?.texts()))), len).cast()
 }
 
 /// Returns the number of members in a snapshot, or 0 for NULL.
@@ -120,7 +120,7 @@ fn text_ptr<'a>(
 /// Memory: borrows `members`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_members_len(members: Option<&gossip_members_t>) -> usize {
-    getter(0, || members.map_or(0, |members| members.list.members.len()))
+    or_on_panic(0, || members.map_or(0, |members| members.list.members.len()))
 }
 
 /// Returns a number that increases with every change, so two snapshots of a pool with the same
@@ -129,7 +129,7 @@ pub extern "C" fn gossip_members_len(members: Option<&gossip_members_t>) -> usiz
 /// Memory: borrows `members`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_members_version(members: Option<&gossip_members_t>) -> u64 {
-    getter(0, || members.map_or(0, |members| members.list.version))
+    or_on_panic(0, || members.map_or(0, |members| members.list.version))
 }
 
 /// Returns the member at `index`, sorted by name, or NULL if `index` is out of range.
@@ -140,7 +140,7 @@ pub extern "C" fn gossip_members_get(
     members: Option<&gossip_members_t>,
     index: usize,
 ) -> Option<&gossip_member_t> {
-    getter(None, || members?.list.members.get(index))
+    or_on_panic(None, || members?.list.members.get(index))
 }
 
 /// Returns the member whose name is the `len` bytes at `name`, or NULL.
@@ -153,7 +153,7 @@ pub unsafe extern "C" fn gossip_members_find(
     name: *const c_char,
     len: usize,
 ) -> Option<&gossip_member_t> {
-    getter(None, || {
+    or_on_panic(None, || {
         // SAFETY: the header's rule for bytes.
         let name = unsafe { bytes(name.cast::<c_void>(), len, "name") }.ok()?;
         let members = &members?.list.members;
@@ -167,7 +167,7 @@ pub unsafe extern "C" fn gossip_members_find(
 /// Memory: frees `members` and its contents. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_members_free(members: Option<Box<gossip_members_t>>) {
-    getter((), || drop(members));
+    or_on_panic((), || drop(members));
 }
 
 /// Copies a member into a snapshot of its own, so that it outlives its callback, event or snapshot.
@@ -234,7 +234,7 @@ pub extern "C-unwind" fn gossip_member_addr(
 /// Memory: borrows `member`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_member_state(member: Option<&gossip_member_t>) -> i32 {
-    getter(-1, || member.map_or(-1, |member| member.member.state as i32))
+    or_on_panic(-1, || member.map_or(-1, |member| member.member.state as i32))
 }
 
 /// Returns the incarnation number of the member's state and metadata, or 0 for NULL.
@@ -242,7 +242,7 @@ pub extern "C" fn gossip_member_state(member: Option<&gossip_member_t>) -> i32 {
 /// Memory: borrows `member`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_member_incarnation(member: Option<&gossip_member_t>) -> u32 {
-    getter(0, || member.map_or(0, |member| member.member.incarnation))
+    or_on_panic(0, || member.map_or(0, |member| member.member.incarnation))
 }
 
 /// Returns six version numbers: the lowest, highest and current version of memberlist's protocol,
@@ -276,5 +276,5 @@ pub extern "C" fn gossip_state_name(state: i32) -> *const c_char {
         Some(State::Left) => c"left",
         None => c"unknown",
     };
-    getter(c"unknown", name).as_ptr()
+    or_on_panic(c"unknown", name).as_ptr()
 }

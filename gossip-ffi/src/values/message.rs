@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 use gossip_core::{Delivery, NodeName, UserMessage};
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::failure::Failure;
 use crate::boundary::pointers::{required, terminated, terminated_ptr, write_optional, write_out};
 use crate::boundary::status::Status::GOSSIP_ERR_NOT_FOUND;
@@ -65,7 +65,7 @@ fn name_ptr(
     which: impl FnOnce(&Names) -> &[u8],
     len: Option<&mut MaybeUninit<usize>>,
 ) -> *const c_char {
-    terminated_ptr(getter(None, || Some(which(message?.names()))), len)
+    terminated_ptr(or_on_panic(None, || Some(which(message?.names()))), len)
 }
 
 /// Returns the source address. For a datagram it is the sender's gossip port, and for a reliable
@@ -102,7 +102,7 @@ pub extern "C" fn gossip_message_sender_name(
 /// Memory: borrows `message`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_message_pool_id(message: Option<&gossip_message_t>) -> i32 {
-    getter(-1, || message.map_or(-1, |message| message.message.pool.0.into()))
+    or_on_panic(-1, || message.map_or(-1, |message| message.message.pool.0.into()))
 }
 
 /// Returns 1 for a reliable message. Returns 0 for datagrams and for broadcasts, even if a
@@ -111,7 +111,7 @@ pub extern "C" fn gossip_message_pool_id(message: Option<&gossip_message_t>) -> 
 /// Memory: borrows `message`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_message_is_reliable(message: Option<&gossip_message_t>) -> i32 {
-    getter(0, || message.is_some_and(gossip_message_t::is_reliable).into())
+    or_on_panic(0, || message.is_some_and(gossip_message_t::is_reliable).into())
 }
 
 /// Returns 1 if the message was encrypted, and 0 otherwise.
@@ -119,7 +119,7 @@ pub extern "C" fn gossip_message_is_reliable(message: Option<&gossip_message_t>)
 /// Memory: borrows `message`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_message_is_encrypted(message: Option<&gossip_message_t>) -> i32 {
-    getter(0, || message.is_some_and(|message| message.message.encrypted).into())
+    or_on_panic(0, || message.is_some_and(|message| message.message.encrypted).into())
 }
 
 /// Returns the arrival time in nanoseconds since the start of the node, on a monotonic clock, or 0
@@ -128,7 +128,7 @@ pub extern "C" fn gossip_message_is_encrypted(message: Option<&gossip_message_t>
 /// Memory: borrows `message`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_message_received_ns(message: Option<&gossip_message_t>) -> u64 {
-    getter(0, || message.map_or(0, |message| message.message.at.as_nanos()))
+    or_on_panic(0, || message.map_or(0, |message| message.message.at.as_nanos()))
 }
 
 /// Returns the name of the member that started a relayed broadcast, in the format of

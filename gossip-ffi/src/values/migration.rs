@@ -5,7 +5,7 @@ use std::mem::MaybeUninit;
 
 use gossip_core::{MigrationReport, NodeName};
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, c_text};
 use crate::boundary::pointers::{required, write_optional};
 use crate::boundary::status::gossip_status_t;
@@ -58,7 +58,7 @@ impl gossip_migration_t {
 /// Memory: the string lives as long as `report`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_migration_text(report: Option<&gossip_migration_t>) -> *const c_char {
-    getter(c"".as_ptr(), || report.map_or(c"".as_ptr(), |report| report.text.as_ptr()))
+    or_on_panic(c"".as_ptr(), || report.map_or(c"".as_ptr(), |report| report.text.as_ptr()))
 }
 
 /// Returns the number of members in a `gossip_migration_part_t`, or 0 for unknown parts and for
@@ -67,7 +67,7 @@ pub extern "C" fn gossip_migration_text(report: Option<&gossip_migration_t>) -> 
 /// Memory: borrows `report`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_migration_count(report: Option<&gossip_migration_t>, part: i32) -> usize {
-    getter(0, || report.map_or(0, |report| report.part(part).len()))
+    or_on_panic(0, || report.map_or(0, |report| report.part(part).len()))
 }
 
 /// Returns the name of the member at `index` in a `gossip_migration_part_t`.
@@ -94,5 +94,5 @@ pub extern "C-unwind" fn gossip_migration_at(
 /// Memory: frees `report` and its strings. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_migration_free(report: Option<Box<gossip_migration_t>>) {
-    getter((), || drop(report));
+    or_on_panic((), || drop(report));
 }

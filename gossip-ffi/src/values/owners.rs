@@ -5,7 +5,7 @@ use std::slice;
 
 use gossip_core::pool::api::rendezvous::first_owners;
 
-use crate::boundary::entry::getter;
+use crate::boundary::entry::or_on_panic;
 use crate::boundary::pointers::{bytes, list};
 use crate::values::members::gossip_member_t;
 
@@ -27,7 +27,7 @@ pub unsafe extern "C" fn gossip_owners(
     order: *mut usize,
     cap: usize,
 ) -> usize {
-    getter(0, || {
+    or_on_panic(0, || {
         // SAFETY: the header's rule for bytes.
         let Ok(key) = (unsafe { bytes(key, key_len, "key") }) else { return 0 };
         // SAFETY: the header's rule for arrays.

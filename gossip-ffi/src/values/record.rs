@@ -5,7 +5,7 @@ use std::time::SystemTime;
 
 use gossip_core::{LogLevel, PoolId, Record};
 
-use crate::boundary::entry::getter;
+use crate::boundary::entry::or_on_panic;
 use crate::boundary::failure::{Failure, c_text};
 use crate::boundary::status::Status::GOSSIP_ERR_INVALID_ARG;
 
@@ -77,7 +77,7 @@ pub extern "C" fn gossip_log_level_name(level: i32) -> *const c_char {
         Some(LogLevel::Trace) => c"trace",
         None => c"unknown",
     };
-    getter(c"unknown", name).as_ptr()
+    or_on_panic(c"unknown", name).as_ptr()
 }
 
 /// Returns the `gossip_log_level_t` of a record, or GOSSIP_LOG_OFF for NULL.
@@ -85,7 +85,7 @@ pub extern "C" fn gossip_log_level_name(level: i32) -> *const c_char {
 /// Memory: borrows `record`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_record_level(record: Option<&gossip_record_t>) -> i32 {
-    getter(LogLevel::Off as i32, || record.map_or(LogLevel::Off, |record| record.level) as i32)
+    or_on_panic(LogLevel::Off as i32, || record.map_or(LogLevel::Off, |record| record.level) as i32)
 }
 
 /// Returns the module that logged the record, such as `gossip_core::pool`. Empty for NULL.
@@ -93,7 +93,7 @@ pub extern "C" fn gossip_record_level(record: Option<&gossip_record_t>) -> i32 {
 /// Memory: lives as long as `record`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_record_target(record: Option<&gossip_record_t>) -> *const c_char {
-    getter(c"", || record.map_or(c"", |record| &record.target)).as_ptr()
+    or_on_panic(c"", || record.map_or(c"", |record| &record.target)).as_ptr()
 }
 
 /// Returns a short, fixed text that says what happened. Empty for NULL.
@@ -101,7 +101,7 @@ pub extern "C" fn gossip_record_target(record: Option<&gossip_record_t>) -> *con
 /// Memory: lives as long as `record`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_record_message(record: Option<&gossip_record_t>) -> *const c_char {
-    getter(c"", || record.map_or(c"", |record| &record.message)).as_ptr()
+    or_on_panic(c"", || record.map_or(c"", |record| &record.message)).as_ptr()
 }
 
 /// Returns the details as `key=value` pairs, separated by spaces. Values with spaces, quotes or
@@ -110,7 +110,7 @@ pub extern "C" fn gossip_record_message(record: Option<&gossip_record_t>) -> *co
 /// Memory: lives as long as `record`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_record_fields(record: Option<&gossip_record_t>) -> *const c_char {
-    getter(c"", || record.map_or(c"", |record| &record.fields)).as_ptr()
+    or_on_panic(c"", || record.map_or(c"", |record| &record.fields)).as_ptr()
 }
 
 /// Returns the id of the pool that a record is about, or -1.
@@ -118,7 +118,7 @@ pub extern "C" fn gossip_record_fields(record: Option<&gossip_record_t>) -> *con
 /// Memory: borrows `record`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_record_pool(record: Option<&gossip_record_t>) -> i32 {
-    getter(-1, || record.and_then(|record| record.pool).map_or(-1, |pool| pool.0.into()))
+    or_on_panic(-1, || record.and_then(|record| record.pool).map_or(-1, |pool| pool.0.into()))
 }
 
 /// Returns when the record was logged, in nanoseconds since 1970 (UTC), or 0 for NULL.
@@ -126,7 +126,7 @@ pub extern "C" fn gossip_record_pool(record: Option<&gossip_record_t>) -> i32 {
 /// Memory: borrows `record`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_record_time_ns(record: Option<&gossip_record_t>) -> i64 {
-    getter(0, || {
+    or_on_panic(0, || {
         let since = record.and_then(|record| record.time.duration_since(SystemTime::UNIX_EPOCH).ok());
         since.map_or(0, |since| i64::try_from(since.as_nanos()).unwrap_or(i64::MAX))
     })

@@ -6,7 +6,7 @@ use std::sync::PoisonError;
 use bytes::Bytes;
 use gossip_core::{Answer, MAX_REQUEST_LEN, Reply};
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::failure::Failure;
 use crate::boundary::handle::check_origin;
 use crate::boundary::pointers::{bytes, bytes_up_to, required, text};
@@ -65,7 +65,7 @@ impl gossip_event_t {
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_deadline_ms(event: Option<&gossip_event_t>) -> i32 {
-    getter(-1, || {
+    or_on_panic(-1, || {
         let left = event.filter(|event| event.origin.is_here()).and_then(|event| match &event.answer {
             Some(answer) => {
                 answer.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(Answer::time_left)

@@ -5,7 +5,7 @@ use std::sync::PoisonError;
 
 use gossip_core::{Diagnosis, MigrationReport, Response};
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, gossip_error_t};
 use crate::boundary::handle::check_origin;
 use crate::boundary::pointers::{required, write_handle};
@@ -52,7 +52,7 @@ pub extern "C-unwind" fn gossip_event_result(
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_delivery(event: Option<&gossip_event_t>) -> i32 {
-    getter(0, || event.map_or(0, |event| event.delivery))
+    or_on_panic(0, || event.map_or(0, |event| event.delivery))
 }
 
 /// Returns the `gossip_readiness_t` of a successful `gossip_pool_wait_ready_async`, or 0.
@@ -60,7 +60,7 @@ pub extern "C" fn gossip_event_delivery(event: Option<&gossip_event_t>) -> i32 {
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_event_readiness(event: Option<&gossip_event_t>) -> i32 {
-    getter(0, || event.and_then(|event| event.outcome.as_ref()?.readiness).map_or(0, readiness_code))
+    or_on_panic(0, || event.and_then(|event| event.outcome.as_ref()?.readiness).map_or(0, readiness_code))
 }
 
 /// Takes the connection of a successful `gossip_pool_dial_async` out of its event. `flags` is a

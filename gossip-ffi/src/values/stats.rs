@@ -5,7 +5,7 @@ use std::mem::MaybeUninit;
 
 use gossip_core::QueueStats;
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::failure::{Failure, c_text};
 use crate::boundary::pointers::{required, text, write_optional, write_out};
 use crate::boundary::status::Status::GOSSIP_ERR_NOT_FOUND;
@@ -27,7 +27,7 @@ impl gossip_stats_t {
 /// Memory: borrows `stats`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_stats_len(stats: Option<&gossip_stats_t>) -> usize {
-    getter(0, || stats.map_or(0, |stats| stats.rows.len()))
+    or_on_panic(0, || stats.map_or(0, |stats| stats.rows.len()))
 }
 
 /// Returns the name and value of the counter at `index`. Each out-parameter may be NULL.
@@ -76,7 +76,7 @@ pub unsafe extern "C-unwind" fn gossip_stats_find(
 /// Memory: frees `stats` and the names. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_stats_free(stats: Option<Box<gossip_stats_t>>) {
-    getter((), || drop(stats));
+    or_on_panic((), || drop(stats));
 }
 
 /// Writes the numbers of a queue, in the order of its fields.

@@ -3,7 +3,7 @@
 use std::ffi::{CStr, c_char};
 use std::mem::MaybeUninit;
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::failure::Failure;
 use crate::boundary::pointers::write_out;
 use crate::boundary::status::Status::*;
@@ -82,7 +82,7 @@ fn find(status: gossip_status_t) -> Option<&'static Row> {
 /// Memory: the string is static. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_status_name(status: gossip_status_t) -> *const c_char {
-    getter(c"GOSSIP_ERR_UNKNOWN", || find(status).map_or(c"GOSSIP_ERR_UNKNOWN", |row| row.name)).as_ptr()
+    or_on_panic(c"GOSSIP_ERR_UNKNOWN", || find(status).map_or(c"GOSSIP_ERR_UNKNOWN", |row| row.name)).as_ptr()
 }
 
 /// Returns a short description of a code. The error object of a call has more details.
@@ -90,7 +90,7 @@ pub extern "C" fn gossip_status_name(status: gossip_status_t) -> *const c_char {
 /// Memory: the string is static. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_status_message(status: gossip_status_t) -> *const c_char {
-    getter(c"unknown status", || find(status).map_or(c"unknown status", |row| row.message)).as_ptr()
+    or_on_panic(c"unknown status", || find(status).map_or(c"unknown status", |row| row.message)).as_ptr()
 }
 
 /// Returns 1 if the same call may succeed later, for example after a timeout, and 0 otherwise. This
@@ -99,7 +99,7 @@ pub extern "C" fn gossip_status_message(status: gossip_status_t) -> *const c_cha
 /// Memory: none. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_status_is_retriable(status: gossip_status_t) -> i32 {
-    getter(0, || find(status).is_some_and(|row| row.is_retriable).into())
+    or_on_panic(0, || find(status).is_some_and(|row| row.is_retriable).into())
 }
 
 /// Returns the number of status codes, for binding generators.
@@ -107,7 +107,7 @@ pub extern "C" fn gossip_status_is_retriable(status: gossip_status_t) -> i32 {
 /// Memory: none. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_status_count() -> usize {
-    getter(0, || TABLE.len())
+    or_on_panic(0, || TABLE.len())
 }
 
 /// Returns the code at `index`, from 0 to `gossip_status_count()` - 1.

@@ -2,7 +2,7 @@
 
 use std::ffi::{CStr, c_char};
 
-use crate::boundary::entry::{getter, uncancellable};
+use crate::boundary::entry::{or_on_panic, uncancellable};
 use crate::boundary::failure::Failure;
 use crate::boundary::status::Status::GOSSIP_ERR_ABI_MISMATCH;
 use crate::boundary::status::gossip_status_t;
@@ -37,7 +37,7 @@ const fn number(text: &str) -> u32 {
 /// Memory: the string is static. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_version_string() -> *const c_char {
-    getter(c"", || VERSION).as_ptr()
+    or_on_panic(c"", || VERSION).as_ptr()
 }
 
 /// Returns the version of the loaded library as major * 1000000 + minor * 1000 + patch.
@@ -45,7 +45,7 @@ pub extern "C" fn gossip_version_string() -> *const c_char {
 /// Memory: none. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_version_number() -> u32 {
-    getter(0, || {
+    or_on_panic(0, || {
         const MAJOR: u32 = number(env!("CARGO_PKG_VERSION_MAJOR"));
         const MINOR: u32 = number(env!("CARGO_PKG_VERSION_MINOR"));
         const PATCH: u32 = number(env!("CARGO_PKG_VERSION_PATCH"));
@@ -58,7 +58,7 @@ pub extern "C" fn gossip_version_number() -> u32 {
 /// Memory: none. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
 pub extern "C" fn gossip_abi_version() -> u32 {
-    getter(0, || gossip_abi_t::GOSSIP_ABI_VERSION as u32)
+    or_on_panic(0, || gossip_abi_t::GOSSIP_ABI_VERSION as u32)
 }
 
 /// Checks that the loaded library is compatible with this header. Pass `GOSSIP_ABI_VERSION`.

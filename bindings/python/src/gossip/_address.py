@@ -23,8 +23,8 @@ __all__ = [
     "direct",
     "is_address",
     "joined",
-    "limit",
     "name_of",
+    "optional_seconds",
     "seconds",
     "split",
 ]
@@ -66,7 +66,7 @@ def count(value: int, name: str) -> int:
     return value
 
 
-def limit(timeout: Seconds | None) -> float | None:
+def optional_seconds(timeout: Seconds | None) -> float | None:
     """Converts a timeout to seconds. `None` means no limit."""
     return None if timeout is None else seconds(timeout)
 

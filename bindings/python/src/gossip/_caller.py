@@ -3,7 +3,7 @@
 from typing import Any
 
 from ._delegate import Delegate
-from ._events import KINDS, Call, event, fields
+from ._events import KINDS, RawEvent, event, fields
 from ._types import Member
 from .errors import Rejected
 
@@ -24,7 +24,7 @@ class HookCaller:
         self.errors: int = 0
         self._delegate = delegate
 
-    def call(self, call: Call) -> None:
+    def call(self, call: RawEvent) -> None:
         """Calls a hook that is a plain function."""
         try:
             if not self.is_expired(call):
@@ -33,24 +33,24 @@ class HookCaller:
         except BaseException as error:
             self.fail(call, error)
 
-    def is_expired(self, call: Call) -> bool:
+    def is_expired(self, call: RawEvent) -> bool:
         """Whether this is a question for which the pool has already used the default."""
         return call[3] is not None and call[3].time_left() <= 0
 
-    def begin(self, call: Call) -> Any:
+    def begin(self, call: RawEvent) -> Any:
         """Calls the hook, and returns its result, which may be a coroutine."""
         hook, _, args, _ = call
         if hook == "merge_remote_state" and hook not in self.hooks:
             hook = "merge_remote_state_from"
         elif hook == "notify_overflow" and hook not in self.hooks:
-            from ._logging import delegates, safely
+            from ._logging import delegates, log_safely
 
             text = "pool %d: %d events were dropped because the hooks are too slow; raise message_queue_depth"
-            return safely(delegates.warning, text, self.pool_id, *args)
+            return log_safely(delegates.warning, text, self.pool_id, *args)
         method = getattr(self._delegate, hook)
         return method(event(call)) if hook in _EVENT_HOOKS else method(*_arguments(hook, args))
 
-    def finish(self, call: Call, reply: Any) -> None:
+    def finish(self, call: RawEvent, reply: Any) -> None:
         """Answers a question with the hook's result. Raises `TypeError` if that isn't a valid answer."""
         hook, _, _, answer = call
         if answer is None:
@@ -70,7 +70,7 @@ class HookCaller:
             case _:
                 raise TypeError(f"{hook} must not return {reply!r}")
 
-    def fail(self, call: Call, error: BaseException) -> None:
+    def fail(self, call: RawEvent, error: BaseException) -> None:
         """Handles an exception of the hook."""
         hook, _, _, answer = call
         if answer is not None and isinstance(error, Rejected):
@@ -87,11 +87,11 @@ class HookCaller:
             elif answer is not None:
                 answer.refuse(f"{hook} raised {type(error).__name__}")
 
-    def report(self, call: Call, error: BaseException) -> None:
+    def report(self, call: RawEvent, error: BaseException) -> None:
         """Logs an exception of the hook."""
-        from ._logging import delegates, safely
+        from ._logging import delegates, log_safely
 
-        safely(lambda: delegates.error("pool %d: %s raised an exception", self.pool_id, call[0], exc_info=error))
+        log_safely(lambda: delegates.error("pool %d: %s raised an exception", self.pool_id, call[0], exc_info=error))
 
 
 def _arguments(hook: str, args: tuple[Any, ...]) -> tuple[Any, ...]:

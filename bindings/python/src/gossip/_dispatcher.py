@@ -9,11 +9,11 @@ from typing import Protocol, TypeVar
 
 from . import _core
 from ._caller import HookCaller
-from ._events import Call
+from ._events import RawEvent
 from ._signal_mask import with_signals_blocked
 from ._wait import SLICE, monotonic
 
-__all__ = ["HOOKS_END", "Dispatcher", "AnyDispatcher", "current_hook_runner", "waiting_for"]
+__all__ = ["HOOKS_END", "AnyDispatcher", "Dispatcher", "current_hook_runner", "waiting_for"]
 
 T = TypeVar("T")
 
@@ -91,7 +91,7 @@ class Dispatcher:
         self._threads.append(thread)
         thread.start()
 
-    def _serve(self, call: Call) -> None:
+    def _serve(self, call: RawEvent) -> None:
         self._caller.call(call)
         if call[0] == "merge_remote_state":
             with self._merging:
@@ -102,7 +102,7 @@ class Dispatcher:
 class _HookThread(threading.Thread):
     """Calls the hooks for the items of one queue."""
 
-    def __init__(self, queue: _core.Events, serve: Callable[[Call], None], name: str) -> None:
+    def __init__(self, queue: _core.Events, serve: Callable[[RawEvent], None], name: str) -> None:
         super().__init__(name=name, daemon=True)
         self._queue = queue
         self._serve = weakref.WeakMethod(serve)
@@ -122,7 +122,7 @@ class _HookThread(threading.Thread):
             self.owner = None
 
 
-def _each(serve: Callable[[Call], None], batch: list[Call]) -> None:
+def _each(serve: Callable[[RawEvent], None], batch: list[RawEvent]) -> None:
     for call in batch:
         serve(call)
 

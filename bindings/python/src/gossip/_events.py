@@ -263,7 +263,7 @@ Dropped: TypeAlias = MemberConflict | Message | RemoteState | PingCompleted
 Event: TypeAlias = Kept | Dropped | Overflow
 """Any event of a subscription."""
 
-Call: TypeAlias = tuple[str, int, tuple[Any, ...], Any]
+RawEvent: TypeAlias = tuple[str, int, tuple[Any, ...], Any]
 """An event or question from the core: hook name, pool id, fields, and the `Answer` of a question."""
 
 MEMBERSHIP: tuple[type, ...] = (
@@ -326,7 +326,7 @@ def fields(hook: str, args: tuple[Any, ...]) -> dict[str, Any]:
     return values
 
 
-def event(call: Call) -> Event:
+def event(call: RawEvent) -> Event:
     """Converts an event of the core."""
     hook, pool_id, args, _ = call
     if hook == "notify_msg":
@@ -337,6 +337,6 @@ def event(call: Call) -> Event:
     return made
 
 
-def message(call: Call) -> Message | None:
+def message(call: RawEvent) -> Message | None:
     """Converts a message of the core, and skips an overflow."""
     return Message._from_core(call[1], call[2]) if call[0] == "notify_msg" else None

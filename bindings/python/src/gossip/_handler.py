@@ -68,12 +68,12 @@ class TopicHandler:
         """Fails a request because of an exception."""
         if isinstance(error, Rejected):
             return responder.fail(_text_of(error))
-        from ._logging import delegates, safely
+        from ._logging import delegates, log_safely
 
         self._pool._caller.errors += 1
         try:
             text = "pool %d: the handler of topic %r raised an exception; the request has failed"
-            safely(lambda: delegates.error(text, self.pool_id, self.topic, exc_info=error))
+            log_safely(lambda: delegates.error(text, self.pool_id, self.topic, exc_info=error))
         finally:
             responder.fail(f"{type(error).__name__}: {_text_of(error)}".removesuffix(": "))
 

@@ -12,7 +12,7 @@ from ._proxy import Proxies
 from ._share import Channel, SharedListener
 from ._socket import NO_DESCRIPTOR, QueueSocket, calling_package
 from ._types import HostPort
-from ._wait import deadline_of, left
+from ._wait import deadline_of, seconds_until
 
 if TYPE_CHECKING:
     import ssl
@@ -112,7 +112,7 @@ class Listener(QueueSocket[tuple[int, Any]]):
             return self._take(timeout)
         deadline = deadline_of(timeout)
         while (admitted := self._proxies.admit(*self._take(timeout))) is None:
-            if timeout and (timeout := left(deadline)) == 0:
+            if timeout and (timeout := seconds_until(deadline)) == 0:
                 raise TimeoutError("timed out")
         return admitted
 

@@ -18,7 +18,7 @@ from ._signal_mask import with_signals_blocked
 from ._weakset import SafeWeakSet
 from .errors import ClosedError
 
-__all__ = ["TRACE", "delegates", "flush", "follow", "nodes", "safely"]
+__all__ = ["TRACE", "delegates", "flush", "follow", "log_safely", "nodes"]
 
 nodes = logging.getLogger("gossip")
 delegates = logging.getLogger("gossip.delegate")
@@ -68,13 +68,13 @@ class _Bridge:
         """Waits for records, and passes them to `logging`. Returns whether there were any."""
         rows, lost = with_signals_blocked(self.log.take, 256, timeout)
         for row in rows:
-            safely(_emit, row)
+            log_safely(_emit, row)
         if lost:
-            safely(nodes.warning, "%d log records were dropped because the handlers are too slow; log less", lost)
+            log_safely(nodes.warning, "%d log records were dropped because the handlers are too slow; log less", lost)
         return bool(rows)
 
 
-def safely(log: Callable[..., object], *args: Any) -> None:
+def log_safely(log: Callable[..., object], *args: Any) -> None:
     """Calls a logging function, and survives filters and handlers that raise exceptions."""
     try:
         log(*args)
@@ -120,7 +120,7 @@ def _set(node: BaseNode, level: int, log: _core.Log) -> None:
     except ClosedError:
         pass
     except Exception as error:
-        safely(nodes.warning, "%s could not set its log level: %s", node.node_name, error)
+        log_safely(nodes.warning, "%s could not set its log level: %s", node.node_name, error)
 
 
 def _configured_level() -> int:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Self, TypeVar, final
 from weakref import WeakMethod
 
 from . import _core, _lifecycle
-from ._address import Seconds, check_id, limit
+from ._address import Seconds, check_id, optional_seconds
 from ._base_node import BaseNode
 from ._caller import HookCaller
 from ._config import Config, PoolConfig, Unset
@@ -190,7 +190,7 @@ class Gossip(BaseNode, EventSource):
 
     def leave(self, timeout: Seconds | None = None) -> None:
         """Leaves all pools. The default timeout is `Config.leave_timeout`."""
-        self._core.leave(limit(self._config.leave_timeout if timeout is None else timeout))
+        self._core.leave(optional_seconds(self._config.leave_timeout if timeout is None else timeout))
 
     def shutdown(self, timeout: Seconds | None = 5.0) -> None:
         """Frees the port, threads and file descriptors, and wakes all waiting calls.
@@ -201,7 +201,7 @@ class Gossip(BaseNode, EventSource):
         # Hooks must not wait for each other.
         if self._ended and (monotonic() >= self._hooks_end or current_hook_runner.get() is not None):
             return
-        wait = limit(timeout)
+        wait = optional_seconds(timeout)
         latest = float("inf") if wait is None else monotonic() + wait
         if self._ended:
             # A hook or another thread has shut the node down, and the program may end after this call.
@@ -238,9 +238,9 @@ class Gossip(BaseNode, EventSource):
             self._leave_gracefully()
         # A failed leave must not hide the block's own exception. Ctrl-C isn't caught, and cuts the leave short.
         except Exception as failure:
-            from ._logging import nodes, safely
+            from ._logging import log_safely, nodes
 
-            safely(nodes.warning, "%s could not leave its pools: %s", self.node_name, failure)
+            log_safely(nodes.warning, "%s could not leave its pools: %s", self.node_name, failure)
         finally:
             self.close()
 

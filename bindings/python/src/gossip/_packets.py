@@ -7,8 +7,7 @@ from collections.abc import Iterator
 from typing import Any, cast, final
 
 from . import _core
-from ._address import Seconds, Target, split
-from ._address import limit as time_limit
+from ._address import Seconds, Target, optional_seconds, split
 from ._socket import ClosedSource, QueueSocket
 from ._types import HostPort, Member, Packet, host_port
 from .errors import ClosedError, MessageTooLargeError
@@ -47,7 +46,7 @@ class Packets(QueueSocket[tuple[bytes, Any]]):
     def get(self, timeout: Seconds | None = None) -> Packet:
         """Waits for a datagram, by default without a time limit. Raises `TimeoutError`."""
         try:
-            data, address = self._next(time_limit(timeout))
+            data, address = self._next(optional_seconds(timeout))
         except BlockingIOError:
             raise TimeoutError("timed out") from None
         return Packet(data=data, address=host_port(address))

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
 from . import _core
-from ._address import Endpoint, Peer, Seconds, Target, as_bytes, count, limit, seconds
+from ._address import Endpoint, Peer, Seconds, Target, as_bytes, count, optional_seconds, seconds
 from ._arguments import (
     as_predicate,
     check_topic,
@@ -20,13 +20,13 @@ from ._base_pool import BasePool
 from ._caller import HookCaller
 from ._config import PoolConfig
 from ._dispatcher import HOOKS_END, AnyDispatcher
-from ._events import CHANGES, Call, Event, event, hooks_of, message
+from ._events import CHANGES, Event, RawEvent, event, hooks_of, message
 from ._lazy import LazyModule
 from ._migration import MigrationProgress, MigrationReport, Step, progress_of
 from ._source import EventSource
 from ._subscription import Subscription
 from ._types import Buffer, Delivery, JoinResult, Member, Message, Readiness, host_port
-from ._wait import deadline_of, left, monotonic
+from ._wait import deadline_of, monotonic, seconds_until
 from .errors import ClosedError
 
 if TYPE_CHECKING:
@@ -63,7 +63,7 @@ class Pool(BasePool, EventSource):
         Within the timeout, the call also waits for the shared map, and until the delegate's `merge_remote_state` has
         returned for the seeds' states. It doesn't wait for the delegate if you call it from a hook of the same pool.
         """
-        wait = limit(timeout)
+        wait = optional_seconds(timeout)
         deadline = monotonic() + (seconds(self._config.tcp_timeout) if wait is None else wait)
         result = JoinResult._from_core(self._core.join(seeds_of(seeds), wait))
         if self._dispatcher is not None:
@@ -79,11 +79,11 @@ class Pool(BasePool, EventSource):
 
         Like `join`, it also waits for the delegate's `merge_remote_state`.
         """
-        wait = limit(timeout)
+        wait = optional_seconds(timeout)
         deadline = deadline_of(wait)
         readiness = Readiness(self._core.wait_ready(wait))
         if readiness and self._dispatcher is not None:
-            rest = left(deadline)
+            rest = seconds_until(deadline)
             self._dispatcher.wait_merged(seconds(self._config.tcp_timeout) if rest is None else rest)
         return readiness
 
@@ -92,11 +92,11 @@ class Pool(BasePool, EventSource):
 
         You can `join` again afterwards.
         """
-        self._core.leave(limit(timeout))
+        self._core.leave(optional_seconds(timeout))
 
     def shutdown(self, timeout: Seconds | None = 5.0) -> None:
         """Stops this pool and frees its id. It doesn't notify the other members, so call `leave` first."""
-        wait = limit(timeout)
+        wait = optional_seconds(timeout)
         deadline = monotonic() + (HOOKS_END if wait is None else min(wait, HOOKS_END))
         self._core.shutdown(wait)
         self._unregister(self)
@@ -119,7 +119,7 @@ class Pool(BasePool, EventSource):
         Raises `MessageTooLargeError` above `max_broadcast_size`, and `QueueFullError` if the queue is still full after
         `timeout`. `None` waits without a limit.
         """
-        self._core.broadcast(as_bytes(name), message, limit(timeout))
+        self._core.broadcast(as_bytes(name), message, optional_seconds(timeout))
 
     @overload
     def send(
@@ -152,9 +152,9 @@ class Pool(BasePool, EventSource):
         failures to connect mean that nothing was sent. After `ConnectionResetError`, or a `TimeoutError` on an open
         connection, the message may have arrived.
         """
-        deadline = deadline_of(limit(timeout))
+        deadline = deadline_of(optional_seconds(timeout))
         peer = self._peer(target, timeout)
-        acknowledged = self._core.send_reliable(peer, message, left(deadline))
+        acknowledged = self._core.send_reliable(peer, message, seconds_until(deadline))
         return Delivery.ACKNOWLEDGED if acknowledged else Delivery.CLOSED
 
     def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None) -> bytes:
@@ -212,8 +212,8 @@ class Pool(BasePool, EventSource):
         `target` is a `Member`, a member's name or an address. The default timeout is `probe_timeout`.
         """
         wait = self._config.probe_timeout if timeout is None else timeout
-        deadline = deadline_of(limit(wait))
-        return self._core.ping(self._peer(target, wait), left(deadline))
+        deadline = deadline_of(optional_seconds(wait))
+        return self._core.ping(self._peer(target, wait), seconds_until(deadline))
 
     def doctor(self, target: Target, *, timeout: Seconds = 5.0) -> "_diagnosis.Diagnosis":
         """Finds out why a peer can't be reached.
@@ -238,7 +238,7 @@ class Pool(BasePool, EventSource):
 
     def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> None:
         """Announces new metadata, at most 512 bytes, and returns when it has been gossiped."""
-        self._core.update_node(meta, limit(timeout))
+        self._core.update_node(meta, optional_seconds(timeout))
 
     def rotate_key(self, key: Buffer, *, send_key: bool = True, timeout: Seconds | None = 60.0) -> MigrationReport:
         """Replaces the key on all members. Short for `migrate(key=key)`.
@@ -297,7 +297,7 @@ class Pool(BasePool, EventSource):
         to = migration_request(key, encryption, label, until, by_hand, without_lost, send_key)
         report = None if progress is None else lambda fields: progress(progress_of(fields))
         _core.check_interrupt()
-        return complete_report(self._core.migrate(to, limit(timeout), report))
+        return complete_report(self._core.migrate(to, optional_seconds(timeout), report))
 
     def messages(self, *, maxsize: int = 4096) -> Subscription[Message]:
         """Subscribes to the messages that arrive from now on.
@@ -314,13 +314,13 @@ class Pool(BasePool, EventSource):
         `TimeoutError`, or `ClosedError` if the pool is shut down.
         """
         is_met = as_predicate(condition)
-        deadline = deadline_of(limit(timeout))
+        deadline = deadline_of(optional_seconds(timeout))
         with self.events(*CHANGES, maxsize=1, snapshot=False) as changes:
             while True:
                 pause = poll_interval(condition, self)
                 if is_met(self):
                     return
-                if (rest := left(deadline)) == 0 and not changes.ended:
+                if (rest := seconds_until(deadline)) == 0 and not changes.ended:
                     raise TimeoutError(timeout_text(condition, len(self), timeout))
                 # Not `get`, whose `TimeoutError` can't be distinguished from that of a signal handler.
                 wait = min((wait for wait in (rest, pause) if wait is not None), default=None)
@@ -342,7 +342,7 @@ class Pool(BasePool, EventSource):
         """Resolves a target for the core."""
         found = self._direct(target)
         if isinstance(found, str):
-            name, address = self._core.look_up(found, limit(timeout))
+            name, address = self._core.look_up(found, optional_seconds(timeout))
             return name, host_port(address)
         return found
 
@@ -350,7 +350,7 @@ class Pool(BasePool, EventSource):
         return self._subscribe(event, hooks, maxsize, snapshot)
 
     def _subscribe(
-        self, make: "Callable[[Call], T | None]", hooks: list[str], maxsize: int, snapshot: bool
+        self, make: "Callable[[RawEvent], T | None]", hooks: list[str], maxsize: int, snapshot: bool
     ) -> "Subscription[T]":
         queue = _core.Events(count(maxsize, "maxsize"))
         self._core.subscribe(queue, hooks, snapshot)

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from typing import Any, Self
 
-from ._logging import nodes, safely
+from ._logging import log_safely, nodes
 from ._types import HostPort
 
 __all__ = ["ProxiedSocket", "Proxies"]
@@ -68,7 +68,7 @@ class Proxies:
             # Many health checks send nothing. Powers of two keep the log short.
             if isinstance(error, ValueError) and self.refused.bit_count() == 1:
                 text = "closed a connection from %s without a valid PROXY header (%s); check the load balancer"
-                safely(nodes.warning, text, host, error)
+                log_safely(nodes.warning, text, host, error)
             return None
         return (connection, peer) if client is None else (ProxiedSocket(connection, client), client)
 

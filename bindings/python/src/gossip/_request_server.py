@@ -9,13 +9,13 @@ from types import TracebackType
 from typing import Any, Protocol, Self
 
 from . import _core
-from ._address import Seconds, limit
+from ._address import Seconds, optional_seconds
 from ._base_pool import BasePool
 from ._dispatcher import current_hook_runner, waiting_for
 from ._handler import CLOSE_TIMEOUT, RequestSource, TopicHandler
 from ._signal_mask import with_signals_blocked
 from ._types import Message
-from ._wait import SLICE, deadline_of, left
+from ._wait import SLICE, deadline_of, seconds_until
 from .errors import ForkedError
 
 __all__ = ["AnyRequestServer", "RequestServer", "blocking_handler"]
@@ -73,7 +73,7 @@ class RequestServer:
 
         It closes nothing, so call `close` before it. A handler doesn't wait for itself.
         """
-        return self._join(deadline_of(limit(timeout)))
+        return self._join(deadline_of(optional_seconds(timeout)))
 
     def __enter__(self) -> Self:
         return self
@@ -120,7 +120,7 @@ class RequestServer:
         with waiting_for(self._threads) as threads:
             for thread in threads:
                 while thread.is_alive() and thread is not threading.current_thread():
-                    if (rest := left(deadline)) == 0:
+                    if (rest := seconds_until(deadline)) == 0:
                         return False
                     thread.join(SLICE if rest is None else min(rest, SLICE))
         return True

@@ -6,10 +6,10 @@ from types import TracebackType
 from typing import Generic, Self, TypeVar
 
 from . import _core
-from ._address import Seconds, limit
-from ._events import Call
+from ._address import Seconds, optional_seconds
+from ._events import RawEvent
 from ._types import QueueStats
-from ._wait import deadline_of, handles_signals, left
+from ._wait import deadline_of, handles_signals, seconds_until
 from .errors import ClosedError, ForkedError
 
 __all__ = ["Subscription"]
@@ -29,7 +29,7 @@ class Subscription(Generic[T_co]):
 
     __slots__ = ("__weakref__", "_closed", "_make", "_queue")
 
-    def __init__(self, queue: _core.Events, make: Callable[[Call], T_co | None]) -> None:
+    def __init__(self, queue: _core.Events, make: Callable[[RawEvent], T_co | None]) -> None:
         self._queue = queue
         self._make = make
         self._closed = False
@@ -39,7 +39,7 @@ class Subscription(Generic[T_co]):
 
         Raises `TimeoutError`, or `ClosedError` if the subscription has ended and is empty.
         """
-        if (event := self._next(limit(timeout))) is None:
+        if (event := self._next(optional_seconds(timeout))) is None:
             raise ClosedError("subscription has ended")
         return event
 
@@ -120,10 +120,10 @@ class Subscription(Generic[T_co]):
                 return event
         return None
 
-    def _wait(self, deadline: float | None) -> list[Call] | None:
+    def _wait(self, deadline: float | None) -> list[RawEvent] | None:
         """Waits for the next call. Returns an empty list at the deadline, and `None` at the end."""
         # The core only checks after 50 ms without an event.
-        if (rest := left(deadline)) != 0 and not self.ended:
+        if (rest := seconds_until(deadline)) != 0 and not self.ended:
             _core.check_interrupt()
         return self._queue.wait(1, rest, handles_signals())
 

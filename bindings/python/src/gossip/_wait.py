@@ -5,7 +5,7 @@ from time import CLOCK_MONOTONIC, clock_gettime
 
 from . import _core
 
-__all__ = ["SLICE", "deadline_of", "left", "monotonic", "readable", "handles_signals"]
+__all__ = ["SLICE", "deadline_of", "handles_signals", "monotonic", "readable", "seconds_until"]
 
 SLICE = 0.2
 """The longest delay, in seconds, for a signal that arrives just before the system call."""
@@ -21,7 +21,7 @@ def deadline_of(timeout: float | None) -> float | None:
     return None if timeout is None else monotonic() + timeout
 
 
-def left(deadline: float | None) -> float | None:
+def seconds_until(deadline: float | None) -> float | None:
     """Returns the seconds until the deadline, or 0 if it has passed."""
     return None if deadline is None else max(0.0, deadline - monotonic())
 
@@ -42,7 +42,7 @@ def readable(descriptor: int, deadline: float | None) -> None:
     poll.register(descriptor, select.POLLIN)
     while True:
         sliced = _core.check_interrupt() or handles_signals()
-        rest = left(deadline)
+        rest = seconds_until(deadline)
         wait = rest if not sliced else SLICE if rest is None else min(rest, SLICE)
         # Rounded up: a wait must not spin through its last millisecond.
         if poll.poll(None if wait is None else int(wait * 1000) + (wait > 0)):

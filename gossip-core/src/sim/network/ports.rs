@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use crate::base::ids::PoolId;
-use crate::mux::routes::{Owner, Rest, RouteError, Routes, Routing};
+use crate::mux::routes::{MoreBytes, Owner, RouteError, Routes, Routing};
 use crate::pool::api::check::CheckedPool;
 
 /// Names a simulated host in its world: a node of one pool, with its application.
@@ -106,7 +106,9 @@ impl Ports {
     /// Which host gets a connection of which the `first` bytes have come.
     pub(crate) fn judge_stream(&self, addr: SocketAddr, first: &[u8]) -> PortReceiver {
         let port = self.ports.get(&addr);
-        port.map_or(PortReceiver::None, |port| port.receiver(&port.routes.judge_stream(first, Rest::Coming)))
+        port.map_or(PortReceiver::None, |port| {
+            port.receiver(&port.routes.judge_stream(first, MoreBytes::Possible))
+        })
     }
 }
 

@@ -138,8 +138,8 @@ impl World {
 
     fn settle(&mut self, host: HostId, runs: bool) {
         let host = &self.hosts[host.index()];
-        let ledger = self.ledgers.entry(host.pool_id()).or_default();
-        ledger.settle(&host.identity.name, host.identity.addr, runs);
+        let truth = self.ledgers.entry(host.pool_id()).or_default();
+        truth.settle(&host.identity.name, host.identity.addr, runs);
     }
 
     /// Freezes a host: what reaches it waits, its timers stand still. Its kernel still

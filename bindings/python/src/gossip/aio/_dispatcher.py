@@ -10,15 +10,15 @@ from typing import Any
 from .. import _core
 from .._caller import HookCaller
 from .._dispatcher import current_hook_runner, waiting_for
-from .._events import Call
-from .._logging import delegates, safely
+from .._events import RawEvent
+from .._logging import delegates, log_safely
 from ._time_limit import time_limit
 from ._watch import Watch
 
 __all__ = ["Dispatcher", "await_hook"]
 
 
-async def await_hook(caller: HookCaller, call: Call) -> None:
+async def await_hook(caller: HookCaller, call: RawEvent) -> None:
     """Calls one hook in a task of its own. Raises `CancelledError` only if the calling task is cancelled."""
     if (cancelled := await _in_own_task(_call(caller, call))) is not None:
         _report_cancellation(caller, call, cancelled)
@@ -47,13 +47,13 @@ def _is_cancelling() -> bool:
     return task is not None and task.cancelling() > 0
 
 
-def _report_cancellation(caller: HookCaller, call: Call, error: asyncio.CancelledError) -> None:
+def _report_cancellation(caller: HookCaller, call: RawEvent, error: asyncio.CancelledError) -> None:
     failure = RuntimeError(f"{call[0]} was cancelled")
     failure.__cause__ = error
     caller.fail(call, failure)
 
 
-async def _call(caller: HookCaller, call: Call) -> None:
+async def _call(caller: HookCaller, call: RawEvent) -> None:
     """Calls a hook, and awaits it if it is a coroutine. A question is cancelled when its time is up."""
     answer = call[3]
     if caller.is_expired(call):
@@ -139,7 +139,7 @@ class Dispatcher:
             except asyncio.CancelledError:
                 if not queue.is_closed():
                     text = "pool %d: the task that calls the hooks was cancelled; close the node before cancelling it"
-                    safely(delegates.warning, text, self._caller.pool_id)
+                    log_safely(delegates.warning, text, self._caller.pool_id)
                 raise
             if (call := reader.running) is not None:
                 self._finish(reader, call)
@@ -164,7 +164,7 @@ class Dispatcher:
             else:
                 await reader.watch.ready()
 
-    def _finish(self, reader: "_Reader", call: Call) -> None:
+    def _finish(self, reader: "_Reader", call: RawEvent) -> None:
         reader.running = None
         if call[0] == "merge_remote_state":
             self._merged += 1
@@ -177,6 +177,6 @@ class _Reader:
     def __init__(self, queue: _core.Events) -> None:
         self.queue = queue
         self.watch = Watch(queue.fileno, "the delegate's queue")
-        self.calls: deque[Call] = deque()
-        self.running: Call | None = None
+        self.calls: deque[RawEvent] = deque()
+        self.running: RawEvent | None = None
         self.has_ended = False

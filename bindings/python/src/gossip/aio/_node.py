@@ -8,14 +8,14 @@ from types import MappingProxyType, TracebackType
 from typing import Self, TypeVar, final
 
 from .. import _core
-from .._address import Seconds, Target, limit
+from .._address import Seconds, Target, optional_seconds
 from .._base_node import BaseNode
 from .._config import Config, PoolConfig
 from .._delegate import Delegate as SyncDelegate
 from .._dispatcher import HOOKS_END, AnyDispatcher
 from .._dispatcher import Dispatcher as SyncDispatcher
 from .._hooks import overridden as sync_overridden
-from .._logging import nodes, safely
+from .._logging import log_safely, nodes
 from .._node import Gossip as SyncGossip
 from .._pool import Pool as SyncPool
 from .._types import Buffer
@@ -168,7 +168,7 @@ class Gossip(BaseNode, EventSource):
 
         If some pools fail to leave, the first error is raised after all have finished.
         """
-        wait = limit(self.config.leave_timeout if timeout is None else timeout)
+        wait = optional_seconds(self.config.leave_timeout if timeout is None else timeout)
         # This includes pools that were registered through `sync`.
         leaves = [self._calls.run(self._calls.core.leave, pool._core, wait) for pool in self._sync.pools.values()]
         outcomes = await asyncio.gather(*leaves, return_exceptions=True)
@@ -197,7 +197,7 @@ class Gossip(BaseNode, EventSource):
 
     async def _shutdown(self, timeout: Seconds | None) -> None:
         self._calls.bind()
-        wait, begun = limit(timeout), monotonic()
+        wait, begun = optional_seconds(timeout), monotonic()
         # In a thread, because it waits for hooks that may be waiting for the loop.
         await threaded(self._sync.shutdown, wait)
         left = HOOKS_END if wait is None else max(0.0, min(HOOKS_END, begun + wait - monotonic()))
@@ -238,7 +238,7 @@ class Gossip(BaseNode, EventSource):
                 await self.leave()
         # A failed leave must not hide the block's own exception.
         except Exception as failure:
-            safely(nodes.warning, "%s could not leave its pools: %s", self.node_name, failure)
+            log_safely(nodes.warning, "%s could not leave its pools: %s", self.node_name, failure)
         finally:
             if self.state == "forked":
                 self._release()

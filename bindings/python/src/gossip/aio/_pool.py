@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from typing import Literal, overload
 
-from .._address import Endpoint, Peer, Seconds, Target, as_bytes, is_address, limit, seconds
+from .._address import Endpoint, Peer, Seconds, Target, as_bytes, is_address, optional_seconds, seconds
 from .._arguments import (
     as_predicate,
     check_topic,
@@ -26,7 +26,7 @@ from .._handler import TopicHandler
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._pool import Pool as SyncPool
 from .._types import Buffer, Delivery, JoinResult, Member, Message, Readiness, host_port
-from .._wait import deadline_of, left, monotonic
+from .._wait import deadline_of, monotonic, seconds_until
 from ._calls import Calls
 from ._dial import dial, dial_in_thread
 from ._dispatcher import Dispatcher
@@ -68,7 +68,7 @@ class Pool(BasePool, EventSource):
         The same applies to tasks that a hook has started. If the call is cancelled, seeds that were reached remain
         joined.
         """
-        wait = limit(timeout)
+        wait = optional_seconds(timeout)
         deadline = monotonic() + (seconds(self.config.tcp_timeout) if wait is None else wait)
         found = await self._calls.run(self._calls.core.join, self._core, seeds_of(seeds), wait)
         await self._wait_merged(max(0.0, deadline - monotonic()))
@@ -83,11 +83,11 @@ class Pool(BasePool, EventSource):
 
         Like `join`, it also waits for the delegate's `merge_remote_state`.
         """
-        wait = limit(timeout)
+        wait = optional_seconds(timeout)
         deadline = deadline_of(wait)
         readiness = Readiness(await self._calls.run(self._calls.core.wait_ready, self._core, wait))
         if readiness:
-            rest = left(deadline)
+            rest = seconds_until(deadline)
             await self._wait_merged(seconds(self.config.tcp_timeout) if rest is None else rest)
         return readiness
 
@@ -102,7 +102,7 @@ class Pool(BasePool, EventSource):
 
         You can `join` again afterwards. If the call is cancelled, the notification still spreads.
         """
-        await self._calls.run(self._calls.core.leave, self._core, limit(timeout))
+        await self._calls.run(self._calls.core.leave, self._core, optional_seconds(timeout))
 
     async def shutdown(self, timeout: Seconds | None = 5.0) -> None:
         """Stops this pool and frees its id. It doesn't notify the other members, so call `leave` first.
@@ -110,9 +110,9 @@ class Pool(BasePool, EventSource):
         The shutdown continues if the call is cancelled.
         """
         self._calls.bind()
-        deadline = deadline_of(limit(timeout))
+        deadline = deadline_of(optional_seconds(timeout))
         await threaded(self._sync.shutdown, timeout)
-        rest = left(deadline)
+        rest = seconds_until(deadline)
         wait = HOOKS_END if rest is None else min(rest, HOOKS_END)
         await asyncio.gather(*self._end_servers(wait), *([self._dispatcher.ended(wait)] if self._dispatcher else []))
 
@@ -134,7 +134,7 @@ class Pool(BasePool, EventSource):
 
         If the call is cancelled while it waits, the message isn't sent.
         """
-        wait = limit(timeout)
+        wait = optional_seconds(timeout)
         if wait == 0.0:
             # This doesn't wait for room in the queue.
             self._sync.broadcast(message, name=name, timeout=0.0)
@@ -159,7 +159,7 @@ class Pool(BasePool, EventSource):
         """
         if reliable:
             return await self.send_reliable(target, message, timeout=timeout)
-        core, to = self._core, await self._peer(target, limit(timeout))
+        core, to = self._core, await self._peer(target, optional_seconds(timeout))
         if not core.send_at_once(to, message):
             # The pool's task must check the message first, or its queue is full.
             self._calls.bind()
@@ -178,10 +178,10 @@ class Pool(BasePool, EventSource):
 
         The default timeout is `tcp_timeout`. If the call is cancelled, the message may still arrive.
         """
-        wait = limit(self.config.tcp_timeout if timeout is None else timeout)
+        wait = optional_seconds(self.config.tcp_timeout if timeout is None else timeout)
         deadline = deadline_of(wait)
         to = await self._peer(target, wait)
-        sent = await self._calls.run(self._calls.core.send_reliable, self._core, to, message, left(deadline))
+        sent = await self._calls.run(self._calls.core.send_reliable, self._core, to, message, seconds_until(deadline))
         return Delivery.ACKNOWLEDGED if sent else Delivery.CLOSED
 
     async def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None) -> bytes:
@@ -220,7 +220,7 @@ class Pool(BasePool, EventSource):
 
     async def dial(self, target: Target, id: int | None = None, *, timeout: Seconds | None = None) -> socket.socket:
         """Connects to the listener `id` of a member, like `gossip.aio.dial`, but also accepts the member's name."""
-        async with time_limit(limit(timeout)):
+        async with time_limit(optional_seconds(timeout)):
             found = await threaded(self._named, target) if self._may_be_dead(target) else self._named(target)
             if self.config.dns_config_path and not isinstance(found, Member):
                 return await dial_in_thread(lambda: self._sync.dial(found, id))
@@ -231,10 +231,10 @@ class Pool(BasePool, EventSource):
 
         `target` is a `Member`, a member's name or an address. The default timeout is `probe_timeout`.
         """
-        wait = limit(self.config.probe_timeout if timeout is None else timeout)
+        wait = optional_seconds(self.config.probe_timeout if timeout is None else timeout)
         deadline = deadline_of(wait)
         to = await self._peer(target, wait)
-        rtt: float = await self._calls.run(self._calls.core.ping, self._core, to, left(deadline))
+        rtt: float = await self._calls.run(self._calls.core.ping, self._core, to, seconds_until(deadline))
         return rtt
 
     async def doctor(self, target: Target, *, timeout: Seconds = 5.0) -> Diagnosis:
@@ -255,7 +255,7 @@ class Pool(BasePool, EventSource):
 
         If the call is cancelled, the metadata still spreads.
         """
-        await self._calls.run(self._calls.core.update_node, self._core, meta, limit(timeout))
+        await self._calls.run(self._calls.core.update_node, self._core, meta, optional_seconds(timeout))
 
     async def rotate_key(
         self, key: Buffer, *, send_key: bool = True, timeout: Seconds | None = 60.0
@@ -306,7 +306,7 @@ class Pool(BasePool, EventSource):
         to = migration_request(key, encryption, label, until, by_hand, without_lost, send_key)
         report = None if progress is None else lambda fields: progress(progress_of(fields))
         begin, core = self._calls.core.migrate, self._core
-        wait = limit(timeout)
+        wait = optional_seconds(timeout)
         return complete_report(await self._calls.run(begin, core, to, wait, report is not None, on_progress=report))
 
     def messages(self, *, maxsize: int = 4096) -> Subscription[Message]:
@@ -324,7 +324,7 @@ class Pool(BasePool, EventSource):
         `TimeoutError`, or `ClosedError` if the pool is shut down.
         """
         is_met = as_predicate(condition)
-        wait, scope = limit(timeout), None
+        wait, scope = optional_seconds(timeout), None
         try:
             async with time_limit(wait) as scope, self.events(*CHANGES, maxsize=1, snapshot=False) as changes:
                 while True:

@@ -16,7 +16,7 @@ from .._types import Buffer, HostPort, Packet, host_port
 from ._address import literal
 from ._watch import Watch
 
-__all__ = ["AnyListener", "Listener", "Packets", "is_closed", "plain_socket"]
+__all__ = ["AnyListener", "Listener", "Packets", "is_closed", "socket_without_tls"]
 
 
 S = TypeVar("S", bound=SyncListener | SharedListener | SyncPackets)
@@ -126,7 +126,7 @@ AnyListener: TypeAlias = Listener | SyncListener | SharedListener
 """A listener of either API, or one that another process shares."""
 
 
-def plain_socket(listener: AnyListener, tls_settings: str) -> SyncListener | SharedListener:
+def socket_without_tls(listener: AnyListener, tls_settings: str) -> SyncListener | SharedListener:
     """Returns the socket of a listener, for a server with its own `tls_settings`. Raises `TypeError` if it has TLS."""
     sync = listener.sync if isinstance(listener, Listener) else listener
     check_plain(sync, tls_settings)

@@ -8,7 +8,7 @@ from inspect import isawaitable
 from types import TracebackType
 from typing import Any, Self
 
-from .._address import Seconds, limit
+from .._address import Seconds, optional_seconds
 from .._dispatcher import current_hook_runner, waiting_for
 from .._handler import CLOSE_TIMEOUT, RequestSource, Responder, TopicHandler
 from ..errors import ForkedError
@@ -68,7 +68,7 @@ class RequestServer:
         if self._process != os.getpid():
             return True
         try:
-            async with time_limit(limit(timeout)):
+            async with time_limit(optional_seconds(timeout)):
                 await self._is_empty.wait()
                 with waiting_for(self._tasks) as tasks:
                     if tasks:

@@ -11,9 +11,9 @@ from types import TracebackType
 from typing import Any, Self, TypeAlias, cast, final
 from weakref import WeakKeyDictionary, WeakSet
 
-from .._address import Seconds, limit
+from .._address import Seconds, optional_seconds
 from .._share import EXHAUSTED
-from ._queues import AnyListener, Listener, is_closed, plain_socket
+from ._queues import AnyListener, Listener, is_closed, socket_without_tls
 from ._time_limit import time_limit
 
 __all__ = ["Handler", "Server", "create_server", "start_server"]
@@ -52,7 +52,7 @@ class Server:
         ssl: tls.SSLContext | None,
         ssl_handshake_timeout: float | None,
     ) -> None:
-        plain_socket(listener, "ssl=context")
+        socket_without_tls(listener, "ssl=context")
         self._listener = listener if isinstance(listener, Listener) else Listener(listener)
         self._factory = factory
         self._ssl = ssl
@@ -114,7 +114,7 @@ class Server:
         closes nothing, so call `close` before it.
         """
         try:
-            async with time_limit(limit(timeout)):
+            async with time_limit(optional_seconds(timeout)):
                 await self.wait_closed()
                 while any(connection.fileno() >= 0 for connection in self._sockets):
                     with suppress(TimeoutError):

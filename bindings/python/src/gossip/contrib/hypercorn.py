@@ -5,7 +5,7 @@ import socket
 import hypercorn.config
 
 from ..aio import AnyListener
-from ..aio._queues import plain_socket
+from ..aio._queues import socket_without_tls
 
 __all__ = ["Config"]
 
@@ -18,7 +18,7 @@ class Config(hypercorn.config.Config):  # type: ignore[misc,unused-ignore]
 
     def __init__(self, listener: AnyListener, **settings: object) -> None:
         super().__init__()
-        self._listener: socket.socket = plain_socket(listener, "certfile and keyfile")
+        self._listener: socket.socket = socket_without_tls(listener, "certfile and keyfile")
         for name, value in settings.items():
             # hypercorn would ignore it, and a misspelt `certfile` would turn TLS off.
             if not hasattr(hypercorn.config.Config, name):

@@ -17,11 +17,11 @@ from types import TracebackType
 from typing import Self, final
 
 from .. import _core
-from .._address import Seconds, limit
+from .._address import Seconds, optional_seconds
 from .._signal_mask import with_signals_blocked
-from .._wait import SLICE, deadline_of, left
+from .._wait import SLICE, deadline_of, seconds_until
 from ..aio import AnyListener, start_server
-from ..aio._queues import plain_socket
+from ..aio._queues import socket_without_tls
 
 __all__ = ["Relay"]
 
@@ -64,7 +64,7 @@ class Relay:
     def __init__(
         self, listener: AnyListener, path: str | os.PathLike[str] | None = None, *, ssl: tls.SSLContext | None = None
     ) -> None:
-        self._listener = plain_socket(listener, "ssl=context")
+        self._listener = socket_without_tls(listener, "ssl=context")
         self._folder = _make_folder() if path is None else None
         self._path = os.path.join(self._folder or "", "socket" if path is None else path)
         if (size := len(os.fsencode(self._path))) > LONGEST_PATH + (4 if sys.platform == "linux" else 0):
@@ -93,9 +93,9 @@ class Relay:
 
         Open connections continue until you close the relay.
         """
-        deadline = deadline_of(limit(timeout))
+        deadline = deadline_of(optional_seconds(timeout))
         while True:
-            rest = left(deadline)
+            rest = seconds_until(deadline)
             if self._has_stopped_accepting.wait(SLICE if rest is None else min(rest, SLICE)):
                 return
             if rest == 0:
@@ -104,7 +104,7 @@ class Relay:
 
     def close(self, timeout: Seconds | None = 5.0) -> None:
         """Closes the listener, and the connections that haven't ended within the timeout. Stop the server first."""
-        wait = limit(timeout)
+        wait = optional_seconds(timeout)
         if self._once.acquire(blocking=False):
             self._closing.set_result(wait)
         self._thread.join()
@@ -203,7 +203,7 @@ async def _connect(path: str) -> socket.socket:
         except OSError as error:
             server.close()
             may_pass = isinstance(error, FileNotFoundError | ConnectionRefusedError | BlockingIOError)
-            if not may_pass or left(deadline) == 0:
+            if not may_pass or seconds_until(deadline) == 0:
                 raise
         else:
             return server

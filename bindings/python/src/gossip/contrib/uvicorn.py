@@ -14,7 +14,7 @@ import uvicorn
 
 from .._listener import Listener as SyncListener
 from ..aio import AnyListener, Listener, Server, create_server
-from ..aio._queues import plain_socket
+from ..aio._queues import socket_without_tls
 from ..aio._shield import shielded
 from ._sigterm import exit_on_sigterm, wind_down
 from ._wind_down import Requests, WindDown
@@ -192,7 +192,7 @@ async def serve(
 
     Raises `RuntimeError` if the application can't be loaded, or its lifespan fails at the start.
     """
-    plain_socket(listener, "ssl_certfile and ssl_keyfile")
+    socket_without_tls(listener, "ssl_certfile and ssl_keyfile")
     try:
         server = _Server(_loaded(uvicorn.Config(app, **options)), listener)
         serving = server.serving

@@ -5,9 +5,9 @@ from collections.abc import Callable
 from functools import wraps
 from typing import Any, TypeVar
 
-from .._address import Seconds, as_bytes, limit
+from .._address import Seconds, as_bytes, optional_seconds
 from .._arguments import as_predicate, check_topic, positive
-from .._events import Call
+from .._events import RawEvent
 from .._pool import Pool
 from .._request_server import RequestServer, blocking_handler
 from .._subscription import Subscription
@@ -54,7 +54,7 @@ class BlockingPool(Pool):
             self._wait(task, timeout)
 
     def broadcast(self, message: Buffer, *, name: str | Buffer = b"", timeout: Seconds | None = 0.0) -> None:
-        self._wait(self._node._broadcast(as_bytes(name), message, limit(timeout)), timeout)
+        self._wait(self._node._broadcast(as_bytes(name), message, optional_seconds(timeout)), timeout)
 
     def serve(
         self, topic: str, handler: Callable[[Message], Buffer], *, limit: int = 1024, threads: int = 1
@@ -79,13 +79,13 @@ class BlockingPool(Pool):
         return f"<gossip.Pool {self.id} of {self._node!r}>"
 
     def _subscribe(
-        self, make: Callable[[Call], T | None], hooks: list[str], maxsize: int, snapshot: bool
+        self, make: Callable[[RawEvent], T | None], hooks: list[str], maxsize: int, snapshot: bool
     ) -> Subscription[T]:
         subscription: Subscription[T] = self._node._subscribe(make, hooks, maxsize, snapshot)
         return subscription
 
     def _wait(self, task: Task[T], timeout: Seconds | None) -> T:
-        clock, longest = self._node._clock, HANG_LIMIT + (finite(limit(timeout)) or 0.0)
+        clock, longest = self._node._clock, HANG_LIMIT + (finite(optional_seconds(timeout)) or 0.0)
         if not clock.run_until(lambda: task.done, longest):
             raise clock.unreached(f"{task!r} is not done after {longest:g} s")
         return task.result()

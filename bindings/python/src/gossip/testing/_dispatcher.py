@@ -5,7 +5,7 @@ from collections import deque
 
 from .._caller import HookCaller
 from .._dispatcher import current_hook_runner, waiting_for
-from .._events import Call
+from .._events import RawEvent
 from .._hooks import overridden
 from .._types import Buffer
 from ..aio._delegate import overridden as coroutines
@@ -26,12 +26,12 @@ class Dispatcher(HookCaller):
             hooks = [] if delegate is None else overridden(delegate)
         super().__init__(pool_id, delegate, hooks)
         self._loop = loop
-        self._events: deque[Call] = deque()
-        self._questions: deque[Call] = deque()
+        self._events: deque[RawEvent] = deque()
+        self._questions: deque[RawEvent] = deque()
         self._tasks: dict[bool, asyncio.Task[None]] = {}
         """The latest task for events, and for questions."""
 
-    def serve(self, call: Call) -> None:
+    def serve(self, call: RawEvent) -> None:
         """Calls a hook, now or when the hooks before it have returned."""
         if not self._is_async:
             return self.call(call)
@@ -60,12 +60,12 @@ class Dispatcher(HookCaller):
         is_queued = any(hook == "merge_remote_state" and args[1] for hook, _, args, _ in self._events)
         return is_queued and not self._tasks[True].cancelled()
 
-    def report(self, call: Call, error: BaseException) -> None:
+    def report(self, call: RawEvent, error: BaseException) -> None:
         """Raises the exception, unless it only says that a question was answered too late."""
         if not (isinstance(error, TimeoutError) and self.is_expired(call)):
             raise error
 
-    async def _run(self, queue: deque[Call]) -> None:
+    async def _run(self, queue: deque[RawEvent]) -> None:
         current_hook_runner.set(self)
         while queue:
             try:

@@ -11,13 +11,13 @@ from ipaddress import ip_address
 from typing import Any, Literal, NoReturn, TypeAlias, TypeVar, cast, overload
 
 from .. import _core, aio
-from .._address import Endpoint, Peer, Seconds, as_bytes, count, joined, limit, name_of, seconds, split
+from .._address import Endpoint, Peer, Seconds, as_bytes, count, joined, name_of, optional_seconds, seconds, split
 from .._arguments import check_topic, complete_report, migration_request, positive, seed_of
 from .._base_pool import BasePool
 from .._config import PoolConfig
 from .._diagnosis import Diagnosis, Explanation
 from .._dispatcher import HOOKS_END, current_hook_runner
-from .._events import Call
+from .._events import RawEvent
 from .._handler import TopicHandler
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._subscription import Subscription
@@ -97,7 +97,7 @@ class SimulatedPool(aio.Pool):
     def _join(self, seeds: list[str], leaves: int, timeout: Seconds | None) -> Task[JoinResult]:
         """Joins, unless there have been more than `leaves` leaves."""
         peers, unresolved = self._resolve_all(seeds)
-        if limit(timeout) == 0:
+        if optional_seconds(timeout) == 0:
             self._check_up()
             return Task(f"join of {self.name}", lambda: True, _time_out)
         if unresolved and not peers:
@@ -113,12 +113,12 @@ class SimulatedPool(aio.Pool):
                 raise _join_error(JoinError, failed)
             return JoinResult(result.joined, failed)
 
-        exchange = self._task("join", self._pool.join(peers, leaves, limit(timeout)), read)
+        exchange = self._task("join", self._pool.join(peers, leaves, optional_seconds(timeout)), read)
         return self._when_merged("join", exchange, timeout)
 
     def wait_ready(self, timeout: Seconds | None = 30.0) -> Task[Readiness]:
         """Waits until this node has joined another member and loaded the shared map, or the timeout has expired."""
-        operation = self._host.wait_ready(limit(timeout))
+        operation = self._host.wait_ready(optional_seconds(timeout))
         waiting = Task(f"wait_ready of {self.name}", lambda: operation.is_done(), lambda: Readiness(operation.result()))
         return self._when_merged("wait_ready", waiting, timeout)
 
@@ -164,14 +164,14 @@ class SimulatedPool(aio.Pool):
 
     def leave(self, timeout: Seconds | None = 5.0) -> Task[None]:
         """Leaves the pool. The process keeps running, and can `join` again."""
-        return self._task("leave", self._pool.leave(limit(timeout)), lambda _: None)
+        return self._task("leave", self._pool.leave(optional_seconds(timeout)), lambda _: None)
 
     def shutdown(self, timeout: Seconds | None = 5.0) -> Task[None]:
         """Stops the pool without notifying the other members. The application's tasks and timers keep running.
 
         As in a real pool, the task waits up to a second for hooks and handlers, and then cancels them.
         """
-        wait, hooks = limit(timeout), self._hooks
+        wait, hooks = optional_seconds(timeout), self._hooks
         if self._is_open:
             self._host.shut_down(f"{self.name} was shut down before the task was done")
             self._is_open, self._shut_down_at = False, self._clock.now
@@ -192,7 +192,7 @@ class SimulatedPool(aio.Pool):
         """
         # The result is `Any`, so that a node also satisfies protocols that describe `gossip.Pool.broadcast`.
         can_wait = isinstance(asyncio._get_running_loop(), Loop) and asyncio.current_task() is not None
-        return self._broadcast(as_bytes(name), message, limit(timeout) if can_wait else 0.0)
+        return self._broadcast(as_bytes(name), message, optional_seconds(timeout) if can_wait else 0.0)
 
     @overload
     def send(
@@ -213,7 +213,7 @@ class SimulatedPool(aio.Pool):
 
     def send_reliable(self, target: Target, message: Buffer, *, timeout: Seconds | None = None) -> Task[Delivery]:
         """Sends a message to one member over TCP. The task is done when the message has arrived or failed."""
-        number = self._pool.send_reliable(self._resolve(target), message, limit(timeout))
+        number = self._pool.send_reliable(self._resolve(target), message, optional_seconds(timeout))
         return self._task("send", number, lambda acked: Delivery.ACKNOWLEDGED if acked else Delivery.CLOSED)
 
     def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None) -> Task[bytes]:
@@ -241,7 +241,7 @@ class SimulatedPool(aio.Pool):
 
     def ping(self, target: Target, *, timeout: Seconds | None = None) -> Task[float]:
         """Measures the round-trip time to a member, in seconds. The default timeout is `probe_timeout`."""
-        return self._task("ping", self._pool.ping(self._resolve(target), limit(timeout)), float)
+        return self._task("ping", self._pool.ping(self._resolve(target), optional_seconds(timeout)), float)
 
     def doctor(self, target: Target, *, timeout: Seconds = 5.0) -> Task[Diagnosis]:
         """Tests UDP, TCP, label, keys and versions between this node and a peer."""
@@ -249,7 +249,7 @@ class SimulatedPool(aio.Pool):
 
     def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> Task[None]:
         """Announces new metadata. The task is done when it has been gossiped."""
-        return self._task("update_node", self._pool.update_node(meta, limit(timeout)), lambda _: None)
+        return self._task("update_node", self._pool.update_node(meta, optional_seconds(timeout)), lambda _: None)
 
     def rotate_key(
         self, key: Buffer, *, send_key: bool = True, timeout: Seconds | None = 60.0
@@ -278,7 +278,7 @@ class SimulatedPool(aio.Pool):
             migration_request(key, encryption, label, until, by_hand, without_lost, send_key),
             len(self._pool.progress(0)),
         )
-        task = self._task("migrate", self._pool.migrate(to, limit(timeout)), complete_report)
+        task = self._task("migrate", self._pool.migrate(to, optional_seconds(timeout)), complete_report)
         if progress is None:
             return task
 
@@ -316,7 +316,7 @@ class SimulatedPool(aio.Pool):
         return Task(f"broadcast of {self.name}", lambda: waiting.is_done(), lambda: waiting.result(), waiting.cancel)
 
     def _subscribe(
-        self, make: Callable[[Call], T | None], hooks: list[str], maxsize: int, snapshot: bool
+        self, make: Callable[[RawEvent], T | None], hooks: list[str], maxsize: int, snapshot: bool
     ) -> Subscription[T]:
         queue = _core.Events(count(maxsize, "maxsize"))
         if self._is_open:

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from .. import _core, aio
-from .._events import Call
+from .._events import RawEvent
 from .._subscription import Subscription
 from .._types import Message
 from ..aio._watch import Watch
@@ -29,7 +29,9 @@ def finite(timeout: float | None) -> float | None:
 class BlockingSubscription(Subscription[T]):
     """Advances the simulation while it waits."""
 
-    def __init__(self, queue: _core.Events, make: Callable[[Call], T | None], clock: Clock, readers: "Readers") -> None:
+    def __init__(
+        self, queue: _core.Events, make: Callable[[RawEvent], T | None], clock: Clock, readers: "Readers"
+    ) -> None:
         super().__init__(queue, make)
         self._clock = clock
         self._readers = readers
