@@ -13,7 +13,7 @@ import gossip
 from examples.test_examples import Process
 from gossip import aio
 from loops import until
-from support import DEADLINE, config
+from support import DEADLINE, config, eventually
 
 from rpc import member
 
@@ -107,6 +107,11 @@ def test_calls_arrive_in_order_and_once_and_not_taken_means_never(tmp_path: Path
             stack.callback(process.kill)
         seeds = [process.says("at ").removeprefix("at ") for process in processes.values()]
         load = asyncio.run(rotate_freeze_and_kill(processes, seeds))
+        # The hook may be behind the acknowledgements.
+        last = max(
+            number for (*call, number), result in load.results.items() if (*call, result) == ("b", "message", "done")
+        )
+        eventually(lambda: f"message {last}\n" in (tmp_path / "b").read_text())
         assert processes["b"].end() == 0
 
     for name, kind in itertools.product(NAMES, ("request", "message")):

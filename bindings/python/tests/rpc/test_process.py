@@ -8,9 +8,9 @@ from collections.abc import Callable
 import gossip
 import pytest
 from gossip import aio
-from loops import Main, two, until
+from loops import Main, until
 from process.test_signals_and_forks import run as run_script
-from support import DEADLINE, config
+from support import DEADLINE, config, pool_config
 
 START = """
 import os, signal, sys, threading
@@ -95,7 +95,10 @@ def test_the_end_of_an_asyncio_block_answers_or_cancels_and_leaves_no_task(
     async def main() -> None:
         before = asyncio.all_tasks()
         async with aio.Gossip(config("a")) as a, aio.Gossip(config("b")) as b:
-            caller, callee = await two(a, b)
+            # Without probes, a slow machine can't make a member look dead.
+            caller, callee = (node.register_pool(pool_config(probe_interval=0)) for node in (a, b))
+            await caller.join([b.address], timeout=DEADLINE)
+            await caller.wait_for(2)
             async with callee.serve("t", sleep):
                 call = asyncio.create_task(caller.request("b", "t", b"0.05", timeout=DEADLINE))
                 await until(lambda: len(started) == 1)
