@@ -43,8 +43,7 @@ pub enum Error {
     /// No seed could be reached. The pool is unchanged.
     #[error("could not join: {}", list(.0))]
     Join(Vec<SeedError>),
-    /// A reliable message did not arrive, or its arrival was not confirmed. For a request, the link ended before
-    /// the reply.
+    /// A reliable message did not arrive, or its arrival was not confirmed.
     #[error("message to {to}: {error}")]
     Send {
         /// The receiver's address.
@@ -58,6 +57,9 @@ pub enum Error {
     /// The handler of a request didn't run, and never will. It is safe to try another member.
     #[error("member did not take the request: {0}")]
     RequestNotTaken(Refusal),
+    /// The link to the member at this address ended before the reply. The handler may have run.
+    #[error("request to {0}: the member has died, restarted or closed its port; its handler may have run")]
+    RequestLost(SocketAddr),
     /// A migration is incomplete, and the report says which members block it. The pool keeps working; call again to
     /// continue.
     #[error("migration of the {0}")]
@@ -96,7 +98,7 @@ impl Error {
             RequestError::Failed(text) => Self::RequestFailed(text),
             RequestError::NotTaken(refusal) => Self::RequestNotTaken(refusal),
             RequestError::TimedOut => Self::Timeout(timeout),
-            RequestError::Lost(to) => Self::Send { to, error: ExchangeError::Closed },
+            RequestError::Lost(to) => Self::RequestLost(to),
             RequestError::Cancelled => Self::Cancelled,
         }
     }

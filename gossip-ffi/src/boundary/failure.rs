@@ -116,6 +116,7 @@ impl From<Error> for Failure {
             Error::Timeout(_) => GOSSIP_ERR_TIMEOUT,
             Error::Join(seeds) => join_status(seeds),
             Error::Send { error, .. } => exchange_status(error),
+            Error::RequestLost(_) => GOSSIP_ERR_CONNECT,
             Error::RequestFailed(_) => GOSSIP_ERR_REQUEST_FAILED,
             Error::RequestNotTaken(_) => GOSSIP_ERR_NOT_TAKEN,
             Error::Migration(_) => GOSSIP_ERR_NOT_MIGRATED,

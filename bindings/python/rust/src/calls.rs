@@ -178,7 +178,7 @@ impl Calls {
                 Update::Reply(reply) if inner.open.lock().calls.remove(&number).is_some() => {
                     ended.push(match reply {
                         Ok(reply) => (number, PyBytes::new(py, &reply).into_any(), None, true),
-                        Err(error) => failed(py, number, errors::of_request(error)),
+                        Err(error) => failed(py, number, errors::to_python(error)),
                     });
                     continue;
                 }

@@ -71,24 +71,10 @@ pub(crate) fn to_python(error: Error) -> PyErr {
         Error::Send { error, .. } => send(&error, text),
         Error::RequestFailed(reason) => new("RequestError", (text, reason)),
         Error::RequestNotTaken(refusal) => new("NotTakenError", (text, reason(refusal))),
+        Error::RequestLost(_) => PyConnectionError::new_err(text),
         Error::Deadlock => PyRuntimeError::new_err(text),
         Error::Fatal(reason) | Error::Internal(reason) => internal(&reason),
         _ => internal(&text),
-    }
-}
-
-/// Converts the error of a request.
-pub(crate) fn of_request(error: Error) -> PyErr {
-    match &error {
-        // The request is in doubt. `ConnectionRefusedError` would suggest that nothing was sent, and other error numbers
-        // give no `ConnectionError` at all.
-        Error::Send { error: cause, .. } if !exit::is_exiting_elsewhere() => match cause {
-            ExchangeError::Timeout | ExchangeError::ConnectTimeout => {
-                PyTimeoutError::new_err(error.to_string())
-            }
-            _ => PyConnectionError::new_err(error.to_string()),
-        },
-        _ => to_python(error),
     }
 }
 

@@ -212,7 +212,7 @@ impl Pool {
         let (pool, limit) = (self.pool.get()?, convert::limit(Some(timeout)));
         let reply =
             wait::for_call(py, |done| pool.call_request(Target::from(to), topic, data.0, limit, done))?;
-        Ok(PyBytes::new(py, &reply.map_err(errors::of_request)?))
+        Ok(PyBytes::new(py, &reply.map_err(errors::to_python)?))
     }
 
     fn serve(&self, py: Python<'_>, topic: &str, limit: usize) -> PyResult<Server> {

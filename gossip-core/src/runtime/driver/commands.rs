@@ -19,6 +19,7 @@ impl Driver {
                 self.begin(now, task, timeout, TaskCaller { call, reply, progress })
             }
             Command::Request { request, timeout, reply } => {
+                self.doorbell.open();
                 if let Some(id) = self.core.machine.request(now, request, timeout) {
                     self.calls.add_request(id, call, reply);
                 }

@@ -12,6 +12,7 @@
 mod commands;
 mod connection;
 mod deadline;
+mod doorbell;
 mod first_request;
 mod inbound;
 pub(crate) mod input;
@@ -26,6 +27,7 @@ pub(crate) mod streams;
 mod waiting;
 
 use std::collections::BTreeMap;
+use std::future::poll_fn;
 use std::mem;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -47,6 +49,7 @@ use crate::pool::exchange::ExchangeNews;
 use crate::pool::exchange::link::LinkNews;
 use crate::pool::machine::{Machine, Received};
 use crate::runtime::driver::connection::LONG_TURN;
+use crate::runtime::driver::doorbell::Doorbell;
 use crate::runtime::driver::input::{CallId, Input, TopicQueue};
 use crate::runtime::driver::sleep::Sleep;
 use crate::runtime::driver::streams::Streams;
@@ -91,6 +94,7 @@ pub(crate) struct Driver {
     core: PoolCore,
     shared: Arc<PoolInner>,
     control: UnboundedReceiver<Input>,
+    doorbell: Doorbell,
     packets: InboxReceiver,
     inbound: Receiver<InboundStream>,
     /// A connection for which there is no room yet.
@@ -157,6 +161,7 @@ impl Driver {
             core: PoolCore::new(machine),
             shared,
             control,
+            doorbell: Doorbell::default(),
             packets: port.packets,
             inbound: port.streams,
             held: None,
@@ -236,7 +241,7 @@ impl Driver {
     async fn wait(&mut self, due: Time) -> Option<Input> {
         tokio::select! {
             biased;
-            Some(input) = self.control.recv() => Some(input),
+            Some(input) = poll_fn(|cx| self.doorbell.poll_recv(cx, &mut self.control)) => Some(input),
             Some(packet) = self.packets.recv() => Some(Input::Packet(packet)),
             Some(stream) = self.inbound.recv(), if self.held.is_none() => Some(Input::Stream(stream)),
             () = self.sleep.until(due) => None,
@@ -356,6 +361,7 @@ impl Driver {
                 self.core.machine.handle_exchange(now, id, news);
             }
             Input::Frames(id, batch, traffic, _permit) => {
+                self.doorbell.open();
                 self.core.machine.handle_traffic(traffic);
                 self.streams.exempt_inbound(id);
                 self.core.machine.handle_exchange(now, id, ExchangeNews::Link(LinkNews::Frames(batch)));

@@ -99,7 +99,7 @@ impl SimulatedPool {
         self.world.read(|sim| match sim.world.request_result(sim.running(self.host)?, TaskId(task)) {
             Some(Ok(reply)) => Ok(PyBytes::new(py, reply)),
             Some(Err(error)) => {
-                Err(errors::of_request(Error::of_request(error.clone(), convert::limit(Some(timeout)))))
+                Err(errors::to_python(Error::of_request(error.clone(), convert::limit(Some(timeout)))))
             }
             None => Err(errors::internal("a request has not ended")),
         })?
