@@ -95,11 +95,8 @@ impl Events {
     /// Returns the oldest event. It waits up to `timeout` for one; `None` waits for ever.
     pub fn take_one(&self, timeout: Option<Duration>) -> Result<Event, WaitError> {
         self.state.take(timeout, |state| {
-            state.queue.pop().ok_or(if state.queue.is_closed() {
-                WaitError::Closed
-            } else {
-                WaitError::Timeout
-            })
+            let error = if state.queue.is_closed() { WaitError::Closed } else { WaitError::Timeout };
+            state.queue.pop().ok_or(error)
         })
     }
 

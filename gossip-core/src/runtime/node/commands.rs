@@ -82,12 +82,11 @@ impl PoolInner {
             done(result.ok_or_else(|| ending.pool.upgrade().map_or(Error::Closed, |pool| pool.closed())));
         });
         // The channel is open while the pool is running. Otherwise `done` is dropped outside the lock, uncalled.
-        let sent = self.running(|_| {
-            done.take().map(|done| {
-                self.resources.inputs.send(Input::Command(call, command(ReplyTo::callback(done))))
-            })
+        self.running(|_| {
+            if let Some(done) = done.take() {
+                let _ = self.resources.inputs.send(Input::Command(call, command(ReplyTo::callback(done))));
+            }
         })?;
-        drop(sent);
         Ok(Call(Running::Command(open)))
     }
 }

@@ -227,7 +227,7 @@ impl Inbound {
             self.connections.iter().map(|(id, connection)| (*id, connection.link)).collect::<Vec<_>>()
         {
             if busy.contains(&link) {
-                self.retiring.entry(id).or_insert(env.context.now() + RETIRING_FOR);
+                self.retiring.entry(id).or_insert_with(|| env.context.now() + RETIRING_FOR);
             } else {
                 self.close(env, id);
             }
