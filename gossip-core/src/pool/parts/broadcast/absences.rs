@@ -75,6 +75,11 @@ impl Broadcast {
 
     fn on_return(&mut self, context: &mut Context, name: &NodeName, absence: Absence) {
         let Some(record) = context.swim.roster().get(name.as_bytes()) else { return };
+        if record.last_start() == 0 && record.compares_broadcasts() {
+            // Most push/pulls leave out start numbers. The member is being asked for its own.
+            self.absences.members.insert(name.clone(), absence);
+            return;
+        }
         let is_same_process = absence.start != 0 && absence.start == record.last_start();
         // Half, because the silence began before the suspicion.
         let was_long = context.now().since(absence.since) > stored_for(context) / 2;

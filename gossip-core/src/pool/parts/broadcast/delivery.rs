@@ -189,8 +189,12 @@ impl Broadcast {
     ) {
         let Some(delivery) = &mut self.delivery else { return };
         let Some(member) = delivery.asked.get_mut(&from) else { return };
+        // The response to a push/pull from before the leave may be late, which makes the join look later than it was.
+        if member.silent_rounds < ROUNDS_BEFORE_STREAM {
+            return;
+        }
         member.responds_on_streams = true;
-        if member.silent_rounds >= ROUNDS_BEFORE_STREAM && !context.swim.has_announced_leave() {
+        if !context.swim.has_announced_leave() {
             member.silent_rounds = ROUNDS_BEFORE_STREAM - 1;
         }
         let age = DigestEntry::membership(entries).unwrap_or(Duration::MAX);

@@ -3,7 +3,7 @@
 //! A message replaces its origin's older one of the same name. Digests in gossip list new messages a few times; digests
 //! in pings list all messages in turn.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::time::Duration;
 
@@ -22,17 +22,14 @@ const MESSAGE_COST: usize = 128;
 /// More messages are never stored, however short they are.
 pub(crate) const MESSAGES_MAX: usize = BYTES_MAX / MESSAGE_COST;
 
-/// Replaced messages that may stay in the order of arrival, however few messages there are.
-const REPLACED_MAX: usize = 64;
-
 /// The most entries for one instance in a gossip digest. Each covers up to 256 messages.
 const NEWS_MAX: usize = 4;
 
 #[derive(Debug, Default)]
 pub(crate) struct MessageStore {
     messages: BTreeMap<Id, StoredMessage>,
-    /// By arrival. Replaced messages stay in it: no more than there are messages, plus [`REPLACED_MAX`].
-    order: VecDeque<(Time, Id)>,
+    /// By age, not by arrival: the messages that a node catches up on must not displace later ones.
+    order: BTreeSet<(Time, Id)>,
     /// The latest message of each [topic](super::envelope::RelayedBody::topic).
     topics: BTreeMap<Bytes, Id>,
     /// How many more gossip digests list each instance.
@@ -57,7 +54,7 @@ pub(crate) struct StoredMessage {
 impl MessageStore {
     /// Stores a new message, to be listed in `listings` gossip digests. It replaces the stored one of its topic. Returns
     /// false if that is a later one of the same instance.
-    pub(crate) fn insert(&mut self, now: Time, id: Id, message: StoredMessage, listings: u32) -> bool {
+    pub(crate) fn insert(&mut self, id: Id, message: StoredMessage, listings: u32) -> bool {
         let topic = &message.topic;
         if !topic.is_empty() {
             if let Some(&stored) = self.topics.get(topic) {
@@ -69,29 +66,21 @@ impl MessageStore {
             self.topics.insert(topic.clone(), id);
         }
         self.bytes += message.body.len() + MESSAGE_COST;
+        self.order.insert((message.existed, id));
         self.messages.insert(id, message);
-        self.order.push_back((now, id));
         self.news.insert(id.instance, listings);
-        if self.order.len() > 2 * self.messages.len() + REPLACED_MAX {
-            self.order.retain(|(_, id)| self.messages.contains_key(id));
-        }
         true
     }
 
-    /// Removes the oldest message if it came more than `age` ago, or if the store is over its limit. Returns it, and
-    /// when it was known to exist.
+    /// Removes the oldest message if it is older than `age`, or if the store is over its limit. Returns it, and when it
+    /// was known to exist.
     pub(crate) fn pop_oldest(&mut self, now: Time, age: Duration) -> Option<(Id, Time)> {
-        loop {
-            let &(_, oldest) =
-                self.order.front().filter(|(came, _)| self.bytes > BYTES_MAX || now.since(*came) > age)?;
-            // Repairs arrive after later messages of their sender, but are older. So the lowest number makes room.
-            let lowest = self.ids_after(Id { sequence: 0, ..oldest }).next();
-            let id = lowest.filter(|id| self.bytes > BYTES_MAX && *id < oldest).unwrap_or(oldest);
-            self.order.pop_front_if(|_| id == oldest);
-            if let Some(existed) = self.remove(id) {
-                return Some((id, existed));
-            }
-        }
+        let &(existed, oldest) =
+            self.order.first().filter(|(existed, _)| self.bytes > BYTES_MAX || now.since(*existed) > age)?;
+        // A repair by datagram doesn't tell its age, but a lower number is always older.
+        let lowest = self.ids_after(Id { sequence: 0, ..oldest }).next().map_or(oldest, |id| id.min(oldest));
+        self.remove(lowest);
+        Some((lowest, existed))
     }
 
     /// The stored messages among these numbers, ascending, and when each was known to exist.
@@ -185,12 +174,12 @@ impl MessageStore {
         entries
     }
 
-    /// Bodies that came since `since` and that `listed` lacks, at most `room` bytes, newest first.
+    /// Bodies that aren't older than `since` and that `listed` lacks, at most `room` bytes, newest first.
     pub(crate) fn bodies(&self, room: usize, since: Time, listed: &[DigestEntry]) -> Vec<Bytes> {
         let listed: BTreeSet<_> =
             listed.iter().flat_map(DigestEntry::ids).filter(|id| self.body(*id).is_some()).collect();
         let mut fits = within(room);
-        let recent = self.order.iter().rev().take_while(|(came, _)| *came >= since);
+        let recent = self.order.iter().rev().take_while(|(existed, _)| *existed >= since);
         let bodies = recent.filter_map(|(_, id)| self.body(*id).filter(|_| !listed.contains(id)));
         bodies.take_while(|body| fits(body.len() + 4)).cloned().collect()
     }
@@ -204,8 +193,9 @@ impl MessageStore {
         self.bytes
     }
 
-    fn remove(&mut self, id: Id) -> Option<Time> {
-        let message = self.messages.remove(&id)?;
+    fn remove(&mut self, id: Id) {
+        let Some(message) = self.messages.remove(&id) else { return };
+        self.order.remove(&(message.existed, id));
         self.bytes = self.bytes.saturating_sub(message.body.len() + MESSAGE_COST);
         if self.topics.get(&message.topic) == Some(&id) {
             self.topics.remove(&message.topic);
@@ -213,7 +203,6 @@ impl MessageStore {
         if self.last_of(id.instance).is_none() {
             self.news.remove(&id.instance);
         }
-        Some(message.existed)
     }
 }
 
@@ -234,12 +223,7 @@ mod tests {
         // Each instance stands for a member of its own.
         let topic = if name.is_empty() { String::new() } else { format!("{} {name}", id.instance) };
         let (body, topic) = (vec![0; len].into(), topic.into());
-        store.insert(
-            Time::ZERO,
-            id,
-            StoredMessage { body, existed: Time::ZERO, topic, is_forwarded: false },
-            2,
-        )
+        store.insert(id, StoredMessage { body, existed: Time::ZERO, topic, is_forwarded: false }, 2)
     }
 
     fn ids(entries: &[DigestEntry]) -> Vec<Id> {
@@ -283,8 +267,7 @@ mod tests {
             insert(&mut store, id(1, sequence), "a", 10);
         }
 
-        assert_eq!(store.len(), 1);
-        assert!(store.order.len() <= 2 + REPLACED_MAX, "{} in the order of arrival", store.order.len());
+        assert_eq!((store.len(), store.order.len()), (1, 1));
         assert_eq!(ids(&store.list_all(1000)), [id(1, 10_000)]);
     }
 

@@ -359,7 +359,7 @@ impl Broadcast {
     /// Keeps a message for members that miss it; false if a newer one of its name is here.
     fn store(&mut self, context: &mut Context, id: Id, message: StoredMessage) -> bool {
         self.expire(context);
-        let is_latest = self.store.insert(context.now(), id, message, context.swim.transmissions());
+        let is_latest = self.store.insert(id, message, context.swim.transmissions());
         self.drop_messages(context);
         self.note_news(context);
         is_latest
