@@ -165,6 +165,14 @@ impl Load {
         self.results.values().any(|result| result.compared == Compared::Whole)
     }
 
+    /// Whether this node has the entries of at least one other, so that totals tell of later writes.
+    pub(super) fn has_compared(&self) -> bool {
+        let is_over = |compared: &Compared| {
+            matches!(compared, Compared::Whole | Compared::Early | Compared::Loading(_))
+        };
+        self.results.values().any(|result| is_over(&result.compared))
+    }
+
     /// What this node says about itself in a comparison, with the nodes that it waits for.
     pub(super) fn holding(&self, context: &Context, table: &MapTable) -> (Holding, Vec<u64>) {
         let plan = self.plan(context);
@@ -231,12 +239,14 @@ impl Load {
     }
 
     fn is_in_first_pass(&self, context: &Context, table: &MapTable, plan: &LoadPlan) -> bool {
-        // Own entries stay hidden until their writers are members.
+        // Own entries stay hidden until their writers are members. Those that a seed listed are pinged at once.
+        let are_checked =
+            self.seeds.iter().all(|seed| context.now() >= seed.responded + context.config.probe_timeout * 4);
         let lacks_owner =
             table.hidden_since(self.begun.max(context.now() - MEMBERS_WAIT)).any(|(name, start)| {
                 let is_expected = self.expected.get(name).is_some_and(|(_, expected)| expected == start);
                 let record = context.swim.roster().get(name.as_bytes());
-                record.is_none_or(|record| {
+                record.map_or(!(is_expected && are_checked), |record| {
                     record.last_start() == 0 || is_expected && record.since <= self.begun
                 })
             });

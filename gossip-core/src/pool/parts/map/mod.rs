@@ -364,29 +364,35 @@ impl SharedMap {
         }
     }
 
+    /// Whether this node's total says anything. That of a part of the map would only cause comparisons.
+    fn has_total(&self) -> bool {
+        self.load.as_ref().is_none_or(Load::has_compared)
+    }
+
     /// When the next comparison is to begin.
     fn next_turn(&self, context: &Context) -> Time {
         if self.handover.is_running {
-            self.handover.due.max(self.free_at(context, self.handover.hurries()))
-        } else if let Some(load) = &self.load {
-            load.due.max(self.free_at(context, load.has_source()))
-        } else if let Some(due) =
-            self.totals.due().filter(|_| !context.swim.has_left() && self.table.is_settled())
-        {
-            let pause = self.overflow.as_ref().map_or(Time::ZERO, |overflow| overflow.until);
-            due.max(pause).max(self.free_at(context, false))
-        } else {
-            Time::FAR
+            return self.handover.due.max(self.free_at(context, self.handover.hurries()));
         }
+        let load = self.load.as_ref().map(|load| load.due.max(self.free_at(context, load.has_source())));
+        load.unwrap_or(Time::FAR).min(self.next_repair(context))
+    }
+
+    /// When a different total is to be followed up. A load may wait long for a silent seed, so it doesn't delay that.
+    fn next_repair(&self, context: &Context) -> Time {
+        let may_begin = self.has_total() && !context.swim.has_left() && self.table.is_settled();
+        let Some(due) = self.totals.due().filter(|_| may_begin) else { return Time::FAR };
+        let pause = self.overflow.as_ref().map_or(Time::ZERO, |overflow| overflow.until);
+        due.max(pause).max(self.free_at(context, false))
     }
 
     fn take_turn(&mut self, context: &mut Context) {
         let peer = if self.handover.is_running {
             self.handover.next(context, &mut self.rng)
-        } else if self.load.is_some() {
-            self.continue_load(context)
-        } else {
+        } else if self.next_repair(context) <= context.now() {
             self.totals.take_partner(context.now())
+        } else {
+            self.continue_load(context)
         };
         if let Some(peer) = peer {
             self.compare(context, &peer);

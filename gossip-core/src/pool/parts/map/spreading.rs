@@ -173,18 +173,18 @@ impl SharedMap {
     }
 
     pub(super) fn gossip_total(&mut self, context: &mut Context) {
-        if self.load.is_none() {
+        if self.has_total() {
             for to in self.random_members(context, context.config.gossip_nodes.max(1)) {
                 self.outbox.push_back((to, MapMessage::Total(self.table.total)));
             }
         }
     }
 
-    /// Adds the total to a ping of the member `to`. The total of a part of the map would only cause comparisons.
+    /// Adds the total to a ping of the member `to`.
     pub(crate) fn add_total(&self, context: &Context, packer: &mut Packer, to: &NodeName) {
         let framing = COMPOUND_OVERHEAD + (packer.parts() + 1) * COMPOUND_PART_OVERHEAD;
         let fits = framing + packer.bytes() + TOTAL_LEN <= context.packet_room();
-        if fits && self.load.is_none() && self.overflow.is_none() && takes_part(context, to) {
+        if fits && self.has_total() && self.overflow.is_none() && takes_part(context, to) {
             pack(context.now(), to, &MapMessage::Total(self.table.total), packer);
         }
     }
