@@ -148,6 +148,11 @@ impl Swim {
         contested.any(|((name, _), contest)| matches!(contest, Contest::Asked(_)) && is_gone(name))
     }
 
+    /// The names that this node knows at another address, with the addresses that claim them.
+    pub(crate) fn claimants(&self) -> impl Iterator<Item = &(NodeName, SocketAddr)> {
+        self.arrivals.claims.contested.keys()
+    }
+
     /// The address in an alive message.
     pub(in crate::swim) fn addr_of(&self, alive: &Alive<'_>) -> Option<SocketAddr> {
         self.described(alive).map(|node| node.addr.socket_addr())

@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
+use crate::swim::diagnosis::evidence::Death;
 use crate::swim::effect::Body;
 use crate::swim::swim::Swim;
 use crate::swim::updates::alive::NAME_ACCEPTED;
@@ -44,6 +45,8 @@ impl Swim {
     /// Responds to a suspicion from `from`, if that is a member and this node doesn't list the suspect.
     pub(super) fn confirm_if_unlisted(&mut self, now: Time, from: SocketAddr, suspect: &Suspect<'_>) {
         let is_unlisted = match self.roster.get(&suspect.node) {
+            // After a crash, a higher incarnation is that of another process.
+            Some(record) if record.death() == Some(Death::Crash) => true,
             Some(record) => !record.state.is_live() && record.incarnation >= suspect.incarnation,
             // After a join, the list is incomplete for a moment.
             None => self.newcomers_pending() == 0 && self.has_room(),

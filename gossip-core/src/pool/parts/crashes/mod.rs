@@ -141,7 +141,7 @@ impl Crashes {
         context.swim.look_for_more_failures(context.now());
         self.ended.add(context, process.node.name.clone(), process.start, lead.clone());
         if let Lead::Hangup = lead {
-            self.reports.add(context, process, incarnation);
+            self.reports.add(context, process.node.name.clone(), process.start, incarnation);
         }
     }
 
@@ -176,12 +176,18 @@ impl Crashes {
 
     /// A node has hung up the watch that it had opened. Returns the address to check. The member list may still have the
     /// process that was there before, or no member at that address yet.
-    fn on_opener_gone(&mut self, context: &Context, request: WatchRequest) -> Option<SocketAddr> {
+    fn on_opener_gone(&mut self, context: &mut Context, request: WatchRequest) -> Option<SocketAddr> {
         let listed = context.record_at(request.addr);
         if listed.is_some_and(|record| record.node.name != request.from) {
             return None;
         }
         if listed.is_none_or(|record| record.last_start() != request.start) {
+            // While this node checks the former address of a member, newer members already list the new process.
+            let is_moving =
+                context.swim.claimants().any(|(name, addr)| *name == request.from && *addr == request.addr);
+            if is_moving && request.start != 0 {
+                self.reports.add(context, request.from.clone(), request.start, 0);
+            }
             self.ended.add(context, request.from, request.start, Lead::Hangup);
         }
         Some(request.addr)

@@ -7,7 +7,6 @@ use std::time::Duration;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::Context;
-use crate::pool::parts::crashes::process::Process;
 use crate::swim::effect::Body;
 
 /// So many datagrams are sent at a time, with this pause, so that they fit the send buffer of the socket.
@@ -30,16 +29,18 @@ struct CrashReport {
 }
 
 impl CrashReports {
-    pub(super) fn add(&mut self, context: &mut Context, process: &Process, incarnation: u32) {
+    pub(super) fn add(&mut self, context: &mut Context, node: NodeName, start: u64, incarnation: u32) {
         let mut members = Vec::new();
         for record in context.swim.roster().iter() {
             if record.state.is_live() && record.node.name != *context.swim.name() {
                 members.push((record.node.addr.socket_addr(), record.node.understands(5)));
             }
         }
+        // A member that has just moved may list the process too.
+        let moving = context.swim.claimants().filter(|(name, _)| *name != node);
+        members.extend(moving.map(|(_, addr)| (*addr, false)));
         // Each witness has its table in another random order, so together they reach everyone sooner.
-        let node = process.node.name.clone();
-        self.queue.push_back(CrashReport { node, incarnation, start: process.start, members });
+        self.queue.push_back(CrashReport { node, incarnation, start, members });
     }
 
     /// When [`send`](Self::send) has something to do.
