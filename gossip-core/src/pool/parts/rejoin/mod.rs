@@ -25,6 +25,7 @@ mod lost;
 mod seeds;
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::base::addr::Target;
@@ -33,7 +34,8 @@ use crate::base::rng::Rng;
 use crate::pool::api::action::JoinReport;
 use crate::pool::api::stats::Stats;
 use crate::pool::context::{Context, Timer, target};
-use crate::swim::node::{Member, Node};
+use crate::swim::node::{Member, Node, State};
+use crate::wire::push_pull::RemoteState;
 use isolation::Isolation;
 use lost::LostMembers;
 use seeds::{Seeds, is_member_at, is_self};
@@ -250,6 +252,13 @@ impl Rejoin {
         self.running += 1;
         context.stats.rejoins += targets.len() as u64;
         targets
+    }
+
+    /// The seed at `addr` has responded to a join with this state.
+    pub(crate) fn on_seed(&mut self, addr: SocketAddr, state: &RemoteState) {
+        if state.sender().is_some_and(|seed| State::from_wire(seed.state) == Some(State::Left)) {
+            self.seeds.on_left(addr);
+        }
     }
 
     /// A join of these addresses has ended, without a report if it was cancelled.

@@ -32,6 +32,8 @@ pub(super) struct Seeds {
     unresolved_before: Option<usize>,
     /// Seeds that answered without becoming members: there is more than one node behind them.
     answered: BTreeSet<SocketAddr>,
+    /// Seeds that had left when they responded to the running join.
+    left: BTreeSet<SocketAddr>,
     /// Since when each seed has been failing.
     failing: BTreeMap<SocketAddr, Time>,
 }
@@ -157,12 +159,20 @@ impl Seeds {
 
     /// The address has responded, but is not that of a member.
     pub(super) fn on_answered(&mut self, addr: SocketAddr) {
-        self.answered.insert(addr);
+        if !self.left.remove(&addr) {
+            self.answered.insert(addr);
+        }
+    }
+
+    /// The node at this address has left, so it stays missing: it may restart.
+    pub(super) fn on_left(&mut self, addr: SocketAddr) {
+        self.left.extend(self.targets.iter().map(|seed| seed.addr).find(|seed| *seed == addr));
     }
 
     /// Such addresses count as missing again.
     pub(super) fn forget_answers(&mut self) {
         self.answered.clear();
+        self.left.clear();
     }
 
     pub(super) fn on_member(&mut self, addr: SocketAddr) {
