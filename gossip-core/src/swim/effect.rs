@@ -46,6 +46,8 @@ pub enum Body {
     Suspect { node: NodeName, incarnation: u32 },
     /// A ping and the message that this node leaves, without broadcasts, so that both fit.
     Goodbye { seq: u32, node: NodeName },
+    /// The death of `node` for one member alone, without broadcasts.
+    Dead { node: NodeName, incarnation: u32 },
     /// The report that the process of `node` has ended, without broadcasts.
     Crashed { node: NodeName, incarnation: u32, start: u64 },
     /// A ping and the message that its receiver was declared dead, without broadcasts.

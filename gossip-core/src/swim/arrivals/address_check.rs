@@ -25,6 +25,13 @@ const LOST_PINGS: u32 = 2;
 pub(super) const PENDING_PINGS: u32 = 3;
 const CLAIM_PINGS: u32 = 4;
 
+impl About {
+    /// Whether the pings carry this node's announcement, which only nodes running this library read.
+    fn greets(&self) -> bool {
+        matches!(self, Self::PendingMember(claim, _) if claim.start != 0 || claim.relay != 0)
+    }
+}
+
 impl Swim {
     /// Pings the address of a lost member, and emits `Effect::Found` if it responds. Unless `is_thorough` is set, only
     /// one ping is sent.
@@ -38,15 +45,16 @@ impl Swim {
     /// Checks whether `node` is at its address. Returns the number of the address check.
     pub(super) fn check_address(&mut self, now: Time, node: Arc<Node>, about: About) -> u32 {
         self.counters.inquiries += u64::from(!matches!(about, About::PendingMember(..)));
-        let greets = matches!(&about, About::PendingMember(claim, _) if claim.start != 0 || claim.relay != 0);
+        let greets = about.greets();
         let check = AddressCheck { node: Arc::clone(&node), about, pings: 1, helpers: Vec::new() };
         let seq = self.expect_ack(PingFor::AddressCheck(check), Some(now + self.tuning.probe_timeout));
-        let name = node.name.clone();
-        self.post_to(
-            &node,
-            if greets { Body::Greeting { seq, node: name } } else { Body::Ping { seq, node: name } },
-        );
+        self.post_ping(&node, seq, greets);
         seq
+    }
+
+    fn post_ping(&mut self, to: &Node, seq: u32, greets: bool) {
+        let node = to.name.clone();
+        self.post_to(to, if greets { Body::Greeting { seq, node } } else { Body::Ping { seq, node } });
     }
 
     /// A ping was not answered in time.
@@ -73,7 +81,7 @@ impl Swim {
     pub(super) fn ping_again(&mut self, now: Time, seq: u32, mut check: AddressCheck, pings: u32) {
         let node = &check.node;
         let timeout = self.tuning.probe_timeout;
-        self.post_to(node, Body::Ping { seq, node: node.name.clone() });
+        self.post_ping(node, seq, check.about.greets());
         // This node has to reach a lost member itself, so the answers of others do not help.
         if !matches!(check.about, About::Lost) {
             (check.helpers, _) = self.ask_helpers(seq, node, false);

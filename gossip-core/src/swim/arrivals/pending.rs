@@ -6,7 +6,7 @@
 //!
 //! A node answers by announcing itself in a datagram from its own address, by speaking on a connection that this node
 //! opened, or by joining through this node. All others are pinged, nearly 200 at a time, so that a list of thousands
-//! takes a few round trips. The first ping carries this node's announcement, so no member has to ping a joining node. A
+//! takes a few round trips. The pings carry this node's announcement, so no member has to ping a joining node. A
 //! node that has just been suspended ignores that announcement, whose sender may have left long ago. Its ack then shows
 //! that it doesn't know this node, and it gets a fresh one.
 //!
@@ -30,7 +30,7 @@ use crate::swim::arrivals::address_check::PENDING_PINGS;
 use crate::swim::arrivals::takeover::Claim;
 use crate::swim::arrivals::{Claimed, PendingMember, PendingStage};
 use crate::swim::effect::{Body, Effect};
-use crate::swim::node::Node;
+use crate::swim::node::{Node, State};
 use crate::swim::pings::{About, AddressCheck, PingFor};
 use crate::swim::swim::{Swim, SwimTimer};
 use crate::wire::decode::decode;
@@ -232,7 +232,7 @@ impl Swim {
     }
 
     /// The announcement in a ping from `from`, if this node may rely on it. A former member must acknowledge a ping
-    /// first, because it would flap if this node couldn't reach it. That doesn't apply to a new process.
+    /// first, because it would flap if this node couldn't reach it. That doesn't apply to a new process, or after a leave.
     pub(crate) fn greeting<'a>(&self, now: Time, from: SocketAddr, ping: &'a Ping<'_>) -> Option<Alive<'a>> {
         // Only a node with a running timer notices that it was suspended.
         let notices_suspension = self.roster.len() > 1 && !self.tuning.probe_interval.is_zero();
@@ -246,8 +246,9 @@ impl Swim {
         }
         let alive = decoded(&ping.alive)?;
         let is_news = match self.roster.last_known(&alive.node) {
-            None => self.speaks_for_itself(from, &alive),
-            Some(record) => record.is_replaced_by(&alive) && self.addr_of(&alive) == Some(from),
+            Some(record) if record.is_replaced_by(&alive) => self.addr_of(&alive) == Some(from),
+            Some(record) if record.state != State::Left => false,
+            _ => self.speaks_for_itself(from, &alive),
         };
         is_news.then_some(alive)
     }

@@ -97,8 +97,12 @@ impl Swim {
             if room > 0
                 && let PingFor::Leave { node, tries, again } = &mut ping
             {
-                let is_alive =
-                    self.roster.get(node.name.as_bytes()).is_some_and(|record| record.state == State::Alive);
+                let record = self.roster.get(node.name.as_bytes());
+                let is_alive = record.is_some_and(|record| record.state == State::Alive);
+                if let Some(record) = record {
+                    // The member may have returned at another address.
+                    *node = Arc::clone(&record.node);
+                }
                 if *tries >= if is_alive { TRIES } else { TRIES_IF_SILENT } {
                     continue;
                 }

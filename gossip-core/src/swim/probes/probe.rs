@@ -159,6 +159,11 @@ impl Swim {
             self.counters.probes_saved_by_stream += 1;
             self.change_health(-1);
             self.alarms.on_stream_answer(now, &probe.node);
+            // Without UDP, only push/pulls carry a suspicion and its refutation.
+            let record = self.roster.get(probe.node.name.as_bytes());
+            if record.is_some_and(|record| record.state == State::Suspect) && self.begin_push_pull() {
+                self.effects.push_back(Effect::PushPull(Arc::clone(&probe.node)));
+            }
             self.alarms.on_probe_answered(now, self.addr);
         } else {
             // A helper that sends no nack may be unreachable, in which case this node may be the one that is cut off.

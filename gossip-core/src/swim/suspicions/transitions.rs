@@ -9,7 +9,7 @@ use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::swim::diagnosis::evidence::Death;
-use crate::swim::effect::Effect;
+use crate::swim::effect::{Body, Effect};
 use crate::swim::node::State;
 use crate::swim::scale::suspicion_timeout;
 use crate::swim::suspicions::timeout::{Suspicion, Terms};
@@ -23,6 +23,9 @@ const LOG: &str = "gossip_core::swim::suspicions::decline";
 /// Records of the table by which the number of live members is estimated: to go through all of them for each suspicion
 /// would take seconds when many members of a large pool fail at once. The table is in random order.
 const SAMPLE: usize = 256;
+
+/// Up to this many members notify each other of a death directly. Each of them may declare it at the same time.
+const SMALL_POOL: usize = 16;
 
 /// The probe interval of the LAN preset, for suspicions on a node that does not probe.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
@@ -149,6 +152,19 @@ impl Swim {
             return self.refute(now, dead.incarnation);
         }
         self.decline(now, dead, None);
+        self.notify_small_pool(dead);
+    }
+
+    /// If this node has declared a member dead, tells every other one. In a small pool gossip is repeated so few times
+    /// that it can skip a member.
+    fn notify_small_pool(&mut self, dead: &Dead<'_>) {
+        let is_own = dead.node != dead.from && *dead.from == *self.name.as_bytes();
+        if is_own && self.tuning.guards.verify_reports && self.estimate_live() <= SMALL_POOL {
+            let node = self.roster.name(&dead.node);
+            for member in self.pick(SMALL_POOL, |record| record.state == State::Alive) {
+                self.post_to(&member, Body::Dead { node: node.clone(), incarnation: dead.incarnation });
+            }
+        }
     }
 
     /// A dead node will not return: gossips that it has left. Others may still list it when this node doesn't.
