@@ -76,9 +76,17 @@ impl Network {
 
     /// A rule that loses a few packets in a hundred, and records them.
     pub fn light_loss(&self, share: f64, mut rng: Rng) -> impl Rule + 'static {
+        self.losing(move |_| rng.chance(share))
+    }
+
+    /// A rule that loses the chosen packets, and records them as light loss.
+    pub fn losing(
+        &self,
+        mut is_lost: impl FnMut(&Packet<'_>) -> bool + Send + 'static,
+    ) -> impl Rule + 'static {
         let losses = Arc::clone(&self.losses);
         move |packet: &Packet<'_>| {
-            if !rng.chance(share) {
+            if !is_lost(packet) {
                 return PacketFate::Pass;
             }
             losses.lock().unwrap().push((packet.sent, [packet.from, packet.to], packet.carrier));
@@ -113,6 +121,13 @@ impl Network {
                 && now < period.end
                 && period.scope.separates(hosts)
         })
+    }
+
+    /// Whether two hosts could have no conversation from `since` until `now`, because of one cut or several.
+    pub fn is_broken_throughout(&self, hosts: &[HostId], since: Time, now: Time) -> bool {
+        // The periods are in the order of their beginnings.
+        let cuts = self.cuts().filter(|period| period.scope.separates(hosts));
+        cuts.fold(since, |end, period| if period.begin <= end { end.max(period.end) } else { end }) > now
     }
 
     /// The total length of the cuts between two of the hosts that reach into the time since `since`.
