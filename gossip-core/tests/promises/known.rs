@@ -19,7 +19,7 @@ pub struct KnownFailure {
 
 pub const KNOWN_FAILURES: &[KnownFailure] = &[
     KnownFailure {
-        cause: "members that have joined since a failure don't pass the death on, so its gossip can skip a member",
+        cause: "members that have joined since a failure don't probe the failed one, so its first probe can be late",
         scenario: scenarios::many_nodes_join_just_after_a_failure,
         promises: &[Promise::OneFailureIsFound],
         explains: |run, concerned| {

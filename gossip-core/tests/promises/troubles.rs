@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use gossip_core::base::rng::Rng;
 use gossip_core::sim::HostId;
-use gossip_core::sim::fabric::{Packet, PacketFate, RuleGuard};
+use gossip_core::sim::fabric::{Carrier, Packet, PacketFate, RuleGuard};
 
 use crate::checks::reunions;
 use crate::network::{Scope, Trouble};
@@ -55,6 +55,15 @@ impl Run {
         self.step(|_| format!("a share of {share} of the packets is lost"));
         let rule = self.network.light_loss(share, Rng::from_seed(self.rng.child_seed()));
         self.world.rule(rule)
+    }
+
+    /// Loses the datagrams from one process to another for a moment, as light loss may.
+    pub fn lose_datagrams(&mut self, from: Pid, to: Pid, time: Duration) {
+        let way = [from, to].map(|pid| self.processes[pid].host);
+        let is_lost =
+            move |packet: &Packet<'_>| packet.carrier == Carrier::Datagram && [packet.from, packet.to] == way;
+        let guard = self.world.rule(self.network.losing(is_lost));
+        self.after(time, move |_| drop(guard));
     }
 
     /// Keeps a rule of the network in force for some time.
