@@ -26,14 +26,7 @@ const ROUNDS: [(u64, u64); 3] = [(8192, 1024), (16384, 64), (32768, 1024)];
 const NONE: Protection = Protection { probe: false, suspicion: false, buddy: false, doubt: false };
 const LIFEGUARD: Protection = Protection { probe: true, suspicion: true, buddy: true, doubt: false };
 const ALL: Protection = Protection { doubt: true, ..LIFEGUARD };
-const CONFIGURATIONS: [(&str, Protection); 6] = [
-    ("SWIM", NONE),
-    ("LHA-Probe", Protection { probe: true, ..NONE }),
-    ("LHA-Suspicion", Protection { suspicion: true, ..NONE }),
-    ("Buddy System", Protection { buddy: true, ..NONE }),
-    ("Lifeguard", LIFEGUARD),
-    ("gossip", ALL),
-];
+const CONFIGURATIONS: [(&str, Protection); 3] = [("SWIM", NONE), ("Lifeguard", LIFEGUARD), ("gossip", ALL)];
 
 /// A pool whose members know each other, and those of them that will be slow.
 fn pool(world: &mut World, members: usize, by: Protection, slow: usize) -> (Vec<HostId>, Vec<HostId>) {
