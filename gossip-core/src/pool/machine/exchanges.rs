@@ -230,10 +230,11 @@ impl Machine {
                 self.context.deliver(message);
             }
         }
-        if let Some(map) = &mut self.map
-            && let Some((task, addr)) = join
-        {
-            map.on_seed(&self.context, task, addr, &state);
+        if let Some((task, addr)) = join {
+            self.rejoin.on_seed(addr, &state);
+            if let Some(map) = &mut self.map {
+                map.on_seed(&self.context, task, addr, &state);
+            }
         }
         if !state.user_state.is_empty() {
             let RemoteState { join, user_state: state, from, .. } = state;

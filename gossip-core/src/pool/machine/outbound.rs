@@ -173,6 +173,13 @@ impl Machine {
                 say(ping(*seq, node.as_bytes().into()));
                 say(left());
             }
+            Body::Dead { node, incarnation } => {
+                say(Message::Dead(Dead {
+                    incarnation: *incarnation,
+                    node: node.as_bytes().into(),
+                    from: own(),
+                }));
+            }
             Body::Crashed { node, incarnation, start } => {
                 let dead = Dead { incarnation: *incarnation, node: node.as_bytes().into(), from: own() };
                 say(Message::Crashed(dead, *start));

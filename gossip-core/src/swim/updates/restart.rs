@@ -103,8 +103,9 @@ impl Swim {
     }
 
     /// This node has merged the state of a seed. If that has raised its incarnation, the seed has yet to learn of it.
+    /// If this node has other members, the seed couldn't tell which of them has joined.
     pub(crate) fn announce_to_seed(&mut self, seed: SocketAddr) {
-        if self.incarnation() > 1 && !self.has_left() {
+        if (self.incarnation() > 1 || self.roster.len() > 2) && !self.has_left() {
             self.post(seed, false, Body::Alive);
         }
     }
