@@ -1,4 +1,4 @@
-//! How a host runs its exchanges: each is driven like the machine.
+//! Runs the exchanges of a host on virtual TCP connections.
 
 use crate::base::addr::Target;
 use crate::base::ids::ExchangeId;
@@ -10,8 +10,32 @@ use crate::sim::network::event_queue::HostInput;
 use crate::sim::network::fabric::Fabric;
 use crate::sim::network::stream::{Piece, Side, StreamId};
 
+impl SimConnection {
+    /// Writes until the exchange has no more output or the send buffer is full. Returns whether anything was written.
+    fn write(&mut self, fabric: &mut Fabric) -> bool {
+        let (stream, side, is_link) = (self.stream, self.side, self.exchange.is_link());
+        let mut wrote = is_link && fabric.write_rest(stream, side);
+        while !fabric.is_blocked(stream, side) {
+            let Some(bytes) = self.exchange.poll_write() else {
+                if wrote {
+                    self.exchange.handle_written(fabric.now);
+                }
+                break;
+            };
+            let bytes = fabric.intercept(stream, side, is_link, bytes);
+            if is_link {
+                fabric.write_frame(stream, side, bytes);
+            } else {
+                fabric.write(stream, side, bytes);
+            }
+            wrote = true;
+        }
+        wrote
+    }
+}
+
 impl Host {
-    /// Dials for the machine.
+    /// Opens a connection that the machine has requested.
     pub(crate) fn dial(
         &mut self,
         fabric: &mut Fabric,
@@ -30,7 +54,7 @@ impl Host {
         self.add_connection(fabric, id, exchange, stream, Side::Dialer, deadline);
     }
 
-    /// Passes on what the machine has for an exchange.
+    /// Passes an input from the machine to an exchange.
     pub(crate) fn instruct(&mut self, fabric: &mut Fabric, id: ExchangeId, input: ExchangeInput) {
         if let Some(connection) = self.connections.get_mut(&id) {
             if let ExchangeInput::Message { deadline, .. } = input {
@@ -44,7 +68,7 @@ impl Host {
     pub(crate) fn handle_piece(&mut self, fabric: &mut Fabric, stream: StreamId, at: Side, piece: Piece) {
         let Some(owner) = fabric.owner_of(stream, at, self.life) else { return };
         let Some(id) = owner else {
-            // The port has found out that it is for this pool.
+            // The port has just routed the connection to this pool.
             return if let Piece::Bytes(first) = piece {
                 self.serve_inbound(fabric, stream, &first)
             };
@@ -57,7 +81,13 @@ impl Host {
             Piece::Refused => {
                 connection.exchange.handle_failure(now, ExchangeError::Connect("connection refused".into()));
             }
-            Piece::Bytes(bytes) => connection.exchange.handle_bytes(now, &bytes),
+            Piece::Bytes(bytes) => {
+                if connection.exchange.is_link() {
+                    fabric.note_read(stream, at, bytes.len());
+                }
+                connection.exchange.handle_bytes(now, &bytes);
+            }
+            Piece::Window(length) => fabric.free_buffer(stream, at, length),
             Piece::End => connection.exchange.handle_eof(now),
             Piece::Reset => {
                 connection
@@ -76,21 +106,14 @@ impl Host {
         }
     }
 
-    /// Does what an exchange wants done, and sets its timer.
+    /// Writes the output of an exchange, reports its news, and sets its timer.
     pub(crate) fn drive_exchange(&mut self, fabric: &mut Fabric, id: ExchangeId) {
         let Some(PoolCore { machine, .. }) = &mut self.core else { return };
         let Some(connection) = self.connections.get_mut(&id) else { return };
         let mut failed = false;
         connection.exchange.note_time(fabric.now);
         loop {
-            let mut wrote = false;
-            while let Some(bytes) = connection.exchange.poll_write() {
-                fabric.write(connection.stream, connection.side, bytes);
-                wrote = true;
-            }
-            if wrote {
-                connection.exchange.handle_written(fabric.now);
-            }
+            let wrote = connection.write(fabric);
             match connection.exchange.poll_news() {
                 Some(news) => {
                     failed |= matches!(news, ExchangeNews::Failed(_));
@@ -112,6 +135,10 @@ impl Host {
             connection.begun = fabric.now;
         }
         let due = connection.exchange.poll_timeout();
+        // The receiver of a message waits for its application, which may take longer than any timeout of the pool.
+        if let Some(due) = due.filter(|_| connection.exchange.owes_verdict()) {
+            connection.deadline = due;
+        }
         if due != connection.timer {
             connection.timer = due;
             if let Some(due) = due {

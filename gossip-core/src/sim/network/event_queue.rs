@@ -1,4 +1,4 @@
-//! What is going to happen.
+//! The queue of future events.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -14,36 +14,36 @@ use crate::sim::network::ports::HostId;
 use crate::sim::network::stream::{Piece, Side, StreamId};
 use crate::sim::random::Fingerprint;
 
-/// Something that happens at one time, at one place.
+/// An event of the simulation.
 #[derive(Debug)]
 pub(crate) enum SimEvent {
-    /// Something reaches a host.
+    /// An input arrives at a host.
     Input(HostId, HostInput),
-    /// What a stream could not get across is tried again.
+    /// The retransmission timer of a stream fires.
     Resend { stream: StreamId, from: Side },
-    /// The scenario has planned something.
+    /// A function that the scenario has scheduled is due.
     Scheduled(u64),
 }
 
-/// Something that reaches a host.
+/// An input of a host.
 #[derive(Debug)]
 pub(crate) enum HostInput {
     /// A datagram, prefix included.
     Packet { from: SocketAddr, to: SocketAddr, bytes: Vec<u8> },
     /// The next part of a stream, at that side of it.
     Piece { stream: StreamId, at: Side, piece: Piece },
-    /// The machine's timer, unless it has been set anew since.
+    /// The machine's timer. It is ignored if the timer has been set again.
     Timer,
-    /// An exchange's timer, unless it has been set anew since.
+    /// An exchange's timer. It is ignored if the timer has been set again.
     ExchangeTimer(ExchangeId),
-    /// What the machine of the host's `life` has waited for.
+    /// A response for the machine. It is ignored if the host has restarted since `life`.
     Answer { life: u32, answer: HostReply },
 }
 
-/// What a machine gets from its application or the name servers.
+/// A response from the application or the name servers.
 #[derive(Debug)]
 pub(crate) enum HostReply {
-    /// What the seeds are found to be; some may have no address.
+    /// The addresses of the configured seeds, and the number of seeds without one.
     Seeds {
         targets: Vec<Target>,
         unresolved: usize,
@@ -68,7 +68,7 @@ pub(crate) struct SeedAttempt {
     pub(crate) unresolved: Vec<SeedError>,
 }
 
-/// The events to come: by time, then in the order of planning.
+/// Future events, ordered by time and then by insertion.
 #[derive(Debug, Default)]
 pub(crate) struct EventQueue {
     events: BTreeMap<(Time, u64), SimEvent>,
@@ -76,7 +76,7 @@ pub(crate) struct EventQueue {
 }
 
 impl EventQueue {
-    /// Lets `event` happen at `at`, after everything already planned for that time.
+    /// Schedules `event` at `at`, after the events that already have that time.
     pub(crate) fn push(&mut self, at: Time, event: SimEvent) {
         self.planned += 1;
         self.events.insert((at, self.planned), event);
@@ -97,8 +97,8 @@ impl HostInput {
 }
 
 impl SimEvent {
-    /// Adds where this happens, and the bytes that arrive, to a fingerprint. What else tells two runs apart
-    /// shows in the bytes that follow.
+    /// Adds the host and the received bytes to a fingerprint. Any other difference between two runs changes later
+    /// bytes.
     pub(crate) fn add_to_fingerprint(&self, fingerprint: &mut Fingerprint) {
         match self {
             Self::Input(host, input) => {
@@ -122,8 +122,8 @@ mod tests {
     #[test]
     fn events_happen_at_their_time_and_in_the_order_of_planning() {
         let mut queue = EventQueue::default();
-        for (at, cue) in [(2, 1), (1, 2), (2, 3), (1, 4)] {
-            queue.push(Time::from_nanos(at), SimEvent::Scheduled(cue));
+        for (at, number) in [(2, 1), (1, 2), (2, 3), (1, 4)] {
+            queue.push(Time::from_nanos(at), SimEvent::Scheduled(number));
         }
 
         let mut until = |at| {
@@ -132,7 +132,7 @@ mod tests {
         };
 
         assert!(until(0).is_empty());
-        assert_eq!(until(1), ["Cue(2)", "Cue(4)"]);
-        assert_eq!(until(9), ["Cue(1)", "Cue(3)"]);
+        assert_eq!(until(1), ["Scheduled(2)", "Scheduled(4)"]);
+        assert_eq!(until(9), ["Scheduled(1)", "Scheduled(3)"]);
     }
 }

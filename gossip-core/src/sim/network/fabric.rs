@@ -1,14 +1,14 @@
-//! What lies between the hosts: virtual time, the events to come, links, and rules that
-//! overrule links.
+//! The network between the hosts: virtual time, future events, the quality of paths, and rules that override it.
 //!
-//! A datagram meets the installed rules in order; the first verdict other than `Pass`
-//! decides, and without one the link does. Streams use the same links and rules
-//! (`tcp.rs`): what is dropped there is sent again.
+//! The rules are applied to a datagram in order, and the first result other than `Pass` decides. Otherwise the
+//! quality of the path does. The same holds for the segments of streams (`tcp.rs`), but lost ones are retransmitted.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+
+use bytes::Bytes;
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
@@ -17,6 +17,7 @@ use crate::sim::app::GuestEvent;
 use crate::sim::network::event_queue::{EventQueue, HostInput, SimEvent};
 use crate::sim::network::link::{Link, Quality};
 use crate::sim::network::ports::{HostId, Ports};
+pub use crate::sim::network::stream::{OpenConnection, StreamWrite};
 use crate::sim::network::stream::{SimStream, StreamId};
 use crate::sim::random::{self, Fingerprint, SeedPurpose};
 use crate::swim::node::Node;
@@ -24,7 +25,10 @@ use crate::swim::node::Node;
 /// A packet that takes longer than this counts as stalled.
 const STALL: Duration = Duration::from_millis(100);
 
-/// A datagram, or a piece of a stream, on its way.
+/// The largest send buffer that Linux gives a connection by default (`tcp_wmem`).
+const SEND_BUFFER: usize = 4 << 20;
+
+/// A datagram, or a segment of a stream, in transit.
 #[derive(Debug, Clone, Copy)]
 pub struct Packet<'a> {
     /// When it was sent.
@@ -33,35 +37,35 @@ pub struct Packet<'a> {
     pub from: HostId,
     /// The computer that will get it.
     pub to: HostId,
-    /// Whether it uses UDP or TCP.
+    /// Its protocol.
     pub carrier: Carrier,
-    /// What travels, prefix included; a connection attempt is empty.
+    /// The payload, including the prefix. It is empty for a connection attempt.
     pub bytes: &'a [u8],
 }
 
-/// How bytes travel.
+/// The transport protocol of a packet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Carrier {
-    /// In a UDP datagram.
+    /// UDP.
     Datagram,
-    /// In order, on a stream.
+    /// TCP.
     Stream,
 }
 
 /// What a rule does to a packet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PacketFate {
-    /// The next rule decides, at last the link.
+    /// The next rule decides. After the last rule, the quality of the path does.
     Pass,
-    /// It arrives after this time, whatever the link is like.
+    /// It arrives after this time, whatever the quality of the path.
     Deliver(Duration),
-    /// It is lost. A piece of a stream is tried again later.
+    /// It is lost. A segment of a stream is retransmitted later.
     Drop,
 }
 
-/// Decides about packets before their link does.
+/// Overrides the quality of the network for some packets.
 pub trait Rule: Send {
-    /// What becomes of this packet.
+    /// Decides whether and when this packet arrives.
     fn on_packet(&mut self, packet: &Packet<'_>) -> PacketFate;
 }
 
@@ -76,10 +80,10 @@ impl<F: FnMut(&Packet<'_>) -> PacketFate + Send> Rule for F {
 #[must_use = "a rule ends when its guard is dropped"]
 pub struct RuleGuard(#[expect(dead_code, reason = "held, never read")] Arc<()>);
 
-/// What a host has sent.
+/// The traffic that a host has sent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct HostTraffic {
-    /// The number of datagrams.
+    /// Datagrams sent.
     pub datagrams: u64,
     /// Their bytes, prefixes included.
     pub datagram_bytes: u64,
@@ -89,7 +93,7 @@ pub struct HostTraffic {
     pub doubled: u64,
     /// Datagrams among them that were damaged on the way.
     pub corrupted: u64,
-    /// Datagrams among them that went where no host is.
+    /// Datagrams among them whose destination has no host.
     pub unroutable: u64,
     /// Streams dialed.
     pub streams: u64,
@@ -99,7 +103,10 @@ pub struct HostTraffic {
 
 pub use {HostTraffic as Traffic, PacketFate as Verdict};
 
-/// Everything between the hosts.
+/// Replaces the bytes that a host writes to a connection.
+pub(crate) type Interceptor = Box<dyn FnMut(StreamWrite) -> Bytes + Send>;
+
+/// The state of the network.
 #[derive(Default)]
 pub(crate) struct Fabric {
     pub(crate) now: Time,
@@ -112,27 +119,32 @@ pub(crate) struct Fabric {
     pub(crate) traffic: Vec<HostTraffic>,
     pub(crate) streams: BTreeMap<StreamId, SimStream>,
     pub(crate) streams_dialed: u64,
+    /// How many bytes of frames a connection holds until the peer reads them.
+    pub(crate) send_buffer: usize,
+    /// The computers whose process has closed its listening socket.
+    pub(crate) not_listening: BTreeSet<HostId>,
+    pub(crate) interceptor: Option<Interceptor>,
     seed: u64,
     queue: EventQueue,
     pub(crate) quality: Quality,
-    /// Of the way from one computer to another.
+    /// The quality of single paths, by source and destination.
     pub(crate) exceptions: BTreeMap<(HostId, HostId), Quality>,
     /// By sender.
     pub(crate) links: Vec<Link>,
     /// Each with its guard.
     rules: Vec<(Weak<()>, Box<dyn Rule>)>,
     pub(crate) ports: Ports,
-    /// What names of hosts stand for, as far as anything is known of them.
+    /// The addresses of host names.
     pub(crate) dns: BTreeMap<String, Vec<SocketAddr>>,
-    /// What guests have to hear before time goes on.
+    /// The events that guests must handle before time advances.
     pub(crate) guest_events: VecDeque<GuestEvent>,
-    /// The latest of each name in a crowd.
+    /// The latest record of each member of a crowd.
     nodes: BTreeMap<NodeName, Arc<Node>>,
 }
 
 impl Fabric {
     pub(crate) fn new(seed: u64) -> Self {
-        Self { seed, ..Self::default() }
+        Self { seed, send_buffer: SEND_BUFFER, ..Self::default() }
     }
 
     /// Adds the next host, on a computer of its own or beside another.
@@ -143,24 +155,24 @@ impl Fabric {
         self.ports.add_host(beside);
     }
 
-    /// Puts a rule behind those already in force.
+    /// Adds a rule after the existing ones.
     pub(crate) fn install(&mut self, rule: impl Rule + 'static) -> RuleGuard {
         let guard = Arc::new(());
         self.rules.push((Arc::downgrade(&guard), Box::new(rule)));
         RuleGuard(guard)
     }
 
-    /// Lets `event` happen after `delay`.
+    /// Schedules `event` after `delay`.
     pub(crate) fn schedule(&mut self, delay: Duration, event: SimEvent) {
         self.queue.push(self.now + delay, event);
     }
 
-    /// Lets `input` reach `host` at `at`, at once if that is over.
+    /// Schedules an input of `host`. A time in the past means now.
     pub(crate) fn schedule_at(&mut self, at: Time, host: HostId, input: HostInput) {
         self.queue.push(at.max(self.now), SimEvent::Input(host, input));
     }
 
-    /// Moves on to the next event no later than `limit`.
+    /// Advances the time to the next event, unless that is after `limit`.
     pub(crate) fn next(&mut self, limit: Time) -> Option<SimEvent> {
         let (at, event) = self.queue.pop(limit)?;
         self.now = at;
@@ -170,7 +182,7 @@ impl Fabric {
         Some(event)
     }
 
-    /// The same node as the rest of the crowd holds it.
+    /// The copy of `node` that the hosts of a crowd share.
     pub(crate) fn shared(&mut self, node: &Arc<Node>) -> &Arc<Node> {
         let known = self.nodes.entry(node.name.clone()).or_insert_with(|| Arc::clone(node));
         if known != node {

@@ -1,19 +1,19 @@
-//! The way out of a computer: how long it takes, what it loses, doubles and damages.
+//! The quality of a network path: latency, loss, duplication and corruption.
 //!
-//! Every packet draws for itself, so any latency that varies also reorders.
+//! The latency is drawn for each packet, so a variable latency also reorders packets.
 
 use std::time::Duration;
 
 use crate::base::rng::Rng;
 
-/// How good a link is.
+/// The quality of a network path.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Quality {
     /// The one-way delay.
     pub latency: Latency,
-    /// Share of packets lost, each by itself: 0 to 1.
+    /// Share of packets that are lost, independently of each other: 0 to 1.
     pub loss: f64,
-    /// Times in which much more is lost.
+    /// Periods with a higher loss.
     pub bursts: Option<Bursts>,
     /// Share of datagrams that arrive twice.
     pub duplication: f64,
@@ -39,7 +39,7 @@ impl Quality {
         Self { loss, ..self }
     }
 
-    /// The same link with bad times.
+    /// The same link with bursts of loss.
     pub fn with_bursts(self, bursts: Bursts) -> Self {
         Self { bursts: Some(bursts), ..self }
     }
@@ -76,9 +76,9 @@ pub enum Latency {
     /// At least `least`, and an exponentially distributed rest: most packets are quick,
     /// some are very late.
     Tail {
-        /// The shortest delay.
+        /// The minimum.
         least: Duration,
-        /// The average of what is added.
+        /// The mean of the additional delay.
         mean: Duration,
     },
 }
@@ -94,10 +94,10 @@ impl Latency {
     }
 }
 
-/// Bad times of a link, packet by packet: a chain of two states (Gilbert and Elliott).
+/// Bursts of loss, in the Gilbert-Elliott model.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Bursts {
-    /// Chance, with each packet, that a bad time begins.
+    /// Chance, with each packet, that a burst begins.
     pub begin: f64,
     /// Chance, with each packet, that it ends; its inverse is the length of a burst.
     pub end: f64,
@@ -105,7 +105,7 @@ pub struct Bursts {
     pub loss: f64,
 }
 
-/// The way out of a computer.
+/// The random state of a computer's outgoing packets.
 #[derive(Debug, Clone)]
 pub(crate) struct Link {
     rng: Rng,
@@ -125,13 +125,13 @@ impl Link {
         if lost { None } else { Some(latency) }
     }
 
-    /// How long the packet's double takes, if it has one.
+    /// The latency of the packet's duplicate, if it is duplicated.
     pub(crate) fn double(&mut self, quality: &Quality) -> Option<Duration> {
         let doubled = quality.duplication > 0.0 && self.rng.chance(quality.duplication);
         doubled.then(|| quality.latency.draw(&mut self.rng))
     }
 
-    /// Damages a datagram, if it is its turn.
+    /// Flips a bit of the datagram by chance, and returns whether it did.
     pub(crate) fn corrupt(&mut self, quality: &Quality, datagram: &mut [u8]) -> bool {
         let damaged = quality.corruption > 0.0 && self.rng.chance(quality.corruption);
         if damaged && let Some(byte) = datagram.get_mut(self.rng.below(datagram.len())) {
@@ -141,7 +141,7 @@ impl Link {
     }
 
     /// A length for the next piece of a stream, of which `rest` bytes are left. Mostly
-    /// up to two segments, now and then a few bytes: readers must not care.
+    /// up to two segments, and sometimes only a few bytes, to test the readers.
     pub(crate) fn cut(&mut self, rest: usize) -> usize {
         let longest = if self.rng.chance(0.1) { 8 } else { 2 * 1460 };
         (1 + self.rng.below(longest)).min(rest)

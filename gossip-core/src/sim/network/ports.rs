@@ -8,7 +8,7 @@ use crate::base::ids::PoolId;
 use crate::mux::routes::{MoreBytes, Owner, RouteError, Routes, Routing};
 use crate::pool::api::check::CheckedPool;
 
-/// Names a simulated host in its world: a node of one pool, with its application.
+/// Identifies a simulated host in its world: a node of one pool, with its application.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HostId(usize);
 
@@ -27,7 +27,7 @@ impl HostId {
 #[derive(Debug, Default)]
 pub(crate) struct Ports {
     ports: BTreeMap<SocketAddr, SimPort>,
-    /// For each host the first one on its computer, by which links and rules know the computer.
+    /// The computer of each host. The first host on a computer identifies it.
     computers: Vec<HostId>,
 }
 
@@ -38,14 +38,14 @@ struct SimPort {
     pools: BTreeMap<PoolId, HostId>,
 }
 
-/// Which host gets what begins with certain bytes, without the first `skip` of them.
+/// The host that gets a datagram or a connection, without its first `skip` bytes.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum PortReceiver {
     Host {
         id: HostId,
         skip: usize,
     },
-    /// More bytes may tell.
+    /// More bytes are needed.
     Undecided,
     None,
 }
@@ -62,8 +62,8 @@ impl Ports {
         self.computers[host.index()]
     }
 
-    /// Lets the pool of `host` take part on the port at `addr`, or answer to other labels there. A
-    /// computer that had the address before has it no more.
+    /// Adds the pool of `host` to the port at `addr`, or updates its labels there. Another computer that had the
+    /// address loses it.
     pub(crate) fn open(
         &mut self,
         addr: SocketAddr,
@@ -103,7 +103,7 @@ impl Ports {
         port.map_or(PortReceiver::None, |port| port.receiver(&port.routes.judge_datagram(datagram)))
     }
 
-    /// Which host gets a connection of which the `first` bytes have come.
+    /// Which host gets a connection that begins with `first`.
     pub(crate) fn judge_stream(&self, addr: SocketAddr, first: &[u8]) -> PortReceiver {
         let port = self.ports.get(&addr);
         port.map_or(PortReceiver::None, |port| {

@@ -2,14 +2,14 @@
 //!
 //! ```text
 //!  dialer                                  acceptor
-//!    | Open ------------------------------>  |   no computer there: no answer, the dialer's deadline decides
-//!    |  <------------------- Opened/Refused  |   refused when the host is up but its process is not
-//!    | Bytes, Bytes, ... ----------------->  |   each piece takes the link's latency, none overtakes another
-//!    |  <---------------- Bytes, Bytes, End  |   End after a proper close, Reset after anything else
+//!    | Open ------------------------------>  |   without a computer at the address, the dialer times out
+//!    |  <------------------- Opened/Refused  |   refused if no process listens
+//!    | Bytes, Bytes, ... ----------------->  |   each piece has the path's latency, and keeps its order
+//!    |  <---------------- Bytes, Bytes, End  |   End after a normal close, otherwise Reset
 //! ```
 //!
-//! What a link or rule drops is sent again after a doubling wait; what comes after it
-//! waits, as in TCP.
+//! A lost piece is retransmitted with exponential backoff, and delays the pieces after it. The frames of links pass
+//! through a send buffer of limited size, so a peer that doesn't read blocks their writer.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -21,10 +21,10 @@ use crate::sim::network::event_queue::{HostInput, SimEvent};
 use crate::sim::network::fabric::{Carrier, Fabric, Packet};
 use crate::sim::network::ports::HostId;
 use crate::sim::network::ports::PortReceiver;
-use crate::sim::network::stream::{End, Piece, Side, SimStream, StreamId};
+use crate::sim::network::stream::{End, Piece, Side, SimStream, StreamId, StreamWrite};
 
 impl Fabric {
-    /// Dials `to` for an exchange of `host`. Where no computer is, nothing ever happens.
+    /// Dials `to` for an exchange of `host`. If no computer has the address, there is no response.
     pub(crate) fn dial(
         &mut self,
         host: HostId,
@@ -43,16 +43,26 @@ impl Fabric {
             End { host: acceptor, life: 0, exchange: None, open: false, owned: false },
         ];
         let dialer = SocketAddr::new(from.ip(), port);
-        let stream = SimStream { ends, ways: Default::default(), dialer, port: to, first: Vec::new() };
+        let stream = SimStream {
+            ends,
+            ways: Default::default(),
+            dialer,
+            port: to,
+            first: Vec::new(),
+            is_forgotten: false,
+        };
         self.streams.insert(id, stream);
         self.push(id, Side::Dialer, Piece::Open);
         id
     }
 
-    /// The acceptor's kernel takes the connection.
+    /// The acceptor's kernel accepts the connection, unless the process has stopped listening.
     pub(crate) fn accept(&mut self, id: StreamId, life: u32) {
         if let Some(stream) = self.streams.get_mut(&id) {
             let end = &mut stream.ends[Side::Acceptor as usize];
+            if self.not_listening.contains(&end.host) {
+                return self.refuse(id);
+            }
             end.life = life;
             end.open = true;
             self.push(id, Side::Acceptor, Piece::Opened);
@@ -64,7 +74,7 @@ impl Fabric {
         self.push(id, Side::Acceptor, Piece::Refused);
     }
 
-    /// What arrives at a computer is for one of its hosts, or for none.
+    /// Routes an input of a computer to one of its hosts.
     pub(crate) fn arrive(&mut self, id: HostId, input: HostInput) -> Option<(HostId, HostInput)> {
         match input {
             HostInput::Packet { from, to, mut bytes } => {
@@ -82,8 +92,8 @@ impl Fabric {
         }
     }
 
-    /// The host that gets a piece, and what of it. Those at the front of a stream are kept until it
-    /// is clear to which pool of the port it belongs.
+    /// Routes a piece to a host, without the prefix. The first pieces of a stream are buffered until the port can tell
+    /// which pool they are for.
     fn receive(&mut self, id: StreamId, at: Side, piece: Piece) -> Option<(HostId, Piece)> {
         let stream = self.streams.get_mut(&id)?;
         let end = &mut stream.ends[at as usize];
@@ -118,13 +128,13 @@ impl Fabric {
         }
     }
 
-    /// Whether that end is open and held by that life of its host, and its exchange.
+    /// The exchange of an end, or `None` if the end is closed or belongs to another life of its host.
     pub(crate) fn owner_of(&self, id: StreamId, side: Side, life: u32) -> Option<Option<ExchangeId>> {
         let end = &self.streams.get(&id)?.ends[side as usize];
         (end.open && end.life == life).then_some(end.exchange)
     }
 
-    /// Writes `bytes` from one side; they leave in pieces of random size.
+    /// Writes `bytes` from one side; they are sent in pieces of random size.
     pub(crate) fn write(&mut self, id: StreamId, side: Side, mut bytes: Bytes) {
         let Some(stream) = self.streams.get(&id) else { return };
         let from = stream.ends[side as usize].host;
@@ -135,12 +145,91 @@ impl Fabric {
         }
     }
 
+    /// Returns the bytes that the scenario's interceptor puts in the place of `bytes`.
+    pub(crate) fn intercept(&mut self, id: StreamId, side: Side, is_link: bool, bytes: Bytes) -> Bytes {
+        let Some(stream) = self.streams.get_mut(&id) else { return bytes };
+        let way = &mut stream.ways[side as usize];
+        way.writes += 1;
+        let Some(interceptor) = &mut self.interceptor else { return bytes };
+        interceptor(StreamWrite {
+            at: self.now,
+            from: stream.ends[side as usize].host,
+            to: stream.ends[side.other() as usize].host,
+            source: stream.dialer,
+            is_outbound: side == Side::Dialer,
+            is_frame: is_link && way.writes > 1,
+            bytes,
+        })
+    }
+
+    /// Writes as much of a frame as fits the send buffer, and keeps the rest. The side must not be blocked.
+    pub(crate) fn write_frame(&mut self, id: StreamId, side: Side, frame: Bytes) {
+        if let Some(stream) = self.streams.get_mut(&id) {
+            stream.ways[side as usize].unwritten = frame;
+            self.write_rest(id, side);
+        }
+    }
+
+    /// Continues to write a frame. Returns whether any bytes were written.
+    pub(crate) fn write_rest(&mut self, id: StreamId, side: Side) -> bool {
+        let Some(stream) = self.streams.get_mut(&id) else { return false };
+        let way = &mut stream.ways[side as usize];
+        let length = way.unwritten.len().min(self.send_buffer.saturating_sub(way.buffered));
+        way.buffered += length;
+        let bytes = way.unwritten.split_to(length);
+        self.write(id, side, bytes);
+        length > 0
+    }
+
+    /// Whether a part of a frame is waiting for room in the send buffer.
+    pub(crate) fn is_blocked(&self, id: StreamId, side: Side) -> bool {
+        self.streams.get(&id).is_some_and(|stream| !stream.ways[side as usize].unwritten.is_empty())
+    }
+
+    /// The process at `side` has read bytes of frames. After half a buffer, the writer gets a window update.
+    pub(crate) fn note_read(&mut self, id: StreamId, side: Side, length: usize) {
+        let Some(stream) = self.streams.get_mut(&id) else { return };
+        let read = &mut stream.ways[side.other() as usize].read;
+        *read += length;
+        if *read >= self.send_buffer / 2 {
+            let update = Piece::Window(std::mem::take(read));
+            self.push(id, side, update);
+        }
+    }
+
+    /// A window update has arrived at `side`.
+    pub(crate) fn free_buffer(&mut self, id: StreamId, side: Side, length: usize) {
+        if let Some(stream) = self.streams.get_mut(&id) {
+            let buffered = &mut stream.ways[side as usize].buffered;
+            *buffered = buffered.saturating_sub(length);
+        }
+    }
+
+    /// The streams between two computers that the acceptor's kernel has accepted.
+    pub(crate) fn streams_between(&self, hosts: [HostId; 2]) -> Vec<StreamId> {
+        let [a, b] = hosts.map(|host| self.ports.computer(host));
+        let is_meant = |stream: &SimStream| {
+            let ends = stream.ends.each_ref().map(|end| self.ports.computer(end.host));
+            stream.ends[Side::Acceptor as usize].life != 0 && (ends == [a, b] || ends == [b, a])
+        };
+        self.streams.iter().filter(|(_, stream)| is_meant(stream)).map(|(id, _)| *id).collect()
+    }
+
+    /// Sends a reset to both ends, ahead of the pieces in transit.
+    pub(crate) fn reset(&mut self, id: StreamId) {
+        for at in [Side::Dialer, Side::Acceptor] {
+            let Some(stream) = self.streams.get(&id) else { return };
+            let host = self.ports.computer(stream.ends[at as usize].host);
+            self.schedule_at(self.now, host, HostInput::Piece { stream: id, at, piece: Piece::Reset });
+        }
+    }
+
     /// Closes one side after everything written has been sent.
     pub(crate) fn close(&mut self, id: StreamId, side: Side) {
         self.leave(id, side, Piece::End);
     }
 
-    /// Closes one side at once; what has not left yet never will.
+    /// Closes one side at once, and discards its unsent pieces.
     pub(crate) fn abort(&mut self, id: StreamId, side: Side) {
         if let Some(stream) = self.streams.get_mut(&id) {
             stream.ways[side as usize].waiting.clear();
@@ -163,7 +252,7 @@ impl Fabric {
         }
     }
 
-    /// Tries again to send what waits on one side.
+    /// Retransmits the waiting pieces of one side.
     pub(crate) fn resend(&mut self, id: StreamId, from: Side) {
         if let Some(stream) = self.streams.get_mut(&id) {
             stream.ways[from as usize].resending = false;
@@ -195,11 +284,12 @@ impl Fabric {
         let Some(stream) = self.streams.get_mut(&id) else { return };
         let [from, to] =
             [side, side.other()].map(|side| self.ports.computer(stream.ends[side as usize].host));
+        let is_forgotten = stream.is_forgotten;
         let mut way = std::mem::take(&mut stream.ways[side as usize]);
         while !way.resending {
             let Some(piece) = way.waiting.front() else { break };
             let packet = Packet { sent: self.now, from, to, carrier: Carrier::Stream, bytes: piece.bytes() };
-            match self.fate(&packet) {
+            match if is_forgotten { None } else { self.fate(&packet) } {
                 Some(delay) => {
                     way.losses = 0;
                     way.arrival = way.arrival.max(self.now + delay);
@@ -233,7 +323,7 @@ impl Fabric {
 const SYN_WAIT: Duration = Duration::from_secs(1);
 /// First wait before bytes are repeated; Linux waits at least 200 ms.
 const RESEND_WAIT: Duration = Duration::from_millis(200);
-/// After so many losses in a row, both ends are told that the connection is gone.
+/// After this many losses in a row, both ends get a reset.
 const LOSSES_MAX: u32 = 12;
 /// Lowest port of dialers.
 const EPHEMERAL: u16 = 40_000;
@@ -254,7 +344,7 @@ mod tests {
         (fabric, id)
     }
 
-    /// Everything that arrives at the acceptor, resending what must be.
+    /// All pieces that arrive, including retransmissions.
     fn arriving(fabric: &mut Fabric) -> (Vec<u8>, Vec<Piece>) {
         let mut bytes = Vec::new();
         let mut others = Vec::new();
@@ -302,7 +392,24 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_across_a_cut_is_given_up_in_the_end() {
+    fn a_writer_is_blocked_until_the_peer_reads() {
+        let (mut fabric, id) = connected();
+        fabric.send_buffer = 4096;
+
+        fabric.write_frame(id, Side::Dialer, vec![7; 6000].into());
+        assert_eq!(arriving(&mut fabric).0.len(), 4096);
+        assert!(fabric.is_blocked(id, Side::Dialer) && !fabric.write_rest(id, Side::Dialer));
+
+        fabric.note_read(id, Side::Acceptor, 4096);
+        assert!(matches!(arriving(&mut fabric).1[..], [Piece::Window(4096)]));
+        fabric.free_buffer(id, Side::Dialer, 4096);
+
+        assert!(fabric.write_rest(id, Side::Dialer) && !fabric.is_blocked(id, Side::Dialer));
+        assert_eq!(arriving(&mut fabric).0.len(), 6000 - 4096);
+    }
+
+    #[test]
+    fn a_connection_across_a_cut_times_out() {
         let (mut fabric, id) = connected();
         let _cut = fabric.install(|_: &Packet<'_>| Verdict::Drop);
 

@@ -1,6 +1,8 @@
-//! What can go wrong: cuts in the network, computers that crash, come back, or stand still.
+//! Faults: network partitions, and processes that crash, restart or freeze.
 //!
-//! The pools of hosts on one computer are those of one process: what happens to one host happens to all.
+//! The hosts on one computer are the pools of one process, so a fault affects all of them.
+
+mod connections;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -26,13 +28,13 @@ impl World {
         })
     }
 
-    /// Cuts the way from one host to another, but not back, until the guard is dropped.
+    /// Drops the packets from one host to another, but not those back, until the guard is dropped.
     pub fn cut(&mut self, from: HostId, to: HostId) -> RuleGuard {
         let [from, to] = [from, to].map(|host| self.fabric.ports.computer(host));
         self.rule(move |packet: &Packet<'_>| drop_if(packet.from == from && packet.to == to))
     }
 
-    /// Cuts the way from each host of one group to each of another, but not back, until the guard is dropped.
+    /// Drops the packets from one group to another, but not those back, until the guard is dropped.
     pub fn cut_one_way(&mut self, from: &[HostId], to: &[HostId]) -> RuleGuard {
         let [from, to] = [from, to].map(|hosts| self.computers(hosts));
         self.rule(move |packet: &Packet<'_>| drop_if(from.contains(&packet.from) && to.contains(&packet.to)))
@@ -58,7 +60,7 @@ impl World {
     }
 
     /// Takes a host off the network until the guard is dropped. Unlike after a crash,
-    /// those who dial it get no answer at all.
+    /// connections to it time out.
     pub fn isolate(&mut self, host: HostId) -> RuleGuard {
         let host = self.fabric.ports.computer(host);
         self.rule(move |packet: &Packet<'_>| drop_if((packet.from == host) != (packet.to == host)))
@@ -71,8 +73,8 @@ impl World {
         all.filter(|&other| ports.computer(other) == ports.computer(host)).collect()
     }
 
-    /// Ends a host's process without a word: datagrams to it vanish, connections to it
-    /// are refused, those it had are reset.
+    /// Ends a host's process abruptly. Datagrams to it are lost, new connections are refused, and existing ones are
+    /// reset.
     pub fn crash(&mut self, host: HostId) {
         let now = self.fabric.now;
         for id in self.process(host) {
@@ -95,8 +97,7 @@ impl World {
         self.crash(host);
     }
 
-    /// Starts a process on a crashed host, which knows nothing of the one before but has
-    /// its name and address.
+    /// Starts a new process with the host's name and address. If the host is running, it crashes first.
     pub fn restart(&mut self, host: HostId) {
         if self.is_up(host) {
             self.crash(host);
@@ -106,11 +107,12 @@ impl World {
 
     pub(crate) fn start(&mut self, host: HostId) {
         self.settle(host, true);
+        self.fabric.not_listening.remove(&host);
         self.hosts[host.index()].start(&mut self.fabric);
         self.inspect(host);
     }
 
-    /// Starts a process of the same name at an address where none was before.
+    /// Restarts a host at a new address.
     pub fn restart_elsewhere(&mut self, host: HostId) {
         let old = self.addr(host);
         let IpAddr::V4(ip) = old.ip() else { panic!("{old} is no simulated address") };
@@ -118,7 +120,7 @@ impl World {
         self.restart_at(host, SocketAddr::from(([10, net + 1, high, low], old.port())));
     }
 
-    /// The same at a certain address, that of a crashed host or one that no host has.
+    /// Restarts a host at `addr`, which must be unused or belong to a crashed host.
     pub fn restart_at(&mut self, host: HostId, addr: SocketAddr) {
         if self.is_up(host) {
             self.crash(host);
@@ -142,15 +144,14 @@ impl World {
         truth.settle(&host.identity.name, host.identity.addr, runs);
     }
 
-    /// Freezes a host: what reaches it waits, its timers stand still. Its kernel still
-    /// accepts connections.
+    /// Freezes a host as `SIGSTOP` does: its inputs are queued, and no timer fires. Its kernel still accepts connections.
     pub fn pause(&mut self, host: HostId) {
         for host in self.process(host) {
             self.hosts[host.index()].pause(self.fabric.now);
         }
     }
 
-    /// Lets a frozen host go on: it handles what has waited, then timers that are due.
+    /// Resumes a frozen host. It handles the queued inputs, and then the timers that are due.
     pub fn resume(&mut self, host: HostId) {
         if self.is_paused(host) {
             self.fabric.note_stall(Duration::ZERO);
@@ -161,8 +162,8 @@ impl World {
         }
     }
 
-    /// Lets hosts handle messages only now and then. For `stuck` what is sent to them waits, and their own
-    /// datagrams are lost; for `free` all is well; and so on until the guard is dropped. Their timers go on.
+    /// Overloads hosts periodically, until the guard is dropped. For the time `stuck`, packets to them are delayed and
+    /// their own datagrams are lost. For the time `free`, they work normally. Their timers keep running.
     pub fn congest(&mut self, hosts: &[HostId], stuck: Duration, free: Duration) -> RuleGuard {
         let hosts = self.computers(hosts);
         let since = self.now();
