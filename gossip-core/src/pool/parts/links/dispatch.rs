@@ -48,8 +48,8 @@ pub(super) struct Arrival {
 pub(super) struct LinkResult {
     pub(super) status: Status,
     pub(super) data: Bytes,
-    /// Whether it is the application's response to a request.
-    pub(super) is_response: bool,
+    /// The deadline of the request, if this is the application's response to one.
+    pub(super) deadline: Option<Time>,
 }
 
 #[derive(Debug, Default)]
@@ -163,7 +163,7 @@ impl Dispatch {
         let result = match verdict {
             Ok(()) => {
                 context.stats.messages_taken += 1;
-                LinkResult { status: Status::Done, data: Bytes::new(), is_response: false }
+                LinkResult { status: Status::Done, data: Bytes::new(), deadline: None }
             }
             Err(refusal) => {
                 debug!(%refusal, "a message was not taken");
@@ -250,12 +250,14 @@ impl Dispatch {
             Status::Failed => context.stats.served_failed += 1,
             Status::NotTaken => context.stats.served_not_taken += 1,
         }
-        self.results.push_back((request.source, LinkResult { status, data, is_response: true }));
+        self.results
+            .push_back((request.source, LinkResult { status, data, deadline: Some(request.deadline) }));
     }
 
-    /// The callers of the requests that the application has, unless their timeouts have expired.
-    pub(super) fn sources_waiting(&self, now: Time) -> impl Iterator<Item = Source> {
-        self.requests.values().filter(move |request| now < request.deadline).map(|request| request.source)
+    /// The callers and the deadlines of the requests that the application has, unless those have expired.
+    pub(super) fn sources_waiting(&self, now: Time) -> impl Iterator<Item = (Source, Time)> {
+        let waiting = self.requests.values().filter(move |request| now < request.deadline);
+        waiting.map(|request| (request.source, request.deadline))
     }
 
     pub(super) fn fill_gauges(&self, stats: &mut Stats) {
@@ -266,7 +268,7 @@ impl Dispatch {
 }
 
 fn not_taken(refusal: Refusal) -> LinkResult {
-    LinkResult { status: Status::NotTaken, data: refusal.encode().into(), is_response: false }
+    LinkResult { status: Status::NotTaken, data: refusal.encode().into(), deadline: None }
 }
 
 /// The message of a call from this node to itself.

@@ -58,6 +58,8 @@ pub(super) struct Inbound {
 struct ServedLink {
     key: LinkKey,
     caller: NodeName,
+    /// Whether the caller was a live member at its last frame, and hasn't died, left or restarted since.
+    is_member: bool,
     /// The number of the last call.
     highest: u64,
     /// The connection on which the latest valid frame has arrived. It gets the results.
@@ -80,6 +82,8 @@ struct StoredResult {
     record: LinkRecord,
     /// Whether a leave waits for its confirmation.
     delays_leave: bool,
+    /// The deadline of the request, if it is the application's response to one.
+    deadline: Option<Time>,
 }
 
 #[derive(Debug)]
@@ -147,11 +151,18 @@ impl Inbound {
         if batch.asks {
             self.changed.insert(link_id);
         }
-        if self.retiring.contains_key(&id) {
+        if let Some(latest) = self.retiring.get_mut(&id) {
+            // The caller repeats these calls on its next connection, so they must have time left for that.
+            for record in &batch.records {
+                if let Head::Call { deadline, .. } = record.head {
+                    *latest = (now + deadline.since(now) / 4).min(*latest);
+                }
+            }
             return;
         }
         let member = env.context.swim.roster().get(link.caller.as_bytes());
         let sender = member.filter(|record| record.state.is_live()).map(|record| record.node.name.clone());
+        link.is_member = sender.is_some();
         let pool = env.context.config.id;
         for LinkRecord { number, head, data } in batch.records {
             let Head::Call { topic, deadline } = head else { continue };
@@ -285,8 +296,8 @@ impl Inbound {
         let Some(link) = self.links.get_mut(&link_id) else { return };
         let record = LinkRecord { number, head: Head::Result(result.status), data: result.data };
         // Messages and refusals may go on after a leave has begun, and it would never end.
-        let stored =
-            StoredResult { record, delays_leave: result.is_response || !env.context.swim.has_left() };
+        let delays_leave = result.deadline.is_some() || !env.context.swim.has_left();
+        let stored = StoredResult { record, delays_leave, deadline: result.deadline };
         self.stored += 1;
         self.stored_bytes += stored.bytes();
         link.results.push_back(stored);
@@ -304,15 +315,23 @@ impl Inbound {
             .extend(self.links.iter().filter(|(_, link)| !link.results.is_empty()).map(|(id, _)| *id));
     }
 
-    /// Whether a caller that is present has results to confirm before this node leaves.
+    /// Whether a caller that may be waiting has results to confirm before this node leaves.
     pub(super) fn awaits_confirmations(&self, now: Time) -> bool {
-        let awaits =
-            |link: &ServedLink| link.is_present(now) && link.results.iter().any(|result| result.delays_leave);
+        let awaits = |link: &ServedLink| {
+            link.results.iter().any(|result| result.delays_leave && link.is_waiting(result.deadline, now))
+        };
         self.links.values().any(awaits)
     }
 
-    pub(super) fn is_caller_present(&self, link_id: u64, now: Time) -> bool {
-        self.links.get(&link_id).is_some_and(|link| link.is_present(now))
+    pub(super) fn is_caller_waiting(&self, link_id: u64, deadline: Option<Time>, now: Time) -> bool {
+        self.links.get(&link_id).is_some_and(|link| link.is_waiting(deadline, now))
+    }
+
+    /// A member has died, left or restarted.
+    pub(super) fn on_member_ended(&mut self, name: &NodeName) {
+        for link in self.links.values_mut().filter(|link| link.caller == *name) {
+            link.is_member = false;
+        }
     }
 
     /// Writes new results, and forgets links. Returns when there is more to do.
@@ -366,6 +385,7 @@ impl ServedLink {
         Self {
             key,
             caller,
+            is_member: false,
             highest: 0,
             current: None,
             connections: BTreeSet::new(),
@@ -377,8 +397,11 @@ impl ServedLink {
         }
     }
 
-    fn is_present(&self, now: Time) -> bool {
+    /// Whether the caller may be waiting for a result. A member that is silent may be about to reconnect, so it counts
+    /// until the `deadline` of its request.
+    fn is_waiting(&self, deadline: Option<Time>, now: Time) -> bool {
         self.heard.is_some_and(|heard| now < heard + PRESENT_FOR)
+            || (self.is_member && deadline.is_some_and(|deadline| now < deadline))
     }
 }
 

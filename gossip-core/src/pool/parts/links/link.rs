@@ -17,6 +17,12 @@ use crate::wire::link::{Batch, Head};
 /// The limits on a link's messages that are written and not acknowledged. A single message may be longer.
 const WINDOW: Amount = Amount { count: 256, bytes: 4 << 20 };
 
+/// While other links wait for a file descriptor, a busy link keeps its connection for this long.
+pub(super) const TURN: Duration = Duration::from_secs(1);
+
+/// Even a slow path carries this many bytes within the shortest patience.
+const QUICKLY_SENT: usize = 4096;
+
 /// Results are confirmed with the next call, or after this time.
 const CONFIRM_WITHIN: Duration = Duration::from_millis(100);
 
@@ -71,6 +77,8 @@ pub(super) struct Connection {
     frame_due: Time,
     /// The written calls from this number on must be written again.
     repeat_from: Option<u64>,
+    /// How many bytes of calls have been handed to it.
+    bytes: usize,
 }
 
 #[derive(Debug, Default, Clone, Copy)]
@@ -203,11 +211,28 @@ impl Link {
     pub(super) fn connect(&mut self, now: Time, id: ExchangeId, welcome: Welcomed) {
         let repeat_from = Some(welcome.highest.saturating_add(1));
         // The receiver sends nothing on a connection until it has received a frame.
-        self.connection =
-            Some(Connection { id, since: now, is_closing: false, results: 0, frame_due: now, repeat_from });
+        self.connection = Some(Connection {
+            id,
+            since: now,
+            is_closing: false,
+            results: 0,
+            frame_due: now,
+            repeat_from,
+            bytes: 0,
+        });
         self.silence.on_welcome(now, welcome.rtt, self.has_written());
         self.hangups = 0;
         self.welcome = Some(welcome);
+    }
+
+    /// Removes the connection, which has ended or is being aborted.
+    pub(super) fn disconnect(&mut self, now: Time) -> Option<Connection> {
+        let connection = self.connection.take()?;
+        // A receiver with too many callers closes young connections. Those callers then take turns by pausing.
+        if now >= connection.since + TURN {
+            self.failures = 0;
+        }
+        Some(connection)
     }
 
     /// Ends the calls whose results have arrived on the connection.
@@ -220,9 +245,13 @@ impl Link {
         } else if !batch.records.is_empty() {
             connection.frame_due = connection.frame_due.min(now + CONFIRM_WITHIN);
         }
+        // A full frame asks for a response. If neither side has a long record in transit, the path wasn't too slow.
+        if !batch.asks && connection.bytes <= QUICKLY_SENT {
+            self.silence.on_progress();
+        }
         for record in batch.records {
             let Head::Result(status) = record.head else { continue };
-            self.silence.on_result();
+            self.silence.on_progress();
             // The call may have ended before: at its timeout, or with this result on an earlier connection.
             if let Some(&task) = self.written.get(&record.number)
                 && let Some(call) = self.remove(now, calls, task)
@@ -231,6 +260,7 @@ impl Link {
             }
         }
         self.silence.on_frame(now, self.has_written());
+        self.silence.update_timeout(now, self.written.values().filter_map(|task| calls.get(*task)));
     }
 
     /// Hands the connection everything that it may write now. Returns when there is more to do.
@@ -246,9 +276,13 @@ impl Link {
             while let Some(task) = self.next_call(calls) {
                 self.write_call(env, calls, task, connection.since, &mut batch);
             }
+            // A new call may have shortened the patience.
+            batch.asks |= self.silence.must_ask(now);
         }
         if batch.asks || !batch.records.is_empty() || connection.frame_due <= now {
             connection.frame_due = Time::FAR;
+            let bytes = batch.records.iter().map(|record| record.data.len()).sum();
+            connection.bytes = connection.bytes.saturating_add(bytes);
             env.give(connection.id, LinkInput::Send(batch));
         }
         let due = connection.frame_due.min(self.silence.due());
@@ -304,7 +338,7 @@ impl Link {
             self.written_messages.add(call);
             env.context.stats.sends_reused += u64::from(call.begun >= since);
         }
-        self.silence.on_call(env.context.now(), call.deadline.since(call.begun));
+        self.silence.on_call(env.context.now(), call);
         batch.records.push(call.record(number));
     }
 

@@ -154,6 +154,7 @@ impl Links {
     pub(crate) fn on_member_ended(&mut self, context: &mut Context, member: &Member) {
         let env = &mut Env { context, output: &mut self.output };
         self.is_dirty |= self.outbound.on_member_ended(env, member);
+        self.inbound.on_member_ended(member.name());
     }
 
     // The receiver's side
@@ -188,9 +189,9 @@ impl Links {
 
     /// Whether a caller is still waiting for the response to a request that the application has.
     pub(crate) fn owes_replies(&self, now: Time) -> bool {
-        self.dispatch.sources_waiting(now).any(|source| match source {
+        self.dispatch.sources_waiting(now).any(|(source, deadline)| match source {
             Source::Own(task) => self.outbound.is_open(task),
-            Source::Link { link, .. } => self.inbound.is_caller_present(link, now),
+            Source::Link { link, .. } => self.inbound.is_caller_waiting(link, Some(deadline), now),
         })
     }
 

@@ -17,13 +17,10 @@ use crate::pool::exchange::link::Welcomed;
 use crate::pool::exchange::{ExchangeError, IDLE_TIMEOUT, Opening, Refusal};
 use crate::pool::parts::links::call::{Call, OVERHEAD};
 use crate::pool::parts::links::calls::{Calls, Ending, finish};
-use crate::pool::parts::links::link::{Attempt, Link};
+use crate::pool::parts::links::link::{Attempt, Link, TURN};
 use crate::pool::parts::links::output::Env;
 use crate::swim::node::{Member, State};
 use crate::wire::link::{Batch, Hello};
-
-/// While other links wait for a file descriptor, a busy link keeps its connection for this long.
-const TURN: Duration = Duration::from_secs(1);
 
 /// An attempt to connect goes on for this long even if its calls have ended. Otherwise calls whose timeout is shorter
 /// than the handshake would never get a connection.
@@ -210,15 +207,9 @@ impl Outbound {
                 return true;
             }
             link.hangups = link.hangups.saturating_add(1);
-        } else if let Some(connection) = link.connection.take() {
-            if connection.is_closing {
-                self.closing -= 1;
-                return true;
-            }
-            // A receiver with too many callers closes young connections. Those callers then take turns by pausing.
-            if env.context.now() >= connection.since + TURN {
-                link.failures = 0;
-            }
+        } else if link.disconnect(env.context.now()).is_some_and(|connection| connection.is_closing) {
+            self.closing -= 1;
+            return true;
         }
         // The first attempt after a lost connection begins at once. Later ones of many callers must not coincide.
         if link.failures > 0 || attempt.is_some() {
@@ -371,7 +362,9 @@ impl Outbound {
     }
 
     fn abort_connection(&mut self, env: &mut Env<'_>, addr: SocketAddr) {
-        if let Some(connection) = self.links.get_mut(&addr).and_then(|link| link.connection.take()) {
+        if let Some(connection) =
+            self.links.get_mut(&addr).and_then(|link| link.disconnect(env.context.now()))
+        {
             self.closing -= usize::from(connection.is_closing);
             self.abort(env, connection.id);
         }

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use crate::base::time::Time;
+use crate::pool::parts::links::call::Call;
 
 /// The patience is a quarter of the shortest timeout, within these bounds.
 const PATIENCE: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(3)];
@@ -20,10 +21,10 @@ const DOUBLINGS_MAX: u32 = 4;
 #[derive(Debug, Default)]
 pub(super) struct Silence {
     stage: Stage,
-    /// The shortest timeout of recent calls, and until when it counts.
+    /// The shortest timeout of the written calls, and the deadline of that call.
     timeout: Option<(Duration, Time)>,
     rtt: Duration,
-    /// How many connections were replaced since the last result. On a slow path, a frame may need more time than the
+    /// How many connections were replaced without progress. On a slow path, a frame may need more time than the
     /// patience allows, and each replacement sends its record again from the start.
     replacements: u32,
 }
@@ -44,22 +45,35 @@ impl Silence {
     }
 
     /// A call has been written.
-    pub(super) fn on_call(&mut self, now: Time, timeout: Duration) {
-        if self.timeout.is_none_or(|(shortest, _)| timeout <= shortest) {
-            self.timeout = Some((timeout, now + timeout));
-        }
+    pub(super) fn on_call(&mut self, now: Time, call: &Call) {
+        self.note_timeout(call);
         if self.stage == Stage::Idle {
             self.stage = Stage::Waiting(now);
+        }
+    }
+
+    /// If the call with the shortest timeout has expired, finds the shortest among the `written` ones.
+    pub(super) fn update_timeout<'a>(&mut self, now: Time, written: impl Iterator<Item = &'a Call>) {
+        if self.timeout.take_if(|(_, deadline)| *deadline <= now).is_some() {
+            written.for_each(|call| self.note_timeout(call));
+        }
+    }
+
+    fn note_timeout(&mut self, call: &Call) {
+        let timeout = call.deadline.since(call.begun);
+        if self.timeout.is_none_or(|(shortest, _)| timeout <= shortest) {
+            self.timeout = Some((timeout, call.deadline));
         }
     }
 
     /// A frame has arrived. `is_waiting` says whether calls are still without a result.
     pub(super) fn on_frame(&mut self, now: Time, is_waiting: bool) {
         self.stage = if is_waiting { Stage::Waiting(now) } else { Stage::Idle };
-        self.timeout.take_if(|(_, until)| !is_waiting || *until <= now);
+        self.timeout.take_if(|_| !is_waiting);
     }
 
-    pub(super) fn on_result(&mut self) {
+    /// A result has arrived, or no long record is in transit.
+    pub(super) fn on_progress(&mut self) {
         self.replacements = 0;
     }
 
