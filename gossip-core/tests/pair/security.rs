@@ -97,7 +97,9 @@ fn observe(kind: &str) -> [bool; 5] {
 fn the_table_in_the_manual_matches_the_behaviour_of_receivers() {
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/security.md")).unwrap();
     let table = page.lines().skip_while(|line| !line.starts_with("| message |")).skip(2);
-    let rows: Vec<_> = table.take_while(|line| line.starts_with('|')).collect();
+    let mut rows: Vec<_> = table.take_while(|line| line.starts_with('|')).collect();
+    // These hosts have no links. `tests/links` checks those rows.
+    rows.retain(|row| !row.starts_with("| request |") && !row.starts_with("| message on a link |"));
     assert_eq!(rows.len(), 8);
     for row in rows {
         let kind = row.split('|').nth(1).unwrap().trim();

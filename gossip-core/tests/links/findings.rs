@@ -1,0 +1,126 @@
+//! The checks, and the counts of how often each was armed or broken.
+//!
+//! A check is *armed* when the situation arises in which it could fail. The campaign fails if one never is.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+macro_rules! checks {
+    ($($name:ident: $text:literal,)+) => {
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum Check { $($name,)+ }
+
+        const CHECKS: &[(Check, &str)] = &[$((Check::$name, $text),)+];
+    };
+}
+
+// The numbers are those of the invariants in `LINKS.md`.
+checks! {
+    Once: "1. no call is delivered twice, or to two processes",
+    Order: "2. no call is delivered after a later one of its kind and link, even after a timeout",
+    Acknowledged: "3. an acknowledged message was delivered, and its callback has returned",
+    NotTaken: "3. a call that wasn't taken is never delivered",
+    Deadline: "4. every call ends by its deadline, and doesn't time out before it",
+    Contents: "4. calls arrive unchanged, and results match their requests",
+    Death: "4. a member's death ends the requests to it",
+    Cause: "5. a call fails only for one of the listed causes",
+    Latency: "5. without a fault, calls and results take a few round trips",
+    AfterReset: "5. a call resumes after a reset",
+    AfterSilence: "5. a call resumes after its connection has gone silent",
+    AfterOutage: "5. a call resumes after a pause, a cut or heavy loss",
+    AfterRotation: "5. a call resumes after keys or labels have changed",
+    StopAccepting: "5. stop_accepting doesn't affect an existing connection",
+    Leave: "5. a leave takes no new request, and loses no reply",
+    Forgery: "6. a connection delivers nothing after a replayed, reflected, reordered or spliced frame",
+    Replay: "6. a replayed connection delivers nothing",
+    OtherTopics: "7. a stuck callback or handler delays no other topic",
+    Join: "7. a stuck callback or handler delays no join",
+    TopicLimit: "8. a topic has at most its limit of unfinished requests",
+    MessageLimit: "8. the application has at most 256 messages",
+    Descriptors: "8. links open at most half as many connections as there are file descriptors",
+    Counters: "8. the counters of requests match their results",
+    Idle: "8. an idle pool has no links, and holds no bytes of calls",
+    Simulator: "the simulator's own checks hold, and nothing panics",
+}
+
+/// The results of one seed.
+#[derive(Debug, Default)]
+pub struct Findings {
+    armed: BTreeMap<Check, u64>,
+    /// The first violation of each check.
+    broken: BTreeMap<Check, String>,
+}
+
+impl Findings {
+    pub fn arm(&mut self, check: Check, is_armed: bool) {
+        if is_armed {
+            *self.armed.entry(check).or_default() += 1;
+        }
+    }
+
+    pub fn require(&mut self, check: Check, holds: bool, what: impl FnOnce() -> String) {
+        if !holds {
+            self.broken.entry(check).or_insert_with(what);
+        }
+    }
+
+    /// Arms a check and applies it.
+    pub fn check(&mut self, check: Check, holds: bool, what: impl FnOnce() -> String) {
+        self.arm(check, true);
+        self.require(check, holds, what);
+    }
+}
+
+/// The results of all seeds.
+#[derive(Debug, Default)]
+pub struct Summary {
+    seeds: u64,
+    failed: usize,
+    /// How often each check was armed, and in how many seeds.
+    armed: BTreeMap<Check, (u64, u64)>,
+    broken: BTreeMap<Check, BTreeMap<u64, String>>,
+}
+
+impl Summary {
+    pub fn add(&mut self, seed: u64, findings: Findings) {
+        self.seeds += 1;
+        self.failed += usize::from(!findings.broken.is_empty());
+        for (check, count) in findings.armed {
+            let (times, seeds) = self.armed.entry(check).or_default();
+            *times += count;
+            *seeds += 1;
+        }
+        for (check, what) in findings.broken {
+            self.broken.entry(check).or_default().insert(seed, what);
+        }
+    }
+
+    pub fn failed(&self) -> usize {
+        self.failed
+    }
+
+    pub fn never_armed(&self) -> Vec<Check> {
+        CHECKS.iter().map(|(check, _)| *check).filter(|check| !self.armed.contains_key(check)).collect()
+    }
+}
+
+impl fmt::Display for Summary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (check, _) in CHECKS {
+            let (times, seeds) = self.armed.get(check).copied().unwrap_or_default();
+            writeln!(f, "{:<16}armed {times:>9} times in {seeds:>6} seeds", format!("{check:?}"))?;
+        }
+        for (check, text) in CHECKS {
+            let Some(violations) = self.broken.get(check) else { continue };
+            writeln!(f, "BROKEN {check:?} in {} seeds: {text}", violations.len())?;
+            for (seed, what) in violations.iter().take(4) {
+                writeln!(f, "    seed {seed}, {what}")?;
+            }
+        }
+        writeln!(
+            f,
+            "replay with: GOSSIP_SEED=N cargo test -p gossip-core --test links deployments -- --nocapture"
+        )?;
+        write!(f, "{} of {} seeds failed", self.failed, self.seeds)
+    }
+}
