@@ -1,6 +1,7 @@
-"""Tests the campaign of promises: plants one bug at a time in a copy of the sources, and expects seeds to fail.
+"""Tests the simulated campaigns: plants one bug at a time in a copy of the sources, and expects seeds to fail.
 
 Each patch in this folder replaces one line. The line is found by its text, so a patch survives other changes to its file.
+The campaign in `tests/links` must find the bugs whose names begin with `links-`, and that in `tests/promises` the others.
 """
 
 from __future__ import annotations
@@ -17,7 +18,13 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[3]
 COPY = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve() / "planted"
-COPIED = ["gossip-core/src", "gossip-core/tests/promises", "gossip-core/README.md", "gossip-os"]
+COPIED = [
+    "gossip-core/src",
+    "gossip-core/tests/promises",
+    "gossip-core/tests/links",
+    "gossip-core/README.md",
+    "gossip-os",
+]
 PAGE = ROOT / "bench/reliability.md"
 MARK = "<!-- written by make planted PUBLISH=1 -->"
 
@@ -38,6 +45,11 @@ class Bug:
         lines = patch.read_text().splitlines()
         path = next(line for line in lines if line.startswith("+++ b/")).removeprefix("+++ b/")
         return cls(patch.stem, lines[0], path, old=lines[-2][1:], new=lines[-1][1:])
+
+    @property
+    def program(self) -> str:
+        """The test program that must find it."""
+        return "links" if self.name.startswith("links-") else "promises"
 
     def planted(self) -> str:
         """The text of its file with the bug."""
@@ -80,10 +92,10 @@ def copy_sources() -> None:
     write("Cargo.lock", (ROOT / "Cargo.lock").read_bytes())
 
 
-def build() -> str:
+def build(name: str) -> str:
     """Returns the path of the campaign's program."""
     cargo = os.environ.get("CARGO", "cargo")
-    command = [cargo, "test", "--quiet", "--no-run", "--test", "promises", "--no-default-features", "--features", "sim"]
+    command = [cargo, "test", "--quiet", "--no-run", "--test", name, "--no-default-features", "--features", "sim"]
     settings = {"CARGO_TARGET_DIR": str(COPY / "target"), "CARGO_PROFILE_DEV_DEBUG": "false", "CARGO_INCREMENTAL": "1"}
     done = subprocess.run(
         [*command, "--message-format", "json-render-diagnostics"],
@@ -99,16 +111,17 @@ def build() -> str:
     return str(next(program for program in programs if program))
 
 
-def campaign(first: int, seeds: int) -> Result:
+def campaign(program: str, first: int, seeds: int) -> Result:
     settings = {"GOSSIP_SIM_FIRST": first, "GOSSIP_SIM_SEEDS": seeds, "GOSSIP_SIM_STOP_AFTER": CATCHES}
     environment = os.environ | {name: str(value) for name, value in settings.items()}
     environment.pop("GOSSIP_SEED", None)
-    command = [build(), "deployments", "--nocapture"]
+    command = [build(program), "deployments", "--nocapture"]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
-    counts = re.search(r"of (\d+) seeds failed, (\d+) of them for an unknown cause", done.stdout)
+    counts = re.search(r"(\d+) of (\d+) seeds failed(?:, (\d+) of them for an unknown cause)?", done.stdout)
     if counts is None:
         sys.exit(f"the campaign has ended without a result:\n{done.stdout}{done.stderr}")
-    return Result(int(counts[1]), int(counts[2]), re.findall(r"^BROKEN (\w+)", done.stdout, re.MULTILINE))
+    caught = int(counts[3] or counts[1])
+    return Result(int(counts[2]), caught, re.findall(r"^BROKEN (\w+)", done.stdout, re.MULTILINE))
 
 
 def publish(table: list[str]) -> None:
@@ -132,15 +145,16 @@ def main() -> None:
     texts = [bug.planted() for bug in bugs]
 
     copy_sources()
-    if campaign(arguments.first, arguments.seeds).caught:
-        sys.exit("these seeds fail without any planted bug, so their failures would prove nothing")
+    for program in sorted({bug.program for bug in bugs}):
+        if campaign(program, arguments.first, arguments.seeds).caught:
+            sys.exit(f"these seeds of {program} fail without any planted bug, so their failures would prove nothing")
     table = [f"| bug | seeds until {CATCHES} have failed | broken promises |", "| --- | ---: | --- |"]
     print("\n".join(table), flush=True)
     survivors = []
     for bug, text in zip(bugs, texts, strict=True):
         copy_sources()
         write(bug.path, text.encode())
-        result = campaign(arguments.first, arguments.seeds)
+        result = campaign(bug.program, arguments.first, arguments.seeds)
         seeds = str(result.seeds)
         if result.caught < CATCHES:
             survivors.append(bug.name)
