@@ -46,7 +46,7 @@ struct MapContents {
     /// The own entries of all members, and those of this node once more.
     own: EntryTree,
     local: EntryTree,
-    is_announced: bool,
+    is_first_event_sent: bool,
     is_whole: bool,
     revision: u64,
 }
@@ -136,13 +136,13 @@ impl MapView {
     /// Whether the node has loaded the map from a member, or has no seed other than itself. It is false before the
     /// first event, after a load that ended early, and while the node drops entries because its `map_size` is too small.
     pub fn is_complete(&self) -> bool {
-        self.0.is_announced && self.0.is_whole
+        self.0.is_first_event_sent && self.0.is_whole
     }
 
     /// Whether the first event has come.
     #[doc(hidden)]
-    pub fn is_announced(&self) -> bool {
-        self.0.is_announced
+    pub fn is_first_event_sent(&self) -> bool {
+        self.0.is_first_event_sent
     }
 
     /// A number that rises with every change on this node.
@@ -159,7 +159,7 @@ impl MapView {
     pub(crate) fn apply(&mut self, change: &MapChange, this_node: &[u8]) {
         let contents = self.change();
         let (MapChange::Written(entry) | MapChange::Removed(entry)) = change else {
-            contents.is_announced = true;
+            contents.is_first_event_sent = true;
             return;
         };
         let apply_to = |tree: &mut EntryTree| match change {

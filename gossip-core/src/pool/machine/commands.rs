@@ -286,7 +286,7 @@ impl Machine {
         {
             let node = Cow::Borrowed(name.as_bytes());
             let dead = Dead { incarnation: record.incarnation, node: node.clone(), from: node };
-            context.swim.hear_gone(now, None, &dead);
+            context.swim.handle_gone(now, None, &dead);
             self.rejoin.forget_when_gone(context, name, dead.incarnation);
         } else if !self.rejoin.forget(context, name.as_bytes()) {
             return Err(CommandError::UnknownMember(name.clone()));

@@ -88,24 +88,24 @@ impl Machine {
                 {
                     self.admission.on_datagram(context, from, alive);
                 }
-                context.swim.hear_ping(now, from, &ping, self.ack_payload.clone());
+                context.swim.handle_ping(now, from, &ping, self.ack_payload.clone());
             }
-            Message::IndirectPing(ping) => context.swim.hear_indirect_ping(now, from, &ping),
+            Message::IndirectPing(ping) => context.swim.handle_indirect_ping(now, from, &ping),
             Message::Ack(ack) if self.crashes.as_mut().is_some_and(|crashes| crashes.on_ack(ack.seq)) => {}
             Message::Ack(ack) if self.doctor.on_ack(context, received, ack.seq) => {}
             Message::Nack(nack) if self.doctor.on_nack(context, nack.seq) => {}
             Message::Ack(ack) => {
-                context.swim.hear_ack(now, received, from, &ack);
+                context.swim.handle_ack(now, received, from, &ack);
                 self.broadcast.on_ack(context, from, ack.sum);
             }
-            Message::Nack(nack) => context.swim.hear_nack(now, from, nack),
+            Message::Nack(nack) => context.swim.handle_nack(now, from, nack),
             Message::Suspect(_) | Message::Alive(_) | Message::Dead(_) | Message::Crashed(..)
                 if self.doctor.ignores(now, from) => {}
             Message::Suspect(suspect) => context.swim.on_suspect_from(now, from, &suspect),
             Message::Alive(alive) => self.admission.on_datagram(context, from, alive),
             Message::Dead(dead) => {
                 self.admission.on_gone(context, &dead.node, dead.incarnation, dead.node == dead.from);
-                context.swim.hear_gone(now, Some(from), &dead);
+                context.swim.handle_gone(now, Some(from), &dead);
                 if dead.node == dead.from {
                     self.rejoin.on_leave_message(context, &dead.node, dead.incarnation);
                 }

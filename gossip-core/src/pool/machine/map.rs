@@ -10,7 +10,7 @@ use crate::pool::api::error::CommandError;
 use crate::pool::api::map::{MapView, Put};
 use crate::pool::context::{Context, target};
 use crate::pool::machine::Machine;
-use crate::pool::parts::map::{MapNeed, SharedMap};
+use crate::pool::parts::map::{MapEffect, SharedMap};
 
 impl Machine {
     /// The shared map as it is now. A clone is a snapshot that other threads can read.
@@ -45,7 +45,7 @@ impl Machine {
 
     /// Notes which of the `seeds` of a join have no address, or none yet. They may be other nodes, which have the map.
     pub fn note_lookups(&mut self, seeds: &[String], unresolved: Vec<String>) {
-        self.with_map(|map, context| map.on_called_lookup(context, seeds, unresolved));
+        self.with_map(|map, context| map.on_join_lookup(context, seeds, unresolved));
     }
 
     /// The bytes that recent deletions of these shared keys count towards `map_size`.
@@ -60,16 +60,16 @@ impl Machine {
     }
 
     pub(super) fn serve_map(&mut self) {
-        while let Some(need) = self.map.as_mut().and_then(|map| map.poll_need(&mut self.context)) {
+        while let Some(need) = self.map.as_mut().and_then(|map| map.poll_effect(&mut self.context)) {
             match need {
-                MapNeed::EndJoin(task, addr, result) => {
+                MapEffect::EndJoin(task, addr, result) => {
                     if let Err(error) = &result {
                         self.push_pull.disregard_reached(task, error);
                     }
                     self.push_pull.on_joined(&mut self.context, task, addr, result);
                 }
-                MapNeed::PushPull(node) => self.push_pull_with(&node),
-                MapNeed::Join(seed) => self.begin_rejoin(vec![target(&seed)]),
+                MapEffect::PushPull(node) => self.push_pull_with(&node),
+                MapEffect::Join(seed) => self.begin_rejoin(vec![target(&seed)]),
             }
         }
     }
@@ -77,7 +77,7 @@ impl Machine {
     /// The join `task` has merged the members of the seed at `addr`. Returns whether it must wait for the map.
     pub(super) fn waits_for_map(&mut self, task: TaskId, addr: SocketAddr) -> bool {
         let map = self.map.as_mut().filter(|_| !self.context.swim.has_left());
-        map.is_some_and(|map| map.on_arrival(&self.context, task, addr))
+        map.is_some_and(|map| map.on_join_succeeded(&self.context, task, addr))
     }
 
     pub(super) fn map_asked(&mut self, id: ExchangeId, message: &[u8]) {

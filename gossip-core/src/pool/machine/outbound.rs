@@ -37,7 +37,7 @@ impl Machine {
                 if let Some(map) = &self.map
                     && let Body::Ping { node, .. } = &body
                 {
-                    map.add_total(&self.context, packer, node);
+                    map.add_checksum(&self.context, packer, node);
                 }
                 let has_added_plain = self.add_broadcasts(packer, to, &body);
                 let replaces_gossip = matches!(body, Body::Ping { .. }) && !self.context.config.gossips();

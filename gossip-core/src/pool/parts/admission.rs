@@ -94,7 +94,7 @@ impl Admission {
         } else {
             let is_leave = State::from_wire(record.state) == Some(State::Left);
             self.on_gone(context, &record.name, record.incarnation, is_leave);
-            context.swim.hear_record(context.now(), record);
+            context.swim.handle_record(context.now(), record);
         }
     }
 
@@ -138,7 +138,7 @@ impl Admission {
     fn consider(&mut self, context: &mut Context, alive: Alive<'_>) {
         let now = context.now();
         if !context.asks.admit_alive || !context.swim.would_change_facts(now, &alive) {
-            return context.swim.hear_alive(now, alive);
+            return context.swim.handle_alive(now, alive);
         }
         let complete = blob_bytes(&alive.versions).len() >= 6;
         let Some(node) = context.swim.described(&alive).filter(|_| complete) else {
@@ -189,7 +189,7 @@ impl Admission {
         let Some(alive) = self.waiting.remove(&id) else { return };
         self.asked.remove(&*alive.node);
         if is_admitted {
-            context.swim.hear_alive(context.now(), *alive);
+            context.swim.handle_alive(context.now(), *alive);
         }
         self.ask_on(context);
     }

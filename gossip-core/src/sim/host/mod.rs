@@ -7,37 +7,34 @@
 
 mod connections;
 mod inspect;
+mod outputs;
+mod seeds;
 mod watches;
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::base::addr::Target;
 use crate::base::ids::{AskId, ExchangeId, PoolId, TaskId};
 use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::api::action::kinds::EventKinds;
-use crate::pool::api::action::{Action, JoinReport, Notice, Outcome, Question};
 use crate::pool::api::check::CheckedPool;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::joined::Joined;
 use crate::pool::api::labels::Labels;
 use crate::pool::api::request::{IncomingRequest, RequestError};
-use crate::pool::core::{BroadcastId, PoolCore, Task};
-use crate::pool::exchange::{Exchange, ExchangeInput};
-use crate::pool::machine::links::LinkAction;
+use crate::pool::core::{BroadcastId, PoolCore};
+use crate::pool::exchange::Exchange;
 use crate::pool::machine::{Identity, Machine, Received};
-use crate::sim::app::{App, GuestEvent, Program, Script};
+use crate::sim::app::{App, Program, Script};
 use crate::sim::checks::map::MapObserver;
 use crate::sim::checks::members::Observer;
 use crate::sim::checks::summary::Summary;
-use crate::sim::network::dns::{self, LOOKUP};
 use crate::sim::network::event_queue::{HostInput, HostReply, SeedAttempt};
 use crate::sim::network::fabric::Fabric;
 pub use crate::sim::network::ports::HostId;
@@ -421,121 +418,6 @@ impl Host {
         }
     }
 
-    fn transmit(&mut self, fabric: &mut Fabric) {
-        let Some(PoolCore { machine, .. }) = &mut self.core else { return };
-        let limit = self.pool.config().udp_buffer_size + PREFIX_MAX;
-        let from = self.identity.addr.socket_addr();
-        let mut bytes = Vec::new();
-        while let Some(to) = machine.poll_transmit(fabric.now, &mut bytes) {
-            if bytes.len() > limit.max(self.longest_sent + LAYERS_MAX) {
-                let length = bytes.len();
-                self.violation
-                    .get_or_insert_with(|| format!("datagram of {length} bytes, at most {limit} fit"));
-            }
-            fabric.send(self.id, from, to, std::mem::take(&mut bytes));
-        }
-    }
-
-    fn act(&mut self, fabric: &mut Fabric, action: Action) {
-        match action {
-            Action::Open { id, to, opening, deadline } => self.dial(fabric, id, &to, opening, deadline),
-            Action::Answer { .. }
-            | Action::Say { .. }
-            | Action::Settle { .. }
-            | Action::Reply { .. }
-            | Action::Finish { .. } => {
-                if let Some((id, input)) = action.into_exchange() {
-                    self.instruct(fabric, id, input);
-                }
-            }
-            Action::Drop { id } => {
-                let Some(connection) = self.connections.remove(&id) else { return };
-                fabric.abort(connection.stream, connection.side);
-                if let Some(machine) = self.machine_mut() {
-                    machine.handle_traffic(connection.exchange.traffic());
-                }
-            }
-            Action::Resolve => self.look_up_seeds(fabric),
-            Action::Tell(notice) => {
-                if let (Notice::Entry(change), Some(_)) = (&notice, &self.observer) {
-                    self.map_observer.on_notice(change);
-                }
-                if let Notice::SeedsTried(tried) = &notice {
-                    self.calls.seeds_tried.push(tried.clone());
-                }
-                if let Some(program) = &self.program {
-                    program.tell(&notice);
-                }
-                self.record(fabric, notice);
-            }
-            Action::Deliver { id, message } => {
-                let verdict = match &self.program {
-                    Some(program) => program.take(&message),
-                    None => self.script.takes_none.map_or(Ok(()), Err),
-                };
-                if verdict.is_ok() {
-                    self.record(fabric, Notice::Message(message));
-                }
-                self.answer(fabric, self.script.takes_for, HostReply::Verdict(id, verdict));
-            }
-            Action::Relabel { labels } => {
-                let changed = self.set_labels(fabric, labels).is_ok();
-                if let Some(machine) = self.machine_mut() {
-                    machine.handle_relabelled(fabric.now, changed);
-                }
-            }
-            Action::Progress { progress, .. } => self.app.progress.push(progress),
-            Action::Ask { id, question, deadline } => self.ask(fabric, id, question, deadline),
-            Action::Done { id, outcome } => {
-                if self.tasks.remove(&id).is_none() {
-                    self.fail_invariant(format!("{id:?} is done ({outcome:?}), but was not under way"));
-                }
-                match self.calls.attempts.remove(&id) {
-                    Some(attempt) => self.end_attempt(fabric.now, attempt, &outcome),
-                    None => _ = self.app.outcomes.insert(id, outcome),
-                }
-            }
-        }
-    }
-
-    fn act_for_link(&mut self, fabric: &mut Fabric, action: LinkAction) {
-        match action {
-            LinkAction::Give(id, input) => self.instruct(fabric, id, ExchangeInput::Link(input)),
-            LinkAction::Requested(request) if self.script.guest.is_some() => {
-                fabric.guest_events.push_back(GuestEvent::Requested {
-                    host: self.id,
-                    life: self.life,
-                    request,
-                });
-            }
-            LinkAction::Requested(request) => self.calls.requests.push(request),
-            LinkAction::Replied(id, result) => {
-                if self.tasks.remove(&id).is_none() {
-                    self.fail_invariant(format!("{id:?} has ended ({result:?}), but was not in progress"));
-                }
-                self.calls.replies.insert(id, result);
-            }
-        }
-    }
-
-    /// Checks a notice and keeps it for the scenario and for a guest.
-    fn record(&mut self, fabric: &mut Fabric, notice: Notice) {
-        match self.observer.as_mut().map(|observer| observer.on_notice(&notice)) {
-            Some(Ok(())) => {}
-            Some(Err(what)) => self.fail_invariant(what),
-            None if self.share(fabric, &notice) => return,
-            None => {}
-        }
-        if self.script.guest.is_some() && self.wants.want(&notice) {
-            fabric.guest_events.push_back(GuestEvent::Told {
-                host: self.id,
-                life: self.life,
-                notice: self.wants.adapt(notice.clone()),
-            });
-        }
-        self.app.on_notice(fabric.now, notice);
-    }
-
     /// Changes the labels. The caller drains the pool afterwards.
     fn set_labels(&mut self, fabric: &mut Fabric, labels: Labels) -> Result<(), String> {
         let addr = self.addr();
@@ -549,95 +431,6 @@ impl Host {
         let result = self.set_labels(fabric, labels);
         self.drain(fabric);
         result
-    }
-
-    /// Makes the machine share a member's record with the other hosts of a crowd. Returns whether the notice is about a
-    /// member.
-    fn share(&mut self, fabric: &mut Fabric, notice: &Notice) -> bool {
-        if let (Notice::Joined(member) | Notice::Updated(member), Some(machine)) =
-            (notice, self.machine_mut())
-        {
-            let shared = fabric.shared(&member.node);
-            if !Arc::ptr_eq(shared, &member.node) {
-                machine.share(shared);
-            }
-        }
-        matches!(
-            notice,
-            Notice::Joined(_)
-                | Notice::Updated(_)
-                | Notice::Left(_)
-                | Notice::Suspected(_)
-                | Notice::Conflict { .. }
-        )
-    }
-
-    /// Resolves the seeds. The result arrives after a short delay.
-    fn look_up_seeds(&mut self, fabric: &mut Fabric) {
-        let Some(machine) = self.machine() else { return };
-        let (targets, unresolved) = dns::resolve(fabric, &machine.config().seeds, self.identity.addr.port);
-        self.answer(fabric, LOOKUP, HostReply::Seeds { targets, unresolved: unresolved.len() });
-    }
-
-    pub(crate) fn look_up_added_seeds(&mut self, fabric: &mut Fabric, seeds: Vec<String>, leaves: usize) {
-        let (targets, unresolved) = dns::resolve(fabric, &seeds, self.identity.addr.port);
-        let attempt = Box::new(SeedAttempt { seeds, leaves, unresolved });
-        self.answer(fabric, LOOKUP, HostReply::AddedSeeds(attempt, targets));
-    }
-
-    /// Joins added seeds, now that they are resolved.
-    fn begin_attempt(&mut self, now: Time, attempt: SeedAttempt, targets: Vec<Target>) {
-        let Some(core) = &mut self.core else { return };
-        if targets.is_empty() {
-            return self.end_attempt(now, attempt, &Outcome::Join(JoinReport::default()));
-        }
-        let timeout = PoolCore::added_seeds_timeout(core.machine.config().tcp_timeout);
-        match core.begin(now, Task::Join { seeds: targets, leaves: attempt.leaves }, Some(timeout)) {
-            Ok(task) => {
-                self.tasks.insert(task, now);
-                self.calls.attempts.insert(task, attempt);
-            }
-            Err(error) => self.fail_invariant(format!("the join of checked seeds was refused: {error}")),
-        }
-    }
-
-    fn end_attempt(&mut self, now: Time, attempt: SeedAttempt, outcome: &Outcome) {
-        let Some(core) = &mut self.core else { return };
-        let SeedAttempt { seeds, leaves, mut unresolved } = attempt;
-        let tried = match outcome {
-            Outcome::Join(report) => {
-                let mut joined = Joined::of(&report.reached, &report.failed);
-                unresolved.append(&mut joined.failed);
-                Joined { failed: unresolved, ..joined }
-            }
-            Outcome::Cancelled => Joined::untried(&seeds, "cancelled by a later leave"),
-            _ => Joined::untried(&seeds, "timed out"),
-        };
-        core.handle_seeds_tried(now, seeds, leaves, tried);
-    }
-
-    fn ask(&mut self, fabric: &mut Fabric, id: AskId, question: Question, deadline: Time) {
-        if self.latest_ask >= Some(id) {
-            self.fail_invariant(format!("{id:?} was asked after {:?}", self.latest_ask));
-        }
-        if deadline < fabric.now {
-            self.fail_invariant(format!("{id:?} could be answered until {deadline:?} only"));
-        }
-        self.latest_ask = Some(id);
-        self.asks.insert(id, deadline);
-        self.app.questions += 1;
-        if let Some(program) = &self.program {
-            program.ask(id, question, deadline);
-        } else if self.script.guest.is_some() {
-            fabric.guest_events.push_back(GuestEvent::Asked {
-                host: self.id,
-                life: self.life,
-                ask: id,
-                question,
-            });
-        } else if let Some((wait, reply)) = self.script.consider(&mut self.rng, &question) {
-            self.answer(fabric, wait, HostReply::Reply(id, reply));
-        }
     }
 
     /// Passes an answer to the machine after `wait`, unless the host has restarted by then.
@@ -665,7 +458,3 @@ impl Host {
 const DESCRIPTORS: usize = 1024;
 /// Timers fire up to this late, as those of a runtime do.
 pub(crate) const LATENESS: Duration = Duration::from_millis(1);
-/// The most bytes that the label, encryption and message types add to a datagram of the application.
-const LAYERS_MAX: usize = 320;
-/// The length of a pool's prefix.
-const PREFIX_MAX: usize = 2;

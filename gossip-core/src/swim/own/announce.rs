@@ -53,7 +53,7 @@ impl Swim {
     }
 
     /// Handles an alive message about this node, and refutes it if it is wrong.
-    pub(in crate::swim) fn hear_own_alive(&mut self, now: Time, alive: &Alive<'_>) {
+    pub(in crate::swim) fn handle_own_alive(&mut self, now: Time, alive: &Alive<'_>) {
         let Some(record) = self.local() else { return };
         let is_true = alive.incarnation == record.incarnation
             && blob_bytes(&alive.meta) == record.node.meta.as_bytes()

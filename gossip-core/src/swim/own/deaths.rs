@@ -35,7 +35,7 @@ impl Swim {
     }
 
     /// Another node lists this node's name as dead. It counts even if the suspicion has been refuted meanwhile.
-    pub(in crate::swim) fn hear_own_death(&mut self, now: Time, incarnation: u32) {
+    pub(in crate::swim) fn handle_own_death(&mut self, now: Time, incarnation: u32) {
         if incarnation <= self.own.deaths.settled {
             return;
         }

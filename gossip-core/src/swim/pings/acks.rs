@@ -10,7 +10,7 @@ use crate::wire::message::{Ack, Nack};
 
 impl Swim {
     /// Handles an ack that was read from the socket at `received`.
-    pub fn hear_ack(&mut self, now: Time, received: Time, from: SocketAddr, ack: &Ack<'_>) {
+    pub fn handle_ack(&mut self, now: Time, received: Time, from: SocketAddr, ack: &Ack<'_>) {
         // The application and other members can make this node ping any address, even its own.
         if !matches!(
             self.pings.get(ack.seq),
@@ -46,7 +46,7 @@ impl Swim {
     }
 
     /// Handles a nack: a helper got no response from the member that it was asked to ping.
-    pub fn hear_nack(&mut self, now: Time, from: SocketAddr, nack: Nack) {
+    pub fn handle_nack(&mut self, now: Time, from: SocketAddr, nack: Nack) {
         match self.pings.get(nack.seq) {
             Some(PingFor::Probe) => self.probe_nacked(from),
             Some(PingFor::EndedProbe(name)) => self.late_response(now, now, from, &name.clone(), false),

@@ -23,7 +23,7 @@ const RELAYS_MAX: usize = 1024;
 
 impl Swim {
     /// Handles a ping. `payload` goes into the ack.
-    pub fn hear_ping(&mut self, now: Time, from: SocketAddr, ping: &Ping<'_>, payload: Option<Bytes>) {
+    pub fn handle_ping(&mut self, now: Time, from: SocketAddr, ping: &Ping<'_>, payload: Option<Bytes>) {
         if !self.is_first_ping() {
             return;
         }
@@ -88,7 +88,7 @@ impl Swim {
     }
 
     /// Handles another member's request to ping a node.
-    pub fn hear_indirect_ping(&mut self, now: Time, from: SocketAddr, ping: &IndirectPing<'_>) {
+    pub fn handle_indirect_ping(&mut self, now: Time, from: SocketAddr, ping: &IndirectPing<'_>) {
         if !self.is_first_ping() {
             return;
         }

@@ -32,7 +32,7 @@ const TRIES: u32 = 4;
 
 impl Swim {
     /// A node is reported as dead or gone, in a datagram of `from` or in the state of another node.
-    pub fn hear_gone(&mut self, now: Time, from: Option<SocketAddr>, dead: &Dead<'_>) {
+    pub fn handle_gone(&mut self, now: Time, from: Option<SocketAddr>, dead: &Dead<'_>) {
         if !self.is_possible_report(&dead.node, dead.incarnation, &dead.from) {
             return;
         }
@@ -41,10 +41,10 @@ impl Swim {
             self.withdraw_claim(now, dead);
             self.pending_left(now, dead);
         } else if *dead.node == *self.name.as_bytes() {
-            self.hear_own_death(now, dead.incarnation);
+            self.handle_own_death(now, dead.incarnation);
         }
         if !self.needs_check(from, dead) {
-            return self.hear_dead(now, dead);
+            return self.handle_dead(now, dead);
         }
         let name = self.roster.name(&dead.node);
         if let Some(known) = self.suspicions.reports.get_mut(&name) {
@@ -53,11 +53,11 @@ impl Swim {
         }
         if self.suspicions.reports.len() >= ASKED_MAX {
             if is_leave {
-                return self.hear_dead(now, dead);
+                return self.handle_dead(now, dead);
             }
             // The report is checked when this suspicion expires.
             let Dead { incarnation, node, from } = dead.clone();
-            self.hear_suspect(now, &Suspect { incarnation, node, from });
+            self.handle_suspect(now, &Suspect { incarnation, node, from });
             return self.postpone(&name, now + self.tuning.probe_timeout);
         }
         debug!(member = %name, by = %String::from_utf8_lossy(&dead.from), "member reported as gone; pinging it");
@@ -107,7 +107,7 @@ impl Swim {
             return;
         };
         if report.tries == TRIES {
-            return self.hear_dead(now, &report.dead);
+            return self.handle_dead(now, &report.dead);
         }
         report.tries += 1;
         let node = record.node.clone();
@@ -131,24 +131,24 @@ impl Swim {
             self.post(from, false, Body::Alive);
         }
         self.confirm_if_unlisted(now, from, suspect);
-        self.hear_suspect(now, suspect);
+        self.handle_suspect(now, suspect);
     }
 
     /// One record of another node's state (Go: `mergeState`), perhaps of a second node of a known name. A dead
     /// node is only suspected, so that it can still refute.
-    pub fn hear_record(&mut self, now: Time, record: &NodeRecord<'_>) {
+    pub fn handle_record(&mut self, now: Time, record: &NodeRecord<'_>) {
         let incarnation = record.incarnation;
         let node = Cow::Borrowed(&*record.name);
         if record.state == State::Dead as i64 && *node == *self.name.as_bytes() {
             if [0, self.start].contains(&record.start) {
-                self.hear_own_death(now, incarnation);
+                self.handle_own_death(now, incarnation);
             } else {
                 self.note_earlier_process(incarnation);
             }
         }
         match State::from_wire(record.state) {
-            Some(State::Alive) => self.hear_alive(now, alive_from(record)),
-            Some(State::Left) => self.hear_gone(now, None, &Dead { incarnation, from: node.clone(), node }),
+            Some(State::Alive) => self.handle_alive(now, alive_from(record)),
+            Some(State::Left) => self.handle_gone(now, None, &Dead { incarnation, from: node.clone(), node }),
             Some(State::Suspect | State::Dead) if self.is_name_at_other_address(record) => {
                 debug!(member = %String::from_utf8_lossy(&node), "suspicion of a second node of that name ignored");
             }

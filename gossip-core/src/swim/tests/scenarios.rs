@@ -102,22 +102,25 @@ impl Replay {
                         || *alive.node == *name.as_bytes()
                 });
                 if !refused {
-                    swim.hear_alive(now, alive);
+                    swim.handle_alive(now, alive);
                 }
             }
             "suspect" => {
                 let node = text(&fields["Node"]);
                 let from = text(&fields["From"]);
-                swim.hear_suspect(now, &Suspect { incarnation: number(&fields["Incarnation"]), node, from });
+                swim.handle_suspect(
+                    now,
+                    &Suspect { incarnation: number(&fields["Incarnation"]), node, from },
+                );
             }
             "dead" => {
                 let node = text(&fields["Node"]);
                 let from = text(&fields["From"]);
-                swim.hear_dead(now, &Dead { incarnation: number(&fields["Incarnation"]), node, from });
+                swim.handle_dead(now, &Dead { incarnation: number(&fields["Incarnation"]), node, from });
             }
             "mergeState" => {
                 for fields in step["nodes"].as_array().unwrap() {
-                    swim.hear_record(now, &record(fields));
+                    swim.handle_record(now, &record(fields));
                 }
             }
             "clearQueue" => swim.broadcasts = BroadcastQueue::default(),

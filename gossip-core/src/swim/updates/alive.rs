@@ -102,7 +102,7 @@ impl Swim {
         Some(Node { name: self.roster.name(&alive.node), addr, meta, versions })
     }
 
-    pub fn hear_alive(&mut self, now: Time, mut alive: Alive<'_>) {
+    pub fn handle_alive(&mut self, now: Time, mut alive: Alive<'_>) {
         alive.port = self.port_or_own(alive.port);
         let is_self = *alive.node == *self.name.as_bytes();
         if is_self && self.has_announced_leave() {
@@ -136,7 +136,7 @@ impl Swim {
             Claim::NotAllowed => return self.refuse_address(addr),
         };
         if is_self {
-            self.hear_own_alive(now, &alive);
+            self.handle_own_alive(now, &alive);
         } else if takeover {
             self.mark_moved(now, &alive);
             self.accept(now, &alive, addr, None);
