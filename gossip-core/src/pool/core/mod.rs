@@ -242,7 +242,7 @@ impl PoolCore {
                 events.push(Notice::Isolated);
             }
         }
-        if self.machine.map().is_ok_and(MapView::is_announced) {
+        if self.machine.map().is_ok_and(MapView::is_first_event_sent) {
             events.push(Notice::Entry(MapChange::Reload));
         }
         events

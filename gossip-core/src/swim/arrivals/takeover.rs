@@ -229,7 +229,7 @@ impl Swim {
         let name = known.name.as_bytes();
         let record = self.roster.get(name).filter(|record| record.node.addr == known.addr);
         if let Some(incarnation) = record.map(|record| record.incarnation) {
-            self.hear_dead(now, &Dead { incarnation, node: name.into(), from: name.into() });
+            self.handle_dead(now, &Dead { incarnation, node: name.into(), from: name.into() });
         }
     }
 

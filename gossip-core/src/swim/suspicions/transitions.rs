@@ -36,10 +36,10 @@ impl Swim {
         let own = self.name.clone();
         let node = Cow::Borrowed(name);
         let from = Cow::Borrowed(own.as_bytes());
-        self.hear_suspect(now, &Suspect { incarnation, node, from });
+        self.handle_suspect(now, &Suspect { incarnation, node, from });
     }
 
-    pub fn hear_suspect(&mut self, now: Time, suspect: &Suspect<'_>) {
+    pub fn handle_suspect(&mut self, now: Time, suspect: &Suspect<'_>) {
         if !self.is_possible_report(&suspect.node, suspect.incarnation, &suspect.from) {
             return;
         }
@@ -130,10 +130,10 @@ impl Swim {
             node: Cow::Borrowed(name.as_bytes()),
             from: Cow::Borrowed(own.as_bytes()),
         };
-        self.hear_gone(now, None, &dead);
+        self.handle_gone(now, None, &dead);
     }
 
-    pub fn hear_dead(&mut self, now: Time, dead: &Dead<'_>) {
+    pub fn handle_dead(&mut self, now: Time, dead: &Dead<'_>) {
         if !self.is_possible_report(&dead.node, dead.incarnation, &dead.from) {
             return;
         }

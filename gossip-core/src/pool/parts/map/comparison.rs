@@ -61,7 +61,7 @@ pub(super) struct Comparison {
     /// Entries that the responder lacks.
     pub(super) wanted: Vec<MapEntry>,
     /// The retired tombstones, if they are to be fetched.
-    pub(super) retired: Option<OrderedScan>,
+    pub(super) old_tombstones: Option<OrderedScan>,
 }
 
 /// How a comparison ended.
@@ -71,7 +71,7 @@ pub(super) enum Compared {
     Whole,
     /// The peer's first pass wasn't over.
     Early,
-    /// The peer waits for the nodes whose names have these checksums. If there are none, its load has failed.
+    /// The peer waits for the nodes whose names have these hashes. If there are none, its load has failed.
     Loading(Vec<u64>),
     /// The peer has dropped entries, and accepts no more.
     Full,
@@ -167,7 +167,7 @@ impl Comparison {
             return Some(MapMessage::Sums(table.sums().collect()));
         }
         // An outdated entry would revive a retired tombstone, which would then be missing from the responder's list.
-        if self.retired.is_none() {
+        if self.old_tombstones.is_none() {
             // The responder's own entries may have replaced some.
             let is_current = |entry: &MapEntry| {
                 table
@@ -183,7 +183,7 @@ impl Comparison {
         }
         if self.buckets.is_empty() {
             self.stage = ComparisonStage::Retired;
-            return self.retired.as_ref().map(|scan| MapMessage::Retired(scan.after.clone()));
+            return self.old_tombstones.as_ref().map(|scan| MapMessage::Retired(scan.after.clone()));
         }
         self.stage = ComparisonStage::Fetch;
         let mut buckets = Vec::new();

@@ -11,8 +11,8 @@ use crate::pool::api::map::check_entry;
 use crate::pool::api::map_entry::{EntryFields, MapEntry};
 use crate::pool::context::HashRange;
 
-/// Bytes of a total in a datagram, including the message type.
-pub(super) const TOTAL_LEN: usize = 1 + 4 + 1 + 8;
+/// Bytes of a checksum in a datagram, including the message type.
+pub(super) const CHECKSUM_LEN: usize = 1 + 4 + 1 + 8;
 
 /// Bytes in front of an entry in a datagram, including the message type.
 pub(super) const ENTRY_HEAD: usize = 1 + 4 + 1 + 8 + 4;
@@ -32,13 +32,13 @@ const BATCH_BYTES: usize = 1 << 20;
 #[derive(Debug)]
 pub(super) enum MapMessage {
     /// The sum of the sender's sums.
-    Total(u64),
+    Checksum(u64),
     /// The receiver merges these, and forwards the new ones to the members in the range.
     Entries(HashRange, Vec<MapEntry>),
     /// The sender's sums, which begin a comparison.
     Sums(Vec<u64>),
     /// The sender's fingerprints in some buckets. It has already received the first bucket up to the id `after`.
-    /// Without buckets, it asks for the values after that id. Older releases respond with none.
+    /// Without buckets, it asks for the values after that id. Nodes without this request respond with none.
     Fetch { after: Vec<u8>, buckets: Vec<(u8, Vec<u64>)> },
     /// Asks for the retired tombstones after this id.
     Retired(Vec<u8>),
@@ -49,8 +49,8 @@ pub(super) enum MapMessage {
 pub(super) enum MapResponse {
     /// To `Entries`.
     Merged,
-    /// To `Sums`: the buckets that differ. The meaning of the `details` depends on `holding`.
-    Differences { holding: Holding, details: Vec<u64>, buckets: Vec<u8> },
+    /// To `Sums`: the buckets that differ. The meaning of the `details` depends on `load_state`.
+    Differences { load_state: LoadState, details: Vec<u64>, buckets: Vec<u8> },
     /// To `Fetch`: the entries that weren't listed, of `finished` whole buckets and of the next one up to the id
     /// `after`. `wanted` are the fingerprints in the finished buckets that the responder lacks.
     Batch { finished: u16, after: Vec<u8>, wanted: Vec<u64>, entries: Vec<MapEntry> },
@@ -58,16 +58,16 @@ pub(super) enum MapResponse {
     Retired(Vec<MapEntry>),
     /// Try again later.
     Busy,
-    /// The responder has no map, has another name, or accepts no entries. It is the empty ack of older releases.
+    /// The responder has no map, has another name, or accepts no entries. It is the empty ack of nodes without the map.
     Absent,
 }
 
 /// How much of the map a responder has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Holding {
+pub(super) enum LoadState {
     /// If there are details, it has retired tombstones.
     Whole,
-    /// It waits for the nodes whose [`checksum`]s are the details.
+    /// It waits for the nodes whose [`name_hash`]es are the details.
     Loading,
     /// Its first pass isn't over.
     Joining,
@@ -77,18 +77,18 @@ pub(super) enum Holding {
     Leaving,
 }
 
-pub(super) fn checksum(name: &NodeName) -> u32 {
+pub(super) fn name_hash(name: &NodeName) -> u32 {
     crc32fast::hash(name.as_bytes())
 }
 
 impl MapMessage {
-    /// Every message names its receiver by a checksum, because a node of another cluster may have taken the address.
+    /// Every message names its receiver by a hash, because a node of another cluster may have taken the address.
     pub(super) fn write(&self, now: Time, to: &NodeName, out: &mut Vec<u8>) {
-        out.put_u32(checksum(to));
+        out.put_u32(name_hash(to));
         match self {
-            Self::Total(total) => {
+            Self::Checksum(checksum) => {
                 out.push(1);
-                out.put_u64(*total);
+                out.put_u64(*checksum);
             }
             Self::Entries(range, entries) => {
                 out.push(2);
@@ -122,9 +122,9 @@ impl MapMessage {
 
     /// `None` if the message is malformed, or not for the node `own`.
     pub(super) fn decode(now: Time, own: &NodeName, bytes: &[u8]) -> Option<Self> {
-        let mut bytes = bytes.strip_prefix(&checksum(own).to_be_bytes())?;
+        let mut bytes = bytes.strip_prefix(&name_hash(own).to_be_bytes())?;
         Some(match bytes.try_get_u8().ok()? {
-            1 => Self::Total(bytes.try_get_u64().ok()?),
+            1 => Self::Checksum(bytes.try_get_u64().ok()?),
             2 => {
                 let (range, rest) = HashRange::decode(bytes)?;
                 // Only single entries are forwarded.
@@ -151,9 +151,9 @@ impl MapResponse {
         let mut out = Vec::new();
         match self {
             Self::Merged => out.push(0x82),
-            Self::Differences { holding, details, buckets } => {
+            Self::Differences { load_state, details, buckets } => {
                 out.push(0x83);
-                out.push(*holding as u8);
+                out.push(*load_state as u8);
                 write_numbers(details, &mut out);
                 out.extend_from_slice(buckets);
             }
@@ -178,10 +178,15 @@ impl MapResponse {
         Some(match bytes.try_get_u8() {
             Ok(0x82) => Self::Merged,
             Ok(0x83) => {
-                let all =
-                    [Holding::Whole, Holding::Loading, Holding::Joining, Holding::Full, Holding::Leaving];
+                let all = [
+                    LoadState::Whole,
+                    LoadState::Loading,
+                    LoadState::Joining,
+                    LoadState::Full,
+                    LoadState::Leaving,
+                ];
                 Self::Differences {
-                    holding: *all.get(usize::from(bytes.try_get_u8().ok()?))?,
+                    load_state: *all.get(usize::from(bytes.try_get_u8().ok()?))?,
                     details: numbers(&mut bytes)?,
                     buckets: bytes.is_sorted_by(|a, b| a < b).then(|| bytes.to_vec())?,
                 }

@@ -6,9 +6,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::format::Holding;
+use super::format::LoadState;
 use super::loading::{Load, LoadStep};
-use super::{MapNeed, SharedMap};
+use super::{MapEffect, SharedMap};
 use crate::base::addr::Target;
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
@@ -31,7 +31,7 @@ pub(super) struct Joining {
     /// whether a member has sent its retired tombstones.
     met: Option<Time>,
     has_seed: bool,
-    pub(super) has_retired: bool,
+    pub(super) has_old_tombstones: bool,
     /// A seed that has responded only after the load. Its retired tombstones have yet to be fetched.
     pub(super) late_seed: Option<NodeName>,
     /// The node has written, has begun a join or has a member. Until then it may be about to join.
@@ -115,7 +115,7 @@ impl SharedMap {
         let joining = &mut self.joining;
         self.handover.is_running &= context.swim.has_left();
         if !context.swim.has_peers() && self.load.is_none() {
-            (joining.met, joining.has_seed, joining.has_retired) = (None, false, false);
+            (joining.met, joining.has_seed, joining.has_old_tombstones) = (None, false, false);
         }
         if kind == TaskKind::Join && joining.seeds.called.len() < CALLED_MAX {
             joining.seeds.called.extend(others(context, targets));
@@ -125,7 +125,7 @@ impl SharedMap {
     }
 
     /// The `seeds` of a join that the application has called are `unresolved`, or have addresses.
-    pub(crate) fn on_called_lookup(&mut self, context: &Context, seeds: &[String], unresolved: Vec<String>) {
+    pub(crate) fn on_join_lookup(&mut self, context: &Context, seeds: &[String], unresolved: Vec<String>) {
         let names = &mut self.joining.seeds.unresolved;
         names.retain(|name| !seeds.contains(name));
         names.extend(unresolved.into_iter().take(CALLED_MAX - names.len()));
@@ -135,7 +135,7 @@ impl SharedMap {
     /// All seeds of the configuration have been looked up.
     pub(crate) fn on_lookup(&mut self, context: &Context, targets: &[Target], unresolved: usize) {
         self.joining.seeds.configured = Some((others(context, targets).collect(), unresolved));
-        self.on_called_lookup(context, if unresolved == 0 { &context.config.seeds } else { &[] }, Vec::new());
+        self.on_join_lookup(context, if unresolved == 0 { &context.config.seeds } else { &[] }, Vec::new());
         self.join_member_seed(context, others(context, targets));
     }
 
@@ -143,14 +143,14 @@ impl SharedMap {
     fn join_member_seed(&mut self, context: &Context, mut seeds: impl Iterator<Item = SocketAddr>) {
         if self.joining.loaded == MapLoaded::No && self.load.is_none() && !context.swim.has_left() {
             let member = seeds.find_map(|addr| context.peer_at(addr));
-            self.needs.extend(member.map(|(seed, _)| MapNeed::Join(Arc::clone(seed))));
+            self.effects.extend(member.map(|(seed, _)| MapEffect::Join(Arc::clone(seed))));
         }
     }
 
     /// Another node has become a member.
     pub(super) fn on_newcomer(&mut self, context: &Context, member: &Member) {
         let now = context.now();
-        if self.joining.met.is_none() && !self.view().is_announced() && !context.swim.has_left() {
+        if self.joining.met.is_none() && !self.view().is_first_event_sent() && !context.swim.has_left() {
             self.load.get_or_insert_with(|| Load::new(now)).add_member(now, member.name().clone());
         }
         let seed = self.joining.seeds.addresses().copied().find(|addr| *addr == member.addr());
@@ -176,7 +176,7 @@ impl SharedMap {
         joining.has_seed = true;
         let is_new = now < *joining.met.get_or_insert(now) + SEEDS_WAIT || joining.loaded == MapLoaded::No;
         // A node that has had members for a while only needs one comparison when it reconnects to another.
-        if is_new || !self.view().is_announced() || context.tasks.kind(task) == Some(TaskKind::Join) {
+        if is_new || !self.view().is_first_event_sent() || context.tasks.kind(task) == Some(TaskKind::Join) {
             self.load.get_or_insert_with(|| Load::new(now)).add_seed(context, task, state);
             return;
         }
@@ -185,14 +185,14 @@ impl SharedMap {
             self.joining.late_seed = state.sender().map(|seed| seed.name.as_ref().into());
         }
         if let Some(seed) = seed.filter(|seed| seed.has_map()) {
-            self.totals.insist(now, Arc::clone(&seed.node));
+            self.checksums.force_comparison(now, Arc::clone(&seed.node));
         }
     }
 
-    /// The join `task` has made this node a member. Returns whether it must wait for [`MapNeed::EndJoin`].
-    pub(crate) fn on_arrival(&mut self, context: &Context, task: TaskId, seed: SocketAddr) -> bool {
+    /// The join `task` has made this node a member. Returns whether it must wait for [`MapEffect::EndJoin`].
+    pub(crate) fn on_join_succeeded(&mut self, context: &Context, task: TaskId, seed: SocketAddr) -> bool {
         self.must_advance = true;
-        self.load.as_mut().is_some_and(|load| load.on_arrival(context, task, seed))
+        self.load.as_mut().is_some_and(|load| load.on_join_succeeded(context, task, seed))
     }
 
     /// Whether the join waits for the map.
@@ -201,7 +201,7 @@ impl SharedMap {
     }
 
     /// What this node says about itself in a comparison.
-    pub(super) fn holding(&self, context: &Context) -> (Holding, Vec<u64>) {
+    pub(super) fn load_state(&self, context: &Context) -> (LoadState, Vec<u64>) {
         let now = context.now();
         let awaits_seeds = || {
             let is_joining = context.tasks.has(TaskKind::Join) || context.tasks.has(TaskKind::Rejoin);
@@ -209,49 +209,51 @@ impl SharedMap {
                 || self.joining.seeds.awaits_lookup(context)
                 || context.streams.values().any(|stream| stream.purpose == Purpose::Join)
         };
-        let holding = match (&self.load, self.joining.loaded) {
-            _ if context.swim.has_left() => Holding::Leaving,
-            _ if self.overflow.is_some() => Holding::Full,
+        let load_state = match (&self.load, self.joining.loaded) {
+            _ if context.swim.has_left() => LoadState::Leaving,
+            _ if self.overflow.is_some() => LoadState::Full,
             _ if self.joining.met.is_none_or(|met| now < met + SEEDS_WAIT) && awaits_seeds() => {
-                Holding::Joining
+                LoadState::Joining
             }
-            (Some(load), _) => return load.holding(context, &self.table),
+            (Some(load), _) => return load.load_state(context, &self.table),
             // If no member with more appears, this part is all that is left.
-            (_, MapLoaded::Partly(at)) if now.since(at) < context.config.tcp_timeout * 3 => Holding::Loading,
-            _ => Holding::Whole,
+            (_, MapLoaded::Partly(at)) if now.since(at) < context.config.tcp_timeout * 3 => {
+                LoadState::Loading
+            }
+            _ => LoadState::Whole,
         };
-        (holding, Vec::new())
+        (load_state, Vec::new())
     }
 
     /// Whether to fetch the retired tombstones of `peer`, which use `bytes`. A load does that once. If it has found
     /// none, that may be because the nodes that have them were out of reach.
-    pub(super) fn wants_retired(&self, peer: &NodeName, bytes: u64) -> bool {
+    pub(super) fn wants_old_tombstones(&self, peer: &NodeName, bytes: u64) -> bool {
         let is_loading = self.load.is_some() || self.joining.loaded != MapLoaded::Yes;
-        let lacks_most = bytes / 2 > self.table.retired.bytes() as u64;
+        let lacks_most = bytes / 2 > self.table.old_tombstones.bytes() as u64;
         self.joining.late_seed.as_ref() == Some(peer)
-            || !self.joining.has_retired && (is_loading || lacks_most)
+            || !self.joining.has_old_tombstones && (is_loading || lacks_most)
     }
 
     /// Returns the next member to compare with.
     pub(super) fn continue_load(&mut self, context: &mut Context) -> Option<Arc<Node>> {
-        self.follow_members(context);
+        self.sync_start_numbers(context);
         let is_running = |name: &NodeName| self.comparisons.values().any(|running| running.peer == *name);
         match self.load.as_mut()?.next(context, &self.table, is_running, &mut self.rng) {
             LoadStep::Compare(peer) => return Some(peer),
-            LoadStep::PushPull(seed) => self.needs.push_back(MapNeed::PushPull(seed)),
+            LoadStep::PushPull(seed) => self.effects.push_back(MapEffect::PushPull(seed)),
             LoadStep::Wait => {}
             LoadStep::Done(result) => {
                 let load = self.load.take()?;
                 if result.is_err() || load.has_only_parts() && self.joining.loaded != MapLoaded::Yes {
                     self.joining.loaded = MapLoaded::Partly(context.now());
-                } else if load.has_evidence() {
+                } else if load.proves_completeness() {
                     self.joining.loaded = MapLoaded::Yes;
                 }
                 // This node doesn't know which members went away before it joined.
-                self.table.note_absence();
-                self.totals.begin_rounds(context.now());
+                self.table.note_absent_member();
+                self.checksums.begin_gossip(context.now());
                 for (task, addr) in load.joins {
-                    self.needs.push_back(MapNeed::EndJoin(task, addr, result.clone()));
+                    self.effects.push_back(MapEffect::EndJoin(task, addr, result.clone()));
                 }
             }
         }

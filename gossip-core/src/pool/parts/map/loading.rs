@@ -1,6 +1,6 @@
 //! Loads the map for a join: everything that each responding seed has or is loading.
 //!
-//! The node first compares with a random member, so that many newcomers don't all load from one seed. Then it compares
+//! The node first compares with a random member, so that many new nodes don't all load from one seed. Then it compares
 //! with each seed, which costs little by then. A seed that can't supply the map is replaced by a member that it lists.
 //!
 //! A seed that is in its own first pass is asked again. After that pass, it names the nodes that it still waits for,
@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::comparison::{Compared, Comparison};
-use super::format::{Holding, checksum};
+use super::format::{LoadState, name_hash};
 use super::table::MapTable;
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
@@ -36,7 +36,7 @@ const MEMBERS_WAIT: Duration = Duration::from_secs(2);
 /// without the feature bits. Members with a map usually send their complete record, so this is only for packet loss.
 const BLIND_MAX: usize = 16;
 
-/// A seed that waits for more nodes than this is replaced. Older releases name all their members.
+/// A seed that waits for more nodes than this is replaced. Some seeds name all their members.
 const NAMED_MAX: usize = 16;
 
 #[derive(Debug, Default)]
@@ -132,7 +132,7 @@ impl Load {
     }
 
     /// The nodes that a seed of this join has listed have had the time to answer. Returns whether the join waits.
-    pub(super) fn on_arrival(&mut self, context: &Context, task: TaskId, addr: SocketAddr) -> bool {
+    pub(super) fn on_join_succeeded(&mut self, context: &Context, task: TaskId, addr: SocketAddr) -> bool {
         if let Some(seed) = self.seeds.iter_mut().find(|seed| seed.pinging == Some(task)) {
             seed.pinging = None;
         }
@@ -143,7 +143,7 @@ impl Load {
     }
 
     /// Whether its success shows that this node has the map. A node that has joined this one may have none.
-    pub(super) fn has_evidence(&self) -> bool {
+    pub(super) fn proves_completeness(&self) -> bool {
         self.has_source() || self.seeds.iter().any(|seed| !seed.is_joiner)
     }
 
@@ -165,7 +165,7 @@ impl Load {
         self.results.values().any(|result| result.compared == Compared::Whole)
     }
 
-    /// Whether this node has the entries of at least one other, so that totals tell of later writes.
+    /// Whether this node has the entries of at least one other, so that checksums tell of later writes.
     pub(super) fn has_compared(&self) -> bool {
         let is_over = |compared: &Compared| {
             matches!(compared, Compared::Whole | Compared::Early | Compared::Loading(_))
@@ -174,14 +174,14 @@ impl Load {
     }
 
     /// What this node says about itself in a comparison, with the nodes that it waits for.
-    pub(super) fn holding(&self, context: &Context, table: &MapTable) -> (Holding, Vec<u64>) {
+    pub(super) fn load_state(&self, context: &Context, table: &MapTable) -> (LoadState, Vec<u64>) {
         let plan = self.plan(context);
         if self.is_pinging(context) || self.is_in_first_pass(context, table, &plan) {
-            (Holding::Joining, Vec::new())
+            (LoadState::Joining, Vec::new())
         } else if plan.again.is_empty() && !plan.has_gap {
-            (Holding::Whole, Vec::new())
+            (LoadState::Whole, Vec::new())
         } else {
-            (Holding::Loading, plan.again.iter().map(|node| checksum(&node.name).into()).collect())
+            (LoadState::Loading, plan.again.iter().map(|node| name_hash(&node.name).into()).collect())
         }
     }
 
@@ -387,11 +387,11 @@ impl Load {
     /// Adds the nodes that a source waits for to the sources. False if some of them may not be members here yet.
     fn adopt(&mut self, context: &Context, source: &NodeName, named: &[u64]) -> bool {
         let names = context.swim.roster().iter().map(|record| &record.node.name);
-        let known: Vec<_> = names.filter(|name| named.contains(&checksum(name).into())).collect();
+        let known: Vec<_> = names.filter(|name| named.contains(&name_hash(name).into())).collect();
         for seed in self.seeds.iter_mut().filter(|seed| seed.sources.contains(source)) {
             seed.sources.extend(known.iter().filter(|name| **name != context.swim.name()).copied().cloned());
         }
-        let is_known = |sum: &u64| known.iter().any(|name| u64::from(checksum(name)) == *sum);
+        let is_known = |sum: &u64| known.iter().any(|name| u64::from(name_hash(name)) == *sum);
         named.iter().all(is_known) || context.now().since(self.begun) > context.config.tcp_timeout
     }
 }

@@ -2,23 +2,23 @@
 //!
 //! A write enters the [`table`] and travels at once to the members that take part ([`spreading`]), in datagrams or on
 //! kept [`connections`]. Nothing is numbered or repeated, because members send each other a sum over their maps
-//! ([`totals`]). If two differ, a [`comparison`] over TCP ([`streams`]) repairs packet loss and partitions alike. A node
+//! ([`checksums`]). If two differ, a [`comparison`] over TCP ([`streams`]) repairs packet loss and partitions alike. A node
 //! also compares when it joins ([`joining`]) and when it leaves ([`handover`]).
 
+mod checksums;
 mod comparison;
 mod connections;
 mod format;
 mod handover;
 mod joining;
 mod loading;
-mod retired;
+mod old_tombstones;
 mod rules;
 mod spreading;
 mod streams;
 mod table;
 #[cfg(test)]
 mod tests;
-mod totals;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -40,6 +40,7 @@ use crate::pool::exchange::ExchangeError;
 use crate::swim::diagnosis::evidence::Death;
 use crate::swim::node::{Member, Node, State};
 use crate::swim::roster::Record;
+use checksums::ChecksumSchedule;
 use comparison::Comparison;
 use connections::KeptConnections;
 use format::{CLOCK_MAX, MapMessage};
@@ -49,7 +50,6 @@ use loading::Load;
 use rules::EntryFate;
 use spreading::WriteBurst;
 use table::MapTable;
-use totals::Totals;
 
 /// An entry that is stamped this far in the future shows that a clock is wrong.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(60);
@@ -64,7 +64,7 @@ const BATCH_PAUSE: Duration = Duration::from_millis(1);
 #[derive(Debug)]
 pub(crate) struct SharedMap {
     table: MapTable,
-    totals: Totals,
+    checksums: ChecksumSchedule,
     joining: Joining,
     load: Option<Load>,
     /// Datagrams to send. The host takes them after each input.
@@ -82,7 +82,7 @@ pub(crate) struct SharedMap {
     members_version: u64,
     /// Something has happened since [`advance`](Self::advance) ran.
     must_advance: bool,
-    needs: VecDeque<MapNeed>,
+    effects: VecDeque<MapEffect>,
     rng: Rng,
 }
 
@@ -102,9 +102,9 @@ impl MapOverflow {
     }
 }
 
-/// What the map needs from other parts.
+/// The requests of the map to other parts.
 #[derive(Debug)]
-pub(crate) enum MapNeed {
+pub(crate) enum MapEffect {
     /// The join may finish with this seed.
     EndJoin(TaskId, SocketAddr, Result<(), ExchangeError>),
     /// This node has a map, but its record is out of date, or came through a Go node and doesn't say so.
@@ -118,7 +118,7 @@ impl SharedMap {
         let burst = WriteBurst::new(context);
         Self {
             table: MapTable::new(&context.config, (context.swim.name().clone(), context.swim.start())),
-            totals: Totals::new(burst.pace.period()),
+            checksums: ChecksumSchedule::new(burst.pace.period()),
             joining: Joining::default(),
             load: None,
             outbox: VecDeque::new(),
@@ -131,7 +131,7 @@ impl SharedMap {
             newest: None,
             members_version: 0,
             must_advance: false,
-            needs: VecDeque::new(),
+            effects: VecDeque::new(),
             rng: Rng::from_seed(!context.swim.start()),
         }
     }
@@ -145,9 +145,9 @@ impl SharedMap {
         let usage = self.table.usage;
         stats.map_bytes = usage.values as u64;
         stats.map_recent_deletion_bytes = usage.deletions as u64;
-        stats.map_old_deletion_bytes = self.table.retired.bytes() as u64;
+        stats.map_old_deletion_bytes = self.table.old_tombstones.bytes() as u64;
         stats.map_departed_bytes = usage.hidden as u64;
-        stats.map_forgotten = self.table.retired.forgotten;
+        stats.map_forgotten = self.table.old_tombstones.forgotten;
     }
 
     /// What the recent deletions of these shared keys count towards `map_size`.
@@ -189,7 +189,7 @@ impl SharedMap {
         context.stats.map_writes += 1;
         self.joining.is_active = true;
         self.handover.on_write(now, own);
-        self.totals.begin_rounds(now);
+        self.checksums.begin_gossip(now);
         self.must_advance = true;
         self.spread(context, &entry);
         Ok(existed)
@@ -210,7 +210,7 @@ impl SharedMap {
             EntryFate::New => {
                 context.stats.map_merged += 1;
                 match &mut self.overflow {
-                    None => self.totals.begin_rounds(now),
+                    None => self.checksums.begin_gossip(now),
                     // An operator is making room, and the other deletions must follow soon.
                     Some(overflow) if self.table.usage.values < values => {
                         overflow.until = overflow.until.min(now + FULL_PAUSE);
@@ -222,7 +222,7 @@ impl SharedMap {
                 }
             }
             EntryFate::Known => {}
-            EntryFate::Deleted(_) => self.totals.begin_rounds(now),
+            EntryFate::Deleted(_) => self.checksums.begin_gossip(now),
             EntryFate::NoRoom => {
                 context.stats.map_dropped += 1;
                 let overflow = MapOverflow {
@@ -270,11 +270,11 @@ impl SharedMap {
         }
         if member.state.is_live() {
             // It may bring the map of the other side of a partition.
-            self.totals.begin_rounds(now);
-            self.totals.adapt(true);
+            self.checksums.begin_gossip(now);
+            self.checksums.adapt(true);
             self.on_newcomer(context, member);
         } else if !has_crashed && record.is_none_or(Record::has_map) {
-            self.table.note_absence();
+            self.table.note_absent_member();
             if member.state == State::Dead {
                 self.handover.on_failure(&member.node);
             }
@@ -282,7 +282,7 @@ impl SharedMap {
     }
 
     /// Follows the start numbers that the member table has learnt without an event.
-    fn follow_members(&mut self, context: &Context) {
+    fn sync_start_numbers(&mut self, context: &Context) {
         if std::mem::replace(&mut self.members_version, context.swim.version()) != self.members_version {
             let is_wrong = |(name, start, is_shown): &(&NodeName, u64, bool)| {
                 *is_shown != (start_of(context, name.as_bytes()) == Some(*start))
@@ -297,11 +297,11 @@ impl SharedMap {
 
     pub(crate) fn on_leave(&mut self, context: &mut Context) {
         self.close_comparisons(context);
-        self.joining.has_retired = false;
+        self.joining.has_old_tombstones = false;
         if self.load.take().is_some() {
             self.joining.loaded = MapLoaded::Partly(context.now());
         }
-        let holds_anything = self.table.usage.shown() + self.table.retired.bytes() > 0;
+        let holds_anything = self.table.usage.shown() + self.table.old_tombstones.bytes() > 0;
         self.handover.begin(context, holds_anything);
     }
 
@@ -313,31 +313,32 @@ impl SharedMap {
     pub(crate) fn tick(&mut self, context: &mut Context) {
         self.table.age(context.now());
         self.continue_merging(context);
-        if self.totals.take_round(context.now()) {
-            self.gossip_total(context);
+        if self.checksums.take_round(context.now()) {
+            self.gossip_checksum(context);
         }
         self.must_advance = true;
     }
 
     /// Does what follows from the latest inputs, and returns what other parts must do.
-    pub(crate) fn poll_need(&mut self, context: &mut Context) -> Option<MapNeed> {
-        if !self.view().is_announced() && self.joining.has_first_ended(context) && self.load.is_none() {
+    pub(crate) fn poll_effect(&mut self, context: &mut Context) -> Option<MapEffect> {
+        if !self.view().is_first_event_sent() && self.joining.has_first_ended(context) && self.load.is_none()
+        {
             self.table.announce();
             self.must_advance = true;
         }
         if std::mem::take(&mut self.must_advance) {
             let was_loading = self.load.is_some();
             self.advance(context);
-            if was_loading && self.load.is_none() && self.needs.is_empty() {
-                return self.poll_need(context);
+            if was_loading && self.load.is_none() && self.effects.is_empty() {
+                return self.poll_effect(context);
             }
         }
-        self.needs.pop_front()
+        self.effects.pop_front()
     }
 
     fn advance(&mut self, context: &mut Context) {
         let now = context.now();
-        self.totals.note_own(now, self.table.total);
+        self.checksums.note_own(now, self.table.checksum);
         if self.overflow.take_if(|overflow| self.table.usage.shown() < overflow.used / 10 * 9).is_some() {
             self.joining.loaded = MapLoaded::Partly(now);
         }
@@ -357,14 +358,14 @@ impl SharedMap {
         let merging = self.comparisons.values().any(|running| !running.unmerged.is_empty()).then_some(now);
         let first = next_turn.min(self.kept.advance(context, self.burst.pause(now)));
         let deadlines =
-            [self.table.next_deadline(), self.totals.next_round(), self.handover.end(now), merging];
+            [self.table.next_deadline(), self.checksums.next_round(), self.handover.end(now), merging];
         let due = deadlines.into_iter().flatten().fold(first, Time::min).max(now + BATCH_PAUSE);
         if due < context.timers.get(Timer::Map).unwrap_or(Time::FAR) {
             context.timers.set(due, Timer::Map);
         }
     }
 
-    /// Whether this node's total says anything. That of a part of the map would only cause comparisons.
+    /// Whether this node's checksum says anything. That of a part of the map would only cause comparisons.
     fn has_total(&self) -> bool {
         self.load.as_ref().is_none_or(Load::has_compared)
     }
@@ -378,10 +379,11 @@ impl SharedMap {
         load.unwrap_or(Time::FAR).min(self.next_repair(context))
     }
 
-    /// When a different total is to be followed up. A load may wait long for a silent seed, so it doesn't delay that.
+    /// When a different checksum is to be followed up. A load may wait long for a silent seed, so it doesn't delay
+    /// that.
     fn next_repair(&self, context: &Context) -> Time {
         let may_begin = self.has_total() && !context.swim.has_left() && self.table.is_settled();
-        let Some(due) = self.totals.due().filter(|_| may_begin) else { return Time::FAR };
+        let Some(due) = self.checksums.due().filter(|_| may_begin) else { return Time::FAR };
         let pause = self.overflow.as_ref().map_or(Time::ZERO, |overflow| overflow.until);
         due.max(pause).max(self.free_at(context, false))
     }
@@ -390,7 +392,7 @@ impl SharedMap {
         let peer = if self.handover.is_running {
             self.handover.next(context, &mut self.rng)
         } else if self.next_repair(context) <= context.now() {
-            self.totals.take_partner(context.now())
+            self.checksums.take_partner(context.now())
         } else {
             self.continue_load(context)
         };

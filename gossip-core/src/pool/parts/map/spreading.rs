@@ -1,4 +1,4 @@
-//! Sends new entries and totals to the members.
+//! Sends new entries and checksums to the members.
 //!
 //! An entry goes by datagram, along the tree of relayed broadcasts, if it fits and no burst is running. Otherwise it
 //! goes over the members' kept [connections](super::connections).
@@ -12,7 +12,7 @@ use tracing::debug;
 
 use super::SharedMap;
 use super::connections::CONNECTIONS_MAX;
-use super::format::{ENTRY_HEAD, MapMessage, TOTAL_LEN};
+use super::format::{CHECKSUM_LEN, ENTRY_HEAD, MapMessage};
 use super::joining::MapLoaded;
 use super::rules::EntryFate;
 use crate::base::ids::ExchangeId;
@@ -124,7 +124,7 @@ impl SharedMap {
         match MapMessage::decode(context.now(), context.swim.name(), bytes) {
             Some(_) if context.swim.has_left() => {}
             Some(MapMessage::Entries(range, entries)) => self.on_entries(context, range, &entries),
-            Some(MapMessage::Total(total)) => self.on_total(context, from, total),
+            Some(MapMessage::Checksum(checksum)) => self.on_checksum(context, from, checksum),
             _ => {
                 context.stats.map_invalid += 1;
                 debug!(%from, "a message of the shared map is malformed, or for another node");
@@ -132,14 +132,14 @@ impl SharedMap {
         }
     }
 
-    fn on_total(&mut self, context: &mut Context, from: SocketAddr, total: u64) {
-        if total == self.table.total {
+    fn on_checksum(&mut self, context: &mut Context, from: SocketAddr, checksum: u64) {
+        if checksum == self.table.checksum {
             self.handover.on_confirmed(context.now());
         }
         // Only a comparison shows whether the sender has the whole map.
         let must_ask =
             self.joining.loaded != MapLoaded::Yes && self.load.is_none() && self.overflow.is_none();
-        if !self.totals.differs(context.now(), total) && !must_ask {
+        if !self.checksums.differs(context.now(), checksum) && !must_ask {
             // What this node has dropped may be gone everywhere.
             self.must_advance |= self.overflow.take_if(|overflow| overflow.until <= context.now()).is_some();
             return;
@@ -147,45 +147,45 @@ impl SharedMap {
         let sender = context.peer_at(from).map(|(node, _)| Arc::clone(node));
         // Behind a NAT, datagrams don't come from the advertised address.
         if let Some(peer) = sender.or_else(|| self.random_members(context, 1).pop()) {
-            self.totals.propose(context.now(), peer, Some(total).filter(|_| !must_ask));
+            self.checksums.propose(context.now(), peer, Some(checksum).filter(|_| !must_ask));
             self.must_advance = true;
         }
     }
 
-    /// It is time for the periodic push/pull. If no total has arrived since the last one, only TCP may be working.
+    /// It is time for the periodic push/pull. If no checksum has arrived since the last one, only TCP may be working.
     pub(crate) fn on_push_pull(&mut self, context: &mut Context) {
-        if !self.totals.take_arrived()
+        if !self.checksums.take_arrived()
             && let Some(peer) = self.random_members(context, 1).pop()
         {
-            self.totals.insist(context.now(), peer);
+            self.checksums.force_comparison(context.now(), peer);
             self.must_advance = true;
         }
     }
 
-    /// A member has responded to a TCP ping, so the datagram with the total may not have reached it.
+    /// A member has responded to a TCP ping, so the datagram with the checksum may not have reached it.
     pub(crate) fn on_tcp_ack(&mut self, context: &mut Context, id: ExchangeId) {
         let Some(addr) = context.streams.get(&id).map(|stream| stream.peer) else { return };
         let peer = context.peer_at(addr).map(|(node, _)| Arc::clone(node));
         if let Some(peer) = peer.filter(|peer| takes_part(context, &peer.name)) {
-            self.totals.insist(context.now(), peer);
+            self.checksums.force_comparison(context.now(), peer);
             self.must_advance = true;
         }
     }
 
-    pub(super) fn gossip_total(&mut self, context: &mut Context) {
+    pub(super) fn gossip_checksum(&mut self, context: &mut Context) {
         if self.has_total() {
             for to in self.random_members(context, context.config.gossip_nodes.max(1)) {
-                self.outbox.push_back((to, MapMessage::Total(self.table.total)));
+                self.outbox.push_back((to, MapMessage::Checksum(self.table.checksum)));
             }
         }
     }
 
-    /// Adds the total to a ping of the member `to`.
-    pub(crate) fn add_total(&self, context: &Context, packer: &mut Packer, to: &NodeName) {
+    /// Adds the checksum to a ping of the member `to`.
+    pub(crate) fn add_checksum(&self, context: &Context, packer: &mut Packer, to: &NodeName) {
         let framing = COMPOUND_OVERHEAD + (packer.parts() + 1) * COMPOUND_PART_OVERHEAD;
-        let fits = framing + packer.bytes() + TOTAL_LEN <= context.packet_room();
+        let fits = framing + packer.bytes() + CHECKSUM_LEN <= context.packet_room();
         if fits && self.has_total() && self.overflow.is_none() && takes_part(context, to) {
-            pack(context.now(), to, &MapMessage::Total(self.table.total), packer);
+            pack(context.now(), to, &MapMessage::Checksum(self.table.checksum), packer);
         }
     }
 

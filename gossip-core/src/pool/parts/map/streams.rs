@@ -7,10 +7,10 @@ use bytes::Bytes;
 use tracing::debug;
 
 use super::comparison::{self, Compared, Comparison, ComparisonStage, OrderedScan};
-use super::format::{BATCH, EntryBatch, Holding, MapMessage, MapResponse};
+use super::format::{BATCH, EntryBatch, LoadState, MapMessage, MapResponse};
 use super::joining::MapLoaded;
 use super::rules::EntryFate;
-use super::{MapNeed, SharedMap};
+use super::{MapEffect, SharedMap};
 use crate::base::ids::ExchangeId;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
@@ -51,7 +51,7 @@ impl SharedMap {
         if self.comparisons.values().any(|running| running.peer == peer.name) {
             return;
         }
-        self.follow_members(context);
+        self.sync_start_numbers(context);
         context.stats.map_comparisons += 1;
         let timeout = (context.config.probe_timeout * 4).max(SILENCE).min(context.config.tcp_timeout);
         let id = open(context, peer, &MapMessage::Sums(self.table.sums().collect()), timeout);
@@ -75,7 +75,7 @@ impl SharedMap {
         self.must_advance = true;
         let Some(mut running) = self.comparisons.remove(&id) else {
             if self.kept.on_response(context, id, matches!(response, Some(MapResponse::Merged))) {
-                self.totals.postpone(now);
+                self.checksums.postpone(now);
             }
             return;
         };
@@ -126,21 +126,23 @@ impl SharedMap {
     ) -> Result<(), Compared> {
         let is_leaving = context.swim.has_left();
         match (response, running.stage) {
-            (Some(MapResponse::Differences { holding: Holding::Leaving, .. }), _) if is_leaving => {
+            (Some(MapResponse::Differences { load_state: LoadState::Leaving, .. }), _) if is_leaving => {
                 return Err(Compared::Absent);
             }
-            (Some(MapResponse::Differences { holding, details, buckets }), ComparisonStage::Sums) => {
+            (Some(MapResponse::Differences { load_state, details, buckets }), ComparisonStage::Sums) => {
                 if running.responses == 0 {
-                    let offered =
-                        details.first().filter(|_| matches!(holding, Holding::Whole | Holding::Leaving));
-                    let is_wanted = offered.is_some_and(|bytes| self.wants_retired(&running.peer, *bytes));
-                    running.retired = (is_wanted && !is_leaving).then(OrderedScan::default);
-                    running.result = match holding {
-                        Holding::Whole => Compared::Whole,
-                        Holding::Loading => Compared::Loading(details),
-                        Holding::Joining => Compared::Early,
-                        Holding::Full => Compared::Full,
-                        Holding::Leaving => Compared::Absent,
+                    let offered = details
+                        .first()
+                        .filter(|_| matches!(load_state, LoadState::Whole | LoadState::Leaving));
+                    let is_wanted =
+                        offered.is_some_and(|bytes| self.wants_old_tombstones(&running.peer, *bytes));
+                    running.old_tombstones = (is_wanted && !is_leaving).then(OrderedScan::default);
+                    running.result = match load_state {
+                        LoadState::Whole => Compared::Whole,
+                        LoadState::Loading => Compared::Loading(details),
+                        LoadState::Joining => Compared::Early,
+                        LoadState::Full => Compared::Full,
+                        LoadState::Leaving => Compared::Absent,
                     };
                 }
                 running.on_differences(&self.table, buckets);
@@ -163,8 +165,8 @@ impl SharedMap {
                 running.unmerged.extend(entries);
             }
             (Some(MapResponse::Retired(entries)), ComparisonStage::Retired) => {
-                let ended = running.retired.take_if(|scan| scan.ends_with(&self.table, &entries));
-                self.joining.has_retired |= ended.is_some();
+                let ended = running.old_tombstones.take_if(|scan| scan.ends_with(&self.table, &entries));
+                self.joining.has_old_tombstones |= ended.is_some();
                 self.joining.late_seed.take_if(|seed| ended.is_some() && *seed == running.peer);
                 running.unmerged.extend(entries);
             }
@@ -206,7 +208,7 @@ impl SharedMap {
         }
         if has_dropped && !has_merged {
             running.buckets.clear();
-            (running.copy, running.retired) = (None, None);
+            (running.copy, running.old_tombstones) = (None, None);
         }
         if running.has_response {
             running.active = context.now();
@@ -230,14 +232,14 @@ impl SharedMap {
                 if self.load.is_none() {
                     self.joining.loaded = MapLoaded::Yes;
                 }
-                self.totals.adapt(ended.has_news);
+                self.checksums.adapt(ended.has_news);
                 self.handover.on_confirmed(ended.begun);
                 let outdated = context.swim.roster().get(ended.peer.as_bytes()).filter(|it| !it.has_map());
-                self.needs.extend(outdated.map(|record| MapNeed::PushPull(Arc::clone(&record.node))));
+                self.effects.extend(outdated.map(|record| MapEffect::PushPull(Arc::clone(&record.node))));
             }
             Compared::Full => {
-                self.totals.adapt(ended.has_news);
-                self.table.note_absence();
+                self.checksums.adapt(ended.has_news);
+                self.table.note_absent_member();
             }
             _ => {}
         }
@@ -265,28 +267,30 @@ impl SharedMap {
             }
             Some(MapMessage::Retired(after)) => {
                 let mut batch = EntryBatch::default();
-                batch.fill(self.table.retired.after(&after).cloned());
+                batch.fill(self.table.old_tombstones.after(&after).cloned());
                 MapResponse::Retired(batch.entries)
             }
             Some(MapMessage::Sums(sums)) => {
-                self.follow_members(context);
-                let (holding, mut details) = self.holding(context);
-                if matches!(holding, Holding::Whole | Holding::Leaving) && self.table.retired.bytes() > 0 {
-                    details.push(self.table.retired.bytes() as u64);
+                self.sync_start_numbers(context);
+                let (load_state, mut details) = self.load_state(context);
+                if matches!(load_state, LoadState::Whole | LoadState::Leaving)
+                    && self.table.old_tombstones.bytes() > 0
+                {
+                    details.push(self.table.old_tombstones.bytes() as u64);
                 }
                 let differing = (0..=u8::MAX).zip(self.table.sums().zip(sums)).filter(|(_, (a, b))| a != b);
-                MapResponse::Differences { holding, details, buckets: differing.map(|it| it.0).collect() }
+                MapResponse::Differences { load_state, details, buckets: differing.map(|it| it.0).collect() }
             }
             Some(MapMessage::Entries(range, entries)) => {
                 self.on_entries(context, range, &entries);
                 if entries.len() > 1 {
-                    self.totals.postpone(now);
+                    self.checksums.postpone(now);
                 }
                 // Another node that leaves must not take this one for its heir.
                 let accepts = self.overflow.is_none() && !context.swim.has_left();
                 if accepts { MapResponse::Merged } else { MapResponse::Absent }
             }
-            Some(MapMessage::Total(_)) | None => {
+            Some(MapMessage::Checksum(_)) | None => {
                 context.stats.map_invalid += 1;
                 MapResponse::Absent
             }

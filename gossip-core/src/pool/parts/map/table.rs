@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use siphasher::sip::SipHasher13;
 
-use super::retired::RetiredTombstones;
+use super::old_tombstones::OldTombstones;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::config::PoolConfig;
@@ -38,8 +38,8 @@ pub(super) struct MapTable {
     /// All entries except the hidden and the retired ones, by a hash of their ids.
     buckets: Vec<MapBucket>,
     /// The sum of the sums of all buckets.
-    pub(super) total: u64,
-    pub(super) retired: RetiredTombstones,
+    pub(super) checksum: u64,
+    pub(super) old_tombstones: OldTombstones,
     owners: BTreeMap<OwnerId, OwnEntries>,
     /// The owners that aren't live members, by the time at which their entries are dropped. This node never drops its
     /// own entries after a leave, because it must send them again if it returns.
@@ -100,8 +100,8 @@ impl MapTable {
     pub(super) fn new(config: &PoolConfig, this_node: OwnerId) -> Self {
         Self {
             buckets: vec![MapBucket::default(); BUCKETS],
-            total: 0,
-            retired: RetiredTombstones::default(),
+            checksum: 0,
+            old_tombstones: OldTombstones::default(),
             owners: BTreeMap::new(),
             departed: BTreeSet::new(),
             unsettled: BTreeSet::new(),
@@ -154,7 +154,7 @@ impl MapTable {
     }
 
     /// A member may hold the entries that this node has had so far, and miss their deletion.
-    pub(super) fn note_absence(&mut self) {
+    pub(super) fn note_absent_member(&mut self) {
         self.absent_stamp = self.highest_stamp;
     }
 
@@ -172,7 +172,7 @@ impl MapTable {
             |entry: &&MapEntry| !like.is_own || entry.fields().version.start == like.version.start;
         let shown = self.buckets[bucket_of(id)].entries.get(id).filter(has_owner);
         let hidden = || self.owners.get(&owner_of(like)?)?.hidden.get(id);
-        shown.or_else(hidden).or_else(|| self.retired.get(id).filter(has_owner)).cloned()
+        shown.or_else(hidden).or_else(|| self.old_tombstones.get(id).filter(has_owner)).cloned()
     }
 
     /// Both sides of a partition may have filled their maps, so the table holds twice the limit. The entries of
@@ -289,7 +289,7 @@ impl MapTable {
     pub(super) fn next_deadline(&self) -> Option<Time> {
         let deadlines = [
             self.deadlines.first().map(|(due, ..)| *due),
-            self.retired.first().map(|(due, _)| *due),
+            self.old_tombstones.first().map(|(due, _)| *due),
             self.departed.first().map(|(due, _)| *due),
             self.unsettled.first().map(|_| Time::ZERO),
         ];
@@ -310,8 +310,10 @@ impl MapTable {
                 self.settle(now, owner.clone());
             } else if let Some((_, owner)) = self.departed.first().filter(|(due, _)| *due <= now) {
                 self.settle(now, owner.clone());
-            } else if let Some((_, entry)) = self.retired.first().filter(|(due, _)| *due <= now).cloned() {
-                self.retired.remove(entry.id());
+            } else if let Some((_, entry)) =
+                self.old_tombstones.first().filter(|(due, _)| *due <= now).cloned()
+            {
+                self.old_tombstones.remove(entry.id());
             } else {
                 return;
             }
@@ -335,7 +337,7 @@ impl MapTable {
     /// Removes an entry from all but its bucket. Returns whether it is in the bucket.
     fn take_out(&mut self, entry: &MapEntry, owner: Option<&OwnerId>) -> bool {
         if entry.fields().is_retired {
-            self.retired.remove(entry.id());
+            self.old_tombstones.remove(entry.id());
             return false;
         }
         if let Some(deadline) = deadline_of(entry) {
@@ -352,7 +354,7 @@ impl MapTable {
     fn put_in(&mut self, entry: &MapEntry, owner: Option<&OwnerId>) -> bool {
         let fields = entry.fields();
         if fields.is_retired {
-            self.retired.insert(entry.clone(), self.limit);
+            self.old_tombstones.insert(entry.clone(), self.limit);
             return false;
         }
         self.deadlines.extend(deadline_of(entry));
@@ -388,7 +390,7 @@ impl MapTable {
             *self.usage.of_shown(new) += new.cost();
         }
         bucket.sum = bucket.sum.wrapping_add(difference);
-        self.total = self.total.wrapping_add(difference);
+        self.checksum = self.checksum.wrapping_add(difference);
         match [old, new].map(|entry| entry.filter(|entry| entry.fields().value.is_some())) {
             // Only the way in which its tombstone will be kept has changed.
             [Some(_), Some(new)] if difference == 0 => {
@@ -402,7 +404,7 @@ impl MapTable {
 
     fn change(&mut self, change: MapChange) {
         self.view.apply(&change, self.this_node.0.as_bytes());
-        if self.view.is_announced() {
+        if self.view.is_first_event_sent() {
             self.changes.push(change);
         }
     }
@@ -421,7 +423,7 @@ impl MapTable {
         let departed = self.owners.values().filter(|own| own.dropped_at.is_some());
         let checks = [
             (self.buckets.iter().all(|bucket| bucket.sum == sum(bucket)), "a sum is wrong"),
-            (self.total == self.sums().fold(0, u64::wrapping_add), "the total is wrong"),
+            (self.checksum == self.sums().fold(0, u64::wrapping_add), "the total is wrong"),
             (visible == values.map(fingerprint).fold(0, u64::wrapping_add), "readers see other entries"),
             (self.usage == usage, "the bytes in use are miscounted"),
             (usage.values + usage.hidden <= self.limit.saturating_mul(2), "it exceeds its limit"),

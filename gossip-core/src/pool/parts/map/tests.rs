@@ -4,7 +4,7 @@ use super::*;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::context::{HashRange, Purpose};
 use comparison::ComparisonStage;
-use format::{Holding, MapResponse};
+use format::{LoadState, MapResponse};
 
 fn entry(rng: &mut Rng, now: Time) -> MapEntry {
     let expires = [now, now + rng.up_to(Duration::from_secs(100)), Time::FAR][rng.below(3)];
@@ -58,7 +58,7 @@ fn the_table_stays_consistent_whatever_peers_send() {
             let entries = vec![entry(rng, now), entry(rng, now)];
             let response = match running.responses {
                 0 => MapResponse::Differences {
-                    holding: Holding::Loading,
+                    load_state: LoadState::Loading,
                     details: vec![1],
                     buckets: vec![1, 2, 3],
                 },
@@ -69,7 +69,7 @@ fn the_table_stays_consistent_whatever_peers_send() {
             let put = Put { own: rng.chance(0.5), ttl: None };
             _ = map.write(context, Duration::ZERO, "h", rng.chance(0.5).then_some(b"1"), put);
             map.tick(context);
-            map.poll_need(context);
+            map.poll_effect(context);
             assert_eq!(map.audit(), Ok(()), "seed {seed}");
         }
         assert!(context.stats.map_invalid > 0 && context.stats.map_merged > 0);
@@ -104,7 +104,7 @@ fn a_release_that_offers_no_copy_is_asked_for_buckets() {
     map.compare(context, &Node::at(([10, 0, 0, 2], 7946).into(), "n1".into()));
     let id = *map.comparisons.keys().next().unwrap();
     let all_differ = || MapResponse::Differences {
-        holding: Holding::Whole,
+        load_state: LoadState::Whole,
         details: Vec::new(),
         buckets: (0..=255).collect(),
     };
