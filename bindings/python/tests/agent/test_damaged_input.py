@@ -1,5 +1,6 @@
 """The agent reads damaged requests, configurations and key files without an accident."""
 
+import logging
 import random
 from pathlib import Path
 
@@ -8,7 +9,9 @@ from hostile import targets
 
 
 @pytest.mark.parametrize("name", ["http", "config", "keys"])
-def test_whatever_the_agent_reads_it_has_an_answer(tmp_path: Path, name: str) -> None:
+def test_whatever_the_agent_reads_it_has_an_answer(tmp_path: Path, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    # The targets add a handler that raises, which later tests must not find.
+    monkeypatch.setattr(logging.getLogger("gossip.agent"), "handlers", [])
     test, samples = targets(tmp_path)[name]
     rng = random.Random(1)
     for number in range(300):

@@ -43,7 +43,6 @@ class Service:
         eventually((self.folder / file).exists, file)
 
     def receives_messages(self) -> None:
-        # Too large for a connection that was kept.
         self.pool.send_reliable(self.member, bytes(100_000), timeout=DEADLINE)
 
     def has_left(self) -> None:
@@ -69,7 +68,9 @@ def start(node: gossip.Gossip, tmp_path: Path) -> Iterator[Start]:
         if server != "exit_on_signals":
             need(server.split()[0])
         command = [sys.executable, program, server, pool.local_node.endpoint, str(limit)]
-        process = subprocess.Popen(command, env=ENVIRONMENT, cwd=tmp_path)
+        # The service imports `support` too.
+        path = os.pathsep.join([ENVIRONMENT["PYTHONPATH"], str(Path(__file__).parents[1])])
+        process = subprocess.Popen(command, env={**ENVIRONMENT, "PYTHONPATH": path}, cwd=tmp_path)
         stack.callback(end, process)
         return Service(pool, tmp_path, process)
 
