@@ -19,6 +19,9 @@ const DISTANT: Duration = Duration::from_millis(2);
 /// that is waiting sends frames.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 
+/// While a frame takes longer than this to arrive, its progress is reported at this interval.
+const SLOW_FRAME: Duration = Duration::from_millis(100);
+
 /// An instruction from the machine to the connection of a link.
 #[derive(Debug)]
 pub enum LinkInput {
@@ -83,6 +86,8 @@ pub(super) struct Channel {
     lingers: bool,
     /// The host has taken a frame, and hasn't written all of it.
     is_writing: bool,
+    /// Since when the bytes of an incomplete frame have been arriving without the caller learning of it.
+    unreported_since: Option<Time>,
     /// The time of the latest input.
     now: Time,
     deadline: Time,
@@ -126,6 +131,7 @@ impl Channel {
             is_closing: false,
             lingers: false,
             is_writing: false,
+            unreported_since: None,
             now,
             deadline: if is_caller { Time::FAR } else { now + timeout },
             timeout,
@@ -151,7 +157,8 @@ impl Channel {
     pub(super) fn handle_bytes(&mut self, now: Time, chunk: &[u8]) -> Result<Option<Batch>, Refused> {
         self.now = now;
         let was_within_record = self.reader.is_within_record();
-        let Some(batch) = self.reader.push(now, chunk)? else { return Ok(None) };
+        let Some(batch) = self.reader.push(now, chunk)? else { return Ok(self.note_slow_frame(now)) };
+        self.unreported_since = None;
         // Otherwise a caller that doesn't read could make the receiver queue results without limit.
         if batch.confirmed > self.writer.framed() {
             return Err(Refused::RecordRange);
@@ -169,6 +176,19 @@ impl Channel {
             self.end_after_record();
         }
         Ok(Some(batch))
+    }
+
+    /// A part of a frame has arrived. If the frame is slow, the caller must learn that the connection isn't silent, or
+    /// it would send a long record again from the start. Returns the empty batch that tells a caller so.
+    fn note_slow_frame(&mut self, now: Time) -> Option<Batch> {
+        if now < *self.unreported_since.get_or_insert(now) + SLOW_FRAME {
+            return None;
+        }
+        self.unreported_since = Some(now);
+        if !self.is_caller {
+            self.writer.push(Batch::default());
+        }
+        self.is_caller.then(Batch::default)
     }
 
     #[cfg(any(feature = "net", feature = "sim"))]
