@@ -1,0 +1,182 @@
+//! Sends the datagrams of a host's machine, and performs its actions.
+
+use std::sync::Arc;
+
+use crate::base::ids::AskId;
+use crate::base::time::Time;
+use crate::pool::api::action::{Action, Notice, Question};
+use crate::pool::core::PoolCore;
+use crate::pool::exchange::ExchangeInput;
+use crate::pool::machine::links::LinkAction;
+use crate::sim::app::GuestEvent;
+use crate::sim::host::Host;
+use crate::sim::network::event_queue::HostReply;
+use crate::sim::network::fabric::Fabric;
+
+/// The most bytes that the label, encryption and message types add to a datagram of the application.
+const LAYERS_MAX: usize = 320;
+
+/// The length of a pool's prefix.
+const PREFIX_MAX: usize = 2;
+
+impl Host {
+    pub(super) fn transmit(&mut self, fabric: &mut Fabric) {
+        let Some(PoolCore { machine, .. }) = &mut self.core else { return };
+        let limit = self.pool.config().udp_buffer_size + PREFIX_MAX;
+        let from = self.identity.addr.socket_addr();
+        let mut bytes = Vec::new();
+        while let Some(to) = machine.poll_transmit(fabric.now, &mut bytes) {
+            if bytes.len() > limit.max(self.longest_sent + LAYERS_MAX) {
+                let length = bytes.len();
+                self.violation
+                    .get_or_insert_with(|| format!("datagram of {length} bytes, at most {limit} fit"));
+            }
+            fabric.send(self.id, from, to, std::mem::take(&mut bytes));
+        }
+    }
+
+    pub(super) fn act(&mut self, fabric: &mut Fabric, action: Action) {
+        match action {
+            Action::Open { id, to, opening, deadline } => self.dial(fabric, id, &to, opening, deadline),
+            Action::Answer { .. }
+            | Action::Say { .. }
+            | Action::Settle { .. }
+            | Action::Reply { .. }
+            | Action::Finish { .. } => {
+                if let Some((id, input)) = action.into_exchange() {
+                    self.instruct(fabric, id, input);
+                }
+            }
+            Action::Drop { id } => {
+                let Some(connection) = self.connections.remove(&id) else { return };
+                fabric.abort(connection.stream, connection.side);
+                if let Some(machine) = self.machine_mut() {
+                    machine.handle_traffic(connection.exchange.traffic());
+                }
+            }
+            Action::Resolve => self.look_up_seeds(fabric),
+            Action::Tell(notice) => {
+                if let (Notice::Entry(change), Some(_)) = (&notice, &self.observer) {
+                    self.map_observer.on_notice(change);
+                }
+                if let Notice::SeedsTried(tried) = &notice {
+                    self.calls.seeds_tried.push(tried.clone());
+                }
+                if let Some(program) = &self.program {
+                    program.tell(&notice);
+                }
+                self.record(fabric, notice);
+            }
+            Action::Deliver { id, message } => {
+                let verdict = match &self.program {
+                    Some(program) => program.take(&message),
+                    None => self.script.takes_none.map_or(Ok(()), Err),
+                };
+                if verdict.is_ok() {
+                    self.record(fabric, Notice::Message(message));
+                }
+                self.answer(fabric, self.script.takes_for, HostReply::Verdict(id, verdict));
+            }
+            Action::Relabel { labels } => {
+                let changed = self.set_labels(fabric, labels).is_ok();
+                if let Some(machine) = self.machine_mut() {
+                    machine.handle_relabelled(fabric.now, changed);
+                }
+            }
+            Action::Progress { progress, .. } => self.app.progress.push(progress),
+            Action::Ask { id, question, deadline } => self.ask(fabric, id, question, deadline),
+            Action::Done { id, outcome } => {
+                if self.tasks.remove(&id).is_none() {
+                    self.fail_invariant(format!("{id:?} is done ({outcome:?}), but was not under way"));
+                }
+                match self.calls.attempts.remove(&id) {
+                    Some(attempt) => self.end_attempt(fabric.now, attempt, &outcome),
+                    None => _ = self.app.outcomes.insert(id, outcome),
+                }
+            }
+        }
+    }
+
+    pub(super) fn act_for_link(&mut self, fabric: &mut Fabric, action: LinkAction) {
+        match action {
+            LinkAction::Give(id, input) => self.instruct(fabric, id, ExchangeInput::Link(input)),
+            LinkAction::Requested(request) if self.script.guest.is_some() => {
+                fabric.guest_events.push_back(GuestEvent::Requested {
+                    host: self.id,
+                    life: self.life,
+                    request,
+                });
+            }
+            LinkAction::Requested(request) => self.calls.requests.push(request),
+            LinkAction::Replied(id, result) => {
+                if self.tasks.remove(&id).is_none() {
+                    self.fail_invariant(format!("{id:?} has ended ({result:?}), but was not in progress"));
+                }
+                self.calls.replies.insert(id, result);
+            }
+        }
+    }
+
+    /// Checks a notice and keeps it for the scenario and for a guest.
+    fn record(&mut self, fabric: &mut Fabric, notice: Notice) {
+        match self.observer.as_mut().map(|observer| observer.on_notice(&notice)) {
+            Some(Ok(())) => {}
+            Some(Err(what)) => self.fail_invariant(what),
+            None if self.share(fabric, &notice) => return,
+            None => {}
+        }
+        if self.script.guest.is_some() && self.wants.want(&notice) {
+            fabric.guest_events.push_back(GuestEvent::Told {
+                host: self.id,
+                life: self.life,
+                notice: self.wants.adapt(notice.clone()),
+            });
+        }
+        self.app.on_notice(fabric.now, notice);
+    }
+
+    /// Makes the machine share a member's record with the other hosts of a crowd. Returns whether the notice is about a
+    /// member.
+    fn share(&mut self, fabric: &mut Fabric, notice: &Notice) -> bool {
+        if let (Notice::Joined(member) | Notice::Updated(member), Some(machine)) =
+            (notice, self.machine_mut())
+        {
+            let shared = fabric.shared(&member.node);
+            if !Arc::ptr_eq(shared, &member.node) {
+                machine.share(shared);
+            }
+        }
+        matches!(
+            notice,
+            Notice::Joined(_)
+                | Notice::Updated(_)
+                | Notice::Left(_)
+                | Notice::Suspected(_)
+                | Notice::Conflict { .. }
+        )
+    }
+
+    fn ask(&mut self, fabric: &mut Fabric, id: AskId, question: Question, deadline: Time) {
+        if self.latest_ask >= Some(id) {
+            self.fail_invariant(format!("{id:?} was asked after {:?}", self.latest_ask));
+        }
+        if deadline < fabric.now {
+            self.fail_invariant(format!("{id:?} could be answered until {deadline:?} only"));
+        }
+        self.latest_ask = Some(id);
+        self.asks.insert(id, deadline);
+        self.app.questions += 1;
+        if let Some(program) = &self.program {
+            program.ask(id, question, deadline);
+        } else if self.script.guest.is_some() {
+            fabric.guest_events.push_back(GuestEvent::Asked {
+                host: self.id,
+                life: self.life,
+                ask: id,
+                question,
+            });
+        } else if let Some((wait, reply)) = self.script.consider(&mut self.rng, &question) {
+            self.answer(fabric, wait, HostReply::Reply(id, reply));
+        }
+    }
+}

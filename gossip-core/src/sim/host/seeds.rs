@@ -1,0 +1,57 @@
+//! Resolves a host's seeds, and joins those that its application adds.
+
+use crate::base::addr::Target;
+use crate::base::time::Time;
+use crate::pool::api::action::{JoinReport, Outcome};
+use crate::pool::api::joined::Joined;
+use crate::pool::core::{PoolCore, Task};
+use crate::sim::host::Host;
+use crate::sim::network::dns::{self, LOOKUP};
+use crate::sim::network::event_queue::{HostReply, SeedAttempt};
+use crate::sim::network::fabric::Fabric;
+
+impl Host {
+    /// Resolves the seeds. The result arrives after a short delay.
+    pub(super) fn look_up_seeds(&mut self, fabric: &mut Fabric) {
+        let Some(machine) = self.machine() else { return };
+        let (targets, unresolved) = dns::resolve(fabric, &machine.config().seeds, self.identity.addr.port);
+        self.answer(fabric, LOOKUP, HostReply::Seeds { targets, unresolved: unresolved.len() });
+    }
+
+    pub(crate) fn look_up_added_seeds(&mut self, fabric: &mut Fabric, seeds: Vec<String>, leaves: usize) {
+        let (targets, unresolved) = dns::resolve(fabric, &seeds, self.identity.addr.port);
+        let attempt = Box::new(SeedAttempt { seeds, leaves, unresolved });
+        self.answer(fabric, LOOKUP, HostReply::AddedSeeds(attempt, targets));
+    }
+
+    /// Joins added seeds, now that they are resolved.
+    pub(super) fn begin_attempt(&mut self, now: Time, attempt: SeedAttempt, targets: Vec<Target>) {
+        let Some(core) = &mut self.core else { return };
+        if targets.is_empty() {
+            return self.end_attempt(now, attempt, &Outcome::Join(JoinReport::default()));
+        }
+        let timeout = PoolCore::added_seeds_timeout(core.machine.config().tcp_timeout);
+        match core.begin(now, Task::Join { seeds: targets, leaves: attempt.leaves }, Some(timeout)) {
+            Ok(task) => {
+                self.tasks.insert(task, now);
+                self.calls.attempts.insert(task, attempt);
+            }
+            Err(error) => self.fail_invariant(format!("the join of checked seeds was refused: {error}")),
+        }
+    }
+
+    pub(super) fn end_attempt(&mut self, now: Time, attempt: SeedAttempt, outcome: &Outcome) {
+        let Some(core) = &mut self.core else { return };
+        let SeedAttempt { seeds, leaves, mut unresolved } = attempt;
+        let tried = match outcome {
+            Outcome::Join(report) => {
+                let mut joined = Joined::of(&report.reached, &report.failed);
+                unresolved.append(&mut joined.failed);
+                Joined { failed: unresolved, ..joined }
+            }
+            Outcome::Cancelled => Joined::untried(&seeds, "cancelled by a later leave"),
+            _ => Joined::untried(&seeds, "timed out"),
+        };
+        core.handle_seeds_tried(now, seeds, leaves, tried);
+    }
+}
