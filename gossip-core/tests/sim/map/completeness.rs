@@ -35,7 +35,7 @@ fn a_node_whose_seeds_are_down_may_write_but_is_not_complete_until_it_has_loaded
     for_each_seed(3, |world| {
         let (_, node, outage) = stranded(world);
         world.put(node, "mine", b"1", SHARED).unwrap();
-        assert!(map(world, node).is_announced() && !map(world, node).is_complete());
+        assert!(map(world, node).is_first_event_sent() && !map(world, node).is_complete());
 
         drop(outage);
 
@@ -66,7 +66,7 @@ fn a_seed_name_without_an_address_may_be_another_node() {
     for_each_seed(1, |world| {
         let node = world.spawn(1, &with_seeds())[0];
         world.run_for(SECOND * 5);
-        assert!(map(world, node).is_announced() && !map(world, node).is_complete());
+        assert!(map(world, node).is_first_event_sent() && !map(world, node).is_complete());
 
         world.set_dns("seeds", &[node]);
 

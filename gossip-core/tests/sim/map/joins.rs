@@ -311,11 +311,11 @@ fn the_first_event_waits_while_seeds_are_being_looked_up() {
                 machine.handle_exchange(now, id, ExchangeNews::Failed(ExchangeError::Timeout));
             }
         }
-        assert!(!machine.map().unwrap().is_announced());
+        assert!(!machine.map().unwrap().is_first_event_sent());
 
         machine.set_seeds(now, Vec::new(), 1);
         while machine.poll_action().is_some() {}
-        assert!(machine.map().unwrap().is_announced());
+        assert!(machine.map().unwrap().is_first_event_sent());
     });
 }
 
@@ -556,7 +556,7 @@ fn the_first_event_comes_after_one_attempt_although_the_next_has_begun() {
 
         let node = world.spawn(1, &config)[0];
 
-        world.run_until(config.tcp_timeout + SECOND, |world| map(world, node).is_announced());
+        world.run_until(config.tcp_timeout + SECOND, |world| map(world, node).is_first_event_sent());
     });
 }
 
@@ -594,6 +594,6 @@ fn the_first_event_comes_although_the_node_is_cut_off_while_it_loads() {
             _ => Verdict::Pass,
         });
 
-        world.run_until(config().tcp_timeout * 3, |world| map(world, node).is_announced());
+        world.run_until(config().tcp_timeout * 3, |world| map(world, node).is_first_event_sent());
     });
 }
