@@ -127,6 +127,11 @@ impl Responder {
     fn decline(&self) -> PyResult<()> {
         self.answer(CoreResponder::decline)
     }
+
+    /// Whether the caller has stopped waiting.
+    fn is_expired(&self) -> PyResult<bool> {
+        Ok(self.0.get()?.lock().as_ref().is_none_or(|responder| responder.time_left().is_zero()))
+    }
 }
 
 impl Responder {

@@ -1,13 +1,14 @@
 """Requests with coroutines give the same results on real and on simulated pools."""
 
 import asyncio
+import time
 from typing import Any
 
 import gossip
 import pytest
 from gossip import Message, Refusal, aio
 from simulation.test_real_and_simulated import CONFIG, Pools, connect, pools
-from support import DEADLINE
+from support import DEADLINE, config
 
 __all__ = ["pools"]
 
@@ -239,3 +240,24 @@ def test_invalid_arguments_are_refused_at_once(pools: Pools) -> None:
                 assert await a.request("a", "t", b"x", timeout=DEADLINE) == b"x"
 
     pools.run(scenario)
+
+
+def test_a_request_that_expires_behind_a_blocking_handler_is_not_handled() -> None:
+    handled = []
+
+    def block(request: Message) -> bytes:
+        handled.append(request.data)
+        time.sleep(0.3 if request.data == b"slow" else 0)
+        return b""
+
+    async def scenario() -> None:
+        async with aio.Gossip(config("a")) as node:
+            pool = node.register_pool(CONFIG)
+            async with pool.serve("block", block):
+                slow = asyncio.ensure_future(pool.request("a", "block", b"slow", timeout=DEADLINE))
+                late = asyncio.ensure_future(pool.request("a", "block", b"late", timeout=0.1))
+                await asyncio.gather(slow, late, return_exceptions=True)
+                await pool.request("a", "block", b"last", timeout=DEADLINE)
+
+    asyncio.run(scenario())
+    assert handled == [b"slow", b"last"]

@@ -145,6 +145,9 @@ class RequestServer:
                 task.add_done_callback(self._task_ended)
 
     async def _answer(self, fields: tuple[Any, ...], responder: Responder) -> None:
+        # Earlier handlers may have blocked the loop since the request was taken.
+        if responder.is_expired():
+            return responder.decline()
         current_hook_runner.set(asyncio.current_task())
         try:
             reply = self._handler.begin(fields)

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from functools import wraps
 from typing import Any, TypeVar
 
-from .._address import Seconds, as_bytes, optional_seconds
+from .._address import Seconds, Target, as_bytes, optional_seconds
 from .._arguments import as_predicate, check_topic, positive
 from .._events import RawEvent
 from .._pool import Pool
@@ -42,7 +42,6 @@ class BlockingPool(Pool):
     leave = _blocking(Pool.leave)
     migrate = _blocking(Pool.migrate)
     ping = _blocking(Pool.ping)
-    request = _blocking(Pool.request)
     send = _blocking(Pool.send)
     send_reliable = _blocking(Pool.send_reliable)
     update_node = _blocking(Pool.update_node)
@@ -55,6 +54,13 @@ class BlockingPool(Pool):
 
     def broadcast(self, message: Buffer, *, name: str | Buffer = b"", timeout: Seconds | None = 0.0) -> None:
         self._wait(self._node._broadcast(as_bytes(name), message, optional_seconds(timeout)), timeout)
+
+    def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None) -> bytes:
+        # This comes first, because the request would be sent although the call fails.
+        if self._node._clock.is_running:
+            raise RuntimeError("the simulation is already advancing; a handler that makes requests must await them")
+        reply: bytes = self._wait(self._node.request(member, topic, data, timeout=timeout), timeout)
+        return reply
 
     def serve(
         self, topic: str, handler: Callable[[Message], Buffer], *, limit: int = 1024, threads: int = 1

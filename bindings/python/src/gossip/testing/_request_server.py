@@ -31,6 +31,10 @@ class _Responder:
     def decline(self) -> None:
         self._answer(None, None)
 
+    def is_expired(self) -> bool:
+        """A simulated handler begins at the moment at which its request arrives."""
+        return False
+
     def _answer(self, data: Buffer | None, failure: str | None) -> None:
         number, self._number = self._number, None
         if number is not None:
