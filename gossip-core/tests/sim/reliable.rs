@@ -388,3 +388,28 @@ fn a_message_that_may_have_arrived_does_not_reach_the_next_process() {
         });
     }
 }
+
+/// The long message is still in transit when the receiver closes the connection on which it has ignored the short one.
+#[test]
+fn a_change_of_keys_during_a_callback_skips_no_message() {
+    let keyring = gossip_core::Keyring::new([], Some(Key::new(&[7; 16]).unwrap())).unwrap();
+    let config = PoolConfig { keyring, tcp_timeout: SECOND * 50, enable_compression: false, ..quiet() };
+    for_each_seed(3, |world| {
+        let script = Script { takes_for: SECOND, ..Script::default() };
+        let (from, to) = (world.spawn(1, &config)[0], world.spawn_with(1, &config, &script)[0]);
+        world.acquaint(&[from, to]);
+        let first = world.send_reliable(from, to, "first");
+        world.run_for(SECOND / 10);
+
+        world.command(to, |machine, _| machine.add_key(Key::new(&[8; 16]).unwrap())).unwrap();
+        let short = world.send_reliable(from, to, "short");
+        world.run_for(SECOND / 10);
+        world.set_quality(Quality::lan().with_loss(0.1));
+        let long = world.send_reliable(from, to, vec![0; 200_000]);
+
+        for task in [first, short, long] {
+            assert_eq!(outcome(world, from, task), Ok(Delivery::Acknowledged));
+        }
+        assert!(world.app(to).messages.iter().map(|got| got.bytes.len()).eq([5, 5, 200_000]));
+    });
+}

@@ -59,6 +59,8 @@ pub enum LinkNews {
     Unsupported,
     /// Valid frames have arrived.
     Frames(Batch),
+    /// Parts of a slow frame have arrived at the caller.
+    Progress,
 }
 
 /// What a caller learns from a welcome.
@@ -154,7 +156,7 @@ impl Channel {
     }
 
     /// Returns the contents of the frames that `chunk` completes.
-    pub(super) fn handle_bytes(&mut self, now: Time, chunk: &[u8]) -> Result<Option<Batch>, Refused> {
+    pub(super) fn handle_bytes(&mut self, now: Time, chunk: &[u8]) -> Result<Option<LinkNews>, Refused> {
         self.now = now;
         let was_within_record = self.reader.is_within_record();
         let Some(batch) = self.reader.push(now, chunk)? else { return Ok(self.note_slow_frame(now)) };
@@ -175,12 +177,12 @@ impl Channel {
             self.deadline = now + self.timeout;
             self.end_after_record();
         }
-        Ok(Some(batch))
+        Ok(Some(LinkNews::Frames(batch)))
     }
 
     /// A part of a frame has arrived. If the frame is slow, the caller must learn that the connection isn't silent, or
-    /// it would send a long record again from the start. Returns the empty batch that tells a caller so.
-    fn note_slow_frame(&mut self, now: Time) -> Option<Batch> {
+    /// it would send a long record again from the start.
+    fn note_slow_frame(&mut self, now: Time) -> Option<LinkNews> {
         if now < *self.unreported_since.get_or_insert(now) + SLOW_FRAME {
             return None;
         }
@@ -188,7 +190,7 @@ impl Channel {
         if !self.is_caller {
             self.writer.push(Batch::default());
         }
-        self.is_caller.then(Batch::default)
+        self.is_caller.then_some(LinkNews::Progress)
     }
 
     #[cfg(any(feature = "net", feature = "sim"))]

@@ -87,9 +87,9 @@ impl Exchange {
     pub(super) fn handle_link_bytes(&mut self, now: Time, chunk: &[u8]) {
         let ExchangeStage::Linked(channel) = &mut self.stage else { return };
         match channel.handle_bytes(now, chunk) {
-            Ok(batch) => {
+            Ok(news) => {
                 self.deadline = channel.deadline();
-                self.news.extend(batch.map(|batch| ExchangeNews::Link(LinkNews::Frames(batch))));
+                self.news.extend(news.map(ExchangeNews::Link));
                 if channel.is_done() {
                     self.end(Ok(()));
                 }

@@ -92,6 +92,8 @@ struct ServedConnection {
     peer: SocketAddr,
     encrypted: bool,
     is_closing: bool,
+    /// A call on it was ignored. The caller repeats that call only if no later one has been delivered.
+    has_gap: bool,
 }
 
 impl Inbound {
@@ -122,7 +124,10 @@ impl Inbound {
             detached.remove(&(link.detached, link_id));
         }
         link.connections.insert(id);
-        self.connections.insert(id, ServedConnection { link: link_id, peer, encrypted, is_closing: false });
+        self.connections.insert(
+            id,
+            ServedConnection { link: link_id, peer, encrypted, is_closing: false, has_gap: false },
+        );
         env.give(id, LinkInput::Welcome { link: link_id, highest: link.highest });
     }
 
@@ -151,6 +156,7 @@ impl Inbound {
         if batch.asks {
             self.changed.insert(link_id);
         }
+        let Some(connection) = self.connections.get_mut(&id) else { return };
         if let Some(latest) = self.retiring.get_mut(&id) {
             // The caller repeats these calls on its next connection, so they must have time left for that.
             for record in &batch.records {
@@ -158,6 +164,9 @@ impl Inbound {
                     *latest = (now + deadline.since(now) / 4).min(*latest);
                 }
             }
+            connection.has_gap |= !batch.records.is_empty();
+        }
+        if connection.has_gap {
             return;
         }
         let member = env.context.swim.roster().get(link.caller.as_bytes());

@@ -208,9 +208,10 @@ impl Links {
         match news {
             LinkNews::Hello { hello, encrypted } => self.inbound.on_hello(env, id, *hello, encrypted),
             LinkNews::Welcomed(welcome) => self.outbound.on_welcome(env, id, *welcome),
+            LinkNews::Progress => self.outbound.on_frames(env, id, None),
             LinkNews::Unsupported => self.outbound.on_unsupported(env, id),
             LinkNews::Frames(batch) if self.outbound.has_connection(id) => {
-                self.outbound.on_frames(env, id, batch)
+                self.outbound.on_frames(env, id, Some(batch))
             }
             LinkNews::Frames(batch) => self.inbound.on_frames(env, id, batch, &mut self.dispatch),
         }

@@ -181,11 +181,15 @@ impl Outbound {
         self.remove_link(env, addr);
     }
 
-    pub(super) fn on_frames(&mut self, env: &mut Env<'_>, id: ExchangeId, batch: Batch) {
+    /// Frames have arrived, or without a `batch` only a part of one.
+    pub(super) fn on_frames(&mut self, env: &mut Env<'_>, id: ExchangeId, batch: Option<Batch>) {
         let Some(&addr) = self.connections.get(&id) else { return };
         let Some(link) = self.links.get_mut(&addr).filter(|link| link.uses(id)) else { return };
         self.changed.insert(addr);
-        link.on_frames(env, &mut self.calls, batch);
+        match batch {
+            Some(batch) => link.on_frames(env, &mut self.calls, batch),
+            None => link.silence.on_frame(env.context.now(), link.has_written()),
+        }
         // The first connection has responded before the second.
         if let Some(attempt) = link.attempt.take() {
             self.abort(env, attempt.id);
