@@ -122,7 +122,9 @@ impl<'a> Path<'a> {
         let takes_turns = has_few(from) || has_few(to);
         let is_relevant = |fault: &&Fault| match fault.kind {
             FaultKind::Down if fault.host == from => false,
-            _ if from == to => fault.kind == FaultKind::Pause && fault.host == from,
+            _ if from == to && history.processes[calls[0].caller].has_links => {
+                fault.kind == FaultKind::Pause && fault.host == from
+            }
             // An attempt to reach another host can occupy the last descriptor.
             _ if has_few(from) => fault.peer.is_none_or(|peer| peer == from || fault.host == from),
             _ => fault.affects(from, to),
