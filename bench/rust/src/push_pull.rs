@@ -66,7 +66,7 @@ fn answer_pings() {
             });
             for seq in pings {
                 let mut ack = Vec::new();
-                encode(&Message::Ack(Ack { seq, payload: None, start: 0, sum: 0 }), &mut ack);
+                encode(&Message::Ack(Ack { seq, ..Ack::default() }), &mut ack);
                 let _ = udp.send_to(&ack, from);
             }
         }

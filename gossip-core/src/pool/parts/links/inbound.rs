@@ -30,6 +30,9 @@ const RETIRING_FOR: Duration = Duration::from_millis(500);
 /// The limit on stored results, which only callers that never confirm them can reach.
 const RESULTS_MAX: usize = 1 << 20;
 
+/// A leave waits this long for the confirmation of other results than responses, as it does for a silent member.
+const CONFIRMED_WITHIN: Duration = Duration::from_secs(1);
+
 /// A caller that waits for a result sends a frame at least twice in this time.
 const PRESENT_FOR: Duration = Duration::from_secs(3);
 
@@ -409,7 +412,8 @@ impl ServedLink {
     /// Whether the caller may be waiting for a result. A member that is silent may be about to reconnect, so it counts
     /// until the `deadline` of its request.
     fn is_waiting(&self, deadline: Option<Time>, now: Time) -> bool {
-        self.heard.is_some_and(|heard| now < heard + PRESENT_FOR)
+        let present_for = if deadline.is_some() { PRESENT_FOR } else { CONFIRMED_WITHIN };
+        self.heard.is_some_and(|heard| now < heard + present_for)
             || (self.is_member && deadline.is_some_and(|deadline| now < deadline))
     }
 }

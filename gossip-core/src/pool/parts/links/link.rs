@@ -36,7 +36,7 @@ pub(super) struct Link {
     pub(super) attempt: Option<Attempt>,
     /// How many attempts and short-lived connections have ended in a row.
     pub(super) failures: u32,
-    /// How many attempts have failed since the latest welcome.
+    /// How many attempts the receiver has closed since the latest welcome.
     pub(super) hangups: u32,
     /// No attempt begins before this time.
     pub(super) paused_until: Time,

@@ -210,7 +210,7 @@ impl Outbound {
                 link.end_all(env, &mut self.calls, all, &Ending::Broken(error));
                 return true;
             }
-            link.hangups = link.hangups.saturating_add(1);
+            link.hangups = link.hangups.saturating_add(u32::from(error.is_hangup()));
         } else if link.disconnect(env.context.now()).is_some_and(|connection| connection.is_closing) {
             self.closing -= 1;
             return true;
