@@ -59,8 +59,8 @@ def messages(table: Table, options: Options) -> None:
         table.add("reliable message: CPU time", cost("µs"), samples, "cpu_us", peer)
 
     samples = measure(JSON, 1, GO)
-    table.add(f"{len(JSON)} bytes of JSON, compressed: one way", duration(), samples, "one_way", GO)
-    table.add(f"{len(JSON)} bytes of JSON, compressed: CPU time", cost("µs"), samples, "cpu_us", GO)
+    table.add(f"{len(JSON)} bytes of JSON: one way", duration(), samples, "one_way", GO)
+    table.add(f"{len(JSON)} bytes of JSON: CPU time", cost("µs"), samples, "cpu_us", GO)
 
     samples = measure(RANDOM, 64, KEYED, TCP, GO)
     for peer, goal in ((GO, None), (TCP, ratio(1))):
@@ -74,7 +74,7 @@ def messages(table: Table, options: Options) -> None:
     )
     table.note(
         "Messages have 100 random bytes, unless the row names others. This library doesn't compress those, so Go's "
-        "compression is off. With JSON, both have their default settings and compress."
+        "compression is off. With JSON, both have their default settings, and only Go compresses."
     )
     table.note(
         "On the TCP connection, each message and each ack is one write. It has no framing, timeouts or retries, "
