@@ -73,9 +73,10 @@ def test_a_pause_delays_a_request_and_a_kill_leaves_it_in_doubt() -> None:
 def test_a_blocking_request_from_a_handler_is_refused_before_it_is_sent() -> None:
     with Simulation(1) as sim:
         a, b = joined(sim, 2)
-        b.sync.serve("inner", lambda _: b"")
+        handled = []
+        b.sync.serve("inner", lambda request: handled.append(request.data) or b"")
         a.sync.serve("outer", lambda _: a.sync.request(b.name, "inner", b""))
         with pytest.raises(gossip.RequestError, match="must await"):
             b.sync.request(a.name, "outer", b"")
-        assert a.sync.stats().requests_replied == 0 and a.sync.request(b.name, "inner", b"") == b""
-        assert b.sync.stats().served_replied == 1
+        a.sync.request(b.name, "inner", b"from the test")
+        assert handled == [b"from the test"]
