@@ -413,3 +413,20 @@ fn a_change_of_keys_during_a_callback_skips_no_message() {
         assert!(world.app(to).messages.iter().map(|got| got.bytes.len()).eq([5, 5, 200_000]));
     });
 }
+
+#[test]
+fn a_leave_does_not_wait_for_a_sender_that_has_left_and_exited() {
+    for_each_seed(2, |world| {
+        let (from, to) = two(world, &Script::default());
+        let sent = world.send_reliable(from, to, "goodbye");
+        assert_eq!(outcome(world, from, sent), Ok(Delivery::Acknowledged));
+        let left = world.leave(from);
+        world.run_until(SECOND, |world| world.outcome(from, left).is_some());
+        world.kill(from);
+
+        let left = world.leave(to);
+        world.run_for(SECOND / 5);
+
+        assert!(matches!(world.outcome(to, left), Some(Outcome::Left)));
+    });
+}

@@ -412,9 +412,12 @@ impl ServedLink {
     /// Whether the caller may be waiting for a result. A member that is silent may be about to reconnect, so it counts
     /// until the `deadline` of its request.
     fn is_waiting(&self, deadline: Option<Time>, now: Time) -> bool {
-        let present_for = if deadline.is_some() { PRESENT_FOR } else { CONFIRMED_WITHIN };
-        self.heard.is_some_and(|heard| now < heard + present_for)
-            || (self.is_member && deadline.is_some_and(|deadline| now < deadline))
+        let is_heard_within = |time| self.heard.is_some_and(|heard| now < heard + time);
+        match deadline {
+            Some(deadline) => is_heard_within(PRESENT_FOR) || (self.is_member && now < deadline),
+            // A sender that has left may have exited without confirming.
+            None => self.is_member && is_heard_within(CONFIRMED_WITHIN),
+        }
     }
 }
 
