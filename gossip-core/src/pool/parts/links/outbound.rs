@@ -20,6 +20,7 @@ use crate::pool::parts::links::calls::{Calls, Ending, finish};
 use crate::pool::parts::links::link::{Attempt, Link, TURN};
 use crate::pool::parts::links::output::Env;
 use crate::swim::node::{Member, State};
+use crate::swim::roster::Record;
 use crate::wire::link::{Batch, Hello};
 
 /// An attempt to connect goes on for this long even if its calls have ended. Otherwise calls whose timeout is shorter
@@ -57,10 +58,12 @@ impl Outbound {
         Self { connections_max, ..Self::default() }
     }
 
-    /// Whether a message to `addr` is sent over a link. Go nodes have no start number.
+    /// Whether a message to `addr` is sent over a link. After a restart, a member may be listed with its feature bits
+    /// but without its start number for a while.
     pub(super) fn carries(&self, context: &Context, addr: SocketAddr) -> bool {
-        self.links.contains_key(&addr)
-            || member_at(context, addr).is_some_and(|(_, start)| start != 0 && !self.lacks_links(addr, start))
+        let may_have_links =
+            |record: &Record| record.runs_this_library() && !self.lacks_links(addr, record.start);
+        self.links.contains_key(&addr) || context.record_at(addr).is_some_and(may_have_links)
     }
 
     fn lacks_links(&self, addr: SocketAddr, start: u64) -> bool {
@@ -165,7 +168,9 @@ impl Outbound {
         self.connections.remove(&id);
         let Some(link) = self.links.get_mut(&addr) else { return };
         // An entry for a member that isn't listed any more would never be removed.
-        if link.member.1 != 0 && member_at(env.context, addr).as_ref() == Some(&link.member) {
+        if env.context.record_at(addr).is_some_and(Record::runs_this_library)
+            && member_at(env.context, addr).as_ref() == Some(&link.member)
+        {
             self.unsupported.insert(addr, link.member.1);
         }
         link.end_all(env, &mut self.calls, link.written(), &Ending::Broken(ExchangeError::Closed));
