@@ -409,3 +409,24 @@ fn is_final(link: &Link, error: &ExchangeError) -> bool {
 fn member_at(context: &Context, addr: SocketAddr) -> Option<(NodeName, u64)> {
     context.record_at(addr).map(|record| (record.node.name.clone(), record.start))
 }
+
+#[cfg(all(test, feature = "sim"))]
+mod tests {
+    use super::*;
+    use crate::pool::api::config::PoolConfig;
+    use crate::swim::node::Node;
+
+    #[test]
+    fn a_start_number_or_feature_bits_select_a_link() {
+        for (start, features, has_link) in [(7, 0, true), (0, 5, true), (0, 0, false)] {
+            let mut context = Context::of(PoolConfig::lan(1));
+            let addr = SocketAddr::from(([10, 0, 0, 2], 7946));
+            let mut record = Record::alive(Node::at(addr, "n1".into()).into(), 1, Time::ZERO);
+            record.start = start;
+            record.relay = features;
+            context.swim.preload(Time::ZERO, vec![record]);
+
+            assert_eq!(Outbound::new(8).carries(&context, addr), has_link, "{start} {features}");
+        }
+    }
+}
