@@ -71,10 +71,15 @@ def test_a_pause_delays_a_request_and_a_kill_leaves_it_in_doubt() -> None:
 
 
 def test_a_blocking_request_from_a_handler_is_refused_before_it_is_sent() -> None:
+    handled: list[bytes] = []
+
+    def inner(request: Message) -> bytes:
+        handled.append(request.data)
+        return b""
+
     with Simulation(1) as sim:
         a, b = joined(sim, 2)
-        handled = []
-        b.sync.serve("inner", lambda request: handled.append(request.data) or b"")
+        b.sync.serve("inner", inner)
         a.sync.serve("outer", lambda _: a.sync.request(b.name, "inner", b""))
         with pytest.raises(gossip.RequestError, match="must await"):
             b.sync.request(a.name, "outer", b"")
