@@ -410,7 +410,7 @@ fn member_at(context: &Context, addr: SocketAddr) -> Option<(NodeName, u64)> {
     context.record_at(addr).map(|record| (record.node.name.clone(), record.start))
 }
 
-#[cfg(all(test, feature = "sim"))]
+#[cfg(test)]
 mod tests {
     use super::*;
     use crate::pool::api::config::PoolConfig;
