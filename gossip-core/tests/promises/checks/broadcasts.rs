@@ -35,10 +35,8 @@ pub struct Broadcast {
     pub bytes_before: usize,
     /// The processes that have it, including its author, and since when.
     pub holders: BTreeMap<Pid, Time>,
-    /// The processes that were notified of a loss while they lacked it.
-    pub reported: BTreeSet<Pid>,
-    /// Those of them that had a way to learn of this very broadcast, and when they were notified.
-    pub informed: BTreeMap<Pid, Time>,
+    /// The processes that were notified of its loss, and when.
+    pub reported: BTreeMap<Pid, Time>,
     /// The members that were there when its author left successfully, and when that was.
     pub heirs: BTreeMap<Pid, Time>,
 }
@@ -77,8 +75,7 @@ fn record(run: &mut Run, author: Pid, name: &'static str, size: usize) {
         at: run.now(),
         bytes_before,
         holders: BTreeMap::from([(author, run.now())]),
-        reported: BTreeSet::new(),
-        informed: BTreeMap::new(),
+        reported: BTreeMap::new(),
         heirs: BTreeMap::new(),
     });
 }

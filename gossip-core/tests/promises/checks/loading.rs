@@ -51,10 +51,8 @@ pub fn has_lost_source(run: &Run, joiner: Pid, seeds: &[Pid], begun: Time) -> bo
     let has_lost_its_own = |seed: Pid| {
         let process = &run.processes[seed];
         let sources = run.writes.copies.get(&seed).into_iter().flat_map(|copy| &copy.sources);
-        // A node that was isolated loads the map again when it reconnects.
-        let reloading = process.last_isolated.filter(|&isolated| isolated + run.limits.attempt > begun);
-        let since = was_loading(run, seed, begun).then_some(process.member_since).or(reloading);
-        since.is_some_and(|since| sources.chain(&process.met).any(|&source| is_lost(seed, source, since)))
+        was_loading(run, seed, begun)
+            && sources.chain(&process.met).any(|&source| is_lost(seed, source, process.member_since))
     };
     run.mix.has_map && seeds.iter().any(|&seed| is_lost(joiner, seed, begun) || has_lost_its_own(seed))
 }

@@ -1,10 +1,8 @@
 //! Every member gets every broadcast, or is notified that it hasn't, and only then.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use gossip_core::Time;
-use gossip_core::sim::HostId;
 
 use crate::checks::broadcasts::Broadcast;
 use crate::checks::leaves::Leave;
@@ -25,7 +23,7 @@ fn is_stored(run: &Run, broadcast: &Broadcast, time: Time) -> bool {
 
 /// The processes that have a broadcast or know of it, and since when.
 fn knowers(broadcast: &Broadcast) -> impl Iterator<Item = (&Pid, &Time)> {
-    broadcast.holders.iter().chain(&broadcast.informed).chain(&broadcast.heirs)
+    broadcast.holders.iter().chain(&broadcast.reported).chain(&broadcast.heirs)
 }
 
 /// The event *broadcasts lost*.
@@ -35,38 +33,18 @@ pub fn on_event(run: &mut Run, pid: Pid) {
     for (number, _) in run.broadcasts.missing.clone().into_iter().filter(|&(_, owed)| owed == pid) {
         let broadcast = &run.broadcasts.sent[number];
         // A program that reloads its data while it is still cut off doesn't get what the broadcast has changed.
-        let members = &run.processes[pid].met;
-        let former =
-            (0..run.processes.len()).filter(|&other| run.processes[other].left >= Some(broadcast.at));
-        let is_reported =
-            is_in_reach(run, broadcast, pid, &former.chain(members.clone()).collect(), |hosts| {
-                run.network.is_cut_throughout(hosts, broadcast.at, now)
-            });
-        // messages.md: "If a member knows of a broadcast"
-        // Behind a cut in one direction, the event may be about another broadcast.
-        let is_informed = is_in_reach(run, broadcast, pid, members, |hosts| {
-            run.network.is_broken_throughout(hosts, broadcast.at, now)
+        let is_apart = |one: Pid, other: Pid| {
+            one != other && run.network.is_cut_throughout(&run.hosts_of(&[one, other]), broadcast.at, now)
+        };
+        // A member that reaches both sides passes the number on.
+        let is_out_of_reach = knowers(broadcast).all(|(&knower, _)| {
+            let mut members = run.processes[pid].met.iter();
+            is_apart(pid, knower) && members.all(|&member| is_apart(pid, member) || is_apart(member, knower))
         });
-        let broadcast = &mut run.broadcasts.sent[number];
-        broadcast.reported.extend(is_reported.then_some(pid));
-        broadcast.informed.extend(is_informed.then_some((pid, now)));
+        if !is_out_of_reach {
+            run.broadcasts.sent[number].reported.insert(pid, now);
+        }
     }
-}
-
-/// Whether the number of a broadcast had a way to `pid`.
-fn is_in_reach(
-    run: &Run,
-    broadcast: &Broadcast,
-    pid: Pid,
-    members: &BTreeSet<Pid>,
-    is_cut: impl Fn(&[HostId]) -> bool,
-) -> bool {
-    let is_linked = |one: Pid, other: Pid| one == other || !is_cut(&run.hosts_of(&[one, other]));
-    // A member that reaches both sides passes the number on.
-    knowers(broadcast).any(|(&knower, _)| {
-        is_linked(pid, knower)
-            || members.iter().any(|&member| is_linked(pid, member) && is_linked(member, knower))
-    })
 }
 
 fn check_need(run: &mut Run, pid: Pid) {
@@ -80,16 +58,13 @@ fn check_need(run: &mut Run, pid: Pid) {
         is_owed && !broadcast.holders.contains_key(&pid) && !is_stored(run, broadcast, run.now())
     };
     // limits.md: "after a long absence of a member that was restarted meanwhile"
-    let was_isolated = process
-        .last_isolated
-        .is_some_and(|isolated| run.now().since(isolated) + run.limits.detection(40) >= run.limits.stored);
-    let cannot_know = process.met.iter().any(|&member| {
-        let host = run.processes[member].host;
-        // A suspended node gets no event *isolated*.
-        let cut =
-            run.network.length_of_cuts(&[process.host, host], run.now() - run.limits.reunion, run.now());
-        let was_absent = was_isolated || cut + run.limits.repair >= run.limits.stored;
-        was_absent && run.hosts[host.index()].process != Some(member)
+    let cannot_know = process.last_isolated.is_some_and(|isolated| {
+        let is_replaced = |&member: &Pid| {
+            let old = &run.processes[member];
+            run.hosts[old.host.index()].process != Some(member)
+        };
+        run.now().since(isolated) + run.limits.detection(40) >= run.limits.stored
+            && process.met.iter().any(is_replaced)
     });
     let is_needed = cannot_know || run.broadcasts.sent.iter().any(is_lost);
     run.check(Promise::NoNeedlessLossEvent, &[pid], is_needed, |run| {
@@ -116,7 +91,7 @@ pub fn on_left(run: &mut Run, leave: &Leave) {
             let broadcast = &run.broadcasts.sent[number];
             let is_missing = run.broadcasts.missing.contains(&(number, member));
             let was_missing = is_missing || broadcast.holders.get(&member) >= Some(&leave.begun);
-            if was_missing && is_stored(run, broadcast, now) && !broadcast.reported.contains(&member) {
+            if was_missing && is_stored(run, broadcast, now) && !broadcast.reported.contains_key(&member) {
                 run.check(Promise::LeaveDeliversBroadcasts, &[member, leave.leaver], !is_missing, |run| {
                     format!(
                         "{} has left, but {} lacks b{number}",
@@ -167,7 +142,7 @@ fn is_settled(run: &mut Run, number: usize, pid: Pid) -> bool {
     let holder = holder.filter(|&(since, holder)| {
         !is_outdated && is_stored(run, broadcast, since + delay(run, [pid, holder], since))
     });
-    if holder.is_none() && broadcast.reported.contains(&pid) {
+    if holder.is_none() && broadcast.reported.contains_key(&pid) {
         run.arm(Promise::LossesAreReported);
         return true;
     }

@@ -106,11 +106,7 @@ fn expect_spreading(run: &mut Run, id: WriteId) {
                 continue;
             }
             // A datagram to a member that has just left or moved is lost.
-            // So is one to a member that is cut off while it leaves.
-            let mut listed = run.processes[writer].listed.keys();
-            let is_cut = |host| run.network.is_cut(&[run.processes[writer].host, host], at);
-            let has_changed = is_relayed
-                && (run.last_change + run.limits.address_check > at || listed.any(|&host| is_cut(host)));
+            let has_changed = is_relayed && run.last_change + run.limits.address_check > at;
             let is_steady = !has_changed && run.have_stayed(&way, at) && run.is_perfect(&way, at);
             // map.md: "After packet loss, a bulk load or a partition, members catch up in about a second"
             let mut limit = run.limits.round_trips;
