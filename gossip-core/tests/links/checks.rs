@@ -231,7 +231,7 @@ impl<'a> Judge<'a> {
     }
 
     /// When a leave ends before its timeout, the callers have the results of all requests that the process has taken. It
-    /// needn't wait for a caller that it has lost contact with and that is no longer a member.
+    /// needn't wait for a caller that is silent and isn't a member.
     fn leave(&mut self, call: &Call, delays: &Delays) {
         let Some(delivery) = call.deliveries.first().filter(|_| call.is_request()) else { return };
         let process = &self.history.processes[delivery.process];

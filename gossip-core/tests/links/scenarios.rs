@@ -19,7 +19,7 @@ use crate::plan::{MILLISECOND, SECOND, key};
 const MIB: usize = 1 << 20;
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// A pool that opens connections only for calls, and suspects nobody.
+/// A pool that opens connections only for calls, and never suspects a member.
 fn quiet() -> PoolConfig {
     PoolConfig {
         push_pull_interval: Duration::ZERO,

@@ -98,7 +98,7 @@ const POOL: &[Metric] = &[
     metric!(pool Counter gossip_pool_probes_total machine.swim.probes, "Probes started."),
     metric!(pool Counter gossip_pool_probes_failed_total machine.swim.probes_failed, "Probes without a response."),
     metric!(pool Counter gossip_pool_probes_saved_by_stream_total machine.swim.probes_saved_by_stream, "Probes that were answered only over TCP: datagrams to or from that member are lost."),
-    metric!(pool Counter gossip_pool_gossip_rounds_total machine.swim.gossip_rounds, "Rounds of gossip. There are none while there are no updates."),
+    metric!(pool Counter gossip_pool_gossip_rounds_total machine.swim.gossip_rounds, "Rounds of gossip. A pool gossips only while it has updates."),
     metric!(pool Counter gossip_pool_push_pulls_total machine.push_pulls, "States merged, from push/pulls in both directions."),
     metric!(pool Counter gossip_pool_push_pulls_skipped_total machine.swim.push_pulls_skipped, "Periodic push/pulls skipped because the previous one was still running."),
     metric!(pool Counter gossip_pool_refutations_total machine.swim.refutations, "Suspicions and deaths of this node that it refuted."),

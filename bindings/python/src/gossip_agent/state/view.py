@@ -84,7 +84,7 @@ class View(EventBus):
         }
 
     async def watch(self) -> None:
-        """Polls suspicions and statistics, for which there are no hooks."""
+        """Polls suspicions and statistics, because no hook reports them."""
         rounds = round(NUMBERS_PERIOD / SUSPECTS_PERIOD)
         while True:
             for _ in range(rounds):
