@@ -1,0 +1,5 @@
+//! Known failures of broadcasts.
+
+use super::KnownFailure;
+
+pub const FAILURES: &[KnownFailure] = &[];

@@ -1,0 +1,51 @@
+//! Known failures of the map.
+
+use super::KnownFailure;
+use crate::checks::writes::Write;
+use crate::process::Pid;
+use crate::run::Run;
+use crate::scenarios;
+use crate::table::Promise;
+
+pub const FAILURES: &[KnownFailure] = &[
+    KnownFailure {
+        cause: "in a large pool, writes and repairs also go to a majority that has just failed",
+        scenario: scenarios::map::most_members_fail_just_before_a_write,
+        promises: &[Promise::WritesSpread],
+        explains: |run, concerned| {
+            let writer = &run.processes[concerned[1]];
+            let since = run.now() - run.limits.detection(20);
+            let failed = writer.met.iter().filter(|&&member| run.processes[member].has_failed_since(since));
+            writer.met.len() > 8 && failed.count() > run.staying().len()
+        },
+    },
+    KnownFailure {
+        // A node can't tell the later write from an old one that the expired entry had replaced.
+        cause: "the tombstone of an expired entry from a fast clock removes a later write",
+        scenario: scenarios::map::an_expired_entry_from_a_fast_clock_meets_a_later_write,
+        promises: &[
+            Promise::WritesAreNotUndone,
+            Promise::EntriesSurvive,
+            Promise::WritesSpread,
+            Promise::MapsMergeAfterPartition,
+        ],
+        explains: |run, concerned| {
+            concerned.get(1).is_some_and(|&writer| lacks_outranked_write(run, concerned[0], writer))
+        },
+    },
+];
+
+/// Whether `pid` lacks a write that was made after the expiry of an entry which its writer never had, and whose stamp
+/// was still in the writer's future.
+fn lacks_outranked_write(run: &Run, pid: Pid, writer: Pid) -> bool {
+    let is_outranked = |write: &Write| {
+        run.writes.by_slot[&write.slot].iter().map(|&id| &run.writes.all[id]).any(|old| {
+            old.expires.is_some_and(|expires| expires < write.at)
+                && old.clock > write.clock
+                && old.holders.get(&writer).is_none_or(|&received| received > write.at)
+        })
+    };
+    let mut writes = run.writes.all.iter().enumerate();
+    !run.mix.clock_error.is_zero()
+        && writes.any(|(id, write)| write.writer == writer && is_outranked(write) && !run.has(pid, id))
+}
