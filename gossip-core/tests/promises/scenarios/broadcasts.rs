@@ -1,7 +1,7 @@
 //! Scenarios with broadcasts.
 
-use super::settle;
-use crate::manual::secs;
+use super::{restart, settle, start_another};
+use crate::manual::{millis, secs};
 use crate::mix::Mix;
 use crate::process::Ending;
 use crate::run::Run;
@@ -13,6 +13,11 @@ scenarios![
     a_member_is_suspended_without_broadcasts,
     a_sender_catches_up_on_more_than_it_stores,
     an_isolated_node_returns_to_one_member_later: 12,
+    a_member_restarts_while_another_is_suspended,
+    a_member_restarts_during_a_partition_that_is_only_suspected,
+    a_visitor_brings_the_number_of_a_broadcast_across_a_partition,
+    the_only_seed_fails_during_a_join,
+    a_named_broadcast_outlives_its_sender_in_a_large_pool,
 ];
 
 fn udp_is_blocked_during_broadcasts(run: &mut Run) {
@@ -50,4 +55,68 @@ fn an_isolated_node_returns_to_one_member_later(run: &mut Run) {
     run.outage(late, secs(80));
     let time = secs(150) + run.rng.up_to(secs(30));
     run.partition(&[isolated, beside], &[late], time);
+}
+
+fn a_member_restarts_while_another_is_suspended(run: &mut Run) {
+    let [restarted, sleeper, _] = settle(run, Mix::plain());
+    run.pause(sleeper, secs(70));
+    run.pass(secs(10));
+    restart(run, restarted, Ending::Kill, secs(1), false);
+}
+
+fn a_member_restarts_during_a_partition_that_is_only_suspected(run: &mut Run) {
+    let [restarted, other, apart] = settle(run, Mix { is_wan: true, ..Mix::plain() });
+    run.partition(&[apart], &[restarted, other], secs(122));
+    run.pass(secs(10));
+    restart(run, restarted, Ending::Silence, secs(1), false);
+}
+
+fn a_visitor_brings_the_number_of_a_broadcast_across_a_partition(run: &mut Run) {
+    let [sender, apart, beside] = settle(run, Mix::plain());
+    run.partition(&[sender], &[apart, beside], secs(100));
+    traffic::broadcast_steadily(run, sender, secs(1), 1);
+    run.pass(secs(20));
+    let visitor = start_another(run);
+    run.pass(secs(3));
+    run.leave(visitor, move |run| run.stop(visitor, Ending::Crash));
+}
+
+fn the_only_seed_fails_during_a_join(run: &mut Run) {
+    let [seed] = settle(run, Mix::plain());
+    let sender = start_another(run);
+    run.pass(secs(1));
+    traffic::broadcast_steadily(run, sender, secs(1), 1);
+    run.leave(sender, move |run| run.stop(sender, Ending::Crash));
+    run.pass(secs(10));
+    let joiner = start_another(run);
+    while run.processes[joiner].listed.is_empty() {
+        run.pass(millis(1) / 10);
+    }
+    run.stop(seed, Ending::Silence);
+    run.pass(secs(70));
+}
+
+/// More than 32 members store broadcasts for longer.
+fn a_named_broadcast_outlives_its_sender_in_a_large_pool(run: &mut Run) {
+    let [.., sender, apart] = settle::<34>(run, Mix::plain());
+    run.outage(apart, millis(500));
+    traffic::broadcast(run, sender, "a", 0).unwrap();
+    run.pass(millis(100));
+    restart(run, sender, Ending::Crash, millis(10), false);
+    run.pass(secs(75));
+}
+
+pub fn a_sender_is_cut_off_after_a_member_has_missed_its_broadcast(run: &mut Run) {
+    let [informed, other, sender] = settle(run, Mix::plain());
+    run.outage(informed, secs(70));
+    traffic::broadcast_steadily(run, sender, secs(2), 2);
+    run.pass(secs(1));
+    run.cut_one_way(&[sender], &[informed, other], secs(130));
+}
+
+pub fn the_only_other_member_restarts_during_a_pause(run: &mut Run) {
+    let [restarted, sleeper] = settle(run, Mix::plain());
+    run.pause(sleeper, secs(70));
+    run.pass(secs(10));
+    restart(run, restarted, Ending::Kill, secs(1), false);
 }

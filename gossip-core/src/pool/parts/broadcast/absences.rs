@@ -1,11 +1,15 @@
-//! The one case in which a node reports a loss without knowing of one: after a long absence, a member can't say what
-//! was broadcast meanwhile. Either it doesn't take part in comparisons, or the process that knew has been replaced.
+//! The one case in which a node reports a loss without knowing of one: after a long absence, no member can say what
+//! was broadcast meanwhile. Either a member doesn't take part in comparisons, or the processes that knew are gone.
+//!
+//! A loss is also reported again when its sender returns, because a program can't reload data across a partition.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::progress::Absence;
-use super::{Broadcast, stored_for};
+use super::{Broadcast, LOST_PAUSE, start_of, stored_for};
 use crate::base::name::NodeName;
+use crate::base::time::Time;
 use crate::pool::context::Context;
 use crate::swim::diagnosis::evidence::Death;
 use crate::swim::node::{Member, State};
@@ -16,12 +20,14 @@ const ABSENT_FOR: Duration = Duration::from_secs(24 * 3600);
 
 impl Broadcast {
     /// A member is suspected, is dead or has left.
-    pub(crate) fn on_absent(&mut self, context: &Context, member: &Member) {
+    pub(crate) fn on_absent(&mut self, context: &mut Context, member: &Member) {
         let members = &mut self.absences.members;
         let Some(record) = context.swim.roster().last_known(member.name().as_bytes()) else { return };
         let has_crashed = record.death() == Some(Death::Crash);
-        let new = Absence { since: context.now(), start: record.last_start(), has_crashed };
-        members.entry(member.name().clone()).or_insert(new).has_crashed = has_crashed;
+        let new = Absence { since: context.now(), start: record.last_start(), has_crashed, lost: None };
+        let absence = members.entry(member.name().clone()).or_insert(new);
+        absence.has_crashed = has_crashed;
+        let since = absence.since;
         if member.state == State::Left {
             members.remove(member.name());
         } else if members.len() > ABSENT_MAX {
@@ -33,6 +39,9 @@ impl Broadcast {
         if members.is_empty() && !context.swim.has_peers() {
             self.absences.contact = None;
         }
+        if !member.state.is_live() {
+            self.on_not_stayed(context, member.name(), since);
+        }
     }
 
     /// A member has joined, or `has_restarted`.
@@ -41,10 +50,38 @@ impl Broadcast {
             return;
         }
         self.on_contact(context);
-        let replaced =
-            has_restarted.then_some(Absence { since: context.now(), start: 0, has_crashed: false });
-        if let Some(absence) = self.absences.members.remove(member.name()).or(replaced) {
+        let replaced = has_restarted.then_some(Absence {
+            since: context.now(),
+            start: 0,
+            has_crashed: false,
+            lost: None,
+        });
+        let absence = self.absences.members.remove(member.name()).or(replaced);
+        if let Some(absence) = absence {
             self.on_return(context, member.name(), absence);
+        }
+        self.on_not_stayed(context, member.name(), absence.map_or(context.now(), |absence| absence.since));
+    }
+
+    /// A member is gone, or is new, since that time.
+    fn on_not_stayed(&mut self, context: &mut Context, name: &NodeName, since: Time) {
+        let absences = &mut self.absences;
+        if Some(since) <= absences.unsure_until {
+            absences.stayed.remove(name);
+            if absences.stayed.is_empty() && std::mem::take(&mut absences.has_replaced) {
+                self.lose(context);
+            }
+        }
+    }
+
+    /// Broadcasts of these instances have been given up.
+    pub(super) fn on_lost_from(&mut self, context: &Context, instances: &[u64]) {
+        let starts: BTreeSet<_> = instances.iter().copied().map(start_of).collect();
+        for (name, absence) in &mut self.absences.members {
+            let is_live = || context.swim.roster().get(name.as_bytes()).is_some_and(|it| it.state.is_live());
+            if starts.contains(&absence.start) && !is_live() {
+                absence.lost.get_or_insert(context.now());
+            }
         }
     }
 
@@ -55,6 +92,10 @@ impl Broadcast {
         let interval = context.config.probe_interval;
         if silence > storage_time.max(interval * 2) && !interval.is_zero() {
             self.absences.unsure_until = Some(now + storage_time / 4);
+            let live = context.swim.roster().iter().filter(|record| record.state.is_live());
+            let names = live.filter(|record| record.compares_broadcasts()).map(|record| &record.node.name);
+            self.absences.stayed = names.filter(|name| *name != context.swim.name()).cloned().collect();
+            self.absences.has_replaced = false;
             if context.swim.roster().iter().any(|record| record.state.is_live() && record.only_relays()) {
                 self.lose(context);
             }
@@ -84,9 +125,14 @@ impl Broadcast {
         // Half, because the silence began before the suspicion.
         let was_long = context.now().since(absence.since) > stored_for(context) / 2;
         let was_isolated = Some(absence.since) <= self.absences.unsure_until;
-        let can_tell = is_same_process && !record.only_relays();
-        if !can_tell && (was_isolated || was_long && is_same_process) {
+        let cannot_tell = record.only_relays() && (was_isolated || was_long && is_same_process);
+        // When a partition heals, the report may come just before the sender is listed.
+        let was_reported_early = absence.lost.is_some_and(|lost| context.now().since(lost) > LOST_PAUSE);
+        if cannot_tell || was_reported_early {
             self.lose(context);
+        } else if was_isolated && !is_same_process {
+            self.absences.has_replaced = true;
+            self.on_not_stayed(context, name, absence.since);
         }
     }
 }

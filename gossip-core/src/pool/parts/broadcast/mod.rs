@@ -379,7 +379,9 @@ impl Broadcast {
             self.sweep(context);
         }
         let lost = self.table.take_lost(context.now(), stored_for(context));
+        let senders = self.table.take_lost_from();
         if lost > 0 && !context.swim.has_announced_leave() {
+            self.on_lost_from(context, &senders);
             context.stats.relay_lost = context.stats.relay_lost.saturating_add(lost);
             self.lose(context);
         }
@@ -452,7 +454,12 @@ fn start_of(instance: u64) -> u64 {
 
 /// How long members store a message.
 fn stored_for(context: &Context) -> Duration {
-    let period = push_pull_period(context.config.push_pull_interval, context.swim.roster().len());
+    stored_among(context, context.swim.roster().len())
+}
+
+/// The same in a pool of so many members.
+fn stored_among(context: &Context, members: usize) -> Duration {
+    let period = push_pull_period(context.config.push_pull_interval, members);
     (period * 2).clamp(STORED_LEAST, STORED_MOST)
 }
 

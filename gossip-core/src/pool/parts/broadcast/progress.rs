@@ -1,6 +1,6 @@
 //! What a node remembers between the steps of its requests, its comparisons and its leave.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -69,6 +69,10 @@ pub(super) struct Absences {
     pub(super) contact: Option<Time>,
     /// After a long isolation, members may have been replaced unnoticed until this time.
     pub(super) unsure_until: Option<Time>,
+    /// The members that were listed throughout that isolation. They can say what was broadcast meanwhile.
+    pub(super) stayed: BTreeSet<NodeName>,
+    /// Another process has replaced a member during that isolation, and no event has reported it.
+    pub(super) has_replaced: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -76,6 +80,8 @@ pub(super) struct Absence {
     pub(super) since: Time,
     pub(super) start: u64,
     pub(super) has_crashed: bool,
+    /// When this node first gave up a broadcast of that process while it was declared dead.
+    pub(super) lost: Option<Time>,
 }
 
 /// The members whose confirmation a leaving node waits for.

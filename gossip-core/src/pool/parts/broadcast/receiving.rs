@@ -11,7 +11,7 @@ use super::message_store::{MESSAGES_MAX, StoredMessage, within};
 use super::outbox::RelayPacket;
 use super::progress::MISSING_MAX;
 use super::table::{SenderRow, Sighting};
-use super::{Broadcast, message_for, start_of, takes_part};
+use super::{Broadcast, message_for, start_of, stored_among, takes_part};
 use crate::base::addr::Target;
 use crate::base::time::Time;
 use crate::pool::api::action::{Origin, UserMessage};
@@ -116,6 +116,10 @@ impl Broadcast {
             context.stats.relay_superseded += 1;
             self.wanted.remove(&id.instance);
             self.table.raise(now, id, None);
+            // Large pools store messages for longer, but that doesn't help one that has arrived and is refused.
+            if self.table.missing_since(id).is_some_and(|since| now.since(since) > stored_among(context, 1)) {
+                self.table.drop_up_to(id, transport.existed);
+            }
             self.note_gaps(context, transport.from);
             return None;
         }
@@ -385,6 +389,8 @@ impl Broadcast {
         };
         let Some(record) = context.swim.roster().get(section.name.as_bytes()) else { return Vec::new() };
         let from = record.node.addr.socket_addr();
+        // A seed's digest doesn't say which messages preceded the join. Its comparison does.
+        let compares = record.compares_broadcasts();
         let at = context.now();
         let has_same_rows = DigestEntry::checksum(&section.entries) == self.table.checksum();
         if !has_same_rows && (joined || at.since(self.table.changed()) >= self.pace.period()) {
@@ -401,7 +407,9 @@ impl Broadcast {
             Transport { from, at, existed: at, in_stream: Some(relay.is_encrypted), range: HashRange::NONE };
         let bodies = section.bodies.iter();
         let messages = bodies.filter_map(|body| self.on_relayed(context, transport, body)).collect();
-        self.on_digest(context, from, &section.entries);
+        if !joined || !compares {
+            self.on_digest(context, from, &section.entries);
+        }
         self.on_stream_response(context, from, &section.entries);
         messages
     }

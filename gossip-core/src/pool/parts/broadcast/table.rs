@@ -42,6 +42,8 @@ pub(super) struct SenderTable {
     /// No row can be evicted earlier.
     full_until: Time,
     lost: u64,
+    /// The instances to which the lost messages belong.
+    lost_from: Vec<u64>,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -204,6 +206,12 @@ impl SenderTable {
         self.gaps.iter().map(|(first, (_, found))| (first.instance, *found))
     }
 
+    /// When the gap of a missing message was found.
+    pub(super) fn missing_since(&self, id: Id) -> Option<Time> {
+        let (_, &(last, found)) = self.gaps.range(Id { sequence: 0, ..id }..=id).next_back()?;
+        (id.sequence <= last).then_some(found)
+    }
+
     /// Removes these numbers from the gaps. Returns how many were in one.
     pub(super) fn close(&mut self, instance: u64, first: u64, last: u64) -> u64 {
         let id = |sequence| Id { instance, sequence };
@@ -234,6 +242,12 @@ impl SenderTable {
     pub(super) fn drop_up_to(&mut self, last: Id, existed: Time) {
         let lost = self.skip_up_to(last, existed);
         self.lost = self.lost.saturating_add(lost);
+        self.lost_from.extend((lost > 0).then_some(last.instance));
+    }
+
+    /// The instances whose messages were lost since the last call.
+    pub(super) fn take_lost_from(&mut self) -> Vec<u64> {
+        std::mem::take(&mut self.lost_from)
     }
 
     /// Gives up all gaps without counting them.
