@@ -1,5 +1,51 @@
 //! Known failures of broadcasts.
 
-use super::KnownFailure;
+use gossip_core::Time;
 
-pub const FAILURES: &[KnownFailure] = &[];
+use super::KnownFailure;
+use crate::process::Pid;
+use crate::run::Run;
+use crate::scenarios;
+use crate::table::Promise;
+
+pub const FAILURES: &[KnownFailure] = &[
+    KnownFailure {
+        // The event doesn't say which broadcasts it means, so the check assumes that it means all that are missing.
+        cause: "a member that was notified of one loss can't pass on another, whose number hasn't reached it",
+        scenario: scenarios::broadcasts::a_sender_is_cut_off_after_a_member_has_missed_its_broadcast,
+        promises: &[Promise::LossesAreReported],
+        explains: |run, concerned| is_known_only_elsewhere(run, concerned[0], concerned[1], concerned[2]),
+    },
+    KnownFailure {
+        cause: "after a long pause, a node assumes a loss if all members have ended or restarted",
+        scenario: scenarios::broadcasts::the_only_other_member_restarts_during_a_pause,
+        promises: &[Promise::NoNeedlessLossEvent],
+        explains: |run, concerned| {
+            let process = &run.processes[concerned[0]];
+            let is_long =
+                |&(begin, end): &(Time, Time)| end.since(begin) + run.limits.repair >= run.limits.stored;
+            process.last_pause.filter(is_long).is_some_and(|(begin, end)| {
+                let has_stayed = |&member: &Pid| run.processes[member].has_stayed_since(begin);
+                run.now() <= end + run.limits.aftermath && !process.met.iter().any(has_stayed)
+            })
+        },
+    },
+];
+
+/// Whether `pid` lacks a broadcast of `author` for which `notified` has nothing but an event, and neither of the two
+/// reaches a process that has it.
+fn is_known_only_elsewhere(run: &Run, pid: Pid, author: Pid, notified: Pid) -> bool {
+    let is_away = |&holder: &Pid| {
+        !run.processes[holder].is_staying()
+            || [pid, notified].iter().all(|&member| {
+                run.processes[member].knows_since(&run.processes[holder]).is_none()
+                    || run.is_cut(&[member, holder], run.now())
+            })
+    };
+    let missing = run.broadcasts.missing.iter().filter(|&&(_, owed)| owed == pid);
+    missing.map(|&(number, _)| &run.broadcasts.sent[number]).any(|broadcast| {
+        broadcast.author == author
+            && broadcast.reported.contains_key(&notified)
+            && broadcast.holders.keys().chain(broadcast.heirs.keys()).all(is_away)
+    })
+}
