@@ -30,7 +30,25 @@ pub const FAILURES: &[KnownFailure] = &[
             })
         },
     },
+    KnownFailure {
+        // The clock of a suspended host may stop, so a node trusts the time of its join for one storage time only.
+        cause: "a broadcast from before the join counts as lost if a node first hears of it after the storage time",
+        scenario: scenarios::broadcasts::the_only_older_member_is_suspended_during_a_join,
+        promises: &[Promise::NoNeedlessLossEvent],
+        explains: |run, concerned| hears_late_of_an_old_broadcast(run, concerned[0]),
+    },
 ];
+
+/// Whether a broadcast preceded the join of `pid`, and all older members have only just become reachable.
+fn hears_late_of_an_old_broadcast(run: &Run, pid: Pid) -> bool {
+    let joined = run.processes[pid].member_since;
+    let mut older = run.staying();
+    older.retain(|&member| run.processes[member].member_since < joined);
+    run.now() > joined + run.limits.stored
+        && run.broadcasts.sent.first().is_some_and(|broadcast| broadcast.at < joined)
+        && !older.is_empty()
+        && older.iter().all(|&member| run.is_cut(&[pid, member], run.now() - run.limits.reunion))
+}
 
 /// Whether `pid` lacks a broadcast of `author` for which `notified` has nothing but an event, and neither of the two
 /// reaches a process that has it.

@@ -120,3 +120,12 @@ pub fn the_only_other_member_restarts_during_a_pause(run: &mut Run) {
     run.pass(secs(10));
     restart(run, restarted, Ending::Kill, secs(1), false);
 }
+
+pub fn the_only_older_member_is_suspended_during_a_join(run: &mut Run) {
+    let [sender, sleeper] = settle(run, Mix::plain());
+    traffic::broadcast_steadily(run, sender, secs(1), 1);
+    run.pass(secs(5));
+    run.pause(sleeper, secs(90));
+    restart(run, sender, Ending::Kill, secs(1), false);
+    start_another(run);
+}
