@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::format::{EntryBatch, MapMessage};
-use super::streams::{open, say};
 use crate::base::ids::ExchangeId;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::action::Action;
 use crate::pool::api::map_entry::MapEntry;
-use crate::pool::context::{Context, HashRange, Share};
+use crate::pool::context::{Context, HashRange, Purpose, Share, target};
+use crate::pool::exchange::Opening;
 use crate::swim::node::Node;
 
 /// The most connections. While more than half of them are in use, they close as soon as they are idle.
@@ -140,4 +140,18 @@ impl KeptConnection {
         }
         (self.sent, self.ready) = (context.now(), Time::FAR);
     }
+}
+
+/// Sends another message on a connection whose last one has been answered.
+pub(super) fn say(context: &mut Context, id: ExchangeId, to: &NodeName, message: &MapMessage) {
+    let now = context.now();
+    let ticket = context.next_ticket();
+    let deadline = now + context.config.tcp_timeout;
+    context.act(Action::Say { id, message: message.encode(now, to), ticket, deadline });
+}
+
+pub(super) fn open(context: &mut Context, to: &Node, message: &MapMessage, timeout: Duration) -> ExchangeId {
+    let now = context.now();
+    let opening = Opening::Map { message: message.encode(now, &to.name), ticket: context.next_ticket() };
+    context.open(Purpose::Map, target(to), opening, now + timeout)
 }

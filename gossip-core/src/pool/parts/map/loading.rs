@@ -112,7 +112,7 @@ impl Load {
             }
             let name = context.swim.roster().name(&record.name);
             if record.relay & feature::MAP != 0
-                && super::start_of(context, &record.name) != Some(record.start)
+                && start_of(context, &record.name) != Some(record.start)
                 && let Some(member) = context.described_member(&record)
             {
                 self.expected.insert(name.clone(), (member, record.start));
@@ -394,4 +394,9 @@ impl Load {
         let is_known = |sum: &u64| known.iter().any(|name| u64::from(name_hash(name)) == *sum);
         named.iter().all(is_known) || context.now().since(self.begun) > context.config.tcp_timeout
     }
+}
+
+/// The start number of the member `name`, if the member is live.
+pub(super) fn start_of(context: &Context, name: &[u8]) -> Option<u64> {
+    context.swim.roster().get(name).filter(|record| record.state.is_live()).map(|record| record.last_start())
 }

@@ -6,21 +6,20 @@
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use tracing::debug;
 
 use super::SharedMap;
 use super::connections::CONNECTIONS_MAX;
 use super::format::{CHECKSUM_LEN, ENTRY_HEAD, MapMessage};
-use super::joining::MapLoaded;
+use super::join_state::MapLoaded;
 use super::rules::EntryFate;
 use crate::base::ids::ExchangeId;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
 use crate::pool::api::map_entry::MapEntry;
-use crate::pool::context::{Context, HashRange, Pace, Packer, Share};
+use crate::pool::context::{Context, HashRange, Packer, Share};
 use crate::wire::limits::{COMPOUND_OVERHEAD, COMPOUND_PART_OVERHEAD};
 use crate::wire::message::MessageType;
 
@@ -30,47 +29,6 @@ const OUTBOX_MAX: usize = 64;
 /// A writer sends to so many members itself. In a larger pool they forward long entries, and the other members fetch a
 /// burst from them.
 const DIRECT_MAX: usize = 16;
-
-/// More writes than this within the pause between two batches cost less in batches than in datagrams.
-const BURST: usize = 32;
-const BURST_PAUSE: Duration = Duration::from_millis(10);
-
-/// A writer on a busy host is often interrupted, so a burst outlasts its writes by this time.
-const BURST_LASTS: Duration = Duration::from_millis(100);
-
-/// Notices when this node writes too fast for datagrams.
-#[derive(Debug)]
-pub(super) struct WriteBurst {
-    pub(super) pace: Pace,
-    recent_writes: usize,
-    counted_until: Time,
-    until: Time,
-}
-
-impl WriteBurst {
-    pub(super) fn new(context: &Context) -> Self {
-        let pace = Pace::new(&context.config, context.now());
-        Self { pace, recent_writes: 0, counted_until: Time::ZERO, until: Time::ZERO }
-    }
-
-    /// Counts a write that would put `bytes` into datagrams, and returns whether a burst is running. `reaches_all`:
-    /// batches reach every member, so datagrams have no advantage.
-    fn includes(&mut self, now: Time, bytes: usize, reaches_all: bool) -> bool {
-        if now >= self.counted_until {
-            (self.counted_until, self.recent_writes) = (now + BURST_PAUSE, 0);
-        }
-        self.recent_writes += 1;
-        if reaches_all && self.recent_writes > BURST || now >= self.until && !self.pace.spend(now, bytes) {
-            self.until = now + BURST_LASTS;
-        }
-        now < self.until
-    }
-
-    /// For how long entries are gathered into a batch.
-    pub(super) fn pause(&self, now: Time) -> Duration {
-        if now < self.until { BURST_PAUSE } else { Duration::ZERO }
-    }
-}
 
 impl SharedMap {
     /// Sends an entry of this node to all members.

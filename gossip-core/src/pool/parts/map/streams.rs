@@ -7,17 +7,16 @@ use bytes::Bytes;
 use tracing::debug;
 
 use super::comparison::{self, Compared, Comparison, ComparisonStage, OrderedScan};
+use super::connections::{open, say};
 use super::format::{BATCH, EntryBatch, LoadState, MapMessage, MapResponse};
-use super::joining::MapLoaded;
+use super::join_state::MapLoaded;
 use super::rules::EntryFate;
 use super::{MapEffect, SharedMap};
 use crate::base::ids::ExchangeId;
-use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::action::Action;
 use crate::pool::api::map_entry::MapEntry;
-use crate::pool::context::{Context, Purpose, target};
-use crate::pool::exchange::Opening;
+use crate::pool::context::Context;
 use crate::swim::node::Node;
 
 /// Comparisons that this node runs at a time. Unless they are short, it only begins another while the peers of the
@@ -311,18 +310,4 @@ impl SharedMap {
             self.served.iter().filter_map(idle_since).filter(|since| context.now().since(*since) < SILENCE);
         self.served.contains(&id) || active.count() < SERVED_MAX && self.served.insert(id)
     }
-}
-
-/// Sends another message on a connection whose last one has been answered.
-pub(super) fn say(context: &mut Context, id: ExchangeId, to: &NodeName, message: &MapMessage) {
-    let now = context.now();
-    let ticket = context.next_ticket();
-    let deadline = now + context.config.tcp_timeout;
-    context.act(Action::Say { id, message: message.encode(now, to), ticket, deadline });
-}
-
-pub(super) fn open(context: &mut Context, to: &Node, message: &MapMessage, timeout: Duration) -> ExchangeId {
-    let now = context.now();
-    let opening = Opening::Map { message: message.encode(now, &to.name), ticket: context.next_ticket() };
-    context.open(Purpose::Map, target(to), opening, now + timeout)
 }

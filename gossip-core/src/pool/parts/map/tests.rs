@@ -2,6 +2,8 @@
 
 use super::*;
 use crate::pool::api::config::PoolConfig;
+use crate::pool::api::map::Put;
+use crate::pool::api::map_entry::EntryVersion;
 use crate::pool::context::{HashRange, Purpose};
 use comparison::ComparisonStage;
 use format::{LoadState, MapResponse};

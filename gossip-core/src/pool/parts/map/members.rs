@@ -1,0 +1,52 @@
+//! What changes of the member list mean for the map. Own entries are shown only while their writer is a member.
+
+use super::SharedMap;
+use super::loading::start_of;
+use crate::base::name::NodeName;
+use crate::pool::context::Context;
+use crate::swim::diagnosis::evidence::Death;
+use crate::swim::node::{Member, State};
+use crate::swim::roster::Record;
+
+impl SharedMap {
+    /// A member has joined, restarted, left or failed.
+    pub(crate) fn on_member(&mut self, context: &mut Context, member: &Member) {
+        let now = context.now();
+        let name = member.name();
+        let start = start_of(context, name.as_bytes());
+        self.kept.close(context, name);
+        let record = context.swim.roster().last_known(name.as_bytes());
+        let has_crashed = record.and_then(Record::death) == Some(Death::Crash);
+        let is_replaced = start.is_some_and(|start| start != 0);
+        self.table.follow(now, name, start, member.state == State::Left || has_crashed || is_replaced);
+        self.must_advance = true;
+        if name == context.swim.name() {
+            return;
+        }
+        if member.state.is_live() {
+            // It may bring the map of the other side of a partition.
+            self.checksums.begin_gossip(now);
+            self.checksums.adapt(true);
+            self.on_newcomer(context, member);
+        } else if !has_crashed && record.is_none_or(Record::has_map) {
+            self.table.note_absent_member();
+            if member.state == State::Dead {
+                self.handover.on_failure(&member.node);
+            }
+        }
+    }
+
+    /// Follows the start numbers that the member table has learnt without an event.
+    pub(super) fn sync_start_numbers(&mut self, context: &Context) {
+        if std::mem::replace(&mut self.members_version, context.swim.version()) != self.members_version {
+            let is_wrong = |(name, start, is_shown): &(&NodeName, u64, bool)| {
+                *is_shown != (start_of(context, name.as_bytes()) == Some(*start))
+            };
+            let wrong: Vec<_> = self.table.owners().filter(is_wrong).map(|(name, ..)| name.clone()).collect();
+            self.must_advance |= !wrong.is_empty();
+            for name in wrong {
+                self.table.follow(context.now(), &name, start_of(context, name.as_bytes()), false);
+            }
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! The map's timer, and which comparison begins next: for a leave, a repair or a load.
+
+use std::time::Duration;
+
+use super::join_state::MapLoaded;
+use super::{MapEffect, SharedMap};
+use crate::base::time::Time;
+use crate::pool::api::action::Notice;
+use crate::pool::context::{Context, Timer};
+
+/// The pause between two batches of work.
+const BATCH_PAUSE: Duration = Duration::from_millis(1);
+
+impl SharedMap {
+    pub(crate) fn on_leave(&mut self, context: &mut Context) {
+        self.close_comparisons(context);
+        self.joining.has_old_tombstones = false;
+        if self.load.take().is_some() {
+            self.joining.loaded = MapLoaded::Partly(context.now());
+        }
+        let holds_anything = self.table.usage.shown() + self.table.old_tombstones.bytes() > 0;
+        self.handover.begin(context, holds_anything);
+    }
+
+    /// Whether this node leaves, and a member has yet to confirm that it has the map.
+    pub(crate) fn is_handing_over(&self) -> bool {
+        self.handover.is_running
+    }
+
+    pub(crate) fn tick(&mut self, context: &mut Context) {
+        self.table.age(context.now());
+        self.continue_merging(context);
+        if self.checksums.take_round(context.now()) {
+            self.gossip_checksum(context);
+        }
+        self.must_advance = true;
+    }
+
+    /// Does what follows from the latest inputs, and returns what other parts must do.
+    pub(crate) fn poll_effect(&mut self, context: &mut Context) -> Option<MapEffect> {
+        if !self.view().is_first_event_sent() && self.joining.has_first_ended(context) && self.load.is_none()
+        {
+            self.table.announce();
+            self.must_advance = true;
+        }
+        if std::mem::take(&mut self.must_advance) {
+            let was_loading = self.load.is_some();
+            self.advance(context);
+            if was_loading && self.load.is_none() && self.effects.is_empty() {
+                return self.poll_effect(context);
+            }
+        }
+        self.effects.pop_front()
+    }
+
+    fn advance(&mut self, context: &mut Context) {
+        let now = context.now();
+        self.checksums.note_own(now, self.table.checksum);
+        if self.overflow.take_if(|overflow| self.table.usage.shown() < overflow.used / 10 * 9).is_some() {
+            self.joining.loaded = MapLoaded::Partly(now);
+        }
+        let mut next_turn = self.next_turn(context);
+        while next_turn <= now {
+            self.take_turn(context);
+            next_turn = self.next_turn(context);
+        }
+        if self.handover.is_running && self.handover.is_over(context, self.comparisons.values()) {
+            self.handover.is_running = false;
+            self.close_comparisons(context);
+        }
+        self.update_completeness(context);
+        for change in self.table.end_step() {
+            context.notify(Notice::Entry(change));
+        }
+        let merging = self.comparisons.values().any(|running| !running.unmerged.is_empty()).then_some(now);
+        let first = next_turn.min(self.kept.advance(context, self.burst.pause(now)));
+        let deadlines =
+            [self.table.next_deadline(), self.checksums.next_round(), self.handover.end(now), merging];
+        let due = deadlines.into_iter().flatten().fold(first, Time::min).max(now + BATCH_PAUSE);
+        if due < context.timers.get(Timer::Map).unwrap_or(Time::FAR) {
+            context.timers.set(due, Timer::Map);
+        }
+    }
+
+    /// When the next comparison is to begin.
+    fn next_turn(&self, context: &Context) -> Time {
+        if self.handover.is_running {
+            return self.handover.due.max(self.free_at(context, self.handover.hurries()));
+        }
+        let load = self.load.as_ref().map(|load| load.due.max(self.free_at(context, load.has_source())));
+        load.unwrap_or(Time::FAR).min(self.next_repair(context))
+    }
+
+    /// When a different checksum is to be followed up. A load may wait long for a silent seed, so it doesn't delay
+    /// that.
+    fn next_repair(&self, context: &Context) -> Time {
+        let may_begin = self.has_total() && !context.swim.has_left() && self.table.is_settled();
+        let Some(due) = self.checksums.due().filter(|_| may_begin) else { return Time::FAR };
+        let pause = self.overflow.as_ref().map_or(Time::ZERO, |overflow| overflow.until);
+        due.max(pause).max(self.free_at(context, false))
+    }
+
+    fn take_turn(&mut self, context: &mut Context) {
+        let peer = if self.handover.is_running {
+            self.handover.next(context, &mut self.rng)
+        } else if self.next_repair(context) <= context.now() {
+            self.checksums.take_partner(context.now())
+        } else {
+            self.continue_load(context)
+        };
+        if let Some(peer) = peer {
+            self.compare(context, &peer);
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! The writes of this node, and the entries of other members.
+
+use std::time::Duration;
+
+use super::format::CLOCK_MAX;
+use super::loading::start_of;
+use super::rules::EntryFate;
+use super::{FULL_PAUSE, MapOverflow, SharedMap};
+use crate::base::limit::warn_limited;
+use crate::base::name::NodeName;
+use crate::base::time::{Span, Time};
+use crate::pool::api::error::CommandError;
+use crate::pool::api::map::{Put, check_entry};
+use crate::pool::api::map_entry::{EntryFields, EntryVersion, MapEntry};
+use crate::pool::context::Context;
+
+/// Programs filter by log target, so it does not follow the module path.
+const LOG: &str = "gossip_core::pool::parts::map";
+
+/// An entry that is stamped this far in the future shows that a clock is wrong.
+const CLOCK_TOLERANCE: Duration = Duration::from_secs(60);
+
+impl SharedMap {
+    /// Writes an entry, or deletes it if there is no `value`. Returns whether it had a value before.
+    pub(crate) fn write(
+        &mut self,
+        context: &mut Context,
+        clock: Duration,
+        key: &str,
+        value: Option<&[u8]>,
+        Put { own, ttl }: Put,
+    ) -> Result<bool, CommandError> {
+        check_entry(key, value.unwrap_or_default())?;
+        if context.swim.has_left() {
+            return Err(CommandError::HasLeft);
+        }
+        let now = context.now();
+        let writer = context.swim.name().as_bytes();
+        let existed = if own { self.view().get_own(key, writer) } else { self.view().get(key) }.is_some();
+        // A shared key is deleted even if it isn't here: another member's write may be on its way.
+        if own && value.is_none() && !existed {
+            return Ok(false);
+        }
+        let fields = EntryFields {
+            key: key.as_bytes(),
+            writer,
+            is_own: own,
+            version: EntryVersion { stamp: stamp_of(clock), start: context.swim.start() },
+            value,
+            expires: ttl.map_or(Time::FAR, |ttl| now + ttl),
+            ..EntryFields::default()
+        };
+        let entry = self.table.write(now, fields)?;
+        context.stats.map_writes += 1;
+        self.joining.is_active = true;
+        self.handover.on_write(now, own);
+        self.checksums.begin_gossip(now);
+        self.must_advance = true;
+        self.spread(context, &entry);
+        Ok(existed)
+    }
+
+    /// Merges an entry of another member.
+    pub(super) fn merge(&mut self, context: &mut Context, entry: &MapEntry) -> EntryFate {
+        let now = context.now();
+        let fields = entry.fields();
+        let is_live = fields.is_own && start_of(context, fields.writer) == Some(fields.version.start);
+        if fields.is_own && !is_live {
+            context.swim.check_reported_start(fields.writer, fields.version.start);
+        }
+        let values = self.table.usage.values;
+        let fate = self.table.merge(now, entry, is_live);
+        self.must_advance = true;
+        match fate {
+            EntryFate::New => {
+                context.stats.map_merged += 1;
+                match &mut self.overflow {
+                    None => self.checksums.begin_gossip(now),
+                    // An operator is making room, and the other deletions must follow soon.
+                    Some(overflow) if self.table.usage.values < values => {
+                        overflow.until = overflow.until.min(now + FULL_PAUSE);
+                    }
+                    Some(_) => {}
+                }
+                if self.newest.as_ref().is_none_or(|newest| newest.fields().version < fields.version) {
+                    self.newest = Some(entry.clone());
+                }
+            }
+            EntryFate::Known => {}
+            EntryFate::Deleted(_) => self.checksums.begin_gossip(now),
+            EntryFate::NoRoom => {
+                context.stats.map_dropped += 1;
+                let overflow = MapOverflow {
+                    used: self.table.usage.shown(),
+                    until: now + FULL_PAUSE,
+                    pause: FULL_PAUSE,
+                };
+                self.overflow.get_or_insert(overflow);
+                warn_limited!(
+                    target: LOG, context.limiter, now,
+                    "the shared map is full, entries of other members are dropped",
+                    hint: "set the same map_size on all members, raise it, or delete entries",
+                    map_size = context.config.map_size
+                );
+            }
+        }
+        fate
+    }
+
+    /// Warns if an entry that has arrived since the last call is stamped long after `clock`.
+    pub(crate) fn check_clocks(&mut self, context: &mut Context, clock: Duration) {
+        let Some(entry) = self.newest.take() else { return };
+        let ahead = Duration::from_micros(entry.fields().version.stamp.saturating_sub(stamp_of(clock)));
+        if ahead > CLOCK_TOLERANCE {
+            warn_limited!(
+                target: LOG, context.limiter, context.now(),
+                "an entry of the shared map is stamped with a future time",
+                hint: "synchronise the clocks; the member whose clock is ahead wins all concurrent writes",
+                member = %NodeName::from(entry.writer()), ahead = %Span(ahead)
+            );
+        }
+    }
+}
+
+fn stamp_of(clock: Duration) -> u64 {
+    u64::try_from(clock.as_micros()).unwrap_or(CLOCK_MAX).min(CLOCK_MAX)
+}
