@@ -5,7 +5,7 @@
 
 mod imports;
 
-use imports::{Imports, circles, sources};
+use imports::{Imports, circles, production, sources};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
@@ -116,7 +116,7 @@ const LOG_TARGETS: &str = "
     pool::machine::commands pool::machine::exchanges pool::machine::inbound pool::machine::layers
     pool::machine::leave pool::parts::admission pool::parts::broadcast pool::parts::broadcast::receiving
     pool::parts::broadcast::repair pool::parts::crashes::accepted pool::parts::crashes::checks
-    pool::parts::crashes::lack pool::parts::crashes::opened pool::parts::map::spreading
+    pool::parts::crashes::lack pool::parts::crashes::opened pool::parts::map pool::parts::map::spreading
     pool::parts::map::streams pool::parts::messages::receiving pool::parts::messages::sending
     pool::parts::migration::coordinator pool::parts::migration::participant pool::parts::migration::stage
     pool::parts::push_pull pool::parts::push_pull::joins pool::parts::rejoin::isolation
@@ -148,6 +148,18 @@ fn log_targets_stay_when_files_move() {
     let lost: Vec<_> = LOG_TARGETS.split_whitespace().filter(|target| !targets.contains(*target)).collect();
 
     assert!(lost.is_empty(), "nothing logs under {lost:?}");
+}
+
+#[test]
+fn only_unit_tests_are_left_out_of_a_file() {
+    let text = "#[cfg(test)]\nmod tests;\nuse a;\n#[cfg(test)]\nmod tests {\n    use b;\n}\nuse c; // use d;";
+
+    let code = production(text);
+
+    assert_eq!(
+        ["a", "b", "c", "d"].map(|name| code.contains(&format!("use {name}"))),
+        [true, false, true, false]
+    );
 }
 
 #[test]

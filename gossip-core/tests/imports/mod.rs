@@ -84,8 +84,11 @@ fn read(folder: &Path, name: &str, found: &mut BTreeMap<String, String>) {
 }
 
 /// The text without comments and unit tests.
-fn production(text: &str) -> String {
-    let code = text.split("#[cfg(test)]\nmod tests").next().unwrap_or_default();
+pub(crate) fn production(text: &str) -> String {
+    let mut parts = text.split("#[cfg(test)]\nmod tests {");
+    let mut code = parts.next().unwrap_or_default().to_owned();
+    // In formatted code, only the module's closing brace has no indentation.
+    code.extend(parts.filter_map(|part| Some(part.split_once("\n}")?.1)));
     code.lines().map(|line| line.split("//").next().unwrap_or_default()).collect::<Vec<_>>().join("\n")
 }
 
