@@ -14,7 +14,7 @@ use crate::base::time::Time;
 use crate::pool::context::{Context, TaskKind, Timer};
 use crate::swim::node::{Node, State};
 
-/// The pause before the members that haven't confirmed are tried again.
+/// The pause before the members that haven't confirmed are tried again, and the wait for a first response.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Members don't show own entries that arrive after the notice of a leave. So a node that has written within
@@ -71,7 +71,7 @@ impl Handover {
     }
 
     pub(super) fn begin(&mut self, context: &Context, holds_anything: bool) {
-        let offer_end = after(context, context.config.probe_timeout + self.spreading(context));
+        let offer_end = after(context, context.config.probe_timeout.max(self.spreading(context)));
         self.end = self.unconfirmed.map_or(offer_end, |_| Time::FAR);
         (self.is_running, self.is_confirmed, self.due) = (holds_anything, false, Time::ZERO);
         (self.round, self.settled) = Default::default();
@@ -86,11 +86,19 @@ impl Handover {
         !self.settled.is_empty() || self.unconfirmed.is_none()
     }
 
+    /// When the other members are tried too, because one hasn't responded. Silent ones must not delay the leave in turn.
+    pub(super) fn end_of_patience<'a>(running: impl Iterator<Item = &'a Comparison>) -> Time {
+        let silent = running.filter(|comparison| comparison.responses == 0);
+        silent.map(|comparison| comparison.active + PAUSE).min().unwrap_or(Time::FAR)
+    }
+
     /// The next member to try.
     pub(super) fn next(&mut self, context: &Context, rng: &mut Rng) -> Option<Arc<Node>> {
         if self.round.is_empty() && !self.is_confirmed {
             self.round = self.heirs(context).cloned().collect();
             rng.shuffle(&mut self.round);
+            // Lost members are tried last.
+            self.round.sort_by_key(|heir| is_live(context, &heir.name));
         }
         let heir = self.round.pop();
         if self.round.is_empty() {
@@ -134,11 +142,18 @@ impl Handover {
         mut running: impl Iterator<Item = &'a Comparison>,
     ) -> bool {
         match (self.is_confirmed, self.end <= context.now()) {
-            (true, is_late) => is_late || self.round.is_empty() && running.next().is_none(),
+            (true, is_late) => {
+                is_late
+                    || self.round.is_empty() && !running.any(|comparison| is_live(context, &comparison.peer))
+            }
             (false, true) => running.all(|comparison| comparison.responses == 0),
             (false, false) => self.heirs(context).next().is_none(),
         }
     }
+}
+
+fn is_live(context: &Context, name: &NodeName) -> bool {
+    context.swim.roster().get(name.as_bytes()).is_some_and(|record| record.state.is_live())
 }
 
 /// The end of a wait, which must not make the leave fail.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::handover::Handover;
 use super::join_state::MapLoaded;
 use super::{MapEffect, SharedMap};
 use crate::base::time::Time;
@@ -85,7 +86,9 @@ impl SharedMap {
     /// When the next comparison is to begin.
     fn next_turn(&self, context: &Context) -> Time {
         if self.handover.is_running {
-            return self.handover.due.max(self.free_at(context, self.handover.hurries()));
+            let patience =
+                Handover::end_of_patience(self.comparisons.values()).max(self.free_at(context, true));
+            return self.handover.due.max(self.free_at(context, self.handover.hurries()).min(patience));
         }
         let load = self.load.as_ref().map(|load| load.due.max(self.free_at(context, load.has_source())));
         load.unwrap_or(Time::FAR).min(self.next_repair(context))
