@@ -34,6 +34,7 @@ pub(super) struct Handover {
     lost: BTreeMap<NodeName, Arc<Node>>,
     /// The remaining fields only matter during a leave.
     pub(super) is_running: bool,
+    begun: Time,
     pub(super) due: Time,
     /// The members that this round hasn't tried yet.
     round: Vec<Arc<Node>>,
@@ -75,6 +76,7 @@ impl Handover {
         self.end = self.unconfirmed.map_or(offer_end, |_| Time::FAR);
         (self.is_running, self.is_confirmed, self.due) = (holds_anything, false, Time::ZERO);
         (self.round, self.settled) = Default::default();
+        self.begun = context.now();
     }
 
     pub(super) fn end(&self, now: Time) -> Option<Time> {
@@ -114,8 +116,11 @@ impl Handover {
         let live = roster.iter().filter(|record| record.state.is_live() && record.has_map());
         let lost = self.lost.values().filter(move |node| {
             let record = roster.last_known(node.name.as_bytes()).filter(|record| record.state == State::Dead);
-            // If the others leave too, the whole cluster stops.
-            !self.hurries() && record.is_some_and(|record| context.now().since(record.since) < OUTAGE)
+            record.is_some_and(|record| {
+                // If the others leave too, the whole cluster stops. But this one was a member when the leave began.
+                let is_awaited = !self.hurries() || record.since >= self.begun;
+                is_awaited && context.now().since(record.since) < OUTAGE
+            })
         });
         let all = live.map(|record| &record.node).chain(lost);
         all.filter(|node| node.name != *context.swim.name() && !self.settled.contains(&node.name))
