@@ -181,7 +181,8 @@ impl Load {
         } else if plan.again.is_empty() && !plan.has_gap {
             (LoadState::Whole, Vec::new())
         } else {
-            (LoadState::Loading, plan.again.iter().map(|node| name_hash(&node.name).into()).collect())
+            let named: BTreeSet<_> = plan.again.iter().map(|node| name_hash(&node.name).into()).collect();
+            (LoadState::Loading, named.into_iter().collect())
         }
     }
 
@@ -320,7 +321,9 @@ impl Load {
         }
         // A node that has left responds until it exits.
         if let Some(record) = record.filter(|it| it.state != State::Dead && !self.was_gone(context, name)) {
-            let nodes = if result == Some(&Compared::Early) { &mut plan.again } else { &mut plan.open };
+            // A first pass tries each node once. Nodes that wait for this one may be able to reach it.
+            let was_tried = result == Some(&Compared::Early) || failing_since.is_some();
+            let nodes = if was_tried { &mut plan.again } else { &mut plan.open };
             nodes.push(Arc::clone(&record.node));
             return true;
         }
