@@ -67,7 +67,13 @@ impl MapTable {
     /// Merges an entry that another member sent. `is_live`: the owner of an own entry is a live member.
     pub(super) fn merge(&mut self, now: Time, entry: &MapEntry, is_live: bool) -> EntryFate {
         let received = entry.fields();
-        let old = self.find(entry.id(), &received);
+        let mut old = self.find(entry.id(), &received);
+        // After a suspension, entries arrive before the timer fires.
+        let has_expired = |known: EntryFields<'_>| known.value.is_some() && known.expires <= now;
+        if let Some(expired) = old.take_if(|old| has_expired(old.fields())) {
+            self.age_entry(now, expired);
+            old = self.find(entry.id(), &received);
+        }
         let mut new = received;
         if new.value.is_none() {
             new.expires = new.expires.min(now + self.memory);

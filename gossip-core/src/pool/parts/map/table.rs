@@ -301,11 +301,7 @@ impl MapTable {
         while self.moves_left > 0 {
             self.moves_left -= 1;
             if let Some((_, _, entry)) = self.deadlines.first().filter(|(due, ..)| *due <= now).cloned() {
-                let fields = entry.fields();
-                // A member that has just gone away may have missed this deletion.
-                let is_missed = fields.is_missed || fields.value.is_none() && self.may_be_missed(&fields);
-                let older = EntryFields { is_missed, ..fields }.at(now);
-                self.replace(Some(entry), Some(older));
+                self.age_entry(now, entry);
             } else if let Some(owner) = self.unsettled.first() {
                 self.settle(now, owner.clone());
             } else if let Some((_, owner)) = self.departed.first().filter(|(due, _)| *due <= now) {
@@ -318,6 +314,15 @@ impl MapTable {
                 return;
             }
         }
+    }
+
+    /// Expires or retires an entry whose time has come.
+    pub(super) fn age_entry(&mut self, now: Time, entry: MapEntry) {
+        let fields = entry.fields();
+        // A member that has just gone away may have missed this deletion.
+        let is_missed = fields.is_missed || fields.value.is_none() && self.may_be_missed(&fields);
+        let older = EntryFields { is_missed, ..fields }.at(now);
+        self.replace(Some(entry), Some(older));
     }
 
     /// The only place where entries enter and leave the table. Both have the same id and owner.
