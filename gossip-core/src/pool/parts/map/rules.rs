@@ -142,9 +142,13 @@ impl MapTable {
 /// That write may be the later one: the clock of the first writer may have been ahead.
 fn replaces(now: Time, new: &EntryFields<'_>, known: &EntryFields<'_>) -> bool {
     let yields = |high: &EntryFields<'_>, low: &EntryFields<'_>| {
-        high.kept <= now && low.kept > now + TRAVEL && high.version.start != low.version.start
+        high.kept <= now && low.kept > now && high.version.start != low.version.start
     };
-    if new.version > known.version { !yields(new, known) } else { yields(known, new) }
+    if new.version > known.version {
+        return !yields(new, known);
+    }
+    // A copy of an entry that `known` has replaced outlives it by the time that the copy has travelled.
+    yields(known, new) && new.kept > known.kept + TRAVEL
 }
 
 fn differs(one: &EntryFields<'_>, other: &EntryFields<'_>) -> bool {
