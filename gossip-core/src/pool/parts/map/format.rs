@@ -33,7 +33,8 @@ const BATCH_BYTES: usize = 1 << 20;
 pub(super) enum MapMessage {
     /// The sum of the sender's sums.
     Checksum(u64),
-    /// The receiver merges these, and forwards the new ones to the members in the range.
+    /// The receiver merges these, and forwards the new ones to the members in the range. Without entries, it
+    /// acknowledges a datagram with that range.
     Entries(HashRange, Vec<MapEntry>),
     /// The sender's sums, which begin a comparison.
     Sums(Vec<u64>),

@@ -1,7 +1,7 @@
 //! The shared map: small data that every member holds.
 //!
 //! A write enters the [`table`] and travels at once to the members that take part ([`spreading`]), in datagrams or on
-//! kept [`connections`]. Nothing is numbered or repeated, because members send each other a sum over their maps
+//! kept [`connections`]. Nothing is numbered, because members send each other a sum over their maps
 //! ([`checksums`]). If two differ, a [`comparison`] over TCP ([`streams`]) repairs packet loss and partitions alike. A node
 //! also compares when it joins ([`joining`]) and when it leaves ([`handover`]).
 //!
@@ -38,7 +38,7 @@ use crate::base::time::Time;
 use crate::pool::api::map::MapView;
 use crate::pool::api::map_entry::{EntryFields, MapEntry};
 use crate::pool::api::stats::Stats;
-use crate::pool::context::Context;
+use crate::pool::context::{Context, Share};
 use crate::pool::exchange::ExchangeError;
 use crate::swim::node::Node;
 use burst::WriteBurst;
@@ -63,6 +63,8 @@ pub(crate) struct SharedMap {
     load: Option<Load>,
     /// Datagrams to send. The host takes them after each input.
     outbox: VecDeque<(Arc<Node>, MapMessage)>,
+    /// Entries that members are to forward and haven't acknowledged, with the time at which this node does it instead.
+    unacknowledged: VecDeque<(Time, Share, MapEntry)>,
     burst: WriteBurst,
     kept: KeptConnections,
     /// The comparisons that this node began, and those that it serves.
@@ -116,6 +118,7 @@ impl SharedMap {
             joining: Joining::default(),
             load: None,
             outbox: VecDeque::new(),
+            unacknowledged: VecDeque::new(),
             burst,
             kept: KeptConnections::default(),
             comparisons: BTreeMap::new(),

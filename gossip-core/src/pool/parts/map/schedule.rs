@@ -31,6 +31,7 @@ impl SharedMap {
     pub(crate) fn tick(&mut self, context: &mut Context) {
         self.table.age(context.now());
         self.continue_merging(context);
+        self.bypass_silent_members(context);
         if self.checksums.take_round(context.now()) {
             self.gossip_checksum(context);
         }
@@ -75,8 +76,14 @@ impl SharedMap {
         }
         let merging = self.comparisons.values().any(|running| !running.unmerged.is_empty()).then_some(now);
         let first = next_turn.min(self.kept.advance(context, self.burst.pause(now)));
-        let deadlines =
-            [self.table.next_deadline(), self.checksums.next_round(), self.handover.end(now), merging];
+        let bypass = self.unacknowledged.front().map(|(due, ..)| *due);
+        let deadlines = [
+            self.table.next_deadline(),
+            self.checksums.next_round(),
+            self.handover.end(now),
+            merging,
+            bypass,
+        ];
         let due = deadlines.into_iter().flatten().fold(first, Time::min).max(now + BATCH_PAUSE);
         if due < context.timers.get(Timer::Map).unwrap_or(Time::FAR) {
             context.timers.set(due, Timer::Map);

@@ -2,6 +2,8 @@
 //!
 //! An entry goes by datagram, along the tree of relayed broadcasts, if it fits and no burst is running. Otherwise it
 //! goes over the members' kept [connections](super::connections).
+//!
+//! A member acknowledges a datagram that it is to forward. If it doesn't, the sender forwards the entry in its place.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -25,6 +27,9 @@ use crate::wire::message::MessageType;
 
 /// Datagrams that forwarding may cause for one input: eight entries, each for eight members.
 const OUTBOX_MAX: usize = 64;
+
+/// The most datagrams that wait for an acknowledgement. Comparisons make up for the others.
+const UNACKNOWLEDGED_MAX: usize = 64;
 
 /// A writer sends to so many members itself. In a larger pool they forward long entries, and the other members fetch a
 /// burst from them.
@@ -69,6 +74,10 @@ impl SharedMap {
         for _ in 0..CONNECTIONS_MAX {
             let Some(Share { to, range }) = shares.pop_front() else { return };
             if fits(context, entry) {
+                if !range.is_empty() && self.unacknowledged.len() < UNACKNOWLEDGED_MAX {
+                    let due = context.now() + self.burst.pace.period() / 4;
+                    self.unacknowledged.push_back((due, Share { to: Arc::clone(&to), range }, entry.clone()));
+                }
                 self.outbox.push_back((to, MapMessage::Entries(range, vec![entry.clone()])));
             } else if !self.kept.add(context, Share { to, range }, entry) {
                 // The members in its range must not wait for it.
@@ -78,10 +87,35 @@ impl SharedMap {
         context.stats.map_deferred += shares.len() as u64;
     }
 
+    /// Sends entries into the ranges of the members that haven't acknowledged them in time.
+    pub(super) fn bypass_silent_members(&mut self, context: &mut Context) {
+        while self.outbox.len() < OUTBOX_MAX
+            && self.unacknowledged.front().is_some_and(|(due, ..)| *due <= context.now())
+            && let Some((_, silent, entry)) = self.unacknowledged.pop_front()
+        {
+            context.peers.refresh(context.now(), &context.swim);
+            let shares = context.peers.with_map().share_range(silent.range, entry.writer());
+            self.forward(context, shares, &entry);
+        }
+    }
+
     pub(crate) fn on_datagram(&mut self, context: &mut Context, from: SocketAddr, bytes: &[u8]) {
         match MapMessage::decode(context.now(), context.swim.name(), bytes) {
+            Some(MapMessage::Entries(range, entries)) if entries.is_empty() => {
+                if let Some(place) = self.unacknowledged.iter().position(|(_, share, _)| share.range == range)
+                {
+                    self.unacknowledged.remove(place);
+                }
+            }
             Some(_) if context.swim.has_left() => {}
-            Some(MapMessage::Entries(range, entries)) => self.on_entries(context, range, &entries),
+            Some(MapMessage::Entries(range, entries)) => {
+                self.on_entries(context, range, &entries);
+                if !range.is_empty()
+                    && let Some((sender, _)) = context.peer_at(from)
+                {
+                    self.outbox.push_back((Arc::clone(sender), MapMessage::Entries(range, Vec::new())));
+                }
+            }
             Some(MapMessage::Checksum(checksum)) => self.on_checksum(context, from, checksum),
             _ => {
                 context.stats.map_invalid += 1;
