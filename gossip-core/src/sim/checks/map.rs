@@ -32,37 +32,53 @@ pub(crate) struct MapObserver {
 
 /// The shared entries with a time to live that any host of a pool has had.
 #[derive(Debug, Default)]
-pub(crate) struct Expiries(BTreeMap<(MapEntry, EntryVersion), Expiry>);
+pub(crate) struct Expiries {
+    entries: BTreeMap<(MapEntry, EntryVersion), Expiry>,
+    /// The last stall of a host that passes entries on without events: it is loading the map, or has no observer.
+    unobserved_stall: Option<Time>,
+}
 
 #[derive(Debug, Clone, Copy)]
 struct Expiry {
     first_seen: Time,
     /// The earliest of all copies, which is the writer's.
     at: Time,
+    /// The latest of the copies that stalled hosts have received, and may have passed on.
+    delayed: Time,
 }
 
 impl Expiries {
-    fn note(&mut self, now: Time, entry: &MapEntry) {
+    /// A host has this copy. `stalled_until` is the last time at which data from or to that host was delayed.
+    pub(crate) fn note(&mut self, now: Time, entry: &MapEntry, stalled_until: Option<Time>) {
         if let Some(at) = entry.expires().filter(|_| !entry.is_own()) {
-            let known =
-                self.0.entry((entry.clone(), version(entry))).or_insert(Expiry { first_seen: now, at });
+            let first = Expiry { first_seen: now, at, delayed: at };
+            let known = self.entries.entry((entry.clone(), version(entry))).or_insert(first);
             known.at = known.at.min(at);
+            if stalled_until >= Some(known.first_seen) {
+                known.delayed = known.delayed.max(at);
+            }
         }
     }
 
+    pub(crate) fn note_unobserved(&mut self, stalled_until: Option<Time>) {
+        self.unobserved_stall = self.unobserved_stall.max(stalled_until);
+    }
+
     fn expired(&self, now: Time, entry: &MapEntry) -> Option<Expiry> {
-        self.0.get(&(entry.clone(), version(entry))).copied().filter(|expiry| expiry.at <= now)
+        self.entries.get(&(entry.clone(), version(entry))).copied().filter(|expiry| expiry.at <= now)
     }
 
     /// Whether `entry` may appear although `gone`, which has the same or a higher version, has disappeared.
-    fn allow(&self, now: Time, entry: &MapEntry, gone: &MapEntry, stalled_until: Option<Time>) -> bool {
+    fn allow(&self, now: Time, entry: &MapEntry, gone: &MapEntry) -> bool {
         // map.md: "their clocks decide, and all members keep the same value until it expires"
         if version(entry).start != version(gone).start && self.expired(now, gone).is_some() {
             return true;
         }
         // map.md: "If a member was suspended or a connection stalled, an expired entry can appear again"
         self.expired(now, entry).is_some_and(|expiry| {
-            stalled_until >= Some(expiry.first_seen) || entry.expires() <= Some(expiry.at + TRAVEL)
+            // map.md: "for the rest of its time to live as it was when the delay began"
+            entry.expires() <= Some(expiry.delayed + TRAVEL)
+                || self.unobserved_stall >= Some(expiry.first_seen)
         })
     }
 }
@@ -72,7 +88,7 @@ impl MapObserver {
         self.changes.push(change.clone());
     }
 
-    /// `stalled_until` is the last time at which data was delayed anywhere in the world.
+    /// `stalled_until` is the last time at which data from or to this host was delayed.
     pub(crate) fn check(
         &mut self,
         now: Time,
@@ -81,13 +97,16 @@ impl MapObserver {
         expiries: &mut Expiries,
     ) -> Result<(), String> {
         let Ok(map) = machine.map() else { return Ok(()) };
+        if self.mirror.is_none() {
+            expiries.note_unobserved(stalled_until);
+        }
         for change in std::mem::take(&mut self.changes) {
             match change {
                 MapChange::Written(entry) => {
-                    expiries.note(now, &entry);
+                    expiries.note(now, &entry, stalled_until);
                     if let Some((gone, since)) = self.on_written(&entry)?
                         && is_remembered(machine, now.since(since))
-                        && !expiries.allow(now, &entry, &gone, stalled_until)
+                        && !expiries.allow(now, &entry, &gone)
                     {
                         return Err(format!("{entry:?} appears after {gone:?} has disappeared"));
                     }
@@ -95,7 +114,7 @@ impl MapObserver {
                 MapChange::Removed(entry) => self.on_removed(now, entry)?,
                 MapChange::Reload => {
                     // The map already shows the changes that follow.
-                    map.entries("").for_each(|entry| expiries.note(now, entry));
+                    map.entries("").for_each(|entry| expiries.note(now, entry, stalled_until));
                     self.mirror = Some(map.entries("").cloned().collect());
                     break;
                 }
@@ -176,18 +195,32 @@ mod tests {
         EntryFields { expires: at(expires), kept: at(expires), ..fields }.at(Time::ZERO)
     }
 
+    /// The writer's copy expires after 20 s. Another host, whose last stall ended at `stall`, has it five seconds late.
+    fn with_late_copy(stall: Option<u64>) -> Expiries {
+        let mut expiries = Expiries::default();
+        expiries.note(at(10), &copy(20), None);
+        expiries.note(at(15), &copy(25), stall.map(at));
+        expiries
+    }
+
     #[test]
     fn an_entry_may_return_only_after_its_expiry_and_a_stall() {
-        let mut expiries = Expiries::default();
-        // The writer's copy, and one that was delayed for five seconds.
-        expiries.note(at(10), &copy(20));
-        expiries.note(at(15), &copy(25));
-        let may_return =
-            |now, stall: Option<u64>| expiries.allow(at(now), &copy(28), &copy(25), stall.map(at));
+        let may_return = |now, stall| with_late_copy(stall).allow(at(now), &copy(25), &copy(20));
 
-        assert!(may_return(21, Some(18)));
-        assert!(!may_return(19, Some(18)));
+        assert!(may_return(21, Some(15)));
+        assert!(!may_return(19, Some(15)));
         assert!(!may_return(21, Some(9)));
         assert!(!may_return(21, None));
+    }
+
+    #[test]
+    fn a_stall_excuses_only_the_delay_of_the_stalled_host() {
+        let mut expiries = with_late_copy(Some(15));
+
+        expiries.note(at(21), &copy(28), None);
+        assert!(!expiries.allow(at(21), &copy(28), &copy(20)));
+
+        expiries.note_unobserved(Some(at(18)));
+        assert!(expiries.allow(at(21), &copy(28), &copy(20)));
     }
 }

@@ -23,6 +23,8 @@ impl Host {
         if self.observer.is_some() {
             let result = self.map_observer.check(now, machine, stalled_until, &mut truth.expiries);
             result.map_err(|what| format!("in its map, {what}"))?;
+        } else if machine.map().is_ok() {
+            truth.expiries.note_unobserved(stalled_until);
         }
         if self.checked_version.replace(machine.version()) == Some(machine.version()) {
             return Ok(());

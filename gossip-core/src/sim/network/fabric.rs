@@ -112,8 +112,8 @@ pub(crate) struct Fabric {
     pub(crate) now: Time,
     pub(crate) fingerprint: Fingerprint,
     pub(crate) events: u64,
-    /// Until when data was last held up: by a suspended host, a retransmission or a very slow link.
-    pub(crate) stalled_until: Option<Time>,
+    /// By computer: until when its data was last held up, by a suspension, a retransmission or a very slow link.
+    stalls: Vec<Option<Time>>,
     /// The watches of each process, by its computer.
     pub(crate) watches: BTreeMap<HostId, WatchTable>,
     pub(crate) traffic: Vec<HostTraffic>,
@@ -152,6 +152,7 @@ impl Fabric {
         let number = self.links.len() as u64;
         self.links.push(Link::new(random::child(self.seed, SeedPurpose::Link, number, 0)));
         self.traffic.push(HostTraffic::default());
+        self.stalls.push(None);
         self.ports.add_host(beside);
     }
 
@@ -221,14 +222,31 @@ impl Fabric {
     pub(crate) fn fate(&mut self, packet: &Packet<'_>) -> Option<Duration> {
         let delay = self.delay(packet)?;
         if delay > STALL {
-            self.note_stall(delay);
+            self.note_stall([packet.from, packet.to], delay);
         }
         Some(delay)
     }
 
-    /// Data is held up for `time` from now.
-    pub(crate) fn note_stall(&mut self, time: Duration) {
-        self.stalled_until = self.stalled_until.max(Some(self.now + time));
+    /// Data of these hosts is held up for `time` from now.
+    pub(crate) fn note_stall(&mut self, hosts: impl IntoIterator<Item = HostId>, time: Duration) {
+        for host in hosts {
+            let until = &mut self.stalls[self.ports.computer(host).index()];
+            *until = Some(self.now + time).max(*until);
+        }
+    }
+
+    /// A suspension ends. It has held up the host's input, and the first message of each connection that it has opened.
+    pub(crate) fn note_suspension(&mut self, host: HostId) {
+        let computer = self.ports.computer(host);
+        let ends = self.streams.values().map(|stream| stream.ends.each_ref().map(|end| end.host));
+        let opened = ends.filter(|[dialer, _]| self.ports.computer(*dialer) == computer);
+        let hosts: Vec<_> = opened.map(|[_, acceptor]| acceptor).chain([host]).collect();
+        self.note_stall(hosts, Duration::ZERO);
+    }
+
+    /// Until when data from or to this host was last held up.
+    pub(crate) fn stalled_until(&self, host: HostId) -> Option<Time> {
+        self.stalls[self.ports.computer(host).index()]
     }
 
     fn delay(&mut self, packet: &Packet<'_>) -> Option<Duration> {
@@ -287,6 +305,18 @@ mod tests {
         assert_eq!(arrivals(&mut fabric), 1);
         assert_eq!(fabric.now, Time::ZERO + Duration::from_secs(3));
         assert_eq!(fabric.traffic[0].dropped, 1);
+    }
+
+    #[test]
+    fn a_slow_packet_stalls_only_its_two_hosts() {
+        let (mut fabric, [a, b], [from, to]) = Fabric::of_two();
+        fabric.add_host(None);
+        let _slow = fabric.install(|_: &Packet<'_>| PacketFate::Deliver(STALL * 2));
+
+        fabric.send(a, from, to, vec![1]);
+
+        let until = Some(Time::ZERO + STALL * 2);
+        assert_eq!([a, b, HostId::new(2)].map(|host| fabric.stalled_until(host)), [until, until, None]);
     }
 
     #[test]

@@ -256,7 +256,8 @@ impl Fabric {
     pub(crate) fn resend(&mut self, id: StreamId, from: Side) {
         if let Some(stream) = self.streams.get_mut(&id) {
             stream.ways[from as usize].resending = false;
-            self.note_stall(Duration::ZERO);
+            let hosts = stream.ends.each_ref().map(|end| end.host);
+            self.note_stall(hosts, Duration::ZERO);
             self.pump(id, from);
         }
     }

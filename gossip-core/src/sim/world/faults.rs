@@ -154,7 +154,7 @@ impl World {
     /// Resumes a frozen host. It handles the queued inputs, and then the timers that are due.
     pub fn resume(&mut self, host: HostId) {
         if self.is_paused(host) {
-            self.fabric.note_stall(Duration::ZERO);
+            self.fabric.note_suspension(host);
         }
         for host in self.process(host) {
             self.hosts[host.index()].resume(&mut self.fabric);

@@ -329,7 +329,7 @@ impl World {
         let now = self.fabric.now;
         let host = &mut self.hosts[id.index()];
         let truth = self.ledgers.entry(host.pool_id()).or_default();
-        if let Err(what) = host.check(now, self.fabric.stalled_until, truth) {
+        if let Err(what) = host.check(now, self.fabric.stalled_until(id), truth) {
             let what = format!("{}: {what}", host.identity.name);
             self.fail(&what);
         }
