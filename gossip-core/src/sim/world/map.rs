@@ -15,7 +15,13 @@ impl World {
     /// Writes an entry of the shared map.
     pub fn put(&mut self, host: HostId, key: &str, value: &[u8], put: Put) -> Result<(), CommandError> {
         let clock = self.clock(host);
-        self.command(host, |machine, now| machine.write_entry(now, clock, key, Some(value), put)).map(drop)
+        self.command(host, |machine, now| machine.write_entry(now, clock, key, Some(value), put))?;
+        // A write before the host's first event has no event of its own.
+        if let Some(entry) = self.machine(host).map()?.get(key).filter(|_| !put.own).cloned() {
+            let truth = self.ledgers.entry(self.hosts[host.index()].pool_id()).or_default();
+            truth.expiries.note(self.fabric.now, &entry, None);
+        }
+        Ok(())
     }
 
     /// Deletes a shared or an own entry, and returns whether it existed.
