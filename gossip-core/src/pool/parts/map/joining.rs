@@ -133,13 +133,23 @@ impl SharedMap {
                 || self.joining.seeds.awaits_lookup(context)
                 || context.streams.values().any(|stream| stream.purpose == Purpose::Join)
         };
+        // A node that reconnects by itself has a map to offer. Its attempts must not delay the joins of others.
+        let is_reload = self.joining.loaded != MapLoaded::No
+            && self.view().is_first_event_sent()
+            && !context.tasks.has(TaskKind::Join);
+        let reload = self.load.as_ref().filter(|_| is_reload);
+        let named = reload.map(|load| load.named(context)).unwrap_or_default();
         let load_state = match (&self.load, self.joining.loaded) {
             _ if context.swim.has_left() => LoadState::Leaving,
             _ if self.overflow.is_some() => LoadState::Full,
-            _ if self.joining.met.is_none_or(|met| now < met + SEEDS_WAIT) && awaits_seeds() => {
+            _ if !is_reload
+                && self.joining.met.is_none_or(|met| now < met + SEEDS_WAIT)
+                && awaits_seeds() =>
+            {
                 LoadState::Joining
             }
-            (Some(load), _) => return load.load_state(context, &self.table),
+            (Some(load), _) if !is_reload => return load.load_state(context, &self.table),
+            _ if !named.is_empty() => return (LoadState::Loading, named),
             // If no member with more appears, this part is all that is left.
             (_, MapLoaded::Partly(at)) if now.since(at) < context.config.tcp_timeout * 3 => {
                 LoadState::Loading

@@ -88,6 +88,13 @@ struct LoadPlan {
     has_gap: bool,
 }
 
+impl LoadPlan {
+    fn named(&self) -> Vec<u64> {
+        let hashes = self.open.iter().chain(&self.again).map(|node| name_hash(&node.name).into());
+        hashes.collect::<BTreeSet<_>>().into_iter().collect()
+    }
+}
+
 pub(super) enum LoadStep {
     Compare(Arc<Node>),
     /// This node lists the seed as dead or left. Another push/pull carries the refutations.
@@ -181,9 +188,13 @@ impl Load {
         } else if plan.again.is_empty() && !plan.has_gap {
             (LoadState::Whole, Vec::new())
         } else {
-            let named: BTreeSet<_> = plan.again.iter().map(|node| name_hash(&node.name).into()).collect();
-            (LoadState::Loading, named.into_iter().collect())
+            (LoadState::Loading, plan.named())
         }
+    }
+
+    /// The hashes of the members that have yet to supply the map.
+    pub(super) fn named(&self, context: &Context) -> Vec<u64> {
+        self.plan(context).named()
     }
 
     /// The next step. `is_running`: whether a comparison with this node is under way.
