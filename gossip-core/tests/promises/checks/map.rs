@@ -13,7 +13,7 @@ use crate::run::Run;
 use crate::table::Promise;
 
 /// More writes of one process than this in a second count as bulk writes.
-const BULK: usize = 16;
+pub const BULK: usize = 16;
 
 /// Writes an entry, or deletes a shared one.
 pub fn write(run: &mut Run, pid: Pid, key: String, put: Option<Put>) {

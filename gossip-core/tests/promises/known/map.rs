@@ -1,7 +1,9 @@
 //! Known failures of the map.
 
 use super::KnownFailure;
+use crate::checks::map::BULK;
 use crate::checks::writes::Write;
+use crate::manual::millis;
 use crate::process::Pid;
 use crate::run::Run;
 use crate::scenarios;
@@ -9,14 +11,17 @@ use crate::table::Promise;
 
 pub const FAILURES: &[KnownFailure] = &[
     KnownFailure {
-        cause: "in a large pool, writes and repairs also go to a majority that has just failed",
-        scenario: scenarios::map::most_members_fail_just_before_a_write,
+        cause: "in a large pool, long writes, bursts and repairs also go to a majority that has just failed",
+        scenario: scenarios::map::most_members_fail_just_before_a_long_write,
         promises: &[Promise::WritesSpread],
         explains: |run, concerned| {
             let writer = &run.processes[concerned[1]];
             let since = run.now() - run.limits.detection(20);
             let failed = writer.met.iter().filter(|&&member| run.processes[member].has_failed_since(since));
-            writer.met.len() > 8 && failed.count() > run.staying().len()
+            let recent = run.writes.all.iter().rev().take_while(|write| write.at >= since);
+            let recent: Vec<_> = recent.filter(|write| write.writer == concerned[1]).collect();
+            let needs_tcp = recent.len() > BULK || recent.iter().any(|write| write.is_large);
+            writer.met.len() > 16 && needs_tcp && failed.count() > run.staying().len()
         },
     },
     KnownFailure {
@@ -36,11 +41,15 @@ pub const FAILURES: &[KnownFailure] = &[
 ];
 
 /// Whether `pid` lacks a write that was made after the expiry of an entry which its writer never had, and whose stamp
-/// was still in the writer's future.
+/// was still in the writer's future. That entry may have replaced a third one, or has expired at nearly the same time.
 fn lacks_outranked_write(run: &Run, pid: Pid, writer: Pid) -> bool {
     let is_outranked = |write: &Write| {
-        run.writes.by_slot[&write.slot].iter().map(|&id| &run.writes.all[id]).any(|old| {
+        let ids = &run.writes.by_slot[&write.slot];
+        ids.iter().map(|&id| &run.writes.all[id]).any(|old| {
+            let is_close =
+                old.expires.zip(write.expires).is_some_and(|(old, new)| new.since(old) < millis(1100));
             old.expires.is_some_and(|expires| expires < write.at)
+                && (ids.len() > 2 || is_close)
                 && old.clock > write.clock
                 && old.holders.get(&writer).is_none_or(|&received| received > write.at)
         })

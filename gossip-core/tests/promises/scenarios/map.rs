@@ -14,6 +14,8 @@ use crate::run::Run;
 
 scenarios![
     most_members_fail_just_before_a_write,
+    most_members_fail_just_before_a_long_write,
+    a_member_that_passes_writes_on_leaves_during_an_outage: 12,
     all_seeds_are_down,
     a_reader_outlives_its_peer,
     a_node_joins_during_numbered_writes,
@@ -21,20 +23,55 @@ scenarios![
     a_write_is_lost_while_its_writer_loads_the_map,
     a_write_is_lost_while_its_reader_loads_the_map,
     a_join_brings_own_entries_of_a_silent_member,
+    a_short_lived_write_follows_an_expired_entry_from_a_fast_clock,
+    an_entry_from_a_fast_clock_expires_while_its_writer_is_suspended,
+    a_write_before_the_first_event_waits_for_a_suspended_member,
+    a_seed_loads_from_a_member_that_it_cannot_reach: 40,
+    all_leave_while_one_member_is_suspended,
+    a_writer_leaves_while_most_members_are_silent,
 ];
 
 fn with_map() -> Mix {
     Mix { has_map: true, ..Mix::plain() }
 }
 
-pub fn most_members_fail_just_before_a_write(run: &mut Run) {
-    let [writer, _, rest @ ..] = settle::<24>(run, with_map());
+fn expiring(ttl: Duration) -> Option<Put> {
+    Some(Put { own: false, ttl: Some(ttl) })
+}
+
+/// Sets the clock of one process an hour ahead.
+fn advance_clock(run: &mut Run, pid: Pid) {
+    run.mix.clock_error = secs(3600);
+    run.world.set_clock_error(run.processes[pid].host, 3_600_000_000);
+}
+
+fn most_members_fail_just_before_a_write(run: &mut Run) {
+    write_after_most_members_have_failed(run, with_map());
+}
+
+pub fn most_members_fail_just_before_a_long_write(run: &mut Run) {
+    write_after_most_members_have_failed(run, Mix { has_large_values: true, ..with_map() });
+}
+
+fn write_after_most_members_have_failed(run: &mut Run, mix: Mix) {
+    let [writer, _, rest @ ..] = settle::<24>(run, mix);
     for pid in rest {
         run.stop(pid, Ending::Silence);
     }
     for _ in 0..4 {
         map::write(run, writer, "flag".to_owned(), Some(Put::default()));
         run.pass(secs(2));
+    }
+}
+
+fn a_member_that_passes_writes_on_leaves_during_an_outage(run: &mut Run) {
+    let [writer, leaver, ..] = settle::<12>(run, with_map());
+    run.outage(leaver, secs(4));
+    run.leave(leaver, |_| {});
+    run.pass(secs(2));
+    for _ in 0..10 {
+        run.pass(millis(150));
+        map::write(run, writer, "flag".to_owned(), Some(Put::default()));
     }
 }
 
@@ -60,11 +97,10 @@ fn a_node_joins_during_numbered_writes(run: &mut Run) {
 
 pub fn an_expired_entry_from_a_fast_clock_meets_a_later_write(run: &mut Run) {
     let [fast, other] = settle(run, with_map());
-    run.mix.clock_error = secs(3600);
-    run.world.set_clock_error(run.processes[fast].host, 3_600_000_000);
+    advance_clock(run, fast);
     run.outage(other, secs(4));
     map::write(run, fast, "key".to_owned(), Some(Put::default()));
-    map::write(run, fast, "key".to_owned(), Some(Put { own: false, ttl: Some(millis(500)) }));
+    map::write(run, fast, "key".to_owned(), expiring(millis(500)));
     run.pass(secs(2));
     map::write(run, other, "key".to_owned(), Some(Put::default()));
 }
@@ -101,4 +137,66 @@ fn a_join_brings_own_entries_of_a_silent_member(run: &mut Run) {
     run.pass(secs(1));
     run.outage(owner, secs(4));
     start_another(run);
+}
+
+fn a_short_lived_write_follows_an_expired_entry_from_a_fast_clock(run: &mut Run) {
+    // The silent seed keeps both nodes joining, so neither offers its retired tombstones.
+    run.mix = Mix { size: 1, has_silent_seed: true, ..with_map() };
+    run.start_pool(Duration::ZERO);
+    run.pass(millis(1));
+    let fast = run.staying()[0];
+    advance_clock(run, fast);
+    map::write(run, fast, "key".to_owned(), expiring(millis(100)));
+    run.pass(millis(1200));
+    let other = start_another(run);
+    run.world.set_clock_error(run.processes[other].host, 0);
+    run.pass(millis(100));
+    map::write(run, other, "key".to_owned(), expiring(millis(900)));
+}
+
+fn an_entry_from_a_fast_clock_expires_while_its_writer_is_suspended(run: &mut Run) {
+    let [fast, other] = settle(run, with_map());
+    advance_clock(run, fast);
+    run.lose_datagrams(fast, other, millis(1));
+    map::write(run, fast, "key".to_owned(), expiring(secs(1)));
+    run.pause(fast, secs(3));
+    run.pass(secs(2));
+    map::write(run, other, "key".to_owned(), expiring(secs(5)));
+}
+
+fn a_write_before_the_first_event_waits_for_a_suspended_member(run: &mut Run) {
+    let [member] = settle(run, Mix { has_silent_seed: true, ..with_map() });
+    let writer = start_another(run);
+    run.pass(millis(200));
+    // By then the writer has forgotten both entries.
+    run.pause(member, secs(140));
+    map::write(run, writer, "key".to_owned(), expiring(millis(900)));
+    run.pass(secs(10));
+    map::write(run, writer, "key".to_owned(), expiring(millis(900)));
+}
+
+/// The seed is isolated, and learns of the other members from a node that has left. That node then joins again.
+fn a_seed_loads_from_a_member_that_it_cannot_reach(run: &mut Run) {
+    let [joiner, seed, other] = settle(run, with_map());
+    run.leave(joiner, |_| {});
+    run.pass(secs(1));
+    run.partition(&[seed], &[other], secs(50));
+    let wait = secs(20) + run.rng.up_to(secs(15));
+    run.after(wait, move |run| run.rejoin(joiner));
+}
+
+fn all_leave_while_one_member_is_suspended(run: &mut Run) {
+    let [suspended, leavers @ ..] = settle::<3>(run, with_map());
+    run.pause(suspended, secs(15));
+    for pid in leavers {
+        map::write(run, pid, format!("last{pid}"), Some(Put::default()));
+        run.leave(pid, move |run| run.stop(pid, Ending::Kill));
+    }
+}
+
+fn a_writer_leaves_while_most_members_are_silent(run: &mut Run) {
+    let [writer, _, silent @ ..] = settle::<8>(run, with_map());
+    run.partition(&[writer], &silent, secs(6));
+    map::write(run, writer, "last".to_owned(), Some(Put::default()));
+    run.leave(writer, |_| {});
 }
