@@ -51,8 +51,10 @@ impl Admission {
     /// A join of this node has brought a state, which is merged.
     pub(crate) fn on_merged(&mut self, context: &Context, task: TaskId, addr: SocketAddr) {
         let until = context.now() + context.config.query_timeout;
-        // The old address gets four pings, and the new one responds to the first.
-        let moves_until = context.now() + context.config.probe_timeout * 5;
+        // The old address gets four pings, and the new one responds to the first. A check that begins later isn't about a
+        // member of this state.
+        let pings = if context.swim.checks_former_member() { 5 } else { 0 };
+        let moves_until = context.now() + context.config.probe_timeout * pings;
         self.arrivals.push(Arrival {
             task,
             addr,

@@ -13,7 +13,7 @@ use crate::pool::api::action::Outcome;
 use crate::pool::context::{Context, TaskKind, Timer};
 use crate::pool::exchange::ExchangeError;
 
-/// Addresses of one join that are tried at a time, not counting those that are overdue.
+/// Addresses of one join that are tried at a time, not counting those that have responded or are overdue.
 const PARALLEL: usize = 8;
 
 /// After this time a seed is overdue. If another member has responded, the join gives it up. Otherwise the join keeps
@@ -45,7 +45,7 @@ impl PushPull {
     /// Tries the next addresses of a join, or ends it.
     fn join_on(&mut self, context: &mut Context, id: TaskId) {
         while let Some(join) = self.joins.get_mut(&id)
-            && join.running.len() < PARALLEL + join.overdue
+            && join.running.len() < PARALLEL + join.merged.len() + join.overdue
         {
             let Some(target) = join.waiting.pop_front() else {
                 if join.running.is_empty() && !join.pause(context, id) {
@@ -62,12 +62,14 @@ impl PushPull {
     }
 
     /// The join has merged the state of another node, so the remaining seeds get only a little more time.
-    pub(super) fn on_member_responded(&mut self, context: &mut Context, id: TaskId) {
-        if let Some(join) = self.joins.get_mut(&id)
-            && !join.has_member
-        {
-            join.has_member = true;
+    pub(super) fn on_member_responded(&mut self, context: &mut Context, id: TaskId, seed: SocketAddr) {
+        let Some(join) = self.joins.get_mut(&id) else { return };
+        if !std::mem::replace(&mut join.has_member, true) {
             context.timers.set(context.now() + PATIENCE, Timer::JoinAgain(id));
+        }
+        if join.running.iter().any(|running| running.addr == seed) {
+            join.merged.push(seed);
+            self.join_on(context, id);
         }
     }
 
@@ -190,6 +192,7 @@ impl Join {
     /// Removes the address from those that are being tried.
     fn take(&mut self, addr: SocketAddr) -> Option<Target> {
         let place = self.running.iter().position(|running| running.addr == addr)?;
+        self.merged.retain(|merged| *merged != addr);
         Some(self.running.swap_remove(place))
     }
 

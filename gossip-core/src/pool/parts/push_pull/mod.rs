@@ -66,6 +66,8 @@ struct OwnPushPull {
 struct Join {
     waiting: VecDeque<Target>,
     running: Vec<Target>,
+    /// Those of `running` whose state has been merged. The join still waits for their members, or for the map.
+    merged: Vec<SocketAddr>,
     /// Closed the connection silently. They are in the report, too.
     silent: Vec<Target>,
     pauses: u32,
@@ -324,7 +326,7 @@ impl PushPull {
             if let Some((task, seed)) = merge.join
                 && !has_own_name(context, &merge.state)
             {
-                self.on_member_responded(context, task);
+                self.on_member_responded(context, task, seed);
                 context.swim.announce_to_seed(seed);
             }
             Some(merge)
