@@ -102,7 +102,10 @@ impl Machine {
             Message::Suspect(_) | Message::Alive(_) | Message::Dead(_) | Message::Crashed(..)
                 if self.doctor.ignores(now, from) => {}
             Message::Suspect(suspect) => context.swim.on_suspect_from(now, from, &suspect),
-            Message::Alive(alive) => self.admission.on_datagram(context, from, alive),
+            Message::Alive(alive) => {
+                context.swim.greet_if_unknown(now, from, &alive);
+                self.admission.on_datagram(context, from, alive);
+            }
             Message::Dead(dead) => {
                 self.admission.on_gone(context, &dead.node, dead.incarnation, dead.node == dead.from);
                 context.swim.handle_gone(now, Some(from), &dead);

@@ -1,7 +1,10 @@
 //! Announces this node, and refutes wrong updates about it.
 
+use std::net::SocketAddr;
+
 use tracing::debug;
 
+use crate::base::addr::WireIp;
 use crate::base::ids::TaskId;
 use crate::base::time::Time;
 use crate::swim::effect::Body;
@@ -49,6 +52,27 @@ impl Swim {
             for member in self.pick(GREETED_MAX, |record| record.state.is_live()) {
                 self.post_to(&member, Body::Return(member.name.clone()));
             }
+        }
+    }
+
+    /// An unknown node that gossips its own announcement becomes a member without a ping. It may have meant the gossip for
+    /// this node's predecessor, so it gets the same greeting as all other members.
+    pub(crate) fn greet_if_unknown(&mut self, now: Time, from: SocketAddr, alive: &Alive<'_>) {
+        let is_unknown = alive.start != 0
+            && alive.port == from.port()
+            && WireIp::from_bytes(blob_bytes(&alive.addr)).is_some_and(|ip| ip.ip() == from.ip())
+            && self.roster.get(&alive.node).is_none();
+        if is_unknown
+            && self.tuning.guards.verify_reports
+            && !self.awaits_answer(from)
+            && self.is_possible(alive)
+        {
+            let is_open = matches!(self.pings.get(self.own.greeting), Some(PingFor::Contact));
+            if !is_open {
+                self.own.greeting = self.expect_ack(PingFor::Contact, Some(now + self.tuning.probe_timeout));
+            }
+            let seq = self.own.greeting;
+            self.post(from, false, Body::Greeting { seq, node: alive.node.as_ref().into() });
         }
     }
 

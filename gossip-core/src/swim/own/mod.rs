@@ -14,6 +14,8 @@ pub(super) struct Presence {
     /// The highest incarnation this node has given itself.
     incarnation: u32,
     has_left: bool,
+    /// The number of the latest pings to unknown nodes. They share it, so that a flood can't fill the table of pings.
+    greeting: u32,
     /// Nodes that have not been notified of the leave. The live members are at the end, and are notified first.
     unaware: Vec<Arc<Node>>,
     /// Every member has acknowledged the leave, or doesn't respond.

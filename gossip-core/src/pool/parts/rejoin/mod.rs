@@ -188,11 +188,13 @@ impl Rejoin {
         }
         let missing_seeds = self.seeds.missing(context);
         let lacks_added = self.seeds.lacks_added(&missing_seeds);
-        let missing = missing_seeds.len() + self.seeds.unresolved() + usize::from(self.turns == 1);
+        let missing = missing_seeds.len() + self.seeds.unresolved();
         // At least three of all nodes take each turn, so that it never depends on one.
         let wanted = missing.max(3);
-        let takes_turn = is_only_member || self.rng.chance(wanted as f64 / live as f64);
-        let resolves = takes_turn && (missing > 0 || is_only_member)
+        // Gossip for a predecessor may bring members before the first turn, but not all of them.
+        let must_join = is_only_member || self.turns == 1;
+        let takes_turn = must_join || self.rng.chance(wanted as f64 / live as f64);
+        let resolves = takes_turn && (missing > 0 || must_join)
             || lacks_added
             || self.seeds.has_changed()
             || is_quiet_turn;
