@@ -50,8 +50,8 @@ pub enum Body {
     Dead { node: NodeName, incarnation: u32 },
     /// The report that the process of `node` has ended, without broadcasts.
     Crashed { node: NodeName, incarnation: u32, start: u64 },
-    /// A ping and the message that its receiver was declared dead, without broadcasts.
-    WasDead { seq: u32, node: NodeName, incarnation: u32 },
+    /// A ping and the message that its receiver was declared dead, without broadcasts. `start` is 0 if unknown.
+    WasDead { seq: u32, node: NodeName, incarnation: u32, start: u64 },
     /// A ping and the message that `forgotten` has left, without broadcasts, so that both fit.
     Forget { seq: u32, forgotten: NodeName, incarnation: u32 },
     /// Asks a member to ping `node`. If `nack` is set, the member also reports a failure.

@@ -117,6 +117,7 @@ impl Machine {
                 if let Some(crashes) = &mut self.crashes {
                     crashes.on_report(context, &dead, start);
                 }
+                context.swim.note_dead_process(&dead, start);
                 // The usual rules apply too, in case the check comes to no conclusion.
                 self.on_message(now, received, from, Message::Dead(dead));
             }

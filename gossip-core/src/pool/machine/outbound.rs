@@ -184,12 +184,9 @@ impl Machine {
                 let dead = Dead { incarnation: *incarnation, node: node.as_bytes().into(), from: own() };
                 say(Message::Crashed(dead, *start));
             }
-            Body::WasDead { seq, node, incarnation } => {
-                say(Message::Dead(Dead {
-                    incarnation: *incarnation,
-                    node: node.as_bytes().into(),
-                    from: own(),
-                }));
+            Body::WasDead { seq, node, incarnation, start } => {
+                let dead = Dead { incarnation: *incarnation, node: node.as_bytes().into(), from: own() };
+                say(if *start == 0 { Message::Dead(dead) } else { Message::Crashed(dead, *start) });
                 say(ping(*seq, node.as_bytes().into()));
             }
             Body::Forget { seq, forgotten, incarnation } => {

@@ -1,7 +1,8 @@
 //! Lets a node know that it was declared dead while it kept running, because others may have taken over its work.
 //!
 //! The node usually receives the message of its death. After a long absence it doesn't, so each member that lists it
-//! again sends it that message, until it is acknowledged.
+//! again sends it that message, until it is acknowledged. The message has the start number of the process if the member
+//! knows it. Without that number, a new member can't tell whether it is meant or its predecessor, and ignores the message.
 
 use tracing::info;
 
@@ -10,7 +11,7 @@ use crate::swim::diagnosis::evidence::Death;
 use crate::swim::effect::{Body, Effect};
 use crate::swim::pings::{DeathNotice, PingFor};
 use crate::swim::swim::Swim;
-use crate::wire::message::Alive;
+use crate::wire::message::{Alive, Dead};
 
 /// How often the message is sent to a member that doesn't acknowledge it.
 const TRIES: u32 = 5;
@@ -40,7 +41,31 @@ impl Swim {
             return;
         }
         self.own.deaths.settled = incarnation;
-        if incarnation <= self.own.incarnation && !self.has_left() && !self.is_new_member(now) {
+        if !self.is_new_member(now) {
+            self.report_own_death(incarnation);
+        }
+    }
+
+    /// The message of a death has the `start` number of the process that is meant, or 0.
+    pub(crate) fn note_dead_process(&mut self, dead: &Dead<'_>, start: u64) {
+        if *dead.node != *self.name.as_bytes() || dead.node == dead.from || start == 0 {
+            return;
+        }
+        if start == self.start {
+            self.report_own_death(dead.incarnation);
+        } else {
+            self.note_earlier_process(dead.incarnation.min(self.own.incarnation));
+        }
+    }
+
+    /// This very process was declared dead. Each incarnation dies once.
+    pub(in crate::swim) fn report_own_death(&mut self, incarnation: u32) {
+        if incarnation <= self.own.deaths.reported || incarnation > self.own.incarnation {
+            return;
+        }
+        self.own.deaths.reported = incarnation;
+        self.own.deaths.settled = self.own.deaths.settled.max(incarnation);
+        if !self.has_left() {
             info!(incarnation, "other members had declared this node dead");
             self.effects.push_back(Effect::DeclaredDead);
         }
@@ -50,15 +75,24 @@ impl Swim {
     /// that was cut off itself notifies no member, or one bad host would disturb the whole pool.
     pub(in crate::swim) fn notify_if_returned(&mut self, now: Time, alive: &Alive<'_>) {
         let Some(record) = self.roster.last_known(&alive.node) else { return };
-        let is_same = match record.last_start() {
-            // The record came from a state without start numbers. A new process ignores the message.
-            0 => record.runs_this_library(),
-            start => [0, start].contains(&alive.start),
-        };
         let was_dead = record.death().is_some_and(|death| death != Death::Isolation);
-        if is_same && was_dead && self.own.deaths.notifying < NOTIFIED_MAX {
-            let Some(node) = self.described(alive) else { return };
-            let notice = DeathNotice { node: node.into(), incarnation: record.incarnation, tries: 0 };
+        if !was_dead || self.own.deaths.notifying >= NOTIFIED_MAX {
+            return;
+        }
+        let Some(node) = self.described(alive) else { return };
+        let is_same = if record.last_start() == 0 || alive.start == 0 {
+            // A state without start numbers has brought one of the two.
+            (record.runs_this_library() || record.is_stripped()) && node.addr == record.node.addr
+        } else {
+            record.last_start() == alive.start
+        };
+        if is_same {
+            let notice = DeathNotice {
+                node: node.into(),
+                incarnation: record.incarnation,
+                start: record.start,
+                tries: 0,
+            };
             self.own.deaths.notifying += 1;
             let seq = self.fresh_seq();
             self.send_death_notice(now, seq, notice);
@@ -70,7 +104,8 @@ impl Swim {
             return self.end_death_notice(seq);
         }
         notice.tries += 1;
-        let body = Body::WasDead { seq, node: notice.node.name.clone(), incarnation: notice.incarnation };
+        let DeathNotice { incarnation, start, .. } = notice;
+        let body = Body::WasDead { seq, node: notice.node.name.clone(), incarnation, start };
         self.post_to(&notice.node, body);
         self.pings.insert(seq, PingFor::DeathNotice(notice), Some(now + self.tuning.probe_timeout));
     }

@@ -27,8 +27,10 @@ pub(super) struct Presence {
 struct OwnDeaths {
     /// When this node first listed another member.
     member_since: Option<Time>,
-    /// Deaths up to this incarnation have been reported, or are those of an earlier process.
+    /// Deaths up to this incarnation have been reported, or may be those of an earlier process.
     settled: u32,
+    /// The incarnation of the last death that was reported.
+    reported: u32,
     /// The members that haven't acknowledged the message of their death yet.
     notifying: usize,
 }

@@ -128,7 +128,8 @@ impl Swim {
             return;
         };
         let stored = record.incarnation;
-        let completes = record.start == 0 && (alive.start != 0 || alive.relay > record.relay);
+        let brings_start = alive.start != 0 && record.state != State::Dead;
+        let completes = record.start == 0 && (brings_start || alive.relay > record.relay);
         let takeover = match self.claim(now, record, addr) {
             Claim::Same => false,
             Claim::Takeover => true,

@@ -60,7 +60,8 @@ impl Swim {
     pub(in crate::swim) fn complete_record(&mut self, alive: &Alive<'_>) {
         let Some(record) = self.roster.get_mut(&alive.node) else { return };
         record.relay = alive.relay;
-        let has_restarted = record.set_start(alive.start);
+        // The announcement may be that of a successor, which hasn't died.
+        let has_restarted = record.state != State::Dead && record.set_start(alive.start);
         self.version += 1;
         // The announcement must not replace a queued suspicion or death.
         if record.state == State::Alive {
