@@ -47,6 +47,7 @@ pub(super) enum SwimTimer {
     SweepEnd,
     PushPullTick,
     CatchUp,
+    BeforeLeave,
     Leave,
     PendingEnds(SocketAddr),
 }
@@ -168,6 +169,7 @@ impl Swim {
                 SwimTimer::SweepLate => self.sweep_late(now),
                 SwimTimer::SweepEnd => self.end_sweep_round(now),
                 SwimTimer::CatchUp => self.catch_up(now),
+                SwimTimer::BeforeLeave => self.find_silent_members(now),
                 SwimTimer::Leave => self.leave_due(now),
                 SwimTimer::PendingEnds(addr) => self.forget_pending(addr),
             }

@@ -44,7 +44,7 @@ impl Machine {
         self.leaves.deadlines.insert(id, timeout.map_or(Time::FAR, |timeout| now + timeout));
         if !self.context.swim.has_left() {
             info!("leaving");
-            self.context.swim.begin_leave();
+            self.context.swim.begin_leave(now);
             self.broadcast.on_leave(&mut self.context, until_announcement);
             self.with_map(|map, context| map.on_leave(context));
             self.with_links(|links, _| links.on_leave());

@@ -34,7 +34,7 @@ impl Swim {
         self.own.has_left = false;
         self.own.unaware.clear();
         self.own.is_leave_known = false;
-        self.pings.remove_all(|ping| matches!(ping, PingFor::Leave { .. }));
+        self.pings.remove_all(|ping| matches!(ping, PingFor::Leave(_) | PingFor::BeforeLeave(..)));
         self.own.incarnation = self.own.incarnation.saturating_add(1);
         let name = self.name.clone();
         let addr = self.addr;

@@ -3,16 +3,21 @@
 //! memberlist notifies a few random members, which pass it on. When many nodes leave together, those members may leave
 //! too, and the remaining ones declare the node dead. This node sends its leave message with a ping to every known
 //! node. It also gossips the message, for members that it doesn't know yet.
+//!
+//! A silent member also delays the broadcasts and the map, which come before the leave message. So the node pings the
+//! members meanwhile, and the time for which one has been silent counts towards the wait for its acknowledgement.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::ids::TaskId;
+use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::swim::effect::{Body, Effect};
 use crate::swim::node::{Node, State};
-use crate::swim::pings::PingFor;
+use crate::swim::pings::{LeavePing, PingFor};
 use crate::swim::swim::{Swim, SwimTimer};
 use crate::wire::message::Dead;
 
@@ -25,8 +30,14 @@ const TRIES: u32 = 8;
 /// The same for a node that is suspected, dead or gone.
 const TRIES_IF_SILENT: u32 = 3;
 
-/// Datagrams after which a silent member is also notified by a push/pull.
-const TRIES_BEFORE_STREAM: u32 = 4;
+/// The pauses for which a member may be silent. The waits between its [`TRIES`] are shortened to end by then.
+const PAUSES: u32 = 26;
+
+/// The longest wait between two messages to a member, in pauses.
+const WAIT_MAX: u32 = 4;
+
+/// Pauses after which a silent member is also notified by a push/pull.
+const PAUSES_BEFORE_STREAM: u32 = 6;
 
 /// Such push/pulls begun in a round.
 const STREAMS_MAX: u32 = 8;
@@ -36,8 +47,35 @@ const PAUSE_MIN: Duration = Duration::from_millis(10);
 
 impl Swim {
     /// From now on the node [has left](Self::has_left), but other members still list it until [`leave`](Self::leave).
-    pub(crate) fn begin_leave(&mut self) {
+    pub(crate) fn begin_leave(&mut self, now: Time) {
         self.own.has_left = true;
+        self.timers.set(now + self.leave_pause(), SwimTimer::BeforeLeave);
+    }
+
+    /// Pings the members while the announcement of the leave is delayed.
+    pub(in crate::swim) fn find_silent_members(&mut self, now: Time) {
+        if !self.has_left() || self.has_announced_leave() {
+            return;
+        }
+        let mut silent = self.take_silent();
+        for node in self.pick(AT_ONCE - silent.len(), |record| record.state.is_live()) {
+            silent.entry(node.name.clone()).or_insert_with(|| (self.fresh_seq(), node, now));
+        }
+        for (name, (seq, node, since)) in silent {
+            self.post_to(&node, Body::Check { seq, node: name, full: false });
+            self.pings.insert(seq, PingFor::BeforeLeave(node, since), None);
+        }
+        self.timers.set(now + self.leave_pause() * WAIT_MAX, SwimTimer::BeforeLeave);
+    }
+
+    /// Removes the unanswered ones of these pings. Returns the number and the receiver of each, and when it was first sent.
+    fn take_silent(&mut self) -> BTreeMap<NodeName, (u32, Arc<Node>, Time)> {
+        let pings = self.pings.remove_all(|ping| matches!(ping, PingFor::BeforeLeave(..)));
+        let silent = pings.into_iter().filter_map(|(seq, ping)| match ping {
+            PingFor::BeforeLeave(node, since) => Some((node.name.clone(), (seq, node, since))),
+            _ => None,
+        });
+        silent.collect()
     }
 
     /// Whether the node has announced its leave. Until then, it refutes reports of its leave like any member.
@@ -62,7 +100,12 @@ impl Swim {
         let mut others: Vec<_> = others.collect();
         // Nodes that are declared dead may still run.
         others.sort_by_key(|record| record.state.is_live());
-        self.own.unaware = others.into_iter().map(|record| Arc::clone(&record.node)).collect();
+        let others: Vec<_> = others.into_iter().map(|record| Arc::clone(&record.node)).collect();
+        let silent = self.take_silent();
+        let silent_since = |node: &Node| {
+            silent.get(&node.name).filter(|(_, pinged, _)| pinged.addr == node.addr).map(|(.., since)| *since)
+        };
+        self.own.unaware = others.into_iter().map(|node| (silent_since(&node), node)).collect();
 
         self.notify_more(now, AT_ONCE);
         self.timers.set(now + self.leave_pause(), SwimTimer::Leave);
@@ -77,8 +120,10 @@ impl Swim {
     fn notify_more(&mut self, now: Time, count: usize) {
         let again = now + self.leave_pause();
         let rest = self.own.unaware.len().saturating_sub(count);
-        for node in self.own.unaware.split_off(rest) {
-            let seq = self.expect_ack(PingFor::Leave { node: Arc::clone(&node), tries: 1, again }, None);
+        for (since, node) in self.own.unaware.split_off(rest) {
+            let since = since.unwrap_or(now);
+            let ping = LeavePing { node: Arc::clone(&node), tries: 1, again, since, has_tried_stream: false };
+            let seq = self.expect_ack(PingFor::Leave(ping), None);
             self.post_to(&node, Body::Goodbye { seq, node: node.name.clone() });
         }
     }
@@ -92,10 +137,10 @@ impl Swim {
         let mut room = AT_ONCE;
         let mut streams = 0;
         for (seq, mut ping) in
-            self.pings.remove_all(|ping| matches!(ping, PingFor::Leave { again, .. } if *again <= now))
+            self.pings.remove_all(|ping| matches!(ping, PingFor::Leave(ping) if ping.again <= now))
         {
             if room > 0
-                && let PingFor::Leave { node, tries, again } = &mut ping
+                && let PingFor::Leave(LeavePing { node, tries, again, since, has_tried_stream }) = &mut ping
             {
                 let record = self.roster.get(node.name.as_bytes());
                 let is_alive = record.is_some_and(|record| record.state == State::Alive);
@@ -108,18 +153,21 @@ impl Swim {
                 }
                 room -= 1;
                 *tries += 1;
-                if *tries == TRIES_BEFORE_STREAM && is_alive && streams < STREAMS_MAX {
+                let is_stream_due = now >= *since + pause * PAUSES_BEFORE_STREAM
+                    && !std::mem::replace(has_tried_stream, true);
+                if is_stream_due && is_alive && streams < STREAMS_MAX {
                     streams += 1;
                     self.effects.push_back(Effect::PushPull(Arc::clone(node)));
                 }
-                *again = now + pause * 4.min(*tries);
+                let share = (*since + pause * PAUSES).since(now) / (TRIES + 1 - *tries);
+                *again = now + share.clamp(pause, pause * WAIT_MAX.min(*tries));
                 self.post_to(node, Body::Goodbye { seq, node: node.name.clone() });
             }
             self.pings.insert(seq, ping, None);
         }
         self.notify_more(now, room);
         self.check_leave_known();
-        if self.pings.iter().any(|(_, ping)| matches!(ping, PingFor::Leave { .. })) {
+        if self.pings.iter().any(|(_, ping)| matches!(ping, PingFor::Leave(_))) {
             self.timers.set(now + pause, SwimTimer::Leave);
         }
     }
@@ -137,8 +185,7 @@ impl Swim {
         }
         let is_member =
             |node: &Node| self.roster.get(node.name.as_bytes()).is_some_and(|record| record.state.is_live());
-        if !self.pings.iter().any(|(_, ping)| matches!(ping, PingFor::Leave { node, .. } if is_member(node)))
-        {
+        if !self.pings.iter().any(|(_, ping)| matches!(ping, PingFor::Leave(ping) if is_member(&ping.node))) {
             self.own.is_leave_known = true;
             self.effects.push_back(Effect::GoodbyeHeard);
         }

@@ -17,7 +17,8 @@ pub(super) struct Presence {
     /// The number of the latest pings to unknown nodes. They share it, so that a flood can't fill the table of pings.
     greeting: u32,
     /// Nodes that have not been notified of the leave. The live members are at the end, and are notified first.
-    unaware: Vec<Arc<Node>>,
+    /// One that is already silent has the time when that began.
+    unaware: Vec<(Option<Time>, Arc<Node>)>,
     /// Every member has acknowledged the leave, or doesn't respond.
     is_leave_known: bool,
     deaths: OwnDeaths,

@@ -33,7 +33,8 @@ impl Swim {
             }
             Some(PingFor::DeathNotice(_)) => self.end_death_notice(ack.seq),
             Some(PingFor::Forget(_)) => self.forget_acked(now, ack.seq),
-            Some(PingFor::Leave { .. }) => self.leave_acked(now, ack.seq),
+            Some(PingFor::Leave(_)) => self.leave_acked(now, ack.seq),
+            Some(PingFor::BeforeLeave(..)) => _ = self.pings.remove(ack.seq),
             Some(&PingFor::Member { requester, seq, .. }) => {
                 self.pings.remove(ack.seq);
                 self.post(requester, false, Body::Ack { seq, payload: None, start: 0 });
@@ -69,7 +70,8 @@ impl Swim {
             | PingFor::EndedProbe(_)
             | PingFor::Contact
             | PingFor::Sweep(_)
-            | PingFor::Leave { .. } => {}
+            | PingFor::Leave(_)
+            | PingFor::BeforeLeave(..) => {}
         }
     }
 }

@@ -40,11 +40,19 @@ pub(super) enum PingFor {
     DeathNotice(DeathNotice),
     Forget(ForgetPing),
     /// It notifies a node that this one is leaving.
-    Leave {
-        node: Arc<Node>,
-        tries: u32,
-        again: Time,
-    },
+    Leave(LeavePing),
+    /// The member has been silent since this time, while this node prepares its leave.
+    BeforeLeave(Arc<Node>, Time),
+}
+
+#[derive(Debug)]
+pub(super) struct LeavePing {
+    pub(super) node: Arc<Node>,
+    pub(super) tries: u32,
+    pub(super) again: Time,
+    /// Since when the node hasn't responded.
+    pub(super) since: Time,
+    pub(super) has_tried_stream: bool,
 }
 
 /// Notifies a member that another node is forgotten.
