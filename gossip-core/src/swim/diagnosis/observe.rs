@@ -11,13 +11,13 @@ use crate::swim::swim::Swim;
 const REPORTERS_MAX: usize = 8;
 
 impl Swim {
-    /// A datagram came from `from`, which may be the address of the member `name`. Returns whether the name is known.
-    pub(in crate::swim) fn heard_from(&mut self, now: Time, name: &[u8], from: SocketAddr) -> bool {
-        let Some(record) = self.roster.get_mut(name) else { return false };
+    /// A datagram came from `from`, which may be the address of the member `name`. Returns its state, if it is known.
+    pub(in crate::swim) fn heard_from(&mut self, now: Time, name: &[u8], from: SocketAddr) -> Option<State> {
+        let record = self.roster.get_mut(name)?;
         if record.node.addr.socket_addr() == from {
             record.heard = now;
         }
-        true
+        Some(record.state)
     }
 
     /// A suspect has refuted.

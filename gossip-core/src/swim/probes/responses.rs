@@ -27,7 +27,7 @@ impl Swim {
         if !self.is_first_ping() {
             return;
         }
-        let is_known = self.heard_from(now, &ping.source.node, from);
+        let state = self.heard_from(now, &ping.source.node, from);
         if !ping.node.is_empty() && *ping.node != *self.name.as_bytes() {
             self.counters.pings_misdirected += 1;
             return;
@@ -40,8 +40,11 @@ impl Swim {
             self.note_reached();
         }
         let to = self.reply_address(from, &ping.source);
-        let start =
-            if is_known || ping.node.is_empty() || ping.source.node.is_empty() { 0 } else { self.start };
+        let start = if state.is_some() || ping.node.is_empty() || ping.source.node.is_empty() {
+            0
+        } else {
+            self.start
+        };
         let seq = ping.seq;
         let ack = if ping.alive.is_empty() {
             Body::Ack { seq, payload, start }
@@ -49,6 +52,9 @@ impl Swim {
             Body::Welcome { seq, start }
         };
         self.post(to, false, ack);
+        if state == Some(State::Suspect) {
+            self.remind_suspect(&ping.source.node, from);
+        }
     }
 
     /// Another node has reached this one on its own initiative.

@@ -118,6 +118,19 @@ impl Swim {
         self.suspicions.reports.insert(name.clone(), report);
     }
 
+    /// A suspect has pinged this node from `from`. If it was cut off while the suspicion was gossiped, it doesn't know
+    /// that it has to refute.
+    pub(in crate::swim) fn remind_suspect(&mut self, name: &[u8], from: SocketAddr) {
+        let Some(record) = self.roster.get(name) else { return };
+        let (node, incarnation) = (record.node.clone(), record.incarnation);
+        if self.tuning.guards.verify_reports
+            && node.addr.socket_addr() == from
+            && self.is_openly_suspected(&node.name)
+        {
+            self.post_to(&node, Body::Suspect { node: node.name.clone(), incarnation });
+        }
+    }
+
     /// A datagram of `from` says that a node is suspected.
     pub fn on_suspect_from(&mut self, now: Time, from: SocketAddr, suspect: &Suspect<'_>) {
         let is_refuted = self.tuning.guards.verify_reports

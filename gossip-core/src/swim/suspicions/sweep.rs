@@ -313,7 +313,7 @@ impl Swim {
         self.suspicions.sweep.targets.keys().cloned().collect()
     }
 
-    fn is_openly_suspected(&self, name: &NodeName) -> bool {
+    pub(super) fn is_openly_suspected(&self, name: &NodeName) -> bool {
         self.roster.get(name.as_bytes()).is_some_and(|record| record.state == State::Suspect)
             && !self.suspicions.contact.silent.contains(name)
     }
