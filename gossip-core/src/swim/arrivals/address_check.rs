@@ -22,7 +22,7 @@ use crate::swim::swim::Swim;
 /// Pings before an address counts as silent. Lost members and pending members are pinged again later, so they need
 /// fewer.
 const LOST_PINGS: u32 = 2;
-pub(super) const PENDING_PINGS: u32 = 3;
+pub(in crate::swim) const PENDING_PINGS: u32 = 3;
 const CLAIM_PINGS: u32 = 4;
 
 impl About {

@@ -1,6 +1,6 @@
 //! Checks nodes before they become members, and names before they move to another address.
 
-mod address_check;
+pub(super) mod address_check;
 mod claims;
 mod pending;
 pub(super) mod takeover;

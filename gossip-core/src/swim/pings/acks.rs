@@ -64,7 +64,10 @@ impl Swim {
             PingFor::Report(name) => self.report_due(now, &name),
             PingFor::AddressCheck(check) => self.check_timed_out(now, seq, check),
             PingFor::Forget(ping) => self.forget_due(now, ping),
-            PingFor::Member { requester, seq, nack: true } => self.post(requester, false, Body::Nack { seq }),
+            PingFor::Member { requester, seq, nack: true, .. } => {
+                self.post(requester, false, Body::Nack { seq })
+            }
+            PingFor::Member { unlisted: Some(name), .. } => self.probe_for_new_member(name),
             PingFor::Application { task, .. } => self.effects.push_back(Effect::PingDone { task, rtt: None }),
             PingFor::Member { .. }
             | PingFor::EndedProbe(_)

@@ -31,6 +31,8 @@ pub(super) enum PingFor {
         requester: SocketAddr,
         seq: u32,
         nack: bool,
+        /// The member to probe next if there is no ack, because the requester won't probe it.
+        unlisted: Option<NodeName>,
     },
     Application {
         task: TaskId,

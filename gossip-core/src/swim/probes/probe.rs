@@ -70,6 +70,17 @@ impl Swim {
         }
     }
 
+    /// A member has answered neither a new member nor this node. New members don't list it, and so don't probe it, but
+    /// they make each round of probes longer. So it is probed next, unless it is just moving.
+    pub(in crate::swim) fn probe_for_new_member(&mut self, name: NodeName) {
+        let is_alive = self.roster.get(name.as_bytes()).is_some_and(|record| record.state == State::Alive);
+        let is_probed = self.probes.running.as_ref().is_some_and(|probe| probe.node.name == name);
+        let is_moving = self.claimants().any(|(claimed, _)| *claimed == name);
+        if is_alive && !is_probed && !is_moving && self.probes.out_of_turn.is_empty() {
+            self.probes.out_of_turn.push_back(name);
+        }
+    }
+
     /// Removes members that have been dead or gone for `gossip_to_the_dead`.
     pub(in crate::swim) fn reap(&mut self, now: Time) {
         let remember = self.tuning.gossip_to_the_dead;

@@ -11,9 +11,11 @@ use crate::base::addr::{NodeAddr, WireIp};
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
+use crate::swim::arrivals::address_check::PENDING_PINGS;
 use crate::swim::effect::Body;
 use crate::swim::node::State;
 use crate::swim::pings::PingFor;
+use crate::swim::roster::Record;
 use crate::swim::swim::Swim;
 use crate::swim::updates::alive::NAME_ACCEPTED;
 use crate::wire::message::{IndirectPing, Ping, Source, blob_bytes};
@@ -111,7 +113,13 @@ impl Swim {
         }
         let target = NodeAddr { ip, port: self.port_or_own(ping.port) };
         let requester = self.reply_address(from, &ping.source);
-        let purpose = PingFor::Member { requester, seq: ping.seq, nack: ping.nack };
+        // Requests of probes ask for a nack. A new member sends the others for nodes that it doesn't list yet.
+        let is_new = |record: &Record| now.since(record.since) <= self.tuning.probe_timeout * PENDING_PINGS;
+        let is_for_new_member = !ping.nack && self.roster.live_at(from).is_some_and(is_new);
+        let listed = self.roster.live_at(target.socket_addr()).filter(|_| is_for_new_member);
+        let unlisted =
+            listed.map(|record| record.node.name.clone()).filter(|name| *name.as_bytes() == *ping.node);
+        let purpose = PingFor::Member { requester, seq: ping.seq, nack: ping.nack, unlisted };
         let seq = self.expect_ack(purpose, Some(now + self.tuning.probe_timeout));
         // A request may name any address, and a node that has left still acknowledges pings. The requester gets a nack,
         // which shows that this node is reachable.
