@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use gossip_core::State;
 use gossip_core::sim::fabric::{Carrier, Packet};
 
 use super::{restart, settle, start_another};
@@ -17,7 +18,7 @@ scenarios![
     the_only_seed_restarts,
     a_seed_is_joined_before_its_own_attempt,
     the_members_that_could_confirm_a_suspicion_leave,
-    many_nodes_join_just_after_a_failure,
+    many_nodes_join_just_after_a_failure: 12,
     a_member_is_killed_while_another_moves,
     a_restarted_node_is_cut_off_in_one_direction,
     nodes_join_while_their_seed_suspects_its_only_member,
@@ -37,6 +38,11 @@ scenarios![
     a_push_pull_is_delayed_into_a_leave: 20,
     a_restarted_node_is_joined_before_it_joins: 20,
     nodes_join_through_a_seed_that_has_left,
+    gossip_reaches_a_restarted_node_before_it_joins: 12,
+    two_of_many_seeds_move,
+    a_member_moves_during_a_join,
+    a_member_learns_late_of_a_move,
+    a_suspect_pings_a_member,
 ];
 
 fn a_container_restarts_twice(run: &mut Run) {
@@ -71,7 +77,7 @@ fn the_members_that_could_confirm_a_suspicion_leave(run: &mut Run) {
     }
 }
 
-pub fn many_nodes_join_just_after_a_failure(run: &mut Run) {
+fn many_nodes_join_just_after_a_failure(run: &mut Run) {
     let [.., failed] = settle::<4>(run, Mix::plain());
     run.stop(failed, Ending::Silence);
     for _ in 0..6 {
@@ -129,7 +135,7 @@ fn a_suspended_member_is_the_last_one(run: &mut Run) {
     run.world.command(run.processes[survivor].host, |machine, now| machine.forget(now, &name)).unwrap();
 }
 
-pub fn a_node_is_suspended_while_it_joins(run: &mut Run) {
+fn a_node_is_suspended_while_it_joins(run: &mut Run) {
     let [seed, _] = settle(run, Mix { far_hosts: 1.0, ..Mix::plain() });
     let joiner = start_another(run);
     while !run.processes[seed].lists(&run.processes[joiner]) {
@@ -197,7 +203,7 @@ fn a_moved_node_is_killed_before_its_witnesses_list_it(run: &mut Run) {
 }
 
 fn a_moved_node_that_one_member_lists_fails(run: &mut Run) {
-    // In a larger pool the first probe of that member can be late, which is a known failure.
+    // In a larger pool the first probe of that member can be late.
     let [.., mover] = settle::<5>(run, Mix::plain());
     end_during_a_move(run, mover, Ending::Crash);
 }
@@ -268,4 +274,54 @@ fn nodes_join_through_a_seed_that_has_left(run: &mut Run) {
     run.stop(seed, Ending::Crash);
     run.pass(millis(10));
     run.start(run.processes[seed].host, false);
+}
+
+fn gossip_reaches_a_restarted_node_before_it_joins(run: &mut Run) {
+    let [members @ .., old] = settle::<10>(run, Mix { seed_list: SeedList::Addresses(1), ..Mix::plain() });
+    restart(run, old, Ending::Crash, Duration::ZERO, false);
+    for pid in members {
+        run.world.update(run.processes[pid].host, "new");
+    }
+}
+
+/// The two come last in the list of seeds, and the first eight still list their former addresses.
+fn two_of_many_seeds_move(run: &mut Run) {
+    let [.., one, other] =
+        settle::<10>(run, Mix { joining: Joining::Call, seed_list: SeedList::Name, ..Mix::plain() });
+    run.stop(one, Ending::Crash);
+    restart(run, other, Ending::Crash, Duration::ZERO, true);
+    run.pass(millis(30));
+    run.start(run.processes[one].host, true);
+}
+
+fn a_member_moves_during_a_join(run: &mut Run) {
+    let mix = Mix { joining: Joining::Call, seed_list: SeedList::Addresses(1), ..Mix::plain() };
+    let [_, early, late] = settle(run, mix);
+    restart(run, early, Ending::Silence, Duration::ZERO, true);
+    start_another(run);
+    run.pass(millis(300));
+    restart(run, late, Ending::Kill, millis(150), true);
+}
+
+/// The member learns of the new process from a periodic push/pull, which has no start numbers.
+fn a_member_learns_late_of_a_move(run: &mut Run) {
+    let [seed, member, mover] = settle(run, Mix { seed_list: SeedList::Addresses(1), ..Mix::plain() });
+    run.stop(mover, Ending::Kill);
+    run.pass(secs(3));
+    run.pause(member, secs(12));
+    restart(run, seed, Ending::Crash, Duration::ZERO, false);
+    run.start(run.processes[mover].host, true);
+}
+
+fn a_suspect_pings_a_member(run: &mut Run) {
+    let [member, .., suspect] = settle::<4>(run, Mix::plain());
+    run.outage(suspect, millis(4500));
+    run.pass(millis(4500));
+    let [member, suspect] = [member, suspect].map(|pid| run.processes[pid].host);
+    assert_eq!(run.world.state(member, suspect), Some(State::Suspect));
+
+    run.world.ping(suspect, member);
+    run.pass(millis(10));
+
+    assert_eq!(run.world.state(member, suspect), Some(State::Alive));
 }
