@@ -103,6 +103,11 @@ impl Network {
         self.periods.iter().map(|period| period.end).max().unwrap_or_default()
     }
 
+    /// When the latest trouble of these hosts began.
+    pub fn latest_begin(&self, hosts: &[HostId]) -> Option<Time> {
+        self.periods.iter().filter(|period| period.scope.touches(hosts)).map(|period| period.begin).max()
+    }
+
     /// The end of the last cut between two of the hosts, which may lie in the future.
     pub fn end_of_cuts(&self, hosts: &[HostId]) -> Option<Time> {
         self.cuts().filter(|period| period.scope.separates(hosts)).map(|period| period.end).max()
@@ -148,11 +153,16 @@ impl Network {
     }
 
     /// How long the packets that the hosts have really lost since `since` can delay them. TCP repeats a lost attempt to
-    /// connect after 1, 3 and 7 s (RFC 6298). Lost datagrams count once, however many they are.
+    /// connect after 1, 3 and 7 s (RFC 6298). Its packets count only between two of the hosts, unless there is just one.
+    /// Datagrams may travel through other members. They count once, however many are lost.
     pub fn delay_by_losses(&self, hosts: &[HostId], since: Time) -> Duration {
         let losses = self.losses.lock().unwrap();
         let recent = &losses[losses.partition_point(|(at, ..)| *at < since)..];
-        let hits = recent.iter().filter(|(_, ends, _)| ends.iter().any(|end| hosts.contains(end)));
+        let is_one_host = hosts.windows(2).all(|pair| pair[0] == pair[1]);
+        let hits = recent.iter().filter(|(_, ends, carrier)| {
+            let concerned = ends.iter().filter(|end| hosts.contains(end)).count();
+            concerned == 2 || concerned == 1 && (is_one_host || *carrier == Carrier::Datagram)
+        });
         let on_streams = hits.clone().filter(|(.., carrier)| *carrier == Carrier::Stream).take(3).count();
         secs((1 << on_streams) - 1).max(self.datagram_delay * hits.take(1).count() as u32)
     }
