@@ -34,7 +34,7 @@ pub(super) enum MapMessage {
     /// The sum of the sender's sums.
     Checksum(u64),
     /// The receiver merges these, and forwards the new ones to the members in the range. Without entries, it
-    /// acknowledges a datagram with that range.
+    /// acknowledges a datagram, which the range then identifies.
     Entries(HashRange, Vec<MapEntry>),
     /// The sender's sums, which begin a comparison.
     Sums(Vec<u64>),

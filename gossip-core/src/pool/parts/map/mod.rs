@@ -12,6 +12,7 @@ mod checksums;
 mod comparison;
 mod connections;
 mod format;
+mod forwarders;
 mod handover;
 mod join_state;
 mod joining;
@@ -38,7 +39,7 @@ use crate::base::time::Time;
 use crate::pool::api::map::MapView;
 use crate::pool::api::map_entry::{EntryFields, MapEntry};
 use crate::pool::api::stats::Stats;
-use crate::pool::context::{Context, Share};
+use crate::pool::context::Context;
 use crate::pool::exchange::ExchangeError;
 use crate::swim::node::Node;
 use burst::WriteBurst;
@@ -46,6 +47,7 @@ use checksums::ChecksumSchedule;
 use comparison::Comparison;
 use connections::KeptConnections;
 use format::MapMessage;
+use forwarders::Forwarders;
 use handover::Handover;
 use join_state::Joining;
 use loading::Load;
@@ -63,8 +65,7 @@ pub(crate) struct SharedMap {
     load: Option<Load>,
     /// Datagrams to send. The host takes them after each input.
     outbox: VecDeque<(Arc<Node>, MapMessage)>,
-    /// Entries that members are to forward and haven't acknowledged, with the time at which this node does it instead.
-    unacknowledged: VecDeque<(Time, Share, MapEntry)>,
+    forwarders: Forwarders,
     burst: WriteBurst,
     kept: KeptConnections,
     /// The comparisons that this node began, and those that it serves.
@@ -118,7 +119,7 @@ impl SharedMap {
             joining: Joining::default(),
             load: None,
             outbox: VecDeque::new(),
-            unacknowledged: VecDeque::new(),
+            forwarders: Forwarders::new(burst.pace.period() / 4),
             burst,
             kept: KeptConnections::default(),
             comparisons: BTreeMap::new(),

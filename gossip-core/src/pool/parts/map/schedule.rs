@@ -76,7 +76,7 @@ impl SharedMap {
         }
         let merging = self.comparisons.values().any(|running| !running.unmerged.is_empty()).then_some(now);
         let first = next_turn.min(self.kept.advance(context, self.burst.pause(now)));
-        let bypass = self.unacknowledged.front().map(|(due, ..)| *due);
+        let bypass = self.forwarders.next_deadline();
         let deadlines = [
             self.table.next_deadline(),
             self.checksums.next_round(),

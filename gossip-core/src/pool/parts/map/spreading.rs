@@ -2,8 +2,6 @@
 //!
 //! An entry goes by datagram, along the tree of relayed broadcasts, if it fits and no burst is running. Otherwise it
 //! goes over the members' kept [connections](super::connections).
-//!
-//! A member acknowledges a datagram that it is to forward. If it doesn't, the sender forwards the entry in its place.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -14,6 +12,7 @@ use tracing::debug;
 use super::SharedMap;
 use super::connections::CONNECTIONS_MAX;
 use super::format::{CHECKSUM_LEN, ENTRY_HEAD, MapMessage};
+use super::forwarders::acknowledgement;
 use super::join_state::MapLoaded;
 use super::rules::EntryFate;
 use crate::base::ids::ExchangeId;
@@ -27,9 +26,6 @@ use crate::wire::message::MessageType;
 
 /// Datagrams that forwarding may cause for one input: eight entries, each for eight members.
 const OUTBOX_MAX: usize = 64;
-
-/// The most datagrams that wait for an acknowledgement. Comparisons make up for the others.
-const UNACKNOWLEDGED_MAX: usize = 64;
 
 /// A writer sends to so many members itself. In a larger pool they forward long entries, and the other members fetch a
 /// burst from them.
@@ -74,10 +70,7 @@ impl SharedMap {
         for _ in 0..CONNECTIONS_MAX {
             let Some(Share { to, range }) = shares.pop_front() else { return };
             if fits(context, entry) {
-                if !range.is_empty() && self.unacknowledged.len() < UNACKNOWLEDGED_MAX {
-                    let due = context.now() + self.burst.pace.period() / 4;
-                    self.unacknowledged.push_back((due, Share { to: Arc::clone(&to), range }, entry.clone()));
-                }
+                self.forwarders.on_sent(context.now(), range, entry);
                 self.outbox.push_back((to, MapMessage::Entries(range, vec![entry.clone()])));
             } else if !self.kept.add(context, Share { to, range }, entry) {
                 // The members in its range must not wait for it.
@@ -90,30 +83,28 @@ impl SharedMap {
     /// Sends entries into the ranges of the members that haven't acknowledged them in time.
     pub(super) fn bypass_silent_members(&mut self, context: &mut Context) {
         while self.outbox.len() < OUTBOX_MAX
-            && self.unacknowledged.front().is_some_and(|(due, ..)| *due <= context.now())
-            && let Some((_, silent, entry)) = self.unacknowledged.pop_front()
+            && let Some((range, entry)) = self.forwarders.take_overdue(context.now())
         {
             context.peers.refresh(context.now(), &context.swim);
-            let shares = context.peers.with_map().share_range(silent.range, entry.writer());
+            let shares = context.peers.with_map().share_range(range, entry.writer());
             self.forward(context, shares, &entry);
         }
     }
 
     pub(crate) fn on_datagram(&mut self, context: &mut Context, from: SocketAddr, bytes: &[u8]) {
         match MapMessage::decode(context.now(), context.swim.name(), bytes) {
-            Some(MapMessage::Entries(range, entries)) if entries.is_empty() => {
-                if let Some(place) = self.unacknowledged.iter().position(|(_, share, _)| share.range == range)
-                {
-                    self.unacknowledged.remove(place);
-                }
+            Some(MapMessage::Entries(id, entries)) if entries.is_empty() => {
+                self.forwarders.on_acknowledged(context.now(), id);
             }
             Some(_) if context.swim.has_left() => {}
             Some(MapMessage::Entries(range, entries)) => {
                 self.on_entries(context, range, &entries);
                 if !range.is_empty()
+                    && let Some(entry) = entries.first()
                     && let Some((sender, _)) = context.peer_at(from)
                 {
-                    self.outbox.push_back((Arc::clone(sender), MapMessage::Entries(range, Vec::new())));
+                    let id = acknowledgement(range, entry);
+                    self.outbox.push_back((Arc::clone(sender), MapMessage::Entries(id, Vec::new())));
                 }
             }
             Some(MapMessage::Checksum(checksum)) => self.on_checksum(context, from, checksum),
