@@ -7,7 +7,7 @@ use tracing::debug;
 use crate::base::addr::WireIp;
 use crate::base::ids::TaskId;
 use crate::base::time::Time;
-use crate::swim::effect::Body;
+use crate::swim::effect::{Body, OutgoingPacket};
 use crate::swim::node::Node;
 use crate::swim::pings::PingFor;
 use crate::swim::swim::Swim;
@@ -62,7 +62,13 @@ impl Swim {
             && alive.port == from.port()
             && WireIp::from_bytes(blob_bytes(&alive.addr)).is_some_and(|ip| ip.ip() == from.ip())
             && self.roster.get(&alive.node).is_none();
+        // A datagram with a forged source could otherwise cause hundreds of greetings.
+        let is_greeting =
+            |packet: &OutgoingPacket| packet.to == from && matches!(packet.body, Body::Greeting { .. });
         if is_unknown
+            && alive.incarnation > 0
+            && self.has_room()
+            && !self.is_posted(is_greeting)
             && self.tuning.guards.verify_reports
             && !self.awaits_answer(from)
             && self.is_possible(alive)
