@@ -59,7 +59,7 @@ impl Swim {
     }
 
     /// This very process was declared dead. Each incarnation dies once.
-    pub(in crate::swim) fn report_own_death(&mut self, incarnation: u32) {
+    fn report_own_death(&mut self, incarnation: u32) {
         if incarnation <= self.own.deaths.reported || incarnation > self.own.incarnation {
             return;
         }

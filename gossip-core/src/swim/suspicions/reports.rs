@@ -153,10 +153,9 @@ impl Swim {
         let incarnation = record.incarnation;
         let node = Cow::Borrowed(&*record.name);
         if record.state == State::Dead as i64 && *node == *self.name.as_bytes() {
-            if record.start == 0 {
+            // Older nodes may store the start number of a new process in its predecessor's record, so it proves nothing.
+            if [0, self.start].contains(&record.start) {
                 self.handle_own_death(now, incarnation);
-            } else if record.start == self.start {
-                self.report_own_death(incarnation);
             } else {
                 self.note_earlier_process(incarnation);
             }
