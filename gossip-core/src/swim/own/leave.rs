@@ -100,7 +100,12 @@ impl Swim {
         let mut others: Vec<_> = others.collect();
         // Nodes that are declared dead may still run.
         others.sort_by_key(|record| record.state.is_live());
-        let others: Vec<_> = others.into_iter().map(|record| Arc::clone(&record.node)).collect();
+        let mut others: Vec<_> = others.into_iter().map(|record| Arc::clone(&record.node)).collect();
+        // A member that has just moved lists this node while its former address is still being checked.
+        for (name, addr) in self.claimants().filter(|(name, _)| *name != self.name) {
+            let known = self.roster.get(name.as_bytes()).map(|record| Node::clone(&record.node));
+            others.extend(known.map(|known| Arc::new(Node { addr: (*addr).into(), ..known })));
+        }
         let silent = self.take_silent();
         let silent_since = |node: &Node| {
             silent.get(&node.name).filter(|(_, pinged, _)| pinged.addr == node.addr).map(|(.., since)| *since)
