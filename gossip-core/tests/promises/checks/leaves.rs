@@ -71,8 +71,9 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
     if !is_healthy {
         limit += run.limits.about_a_second;
         // joining.md: "first delivers the node's broadcasts and hands over the map"
+        // A member may stop responding meanwhile, and its second begins only then.
         if process.has_published || run.mix.has_map {
-            limit += run.limits.about_a_second;
+            limit += last_silence(run, leave).since(leave.begun).min(run.limits.about_a_second);
         }
     }
     // messages.md: "up to 64 KiB more in each following `gossip_interval`"
@@ -89,6 +90,17 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
             run.processes[leave.leaver]
         )
     });
+}
+
+/// The last time at which a member stopped responding to the leaver.
+fn last_silence(run: &Run, leave: &Leave) -> Time {
+    let leaver = &run.processes[leave.leaver];
+    let failed = run.processes.iter().filter(|other| other.has_failed_since(leave.begun));
+    let troubles =
+        leave.members.iter().filter(|&&member| run.delay(&[leave.leaver, member], leave.begun).is_none());
+    let troubles =
+        troubles.filter_map(|&member| run.network.latest_begin(&[leaver.host, run.processes[member].host]));
+    failed.filter_map(|other| other.ended).chain(troubles).fold(leave.begun, Time::max)
 }
 
 fn check_notified(run: &mut Run, leave: &Leave) {

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use gossip_core::State;
 use gossip_core::sim::fabric::{Carrier, Packet};
+use gossip_core::{Put, State};
 
 use super::{restart, settle, start_another};
+use crate::checks::{failures, map};
 use crate::manual::{millis, secs};
 use crate::mix::{Joining, Mix, SeedList};
 use crate::process::{Ending, Pid};
@@ -43,6 +44,10 @@ scenarios![
     a_member_moves_during_a_join,
     a_member_learns_late_of_a_move,
     a_suspect_pings_a_member,
+    a_member_leaves_while_another_moves,
+    a_writer_leaves_while_members_are_silent,
+    a_writer_leaves_just_after_a_death,
+    a_sender_leaves_while_a_member_is_silent,
 ];
 
 fn a_container_restarts_twice(run: &mut Run) {
@@ -324,4 +329,58 @@ fn a_suspect_pings_a_member(run: &mut Run) {
     run.pass(millis(10));
 
     assert_eq!(run.world.state(member, suspect), Some(State::Alive));
+}
+
+fn a_member_leaves_while_another_moves(run: &mut Run) {
+    let [_, leaver, mover] = settle(run, Mix::plain());
+    let moved = restart(run, mover, Ending::Kill, millis(50), true);
+    run.pass(millis(100));
+    assert!(run.processes[moved].lists(&run.processes[leaver]));
+
+    run.leave(leaver, |_| {});
+    run.pass(millis(10));
+
+    assert!(!run.processes[moved].lists(&run.processes[leaver]));
+}
+
+pub fn a_member_forgets_an_outdated_incarnation(run: &mut Run) {
+    let [caller, member, failed] = settle(run, Mix::plain());
+    run.partition(&[caller], &[member, failed], secs(60));
+    run.world.update(run.processes[failed].host, "new");
+    run.pass(secs(1));
+    run.stop(failed, Ending::Silence);
+    run.pass(secs(120));
+    let name = run.processes[failed].name.clone();
+    run.world.command(run.processes[caller].host, |machine, now| machine.forget(now, &name)).unwrap();
+    failures::on_forget(run, caller, failed);
+}
+
+fn write_and_leave(run: &mut Run, pid: Pid) {
+    map::write(run, pid, "last".to_owned(), Some(Put::default()));
+    run.leave(pid, move |run| run.stop(pid, Ending::Crash));
+}
+
+fn a_writer_leaves_while_members_are_silent(run: &mut Run) {
+    let [_, leaver, silent @ ..] = settle::<6>(run, Mix { has_map: true, ..Mix::plain() });
+    for pid in silent {
+        run.stop(pid, Ending::Silence);
+    }
+    write_and_leave(run, leaver);
+}
+
+fn a_writer_leaves_just_after_a_death(run: &mut Run) {
+    let [_, leaver, failed] = settle(run, Mix { has_map: true, ..Mix::plain() });
+    run.stop(failed, Ending::Silence);
+    while run.processes[leaver].lists(&run.processes[failed]) {
+        run.pass(millis(10));
+    }
+    write_and_leave(run, leaver);
+}
+
+fn a_sender_leaves_while_a_member_is_silent(run: &mut Run) {
+    let [_, leaver, silent] = settle(run, Mix::plain());
+    run.stop(silent, Ending::Silence);
+    traffic::broadcast_steadily(run, leaver, millis(10), 1);
+    run.pass(millis(20));
+    run.leave(leaver, move |run| run.stop(leaver, Ending::Crash));
 }
