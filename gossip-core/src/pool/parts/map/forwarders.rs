@@ -47,10 +47,8 @@ impl Forwarders {
         if let Some(place) = self.open.iter().position(|open| acknowledgement(open.range, &open.entry) == id)
         {
             let took = now.since(self.open.remove(place).sent);
-            // A longer time comes from a suspension.
-            if took < KEPT {
-                self.round_trip = took.max(self.round_trip * 15 / 16);
-            }
+            // A pause of either side must not make the wait longer than a repair takes.
+            self.round_trip = took.max(self.round_trip * 15 / 16).min(self.shortest_wait * 4);
         }
     }
 
@@ -102,6 +100,17 @@ mod tests {
         forwarders.on_acknowledged(at(160), acknowledgement(RANGE, &entry(b"late")));
         forwarders.on_sent(at(200), RANGE, &entry(b"next"));
         assert_eq!(forwarders.next_deadline(), Some(at(520)));
+    }
+
+    #[test]
+    fn a_pause_prolongs_the_wait_only_up_to_a_limit() {
+        let mut forwarders = Forwarders::new(Duration::from_millis(50));
+        forwarders.on_sent(at(0), RANGE, &entry(b"key"));
+        forwarders.on_acknowledged(at(900), acknowledgement(RANGE, &entry(b"key")));
+
+        forwarders.on_sent(at(1000), RANGE, &entry(b"key"));
+
+        assert_eq!(forwarders.next_deadline(), Some(at(1400)));
     }
 
     #[test]
