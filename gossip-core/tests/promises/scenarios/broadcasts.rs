@@ -18,6 +18,7 @@ scenarios![
     a_visitor_brings_the_number_of_a_broadcast_across_a_partition,
     the_only_seed_fails_during_a_join,
     a_named_broadcast_outlives_its_sender_in_a_large_pool,
+    the_only_seed_has_left_and_returns_much_later,
 ];
 
 fn udp_is_blocked_during_broadcasts(run: &mut Run) {
@@ -94,6 +95,16 @@ fn the_only_seed_fails_during_a_join(run: &mut Run) {
     }
     run.stop(seed, Ending::Silence);
     run.pass(secs(70));
+}
+
+fn the_only_seed_has_left_and_returns_much_later(run: &mut Run) {
+    let [restarted, seed] = settle(run, Mix::plain());
+    traffic::broadcast_steadily(run, seed, secs(1), 1);
+    run.leave(seed, |_| {});
+    run.pass(secs(10));
+    restart(run, restarted, Ending::Kill, secs(1), false);
+    run.pass(secs(70));
+    run.rejoin(seed);
 }
 
 /// More than 32 members store broadcasts for longer.

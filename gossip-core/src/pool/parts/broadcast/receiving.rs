@@ -17,6 +17,7 @@ use crate::base::time::Time;
 use crate::pool::api::action::{Origin, UserMessage};
 use crate::pool::context::{Context, HashRange, Packer};
 use crate::swim::effect::Body;
+use crate::swim::node::State;
 use crate::swim::roster::Record;
 use crate::wire::limits::COMPOUND_PART_OVERHEAD;
 use crate::wire::message::{MessageType, feature};
@@ -379,7 +380,12 @@ impl Broadcast {
             return Vec::new();
         }
         let relay = &state.relay;
-        self.is_newcomer = false;
+        // So is one that has only reached a node that has left, and that knows no member.
+        self.is_newcomer = self.is_newcomer
+            && !state.nodes().any(|record| {
+                State::from_wire(record.state).is_some_and(State::is_live)
+                    && *record.name != *context.swim.name().as_bytes()
+            });
         if !takes_part(context) || relay.is_empty() {
             return Vec::new();
         }
