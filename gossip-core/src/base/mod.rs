@@ -3,13 +3,13 @@
 pub mod addr;
 #[cfg_attr(doc, doc(hidden))]
 pub mod config_error;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod endpoint;
 pub(crate) mod evict;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod histogram;
 pub mod ids;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod limit;
 #[cfg(feature = "net")]
 pub(crate) mod lock;
@@ -19,10 +19,10 @@ pub(crate) mod named_enum;
 #[cfg_attr(doc, doc(hidden))]
 pub mod networks;
 pub(crate) mod printable;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod rng;
 pub(crate) mod rows;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod seed;
 pub mod settings;
 #[cfg_attr(doc, doc(hidden))]

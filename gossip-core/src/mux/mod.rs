@@ -19,17 +19,17 @@
     deny(clippy::expect_used, clippy::indexing_slicing, clippy::panic, clippy::unwrap_used)
 )]
 
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod foreign;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod fuzz;
 #[cfg_attr(doc, doc(hidden))]
 pub mod listener;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod opening;
 #[cfg_attr(doc, doc(hidden))]
 pub mod prefix;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod proxy_protocol;
 #[cfg_attr(doc, doc(hidden))]
 pub mod routes;

@@ -21,6 +21,7 @@ pub fn is_stream(seen: &[u8]) -> bool {
     }
 }
 
+/// Whether a datagram may be one of memberlist's, judging by its first bytes.
 pub fn is_datagram(datagram: &[u8]) -> bool {
     let &[first, second, ..] = datagram else { return false };
     if foreign::is_stun(datagram) || foreign::is_wireguard(datagram) || foreign::is_quic(datagram) {

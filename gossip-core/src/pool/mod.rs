@@ -42,14 +42,14 @@
 pub mod api;
 mod context;
 #[cfg(any(feature = "net", feature = "sim"))]
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod core;
 pub mod exchange;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod fuzz;
 pub mod machine;
 mod parts;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod samples;
 
 // Released programs use these paths.

@@ -32,6 +32,7 @@ macro_rules! one_of_each {
     }};
 }
 
+/// One notice of each kind.
 pub fn notices() -> Vec<Notice> {
     one_of_each! {
         Notice::Joined(_) => Notice::Joined(member()),
@@ -57,6 +58,7 @@ pub fn notices() -> Vec<Notice> {
     }
 }
 
+/// One question of each kind.
 pub fn questions() -> Vec<Question> {
     one_of_each! {
         Question::LocalState { .. } => Question::LocalState { join: true },

@@ -23,10 +23,12 @@ impl Awareness {
         self.score != before
     }
 
+    /// The health score; 0 is healthy.
     pub fn score(&self) -> u32 {
         self.score
     }
 
+    /// The highest possible score.
     pub fn max(&self) -> u32 {
         self.bound - 1
     }

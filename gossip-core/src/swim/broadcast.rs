@@ -22,6 +22,7 @@ const CHUNK: usize = 1 << 16;
 pub enum Subject {
     /// The message of the same name.
     Named(NodeName),
+    /// Nothing: the message is always added.
     Unique,
     /// Every plain message of the same name.
     Plain(NodeName),
@@ -205,14 +206,17 @@ impl BroadcastQueue {
         }
     }
 
+    /// Takes a task whose message has left the queue.
     pub fn poll_finished(&mut self) -> Option<TaskId> {
         self.finished.pop()
     }
 
+    /// The number of queued messages.
     pub fn len(&self) -> usize {
         self.entries.len() - self.vacant.len()
     }
 
+    /// Whether no message is queued.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -267,11 +271,14 @@ fn place_of(entries: &[Option<QueuedUpdate>], equal: &VecDeque<u32>, id: u64) ->
     }
 }
 
+/// The space for broadcasts in one datagram.
 #[derive(Debug, Clone, Copy)]
 pub struct Room {
     /// The bytes that each message needs in addition to its own length.
     pub overhead: usize,
+    /// The most bytes, including the overhead.
     pub limit: usize,
+    /// The most messages.
     pub parts: usize,
 }
 

@@ -15,9 +15,11 @@ use crate::wire::message::Alive;
 /// A datagram. It is encoded only when the host sends it, with the broadcasts that are new then.
 #[derive(Debug, Clone)]
 pub struct OutgoingPacket {
+    /// The receiver's address.
     pub to: SocketAddr,
     /// The receiver checks checksums (protocol version 5).
     pub crc: bool,
+    /// The message, to which broadcasts may be added.
     pub body: Body,
 }
 
@@ -27,13 +29,37 @@ pub enum Body {
     /// Only broadcasts.
     Gossip,
     /// An empty name is for any node.
-    Ping { seq: u32, node: NodeName },
+    Ping {
+        /// The sequence number, which the ack repeats.
+        seq: u32,
+        /// The receiver's name.
+        node: NodeName,
+    },
     /// A ping with this node's announcement in it, without broadcasts.
-    Greeting { seq: u32, node: NodeName },
+    Greeting {
+        /// The sequence number, which the ack repeats.
+        seq: u32,
+        /// The receiver's name.
+        node: NodeName,
+    },
     /// A ping of the doctor or of a sweep, without broadcasts. `full`: as large as a datagram of this pool can be.
-    Check { seq: u32, node: NodeName, full: bool },
+    Check {
+        /// The sequence number, which the ack repeats.
+        seq: u32,
+        /// The receiver's name.
+        node: NodeName,
+        /// Whether the ping is padded.
+        full: bool,
+    },
     /// A ping and the suspicion (Lifeguard's buddy system), without broadcasts, so that both fit.
-    PingSuspect { seq: u32, node: NodeName, incarnation: u32 },
+    PingSuspect {
+        /// The sequence number, which the ack repeats.
+        seq: u32,
+        /// The receiver's name.
+        node: NodeName,
+        /// The incarnation that the message is about.
+        incarnation: u32,
+    },
     /// This node's announcement, for a node that doesn't know this one or has missed its refutation.
     Alive,
     /// This node's announcement when it returns after a leave. It names the receiver, because another node may have
@@ -43,25 +69,85 @@ pub enum Body {
     /// replaces it.
     Listed(NodeName),
     /// A suspicion for one node alone. If that is its subject, it responds with an announcement.
-    Suspect { node: NodeName, incarnation: u32 },
+    Suspect {
+        /// The suspect's name.
+        node: NodeName,
+        /// The incarnation that the message is about.
+        incarnation: u32,
+    },
     /// A ping and the message that this node leaves, without broadcasts, so that both fit.
-    Goodbye { seq: u32, node: NodeName },
+    Goodbye {
+        /// The sequence number, which the ack repeats.
+        seq: u32,
+        /// The receiver's name.
+        node: NodeName,
+    },
     /// The death of `node` for one member alone, without broadcasts.
-    Dead { node: NodeName, incarnation: u32 },
+    Dead {
+        /// The name of the dead member.
+        node: NodeName,
+        /// The incarnation that the message is about.
+        incarnation: u32,
+    },
     /// The report that the process of `node` has ended, without broadcasts.
-    Crashed { node: NodeName, incarnation: u32, start: u64 },
-    /// A ping and the message that its receiver was declared dead, without broadcasts. `start` is 0 if unknown.
-    WasDead { seq: u32, node: NodeName, incarnation: u32, start: u64 },
+    Crashed {
+        /// The name of the member.
+        node: NodeName,
+        /// The incarnation that the message is about.
+        incarnation: u32,
+        /// The start number of the process that has ended.
+        start: u64,
+    },
+    /// A ping and the message that its receiver was declared dead, without broadcasts.
+    WasDead {
+        /// The sequence number, which the ack repeats.
+        seq: u32,
+        /// The receiver's name.
+        node: NodeName,
+        /// The incarnation that the message is about.
+        incarnation: u32,
+        /// The start number of the process that was declared dead; 0 if unknown.
+        start: u64,
+    },
     /// A ping and the message that `forgotten` has left, without broadcasts, so that both fit.
-    Forget { seq: u32, forgotten: NodeName, incarnation: u32 },
+    Forget {
+        /// The sequence number, which the ack repeats.
+        seq: u32,
+        /// The member that an operator has removed.
+        forgotten: NodeName,
+        /// The incarnation that the message is about.
+        incarnation: u32,
+    },
     /// Asks a member to ping `node`. If `nack` is set, the member also reports a failure.
-    IndirectPing { seq: u32, node: Arc<Node>, nack: bool },
+    IndirectPing {
+        /// The sequence number, which the ack repeats.
+        seq: u32,
+        /// The node to ping.
+        node: Arc<Node>,
+        /// Whether a failure is reported.
+        nack: bool,
+    },
     /// `payload` has bytes of the application, if it gives any.
-    Ack { seq: u32, payload: Option<Bytes>, start: u64 },
+    Ack {
+        /// The sequence number of the request.
+        seq: u32,
+        /// The bytes of the application.
+        payload: Option<Bytes>,
+        /// This node's start number.
+        start: u64,
+    },
     /// The ack of a greeting, without broadcasts: the greeting node has just received a whole member list.
-    Welcome { seq: u32, start: u64 },
+    Welcome {
+        /// The sequence number of the greeting.
+        seq: u32,
+        /// This node's start number.
+        start: u64,
+    },
     /// The node that was to be pinged does not answer.
-    Nack { seq: u32 },
+    Nack {
+        /// The sequence number of the indirect ping.
+        seq: u32,
+    },
     /// Bytes of the application, without broadcasts.
     User(Bytes),
 }
@@ -79,6 +165,7 @@ impl Body {
     }
 }
 
+/// What the membership rules report to the pool, or ask it to do.
 #[derive(Debug)]
 pub enum Effect {
     /// A node is a member now.
@@ -89,12 +176,15 @@ pub enum Effect {
     Updated(Member),
     /// Another process has replaced the member before it was declared dead.
     Restarted(Member),
+    /// A member is suspect now.
     Suspected(Member),
     /// Other members had declared this node dead.
     DeclaredDead,
     /// Two nodes have the same name. The existing member keeps it.
     Conflict {
+        /// The member that has the name.
         existing: Member,
+        /// The node that claims it too.
         other: Node,
     },
     /// An alive message that was held back, and must now be handled again.
@@ -103,14 +193,20 @@ pub enum Effect {
     Found(Arc<Node>),
     /// A member answered a probe itself, with bytes of its application.
     Pinged {
+        /// The member that has responded.
         member: Member,
+        /// The round-trip time.
         rtt: Duration,
+        /// The bytes of the member's application.
         payload: Bytes,
     },
     /// Ping `node` over a stream. The answer goes to `Swim::stream_ping_answered`.
     StreamPing {
+        /// The sequence number of the probe.
         seq: u32,
+        /// The node to ping.
         node: Arc<Node>,
+        /// When the probe ends.
         deadline: Time,
     },
     /// Exchange states with this member.
@@ -123,7 +219,9 @@ pub enum Effect {
     Finished(TaskId),
     /// The result of an application's ping; `None` without an answer in time.
     PingDone {
+        /// The task of the ping.
         task: TaskId,
+        /// The round-trip time.
         rtt: Option<Duration>,
     },
 }

@@ -37,15 +37,15 @@
 )]
 
 mod arrivals;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod awareness;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod broadcast;
 #[cfg_attr(doc, doc(hidden))]
 pub mod counters;
 #[cfg_attr(doc, doc(hidden))]
 pub mod diagnosis;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod effect;
 pub mod node;
 mod own;
@@ -53,20 +53,20 @@ mod pings;
 #[cfg(feature = "sim")]
 mod preload;
 mod probes;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod roster;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod scale;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod suspicions;
 #[allow(clippy::module_inception)]
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod swim;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod timers;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod tuning;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod updates;
 
 #[cfg(test)]

@@ -25,15 +25,20 @@ const GONE_MAX: usize = 512;
 /// Nodes are scattered in memory. They are prefetched in groups of this size, so that their cache misses overlap.
 pub(crate) const GROUP: usize = 32;
 
+/// All that this node knows about one node.
 #[derive(Debug)]
 pub struct Record {
+    /// Its name, address, metadata and versions.
     pub node: Arc<Node>,
+    /// The highest incarnation that this node has accepted.
     pub incarnation: u32,
     /// Its [`feature`] bits; 0 for none or unknown.
     pub relay: u8,
     /// The random number of its start; 0 if the announcement of this incarnation came without one.
     pub start: u64,
+    /// Whether it is alive, suspect or dead, or has left.
     pub state: State,
+    /// When it entered that state.
     pub since: Time,
     /// When its last datagram came; [`Time::ZERO`] is never.
     pub(super) heard: Time,
@@ -45,6 +50,7 @@ pub struct Record {
 }
 
 impl Record {
+    /// The record of a node that has been alive since `since`.
     pub fn alive(node: Arc<Node>, incarnation: u32, since: Time) -> Self {
         let state = State::Alive;
         let heard = Time::ZERO;
@@ -88,6 +94,7 @@ impl Record {
         self.relay != 0 || self.start != 0
     }
 
+    /// The running suspicion of the node.
     pub fn suspicion(&self) -> Option<&Suspicion> {
         self.history.as_ref()?.suspicion.as_ref()
     }
@@ -111,11 +118,13 @@ impl Record {
         self.history.get_or_insert_default()
     }
 
+    /// A copy for the application.
     pub fn member(&self) -> Member {
         Member { node: Arc::clone(&self.node), state: self.state, incarnation: self.incarnation }
     }
 }
 
+/// The records of all known nodes, indexed by name and by address.
 #[derive(Debug)]
 pub struct Roster {
     list: Vec<Record>,
@@ -130,16 +139,19 @@ pub struct Roster {
 }
 
 impl Roster {
+    /// An empty roster. `rng` supplies the salt of its hash tables.
     pub fn new(rng: &mut Rng) -> Self {
         let index = HashTable::new();
         let addrs = HashTable::new();
         Self { list: Vec::new(), index, addrs, salt: rng.child_seed(), gone: VecDeque::new() }
     }
 
+    /// The record with this name.
     pub fn get(&self, name: &[u8]) -> Option<&Record> {
         self.position(name).and_then(|position| self.list.get(position))
     }
 
+    /// The record with this name, for a change.
     pub fn get_mut(&mut self, name: &[u8]) -> Option<&mut Record> {
         self.position(name).and_then(|position| self.list.get_mut(position))
     }
@@ -190,6 +202,7 @@ impl Roster {
         self.get(name).map_or_else(|| name.into(), |record| record.node.name.clone())
     }
 
+    /// The record at a position in the list.
     pub fn at(&self, position: usize) -> Option<&Record> {
         self.list.get(position)
     }
@@ -199,6 +212,7 @@ impl Roster {
         self.list.len()
     }
 
+    /// All records, in the order of the list.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &Record> {
         self.list.iter()
     }

@@ -205,6 +205,7 @@ impl Swim {
         }
     }
 
+    /// Takes the next datagram to send.
     pub fn poll_packet(&mut self) -> Option<OutgoingPacket> {
         if self.packets.is_empty() {
             // A join may have made it large.
@@ -327,6 +328,7 @@ impl Swim {
         if port == 0 || self.tuning.versions.pcur == 1 { self.addr.port } else { port }
     }
 
+    /// Whether the allowed networks include this address.
     pub fn allows(&self, ip: WireIp) -> bool {
         let networks = &self.tuning.allowed_networks;
         networks.is_empty() || networks.contains(ip.ip())

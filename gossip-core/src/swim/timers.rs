@@ -9,6 +9,7 @@ use crate::base::time::Time;
 pub struct TimerKey(Time, u64);
 
 impl TimerKey {
+    /// When the timer is due.
     pub fn at(self) -> Time {
         self.0
     }
@@ -28,6 +29,7 @@ impl<T> Default for Timers<T> {
 }
 
 impl<T> Timers<T> {
+    /// Adds a timer, and returns the key that cancels it.
     pub fn set(&mut self, at: Time, timer: T) -> TimerKey {
         self.set += 1;
         let key = TimerKey(at, self.set);
@@ -35,10 +37,12 @@ impl<T> Timers<T> {
         key
     }
 
+    /// Removes a timer, and returns it if it was still set.
     pub fn cancel(&mut self, key: TimerKey) -> Option<T> {
         self.due.remove(&key)
     }
 
+    /// When the next timer is due.
     pub fn first(&self) -> Option<Time> {
         self.due.first_key_value().map(|(key, _)| key.0)
     }

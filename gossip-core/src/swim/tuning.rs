@@ -15,8 +15,10 @@ pub struct Guards {
     pub verify_reports: bool,
 }
 
+/// The settings of the membership rules, taken from a pool's configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tuning {
+    /// The protocol versions that this node announces.
     pub versions: Versions,
     /// This node relays broadcasts.
     pub relay: bool,
@@ -24,22 +26,31 @@ pub struct Tuning {
     pub map: bool,
     /// Zero turns probes off.
     pub probe_interval: Duration,
+    /// How long a probe waits for a direct ack.
     pub probe_timeout: Duration,
+    /// How many members are asked to ping a node that hasn't responded.
     pub indirect_checks: usize,
+    /// Whether such a node is also pinged over TCP.
     pub stream_pings: bool,
     /// The health score stays below this bound.
     pub awareness_max: u32,
+    /// Scales the shortest suspicion.
     pub suspicion_mult: u32,
+    /// The longest suspicion, as a multiple of the shortest.
     pub suspicion_max_timeout_mult: u32,
+    /// The protections against false deaths that are in use.
     pub guards: Guards,
+    /// Scales how often a broadcast is sent.
     pub retransmit_mult: u32,
     /// Zero turns gossip off.
     pub gossip_interval: Duration,
+    /// How many members get gossip in each interval.
     pub gossip_nodes: usize,
     /// How long dead members get gossip and are remembered.
     pub gossip_to_the_dead: Duration,
     /// Zero turns periodic push/pulls off.
     pub push_pull_interval: Duration,
+    /// The time limit of an exchange over TCP.
     pub stream_timeout: Duration,
     /// The time within which the application must admit a node.
     pub query_timeout: Duration,

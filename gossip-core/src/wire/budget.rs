@@ -23,14 +23,17 @@ impl Default for Budget {
 }
 
 impl Budget {
+    /// A budget of so many bytes.
     pub fn new(bytes: usize) -> Self {
         Self(Arc::new(AtomicUsize::new(bytes)))
     }
 
+    /// The bytes that aren't reserved.
     pub fn left(&self) -> usize {
         self.0.load(Relaxed)
     }
 
+    /// An empty reservation in this budget.
     pub fn share(&self) -> Reservation {
         Reservation { budget: self.clone(), bytes: 0 }
     }

@@ -37,6 +37,7 @@ pub fn parts(body: &[u8]) -> Result<Parts<'_>, Refused> {
     Ok(Parts { lengths, messages })
 }
 
+/// An iterator over the messages of a compound message.
 #[derive(Debug, Clone)]
 pub struct Parts<'a> {
     lengths: &'a [u8],

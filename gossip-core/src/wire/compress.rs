@@ -9,6 +9,7 @@ use super::message::{MessageType, blob_bytes};
 use super::msgpack::write::Writer;
 
 impl<'a> Compressed<'a> {
+    /// Appends the message, with its type byte.
     pub fn encode(&self, out: &mut Vec<u8>) {
         out.push(MessageType::Compress as u8);
         Writer::record(out, 2).unsigned("Algo", self.algo.into()).blob("Buf", &self.buf);

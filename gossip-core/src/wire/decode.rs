@@ -111,6 +111,7 @@ macro_rules! records {
     ($($function:ident -> $record:ty {
         $($key:literal: $($field:ident).+ = $read:ident,)+ $(; $($more:literal: $own:ident = $reads:ident,)+)?
     })+) => { $(
+        /// Decodes the record that follows the type byte, and ignores any bytes after it.
         #[allow(clippy::needless_lifetimes, reason = "the type of the record names the lifetime")]
         pub fn $function<'a>(bytes: &'a [u8]) -> Result<$record, Refused> {
             split(bytes).map(|(record, _)| record)

@@ -30,6 +30,7 @@ pub fn encode(message: &Message<'_>, out: &mut Vec<u8>) {
     }
 }
 
+/// Appends a ping.
 pub fn encode_ping(ping: &Ping<'_>, out: &mut Vec<u8>) {
     out.push(MessageType::Ping as u8);
     let greets = !ping.alive.is_empty();
@@ -38,6 +39,7 @@ pub fn encode_ping(ping: &Ping<'_>, out: &mut Vec<u8>) {
     source(record.text("Node", &ping.node).unsigned("SeqNo", ping.seq), &ping.source);
 }
 
+/// Appends a request for an indirect ping.
 pub fn encode_indirect_ping(ping: &IndirectPing<'_>, out: &mut Vec<u8>) {
     out.push(MessageType::IndirectPing as u8);
     let record = Writer::record(out, 5 + source_fields(&ping.source))
@@ -48,6 +50,7 @@ pub fn encode_indirect_ping(ping: &IndirectPing<'_>, out: &mut Vec<u8>) {
     source(record, &ping.source).blob("Target", &ping.target);
 }
 
+/// Appends an ack.
 pub fn encode_ack(ack: &Ack<'_>, out: &mut Vec<u8>) {
     out.push(MessageType::Ack as u8);
     Writer::record(out, 2 + u8::from(ack.start != 0) + u8::from(ack.sum != 0))
@@ -57,16 +60,19 @@ pub fn encode_ack(ack: &Ack<'_>, out: &mut Vec<u8>) {
         .only_if(ack.sum != 0, |record| record.long("Sum", ack.sum));
 }
 
+/// Appends a nack.
 pub fn encode_nack(nack: &Nack, out: &mut Vec<u8>) {
     out.push(MessageType::Nack as u8);
     Writer::record(out, 1).unsigned("SeqNo", nack.seq);
 }
 
+/// Appends the response to a refused stream.
 pub fn encode_error_reply(reply: &ErrorReply<'_>, out: &mut Vec<u8>) {
     out.push(MessageType::Err as u8);
     Writer::record(out, 1).text("Error", &reply.text);
 }
 
+/// Appends a suspect message.
 pub fn encode_suspect(suspect: &Suspect<'_>, out: &mut Vec<u8>) {
     out.push(MessageType::Suspect as u8);
     Writer::record(out, 3)
@@ -75,6 +81,7 @@ pub fn encode_suspect(suspect: &Suspect<'_>, out: &mut Vec<u8>) {
         .text("Node", &suspect.node);
 }
 
+/// Appends an alive message.
 pub fn encode_alive(alive: &Alive<'_>, out: &mut Vec<u8>) {
     out.push(MessageType::Alive as u8);
     Writer::record(out, 6 + u8::from(alive.relay > 0) + u8::from(alive.start != 0))
@@ -88,6 +95,7 @@ pub fn encode_alive(alive: &Alive<'_>, out: &mut Vec<u8>) {
         .blob("Vsn", &alive.versions);
 }
 
+/// Appends a dead message.
 pub fn encode_dead(dead: &Dead<'_>, out: &mut Vec<u8>) {
     out.push(MessageType::Dead as u8);
     Writer::record(out, 3)
@@ -106,6 +114,7 @@ pub fn encode_receiver(node: &[u8], out: &mut Vec<u8>) {
 /// The most bytes that [`encode_receiver`] writes, apart from the name.
 pub const RECEIVER_OVERHEAD: usize = 10;
 
+/// Appends a dead message that reports the end of the process with this start number.
 pub fn encode_crashed(dead: &Dead<'_>, start: u64, out: &mut Vec<u8>) {
     out.push(MessageType::Dead as u8);
     Writer::record(out, 4)

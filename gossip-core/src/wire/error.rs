@@ -9,7 +9,11 @@ macro_rules! reasons {
         #[non_exhaustive]
         #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
         pub enum Refused {
-            $(#[error($($text),+)] $variant $(($value))? $({ $($field: $type),+ })?,)+
+            $(
+                #[doc = concat!("Counted as `", $name, "`.")]
+                #[error($($text),+)]
+                $variant $(($value))? $({ $(#[doc = concat!("The ", stringify!($field), " value.")] $field: $type),+ })?,
+            )+
         }
 
         enum ReasonIndex { $($variant),+ }

@@ -19,6 +19,7 @@ pub struct Wire {
     pub other_label: Option<Bytes>,
     /// An outer layer has removed and checked the label, so that a second one is refused.
     pub skip_inbound_label_check: bool,
+    /// The keys for encryption; empty for none.
     pub keyring: Keyring,
     /// Whether plain messages are refused while keys are installed.
     pub verify_incoming: bool,
@@ -68,6 +69,7 @@ impl Wire {
         }
     }
 
+    /// The own label, or the other one. Without another label, both are the same.
     pub fn label_of(&self, which: WhichLabel) -> &[u8] {
         match which {
             WhichLabel::Own => &self.label,

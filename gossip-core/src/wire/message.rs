@@ -13,6 +13,7 @@ pub type Text<'a> = Cow<'a, [u8]>;
 /// A Go byte slice; `None` is nil.
 pub type Blob<'a> = Option<Cow<'a, [u8]>>;
 
+/// The bytes of a blob; none for nil.
 pub fn blob_bytes<'b>(blob: &'b Blob<'_>) -> &'b [u8] {
     blob.as_deref().unwrap_or_default()
 }
@@ -21,19 +22,29 @@ pub fn blob_bytes<'b>(blob: &'b Blob<'_>) -> &'b [u8] {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum MessageType {
+    /// Go: `pingMsg`.
     Ping = 0,
+    /// Go: `indirectPingMsg`.
     IndirectPing = 1,
+    /// Go: `ackRespMsg`.
     Ack = 2,
+    /// Go: `suspectMsg`.
     Suspect = 3,
+    /// Go: `aliveMsg`.
     Alive = 4,
+    /// Go: `deadMsg`.
     Dead = 5,
     /// On streams.
     PushPull = 6,
+    /// Several messages in one datagram.
     Compound = 7,
+    /// Bytes of the application.
     User = 8,
+    /// Another message, compressed.
     Compress = 9,
     /// On streams.
     Encrypt = 10,
+    /// Go: `nackRespMsg`.
     Nack = 11,
     /// Outermost in a datagram.
     HasCrc = 12,
@@ -46,6 +57,7 @@ pub enum MessageType {
 }
 
 impl MessageType {
+    /// The type that a first byte stands for.
     pub const fn from_byte(byte: u8) -> Option<Self> {
         Some(match byte {
             0 => Self::Ping,
@@ -74,16 +86,20 @@ impl MessageType {
 pub struct Source<'a> {
     /// 4 or 16 bytes.
     pub addr: Blob<'a>,
+    /// The sender's advertised port.
     pub port: u16,
+    /// The sender's name.
     pub node: Text<'a>,
 }
 
+/// A request for an ack.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Ping<'a> {
     /// The ack repeats it.
     pub seq: u32,
     /// The receiver; empty for any node.
     pub node: Text<'a>,
+    /// Where the ack goes.
     pub source: Source<'a>,
     /// The sender's encoded announcement, or nothing. memberlist skips it.
     pub alive: Text<'a>,
@@ -98,14 +114,18 @@ pub struct IndirectPing<'a> {
     pub target: Blob<'a>,
     /// 0 is the port of the receiver.
     pub port: u16,
+    /// The target's name.
     pub node: Text<'a>,
     /// Asks for a nack if the target does not answer.
     pub nack: bool,
+    /// Where the ack or nack goes.
     pub source: Source<'a>,
 }
 
+/// The response to a ping.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Ack<'a> {
+    /// The sequence number of the ping.
     pub seq: u32,
     /// Bytes of the application.
     pub payload: Blob<'a>,
@@ -118,20 +138,25 @@ pub struct Ack<'a> {
 /// The target of an indirect ping did not answer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Nack {
+    /// The sequence number of the indirect ping.
     pub seq: u32,
 }
 
 /// Why a stream was refused, as text for a log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ErrorReply<'a> {
+    /// The reason.
     pub text: Text<'a>,
 }
 
 /// `node` did not answer `from`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Suspect<'a> {
+    /// The incarnation that is suspected.
     pub incarnation: u32,
+    /// The suspect's name.
     pub node: Text<'a>,
+    /// The name of the member that suspects it.
     pub from: Text<'a>,
 }
 
@@ -151,6 +176,7 @@ pub mod feature {
 pub struct Alive<'a> {
     /// The node raises it with each announcement.
     pub incarnation: u32,
+    /// The node's name.
     pub node: Text<'a>,
     /// 4 or 16 bytes.
     pub addr: Blob<'a>,
@@ -167,6 +193,7 @@ pub struct Alive<'a> {
 }
 
 impl Alive<'_> {
+    /// A copy that borrows nothing.
     pub fn into_owned(self) -> Alive<'static> {
         let own = |blob: Blob<'_>| blob.map(|bytes| Cow::Owned(bytes.into_owned()));
         Alive {
@@ -185,17 +212,22 @@ impl Alive<'_> {
 /// `node` is dead. If `from` is the same, it has left.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Dead<'a> {
+    /// The incarnation that has ended.
     pub incarnation: u32,
+    /// The name of the dead node.
     pub node: Text<'a>,
+    /// The name of the member that has declared the death.
     pub from: Text<'a>,
 }
 
 /// The record that begins a push/pull.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PushPullHeader<'a> {
+    /// The number of records that follow.
     pub nodes: i64,
     /// Bytes.
     pub user_state_len: i64,
+    /// Whether the push/pull is part of a join.
     pub join: bool,
     /// About relayed broadcasts; left out if empty. memberlist ignores it.
     pub relay: Text<'a>,
@@ -204,15 +236,23 @@ pub struct PushPullHeader<'a> {
 /// A node in a push/pull. Fields as in [`Alive`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NodeRecord<'a> {
+    /// The node's name.
     pub name: Text<'a>,
+    /// 4 or 16 bytes.
     pub addr: Blob<'a>,
+    /// The advertised port.
     pub port: u16,
+    /// The application's metadata.
     pub meta: Blob<'a>,
+    /// The highest incarnation that the sender knows.
     pub incarnation: u32,
     /// 0 alive, 1 suspect, 2 dead, 3 left.
     pub state: i64,
+    /// The node's feature bits; 0 for none or unknown.
     pub relay: u8,
+    /// The node's start number; 0 if unknown.
     pub start: u64,
+    /// The six protocol versions.
     pub versions: Blob<'a>,
 }
 
@@ -238,6 +278,7 @@ pub struct UserHeader<'a> {
 pub struct Compressed<'a> {
     /// 0 is LZW, the only one.
     pub algo: u8,
+    /// The compressed bytes.
     pub buf: Blob<'a>,
 }
 
@@ -266,10 +307,12 @@ pub struct Addressee {
 }
 
 impl Addressee {
+    /// The epoch and the slot in big-endian order, and then the name.
     pub fn encode(&self) -> Vec<u8> {
         [&self.epoch.to_be_bytes()[..], &self.slot.to_be_bytes(), self.name.as_bytes()].concat()
     }
 
+    /// Reads what [`encode`](Self::encode) has written.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (epoch, rest) = bytes.split_first_chunk()?;
         let (slot, name) = rest.split_first_chunk()?;
@@ -283,10 +326,12 @@ impl Ticket {
         self.sequence as u32
     }
 
+    /// The instance and the sequence number in big-endian order, and then the sender's name.
     pub fn encode(&self) -> Vec<u8> {
         [&self.instance.to_be_bytes(), &self.sequence.to_be_bytes(), self.from.as_bytes()].concat()
     }
 
+    /// Reads what [`encode`](Self::encode) has written.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (instance, rest) = bytes.split_first_chunk()?;
         let (sequence, from) = rest.split_first_chunk()?;
@@ -302,15 +347,24 @@ const NAME_MAX: usize = 255;
 /// A message in a datagram, without layers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Message<'a> {
+    /// A request for an ack.
     Ping(Ping<'a>),
+    /// A request to ping another node.
     IndirectPing(IndirectPing<'a>),
+    /// The response to a ping.
     Ack(Ack<'a>),
+    /// The response to an indirect ping that got no ack.
     Nack(Nack),
+    /// A node is suspected.
     Suspect(Suspect<'a>),
+    /// A node announces itself.
     Alive(Alive<'a>),
+    /// A node is dead or has left.
     Dead(Dead<'a>),
     /// A `Dead` with the key `Crashed`: the process with this start number has ended. 0 is an unknown number.
     Crashed(Dead<'a>, u64),
+    /// Bytes of the application.
     User(&'a [u8]),
+    /// A message of the shared map.
     Map(&'a [u8]),
 }

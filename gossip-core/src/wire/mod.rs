@@ -37,51 +37,51 @@
     )
 )]
 
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod budget;
 mod cipher;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod compound;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod compress;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod decode;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod encode;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod error;
 mod frame;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod fuzz;
 #[cfg_attr(doc, doc(hidden))]
 pub mod keyring;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod label;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod layers;
 #[cfg_attr(doc, doc(hidden))]
 pub mod limits;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod link;
 mod lzw;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod message;
 mod msgpack;
 pub mod nonce;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod packet;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod push_pull;
 pub(crate) mod rows;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod seal;
 #[cfg_attr(doc, doc(hidden))]
 pub mod step;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod stream;
 #[cfg(target_arch = "x86_64")]
 mod vaes;
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod watch;
 
 // The benchmarks use this path, because they also build against released versions.

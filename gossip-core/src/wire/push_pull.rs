@@ -31,7 +31,9 @@ pub fn begin_state(join: bool, nodes: u32, user_state_len: usize, relay: &[u8], 
 /// The state that a peer sent. All its records can be decoded.
 #[derive(Clone)]
 pub struct RemoteState {
+    /// Whether the push/pull is part of a join.
     pub join: bool,
+    /// The state of the peer's application.
     pub user_state: Bytes,
     /// The peer and its name, once the machine has identified them.
     pub from: Option<(SocketAddr, Option<NodeName>)>,
@@ -64,6 +66,7 @@ impl Deref for RelaySection {
 pub type NodeKind = (i64, [u8; 6]);
 
 impl RemoteState {
+    /// The distinct pairs of state and protocol versions among the records.
     pub fn kinds(&self) -> &BTreeSet<NodeKind> {
         &self.kinds
     }
@@ -73,6 +76,7 @@ impl RemoteState {
         self.starts.len()
     }
 
+    /// Whether the state has no record.
     pub fn is_empty(&self) -> bool {
         self.starts.is_empty()
     }
@@ -82,6 +86,7 @@ impl RemoteState {
         self.starts.iter().filter_map(|&start| self.record_at(start))
     }
 
+    /// Decodes the record at an index.
     pub fn node(&self, i: usize) -> Option<NodeRecord<'_>> {
         self.record_at(*self.starts.get(i)?)
     }

@@ -32,34 +32,83 @@ use crate::base::name::NodeName;
 
 pub use super::frame::{encode_map, encode_rows, encode_step, encode_user, frame, frame_pieces};
 
+/// A message on a stream, without layers.
 #[derive(Debug, Clone)]
 pub enum Frame {
     /// A request. An empty name is for any node.
-    Ping { seq: u32, node: NodeName },
+    Ping {
+        /// The sequence number, which the ack repeats.
+        seq: u32,
+        /// The receiver's name.
+        node: NodeName,
+    },
     /// A ping that asks to keep the connection as a watch.
-    Watch { seq: u32, node: NodeName, request: WatchRequest },
+    Watch {
+        /// The sequence number, which the ack repeats.
+        seq: u32,
+        /// The receiver's name.
+        node: NodeName,
+        /// What the sender asks for.
+        request: WatchRequest,
+    },
     /// A ping that opens the connection of a link.
-    Hello { seq: u32, node: NodeName, hello: Box<Hello> },
+    Hello {
+        /// The sequence number, which the ack repeats.
+        seq: u32,
+        /// The receiver's name.
+        node: NodeName,
+        /// The first message of the link.
+        hello: Box<Hello>,
+    },
     /// The response to a ping, or to a user message with a ticket. The payload then says why the message was
     /// not accepted; empty if it was.
-    Ack { seq: u32, payload: Bytes },
+    Ack {
+        /// The sequence number of the request.
+        seq: u32,
+        /// The response, which may be empty.
+        payload: Bytes,
+    },
     /// A request, and its response.
     PushPull(RemoteState),
     /// A request. With a ticket, the sender waits for an ack.
-    User { payload: Bytes, ticket: Option<Ticket> },
+    User {
+        /// The bytes of the application.
+        payload: Bytes,
+        /// Identifies the message and its receiver.
+        ticket: Option<Ticket>,
+    },
     /// A message of the shared map. The response is the payload of the ack.
-    Map { message: Bytes, ticket: Ticket },
+    Map {
+        /// The encoded message.
+        message: Bytes,
+        /// Identifies the message and its receiver.
+        ticket: Ticket,
+    },
     /// The request of a comparison of broadcasts. The response is the payload of the ack.
-    Rows { message: Bytes, ticket: Ticket },
+    Rows {
+        /// The encoded message.
+        message: Bytes,
+        /// Identifies the message and its receiver.
+        ticket: Ticket,
+    },
     /// A request to take a step of a migration.
-    Step { request: StepRequest, ticket: Ticket },
+    Step {
+        /// What the sender asks for.
+        request: StepRequest,
+        /// Identifies the message and its receiver.
+        ticket: Ticket,
+    },
     /// The same for a step that this version does not know. An empty ack says so.
-    UnknownStep { ticket: Option<Ticket> },
+    UnknownStep {
+        /// Identifies the message and its receiver.
+        ticket: Option<Ticket>,
+    },
     /// The response to a refused request.
     Error(String),
 }
 
 impl Frame {
+    /// The type byte that the message has on the wire.
     pub fn message_type(&self) -> MessageType {
         match self {
             Self::Ping { .. } | Self::Watch { .. } | Self::Hello { .. } => MessageType::Ping,
@@ -75,8 +124,10 @@ impl Frame {
     }
 }
 
+/// A stream that can't be read, and the response to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StreamRefused {
+    /// The reason.
     pub why: Refused,
     /// The text for the peer; `None` where Go closes the connection without an answer.
     pub reply: Option<String>,
@@ -250,6 +301,7 @@ impl FrameReader {
         &self.wire
     }
 
+    /// The type of the message, once it is known.
     pub fn kind(&self) -> Option<MessageType> {
         self.kind
     }
@@ -269,6 +321,7 @@ impl FrameReader {
         self.key.as_ref()
     }
 
+    /// Whether a part of a message has arrived.
     pub fn has_begun(&self) -> bool {
         !self.bytes.is_empty() || self.kind.is_some()
     }

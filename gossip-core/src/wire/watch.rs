@@ -16,10 +16,12 @@ pub struct WatchRequest {
     pub start: u64,
     /// The sender's advertised address.
     pub addr: SocketAddr,
+    /// The sender's name.
     pub from: NodeName,
 }
 
 impl WatchRequest {
+    /// The bytes that the ping carries.
     pub fn encode(&self) -> Vec<u8> {
         let ip = match self.addr.ip() {
             IpAddr::V4(ip) => ip.to_ipv6_mapped(),
@@ -34,6 +36,7 @@ impl WatchRequest {
         bytes
     }
 
+    /// Reads what [`encode`](Self::encode) has written.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (port, rest) = bytes.split_first_chunk()?;
         let (start, rest) = rest.split_first_chunk()?;
@@ -64,6 +67,7 @@ pub enum WatchResponse {
 }
 
 impl WatchResponse {
+    /// The payload of the ack.
     pub const fn encode(self) -> &'static [u8] {
         match self {
             Self::Accepted => &[1],
@@ -72,6 +76,7 @@ impl WatchResponse {
         }
     }
 
+    /// Reads the payload of an ack. Any other payload, such as memberlist's, declines.
     pub const fn decode(payload: &[u8]) -> Self {
         match payload {
             [1] => Self::Accepted,

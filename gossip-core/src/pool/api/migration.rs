@@ -161,9 +161,7 @@ pub enum Trouble {
     #[error("is dead and may come back; wait for it, or pass without_lost")]
     Lost,
     /// It doesn't support remote migration, for example because it runs memberlist.
-    #[error(
-        "does not support remote migration (memberlist, or an older version); do the steps there by hand"
-    )]
+    #[error("does not support remote migration (memberlist, for example); do the steps there by hand")]
     Manual,
     /// It has refused the step.
     #[error("refuses: {0}")]

@@ -62,6 +62,7 @@ impl PoolCore {
         }
     }
 
+    /// The pool's state machine, for queries.
     pub fn machine(&self) -> &Machine {
         &self.machine
     }
@@ -198,6 +199,7 @@ impl PoolCore {
 
     // Labels
 
+    /// The labels that the pool sends and accepts.
     pub fn labels(&self) -> &Labels {
         &self.labels
     }

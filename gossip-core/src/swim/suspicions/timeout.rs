@@ -8,8 +8,10 @@ use crate::base::time::Time;
 use crate::swim::scale::suspicion_total;
 use crate::swim::timers::TimerKey;
 
+/// A running suspicion. Confirmations by other members shorten it.
 #[derive(Debug)]
 pub struct Suspicion {
+    /// The timer that ends it.
     pub timer: TimerKey,
     start: Time,
     pub(in crate::swim) terms: Terms,
@@ -17,6 +19,7 @@ pub struct Suspicion {
     pub(in crate::swim) suspecters: Vec<NodeName>,
 }
 
+/// What determines the length of a suspicion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Terms {
     /// Confirmations; more are ignored.
@@ -35,6 +38,7 @@ impl Terms {
 }
 
 impl Suspicion {
+    /// A suspicion that the member `from` has raised.
     pub fn new(now: Time, terms: Terms, from: NodeName, timer: TimerKey) -> Self {
         Self { timer, start: now, terms, suspecters: vec![from] }
     }
@@ -49,10 +53,12 @@ impl Suspicion {
         Some(self.start + suspicion_total(self.confirmations(), expected, min, max))
     }
 
+    /// How many other members have confirmed it.
     pub fn confirmations(&self) -> u32 {
         self.suspecters.len() as u32 - 1
     }
 
+    /// When the suspect will be declared dead, unless it refutes.
     pub fn ends(&self) -> Time {
         self.timer.at()
     }

@@ -39,6 +39,7 @@ impl Swim {
         self.handle_suspect(now, &Suspect { incarnation, node, from });
     }
 
+    /// Applies a suspect message. Go: `suspectNode`.
     pub fn handle_suspect(&mut self, now: Time, suspect: &Suspect<'_>) {
         if !self.is_possible_report(&suspect.node, suspect.incarnation, &suspect.from) {
             return;
@@ -133,6 +134,7 @@ impl Swim {
         self.handle_gone(now, None, &dead);
     }
 
+    /// Applies a dead message. Go: `deadNode`.
     pub fn handle_dead(&mut self, now: Time, dead: &Dead<'_>) {
         if !self.is_possible_report(&dead.node, dead.incarnation, &dead.from) {
             return;

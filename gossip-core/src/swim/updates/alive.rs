@@ -102,6 +102,7 @@ impl Swim {
         Some(Node { name: self.roster.name(&alive.node), addr, meta, versions })
     }
 
+    /// Applies an alive message. Go: `aliveNode`.
     pub fn handle_alive(&mut self, now: Time, mut alive: Alive<'_>) {
         alive.port = self.port_or_own(alive.port);
         let is_self = *alive.node == *self.name.as_bytes();
@@ -228,11 +229,13 @@ impl Swim {
         }
     }
 
+    /// This node's metadata.
     pub fn meta(&self) -> Bytes {
         self.local().map(|record| Bytes::copy_from_slice(record.node.meta.as_bytes())).unwrap_or_default()
     }
 }
 
+/// The alive message that announces a record.
 pub fn announcement(record: &Record) -> Alive<'_> {
     alive_of(&record.node, record.incarnation, record.relay, record.start)
 }
@@ -250,6 +253,7 @@ pub(in crate::swim) fn alive_of(node: &Node, incarnation: u32, relay: u8, start:
     }
 }
 
+/// The alive message that a record of a push/pull stands for.
 pub fn alive_from<'r>(record: &'r NodeRecord<'_>) -> Alive<'r> {
     Alive {
         incarnation: record.incarnation,

@@ -59,6 +59,7 @@ impl Swim {
         !std::mem::replace(&mut self.push_pulls.is_running, true)
     }
 
+    /// Allows the next periodic push/pull to begin.
     pub fn push_pull_ended(&mut self) {
         self.push_pulls.is_running = false;
     }
