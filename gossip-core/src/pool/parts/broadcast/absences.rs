@@ -60,7 +60,11 @@ impl Broadcast {
         if let Some(absence) = absence {
             self.on_return(context, member.name(), absence);
         }
-        self.on_not_stayed(context, member.name(), absence.map_or(context.now(), |absence| absence.since));
+        self.on_not_stayed(
+            context,
+            member.name(),
+            absence.map_or_else(|| context.now(), |absence| absence.since),
+        );
     }
 
     /// A member is gone, or is new, since that time.
@@ -80,7 +84,7 @@ impl Broadcast {
         for (name, absence) in &mut self.absences.members {
             let is_live = || context.swim.roster().get(name.as_bytes()).is_some_and(|it| it.state.is_live());
             if starts.contains(&absence.start) && !is_live() {
-                absence.lost.get_or_insert(context.now());
+                absence.lost.get_or_insert_with(|| context.now());
             }
         }
     }
