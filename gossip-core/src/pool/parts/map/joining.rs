@@ -12,7 +12,6 @@ use super::{MapEffect, SharedMap};
 use crate::base::addr::Target;
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
-use crate::base::time::Time;
 use crate::pool::context::{Context, Purpose, TaskKind};
 use crate::swim::node::{Member, Node};
 use crate::wire::push_pull::RemoteState;
@@ -197,6 +196,8 @@ impl SharedMap {
     /// For members that know each other from the start.
     #[cfg(feature = "sim")]
     pub(crate) fn skip_loading(&mut self) {
+        use crate::base::time::Time;
+
         self.joining.seeds.configured.get_or_insert_default();
         (self.joining.is_active, self.joining.met, self.load) = (true, Some(Time::ZERO), None);
         self.joining.loaded = MapLoaded::Yes;
