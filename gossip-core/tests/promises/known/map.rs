@@ -38,6 +38,20 @@ pub const FAILURES: &[KnownFailure] = &[
             concerned.get(1).is_some_and(|&writer| lacks_outranked_write(run, concerned[0], writer))
         },
     },
+    KnownFailure {
+        // The silent member may have the entries that the seed lacks.
+        cause: "a join fails if its seed had left during its own load, and lists a silent member",
+        scenario: scenarios::map::a_node_joins_a_seed_whose_load_was_cut_short,
+        promises: &[Promise::OneSeedIsEnough],
+        explains: |run, _| {
+            run.mix.has_map
+                && run.staying().iter().map(|&seed| &run.processes[seed]).any(|seed| {
+                    seed.member_since > seed.started
+                        && run.now() < seed.started + run.limits.attempt
+                        && seed.listed.values().any(|listing| run.running_at(listing.addr).is_none())
+                })
+        },
+    },
 ];
 
 /// Whether `pid` lacks a write that was made after the expiry of an entry which its writer never had, and whose stamp

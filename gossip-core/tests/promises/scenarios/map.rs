@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use gossip_core::Put;
 
-use super::{settle, start_another};
+use super::{restart, settle, start_another};
 use crate::checks::map;
 use crate::episodes::{self, Episode};
 use crate::manual::{millis, secs};
-use crate::mix::{Joining, Mix};
+use crate::mix::{Joining, Mix, SeedList};
 use crate::process::{Ending, Pid};
 use crate::run::Run;
 
@@ -29,6 +29,7 @@ scenarios![
     a_seed_loads_from_a_member_that_it_cannot_reach: 40,
     all_leave_while_one_member_is_suspended,
     a_writer_leaves_while_most_members_are_silent,
+    a_node_returns_while_it_checks_the_move_of_a_seed: 12,
 ];
 
 fn with_map() -> Mix {
@@ -199,4 +200,31 @@ fn a_writer_leaves_while_most_members_are_silent(run: &mut Run) {
     run.partition(&[writer], &silent, secs(6));
     map::write(run, writer, "last".to_owned(), Some(Put::default()));
     run.leave(writer, |_| {});
+}
+
+/// With the preset `wan`, an attempt to connect to the former address lasts longer than the join.
+fn with_slow_timeouts() -> Mix {
+    Mix { joining: Joining::Call, seed_list: SeedList::Name, is_wan: true, ..with_map() }
+}
+
+fn a_node_returns_while_it_checks_the_move_of_a_seed(run: &mut Run) {
+    let [_, away, mover] = settle(run, with_slow_timeouts());
+    restart(run, mover, Ending::Crash, Duration::ZERO, true);
+    run.leave(away, |_| {});
+    run.pass(millis(11_500));
+    run.rejoin(away);
+}
+
+pub fn a_node_joins_a_seed_whose_load_was_cut_short(run: &mut Run) {
+    let [source] = settle(run, with_slow_timeouts());
+    let seed = start_another(run);
+    while !run.processes[seed].lists(&run.processes[source]) {
+        run.pass(Duration::from_micros(100));
+    }
+    run.leave(seed, |_| {});
+    run.pass(secs(1));
+    run.stop(source, Ending::Silence);
+    run.rejoin(seed);
+    run.pass(secs(11));
+    start_another(run);
 }

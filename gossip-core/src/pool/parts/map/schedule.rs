@@ -1,5 +1,6 @@
 //! The map's timer, and which comparison begins next: for a leave, a repair or a load.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::handover::Handover;
@@ -114,7 +115,11 @@ impl SharedMap {
         let peer = if self.handover.is_running {
             self.handover.next(context, &mut self.rng)
         } else if self.next_repair(context) <= context.now() {
-            self.checksums.take_partner(context.now())
+            // The partner may have moved since it was chosen.
+            self.checksums.take_partner(context.now()).map(|chosen| {
+                let record = context.swim.roster().get(chosen.name.as_bytes());
+                record.map_or(chosen, |record| Arc::clone(&record.node))
+            })
         } else {
             self.continue_load(context)
         };

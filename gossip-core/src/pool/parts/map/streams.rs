@@ -13,6 +13,7 @@ use super::join_state::MapLoaded;
 use super::rules::EntryFate;
 use super::{MapEffect, SharedMap};
 use crate::base::ids::ExchangeId;
+use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::action::Action;
 use crate::pool::api::map_entry::MapEntry;
@@ -65,6 +66,17 @@ impl SharedMap {
             context.close(id);
         }
         self.must_advance = true;
+    }
+
+    /// Gives up a comparison to which a dead member hasn't responded. If the member has moved, the attempt to connect
+    /// would delay the comparison with its new address.
+    pub(super) fn abandon_comparison(&mut self, context: &mut Context, name: &NodeName) {
+        let is_meant = |running: &Comparison| running.peer == *name && running.responses == 0;
+        let found = self.comparisons.extract_if(.., |_, running| is_meant(running)).next();
+        if let Some((id, running)) = found {
+            context.close(id);
+            self.end_comparison(context, Comparison { result: Compared::Failed, ..running });
+        }
     }
 
     /// A response has arrived on a connection that this node opened.
