@@ -108,6 +108,12 @@ impl Record {
             })
     }
 
+    /// Whether it has responded to this node's last probe only over TCP.
+    pub(super) fn lacks_udp(&self) -> bool {
+        let silence = self.history.as_ref().and_then(|history| history.silence.as_ref());
+        silence.is_some_and(|silence| silence.end == ProbeEnd::Stream && silence.sent > self.acked)
+    }
+
     /// How its death was established, if it is dead.
     pub(crate) fn death(&self) -> Option<Death> {
         let death = self.history.as_ref().map(|history| history.death);

@@ -248,12 +248,15 @@ impl Swim {
         }
     }
 
-    /// The stream ping of the probe, sweep or address check `seq` was answered.
+    /// The stream ping of the probe, sweep, address check or report `seq` was answered.
     pub fn stream_ping_answered(&mut self, now: Time, seq: u32) {
         self.stream_ping_ended(seq, StreamPing::Answered);
         self.answered(now);
         self.sweep_answered(seq);
         self.check_answered(now, seq, None);
+        if let Some(PingFor::Report(name)) = self.pings.get(seq) {
+            self.report_answered(now, &name.clone());
+        }
     }
 
     /// Notes the result of a stream ping, if it is that of the running probe.

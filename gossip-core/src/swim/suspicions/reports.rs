@@ -6,8 +6,9 @@
 //! report a death and this node's last probe of the member failed too.
 //!
 //! Otherwise it sends the member a ping with the suspicion, which a running member refutes. An ack without a refutation
-//! shows that the member isn't dead, though it may have left. If there is no response within `probe_timeout`, the
-//! message is accepted. A suspicion that others began and that expires here is checked in the same way.
+//! shows that the member isn't dead, though it may have left. A member that responds to probes only over TCP is also
+//! pinged that way. If there is no response within `probe_timeout`, the message is accepted. A suspicion that others
+//! began and that expires here is checked in the same way.
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
@@ -16,7 +17,7 @@ use tracing::debug;
 
 use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::swim::effect::{Body, OutgoingPacket};
+use crate::swim::effect::{Body, Effect, OutgoingPacket};
 use crate::swim::node::State;
 use crate::swim::pings::PingFor;
 use crate::swim::suspicions::DeathReport;
@@ -112,6 +113,11 @@ impl Swim {
         report.tries += 1;
         let node = record.node.clone();
         let seq = report.seq;
+        // A connection for every report would cost too many sockets when many members fail together.
+        if report.tries == 1 && record.lacks_udp() {
+            let deadline = now + self.tuning.probe_timeout;
+            self.effects.push_back(Effect::StreamPing { seq, node: node.clone(), deadline });
+        }
         let incarnation = report.dead.incarnation;
         self.post_to(&node, Body::PingSuspect { seq, node: name.clone(), incarnation });
         self.pings.insert(seq, PingFor::Report(name.clone()), Some(now + self.tuning.probe_timeout / TRIES));
