@@ -28,6 +28,8 @@ pub struct Process {
     pub last_pause: Option<(Time, Time)>,
     /// The other members, according to its events.
     pub listed: BTreeMap<HostId, Listing>,
+    /// The time of its last event *joined* or *restarted* about another member.
+    pub last_listing: Time,
     /// The processes that it has listed since both became members.
     pub met: BTreeSet<Pid>,
     /// The members that it has declared dead, and that haven't returned.
@@ -91,6 +93,7 @@ impl Process {
             is_paused: false,
             last_pause: None,
             listed: BTreeMap::new(),
+            last_listing: Time::ZERO,
             met: BTreeSet::new(),
             lost: BTreeSet::new(),
             declared_dead: BTreeMap::new(),

@@ -68,7 +68,8 @@ fn member_difference(run: &Run, groups: &[Vec<Pid>]) -> Option<([Pid; 2], String
                 }
             }
             for (host, listing) in &process.listed {
-                if !run.running_at(listing.addr).is_some_and(|other| run.processes[other].is_staying()) {
+                let running = run.running_at(listing.addr).map(|other| &run.processes[other]);
+                if !running.is_some_and(|other| other.is_staying() && other.started <= listing.since) {
                     let name = run.world.name(*host);
                     return Some(([pid, run.named(&name)], format!("{process} lists {name}, which is gone")));
                 }

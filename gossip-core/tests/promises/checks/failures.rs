@@ -45,6 +45,11 @@ fn expect_known_at_once(run: &mut Run, pid: Pid) {
         if run.processes.iter().filter(is_failed_member).count() >= 4 || is_replaced(run, pid) {
             return;
         }
+        // joining.md: "or a packet is lost"
+        // The watch that has lost it may be the only one.
+        if !run.network.delay_by_losses(&[run.processes[pid].host], killed).is_zero() {
+            return;
+        }
         for member in members {
             let pair = [member, pid];
             let is_calm = run.is_perfect(&pair, killed)

@@ -40,6 +40,7 @@ pub fn on_joined(run: &mut Run, pid: Pid, member: &Member) {
 fn list(run: &mut Run, pid: Pid, subject: Pid, member: &Member) {
     let listing = Listing { addr: member.addr(), since: run.now() };
     let host = run.processes[subject].host;
+    run.processes[pid].last_listing = listing.since;
     run.processes[pid].listed.insert(host, listing);
     run.processes[pid].lost.remove(&host);
     run.processes[pid].last_addresses.insert(host, member.addr());
@@ -212,7 +213,9 @@ fn expect_isolated(run: &mut Run, pid: Pid) {
     let since = run.now();
     run.after(secs(1), move |run| {
         let process = &run.processes[pid];
-        if process.has_stayed_since(since) && !process.was_paused_since(since) && process.listed.is_empty() {
+        // A member that moves is dead at its former address, and is listed at the new one in the same moment.
+        let is_alone = process.listed.is_empty() && process.last_listing < since;
+        if process.has_stayed_since(since) && !process.was_paused_since(since) && is_alone {
             run.check(Promise::IsolatedWhenAlone, &[pid], process.is_isolated, |run| {
                 format!("{} has lost its last member, but got no event", run.processes[pid])
             });

@@ -4,13 +4,60 @@ use super::KnownFailure;
 use crate::scenarios;
 use crate::table::Promise;
 
-pub const FAILURES: &[KnownFailure] = &[KnownFailure {
-    // On the wire it is a leave message, and a member can't tell it from that of an earlier leave.
-    cause: "a member ignores `forget` from a node that knows only an older incarnation",
-    scenario: scenarios::members::a_member_forgets_an_outdated_incarnation,
-    promises: &[Promise::ForgetEndsAttempts],
-    explains: |run, concerned| {
-        let [member, forgotten, caller] = [0, 1, 2].map(|place| &run.processes[concerned[place]]);
-        member.host != caller.host && member.lost.contains(&forgotten.host) && forgotten.deaths.len() > 1
+pub const FAILURES: &[KnownFailure] = &[
+    KnownFailure {
+        // On the wire it is a leave message, and a member can't tell it from that of an earlier leave.
+        cause: "a member ignores `forget` from a node that knows only an older incarnation",
+        scenario: scenarios::members::a_member_forgets_an_outdated_incarnation,
+        promises: &[Promise::ForgetEndsAttempts],
+        explains: |run, concerned| {
+            let [member, forgotten, caller] = [0, 1, 2].map(|place| &run.processes[concerned[place]]);
+            member.host != caller.host && member.lost.contains(&forgotten.host) && forgotten.deaths.len() > 1
+        },
     },
-}];
+    KnownFailure {
+        cause: "a silent member that a new node doesn't list takes the place of its last witness",
+        scenario: scenarios::members::most_members_are_killed_just_after_two_have_joined,
+        promises: &[Promise::KillIsKnownAtOnce],
+        explains: |run, concerned| {
+            let [member, killed] = [0, 1].map(|place| &run.processes[concerned[place]]);
+            let ended =
+                run.processes.iter().filter(|other| other.ended.is_some() && other.host != killed.host);
+            ended.filter(|other| killed.lists(other) || member.lists(other)).count() >= 4
+        },
+    },
+    KnownFailure {
+        cause: "a node that leaves before its seed has responded stays listed, and delays the leaves of others",
+        scenario: scenarios::members::a_node_leaves_before_its_seed_has_responded,
+        promises: &[Promise::LeaveIsQuick],
+        explains: |run, concerned| {
+            let leaver = &run.processes[concerned[0]];
+            run.processes.iter().any(|other| {
+                let is_listed = leaver.lists(other) || leaver.lost.contains(&other.host);
+                other.has_left_well && other.first_met.is_none() && is_listed
+            })
+        },
+    },
+    KnownFailure {
+        cause: "a join tries a seed late if eight silent ones come before it",
+        scenario: scenarios::members::two_nodes_move_while_most_seeds_are_cut_off,
+        promises: &[Promise::AllListANewMember, Promise::RestartIsNoticed, Promise::MoveIsNoticed],
+        explains: |run, concerned| {
+            let [joiner, seed] = [concerned[1], concerned[2]];
+            let addresses = run.seed_addresses();
+            let others = addresses.iter().filter(|&&addr| addr != run.processes[seed].addr);
+            let running = others.filter_map(|&addr| run.running_at(addr));
+            running.filter(|&other| run.is_cut(&[joiner, other], run.now())).count() >= 8
+        },
+    },
+    KnownFailure {
+        // An ack over TCP doesn't help, because a node that has left responds too.
+        cause: "without UDP, a restarted node can't refute the leave of its predecessor in time",
+        scenario: scenarios::members::the_only_seed_leaves_and_restarts_without_udp,
+        promises: &[Promise::HealthyMembersStay],
+        explains: |run, concerned| {
+            run.network.lacks_datagrams(&run.hosts_of(concerned), run.now())
+                && run.predecessor(concerned[1]).is_some_and(|old| run.processes[old].left.is_some())
+        },
+    },
+];

@@ -48,6 +48,8 @@ scenarios![
     a_writer_leaves_while_members_are_silent,
     a_writer_leaves_just_after_a_death,
     a_sender_leaves_while_a_member_is_silent,
+    a_member_without_udp_is_reported_dead: 12,
+    the_last_member_moves_and_leaves,
 ];
 
 fn a_container_restarts_twice(run: &mut Run) {
@@ -383,4 +385,65 @@ fn a_sender_leaves_while_a_member_is_silent(run: &mut Run) {
     traffic::broadcast_steadily(run, leaver, millis(10), 1);
     run.pass(millis(20));
     run.leave(leaver, move |run| run.stop(leaver, Ending::Crash));
+}
+
+fn a_member_without_udp_is_reported_dead(run: &mut Run) {
+    let [member, reporters @ .., reported] = settle::<5>(run, Mix::plain());
+    run.limit_datagrams(Some(reported), 0, secs(40));
+    run.pass(secs(10));
+    run.cut_one_way(&[member, reported], &reporters, secs(30));
+}
+
+fn the_last_member_moves_and_leaves(run: &mut Run) {
+    let mix = Mix { joining: Joining::Call, seed_list: SeedList::Addresses(1), ..Mix::plain() };
+    let [member, mover] = settle(run, mix);
+    let moved = restart(run, mover, Ending::Crash, Duration::ZERO, true);
+    while !run.processes[member].lists(&run.processes[moved]) {
+        run.pass(millis(10));
+    }
+    run.leave(moved, |_| {});
+}
+
+pub fn most_members_are_killed_just_after_two_have_joined(run: &mut Run) {
+    let [_, silent, one, other] = settle(run, Mix { joining: Joining::Call, ..Mix::plain() });
+    run.stop(silent, Ending::Silence);
+    let new = [start_another(run), start_another(run)];
+    run.pass(millis(120));
+    for pid in [[one, other], new].concat() {
+        run.stop(pid, Ending::Kill);
+    }
+}
+
+pub fn a_node_leaves_before_its_seed_has_responded(run: &mut Run) {
+    let [sender, other] = settle(run, Mix { joining: Joining::Call, ..Mix::plain() });
+    traffic::broadcast_steadily(run, sender, millis(1), 200);
+    run.pass(millis(1));
+    let job = start_another(run);
+    run.leave(sender, |_| {});
+    let delay = run.rng.up_to(millis(3));
+    run.pass(delay);
+    run.leave(job, move |run| run.stop(job, Ending::Crash));
+    run.leave(other, |_| {});
+}
+
+pub fn two_nodes_move_while_most_seeds_are_cut_off(run: &mut Run) {
+    let [rest @ .., one, other] = settle::<12>(run, Mix { seed_list: SeedList::Name, ..Mix::plain() });
+    run.partition(&rest, &[one, other], secs(5));
+    run.stop(other, Ending::Crash);
+    restart(run, one, Ending::Crash, Duration::ZERO, true);
+    run.pass(millis(30));
+    run.start(run.processes[other].host, true);
+}
+
+pub fn the_only_seed_leaves_and_restarts_without_udp(run: &mut Run) {
+    let [seed, ..] = settle::<3>(run, Mix { seed_list: SeedList::Addresses(1), ..Mix::plain() });
+    run.limit_datagrams(None, 0, secs(60));
+    run.world.update(run.processes[seed].host, "new");
+    run.leave(seed, move |run| {
+        run.stop(seed, Ending::Crash);
+        run.start(run.processes[seed].host, false);
+        for _ in 0..3 {
+            start_another(run);
+        }
+    });
 }
