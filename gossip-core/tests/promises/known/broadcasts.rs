@@ -37,6 +37,23 @@ pub const FAILURES: &[KnownFailure] = &[
         promises: &[Promise::NoNeedlessLossEvent],
         explains: |run, concerned| hears_late_of_an_old_broadcast(run, concerned[0]),
     },
+    KnownFailure {
+        cause: "after a long absence, a node assumes a loss if it has missed the leave of a restarted member",
+        scenario: scenarios::broadcasts::a_member_leaves_and_restarts_during_a_long_outage,
+        promises: &[Promise::NoNeedlessLossEvent],
+        explains: |run, concerned| {
+            let process = &run.processes[concerned[0]];
+            let is_long =
+                |isolated| run.now().since(isolated) + run.limits.detection(40) >= run.limits.stored;
+            let has_missed_leave = |&member: &Pid| {
+                let left = run.predecessor(member).and_then(|old| run.processes[old].left);
+                left.is_some_and(|left| left > process.started && run.is_cut(&[concerned[0], member], left))
+            };
+            process.is_isolated
+                && process.last_isolated.is_some_and(is_long)
+                && run.staying().iter().any(has_missed_leave)
+        },
+    },
 ];
 
 /// Whether a broadcast preceded the join of `pid`, and all older members have only just become reachable.

@@ -52,6 +52,17 @@ pub const FAILURES: &[KnownFailure] = &[
                 })
         },
     },
+    KnownFailure {
+        // Every response restarts the time limit of a load, because a large map may take any time.
+        cause: "a load waits for one unreachable member after another, as long as any other responds",
+        scenario: scenarios::map::nodes_keep_arriving_while_a_load_waits_for_members_behind_a_cut,
+        promises: &[Promise::FirstEventComes],
+        explains: |run, concerned| {
+            let process = &run.processes[concerned[0]];
+            process.last_addresses.keys().any(|&host| run.network.is_cut(&[process.host, host], run.now()))
+                && run.last_change > process.started + run.limits.recovery
+        },
+    },
 ];
 
 /// Whether `pid` lacks a write that was made after the expiry of an entry which its writer never had, and whose stamp

@@ -1,5 +1,7 @@
 //! Known failures of membership.
 
+use gossip_core::sim::HostId;
+
 use super::KnownFailure;
 use crate::scenarios;
 use crate::table::Promise;
@@ -58,6 +60,40 @@ pub const FAILURES: &[KnownFailure] = &[
         explains: |run, concerned| {
             run.network.lacks_datagrams(&run.hosts_of(concerned), run.now())
                 && run.predecessor(concerned[1]).is_some_and(|old| run.processes[old].left.is_some())
+        },
+    },
+    KnownFailure {
+        cause: "a leave waits a further second for a member that has failed during the check of its move",
+        scenario: scenarios::members::a_node_leaves_after_a_moving_member_has_failed,
+        promises: &[Promise::LeaveIsQuick],
+        explains: |run, concerned| {
+            let leaver = &run.processes[concerned[0]];
+            run.processes.iter().any(|other| {
+                let has_moved = leaver.listed.get(&other.host).is_some_and(|old| old.since < other.started);
+                has_moved && !leaver.lists(other) && other.ended.is_some()
+            })
+        },
+    },
+    KnownFailure {
+        // The event doesn't say which process it means, so the check assumes the latest. The death is that of an earlier one.
+        cause: "a member gets the event restarted only after the next restart",
+        scenario: scenarios::members::a_member_learns_of_a_restart_after_the_next_one,
+        promises: &[Promise::DeclaredDeadIsNotified],
+        explains: |run, concerned| {
+            let started = run.processes[concerned[0]].started;
+            run.processes[concerned[1]].restarts_notified.contains_key(&concerned[0])
+                && run.network.is_cut_throughout(&run.hosts_of(concerned), started, started)
+        },
+    },
+    KnownFailure {
+        // The node doesn't look for a member that has left, but its program has only been notified of the death.
+        cause: "the last member is declared dead while the report of its leave is checked",
+        scenario: scenarios::members::the_last_member_leaves_during_an_outage,
+        promises: &[Promise::IsolatedWhenAlone],
+        explains: |run, concerned| {
+            let process = &run.processes[concerned[0]];
+            let has_left = |host: &HostId| run.processes[run.named(&run.world.name(*host))].left.is_some();
+            !process.is_isolated && !process.lost.is_empty() && process.lost.iter().all(has_left)
         },
     },
 ];

@@ -140,3 +140,12 @@ pub fn the_only_older_member_is_suspended_during_a_join(run: &mut Run) {
     restart(run, sender, Ending::Kill, secs(1), false);
     start_another(run);
 }
+
+pub fn a_member_leaves_and_restarts_during_a_long_outage(run: &mut Run) {
+    let [restarted, away] = settle(run, Mix::plain());
+    run.outage(away, secs(90));
+    run.leave(restarted, move |run| {
+        run.stop(restarted, Ending::Crash);
+        run.start(run.processes[restarted].host, false);
+    });
+}

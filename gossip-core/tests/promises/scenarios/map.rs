@@ -228,3 +228,30 @@ pub fn a_node_joins_a_seed_whose_load_was_cut_short(run: &mut Run) {
     run.pass(secs(11));
     start_another(run);
 }
+
+pub fn nodes_keep_arriving_while_a_load_waits_for_members_behind_a_cut(run: &mut Run) {
+    let mix = Mix { joining: Joining::Setting, seed_list: SeedList::Addresses(3), ..with_slow_timeouts() };
+    run.mix = Mix { size: 7, has_silent_seed: true, ..mix };
+    run.start_pool(millis(2));
+    run.pass(secs(1));
+    let mut members = run.staying();
+    members.sort_by_key(|&pid| run.processes[pid].host);
+    let (far, near) = ([0, 3, 6].map(|at| members[at]), [1, 2, 4, 5].map(|at| members[at]));
+    run.cut_one_way(&far, &near, secs(150));
+    run.pass(secs(24));
+    let job = start_another(run);
+    run.pass(secs(3));
+    run.leave(job, move |run| run.stop(job, Ending::Crash));
+    run.pass(secs(4));
+    for pid in [far[1], far[0], far[2], near[2], near[1], near[0]] {
+        run.pass(secs(4));
+        run.leave(pid, move |run| {
+            if run.hosts[run.processes[pid].host.index()].is_seed {
+                restart(run, pid, Ending::Crash, Duration::ZERO, false);
+            } else {
+                run.stop(pid, Ending::Silence);
+                start_another(run);
+            }
+        });
+    }
+}

@@ -447,3 +447,35 @@ pub fn the_only_seed_leaves_and_restarts_without_udp(run: &mut Run) {
         }
     });
 }
+
+pub fn a_node_leaves_after_a_moving_member_has_failed(run: &mut Run) {
+    let [leaver, other, mover] = settle(run, Mix { has_map: true, ..Mix::plain() });
+    map::write(run, other, "key".to_owned(), Some(Put::default()));
+    traffic::broadcast_steadily(run, mover, secs(1), 1);
+    run.pass(millis(10));
+    let moved = restart(run, mover, Ending::Crash, millis(30), true);
+    run.pass(millis(300));
+    for pid in [other, moved] {
+        run.stop(pid, Ending::Crash);
+    }
+    run.leave(leaver, |_| {});
+}
+
+pub fn a_member_learns_of_a_restart_after_the_next_one(run: &mut Run) {
+    let [late, witness, near, first] = settle(run, Mix::plain());
+    run.partition(&[late], &[witness, near, first], secs(3));
+    let second = restart(run, first, Ending::Crash, millis(100), false);
+    run.pass(secs(1));
+    run.partition(&[late, witness], &[near, second], secs(30));
+    restart(run, second, Ending::Crash, millis(100), false);
+}
+
+pub fn the_last_member_leaves_during_an_outage(run: &mut Run) {
+    let [leaver, member] = settle(run, Mix { joining: Joining::Call, ..Mix::plain() });
+    let outage = secs(4) + run.rng.up_to(secs(2));
+    run.outage(member, outage);
+    run.leave(leaver, |_| {});
+    run.pass(outage);
+    run.lose_datagrams(leaver, member, secs(1));
+    run.world.join(run.processes[member].host, run.processes[leaver].host);
+}
