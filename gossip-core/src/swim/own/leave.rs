@@ -107,9 +107,7 @@ impl Swim {
             others.extend(known.map(|known| Arc::new(Node { addr: (*addr).into(), ..known })));
         }
         let silent = self.take_silent();
-        let silent_since = |node: &Node| {
-            silent.get(&node.name).filter(|(_, pinged, _)| pinged.addr == node.addr).map(|(.., since)| *since)
-        };
+        let silent_since = |node: &Node| silent.get(&node.name).map(|(.., since)| *since);
         self.own.unaware = others.into_iter().map(|node| (silent_since(&node), node)).collect();
 
         self.notify_more(now, AT_ONCE);
@@ -149,7 +147,10 @@ impl Swim {
             {
                 let record = self.roster.get(node.name.as_bytes());
                 let is_alive = record.is_some_and(|record| record.state == State::Alive);
-                if let Some(record) = record {
+                let addr = node.addr.socket_addr();
+                let is_moving =
+                    self.claimants().any(|(name, claimed)| *name == node.name && *claimed == addr);
+                if let Some(record) = record.filter(|_| !is_moving) {
                     // The member may have returned at another address.
                     *node = Arc::clone(&record.node);
                 }

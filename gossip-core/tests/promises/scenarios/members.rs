@@ -50,6 +50,8 @@ scenarios![
     a_sender_leaves_while_a_member_is_silent,
     a_member_without_udp_is_reported_dead: 12,
     the_last_member_moves_and_leaves,
+    a_node_leaves_after_a_moving_member_has_failed: 12,
+    the_first_notice_of_a_leave_to_a_moving_member_is_lost: 12,
 ];
 
 fn a_container_restarts_twice(run: &mut Run) {
@@ -345,6 +347,20 @@ fn a_member_leaves_while_another_moves(run: &mut Run) {
     assert!(!run.processes[moved].lists(&run.processes[leaver]));
 }
 
+fn the_first_notice_of_a_leave_to_a_moving_member_is_lost(run: &mut Run) {
+    let [leaver, mover] = settle(run, Mix { seed_list: SeedList::Addresses(1), ..Mix::plain() });
+    let moved = restart(run, mover, Ending::Crash, millis(50), true);
+    // The push/pulls that follow a join would bring the news too.
+    run.pass(millis(1500));
+    assert!(run.processes[moved].lists(&run.processes[leaver]));
+
+    run.lose_datagrams(leaver, moved, millis(10));
+    run.leave(leaver, |_| {});
+    run.pass(millis(60));
+
+    assert!(!run.processes[moved].lists(&run.processes[leaver]));
+}
+
 pub fn a_member_forgets_an_outdated_incarnation(run: &mut Run) {
     let [caller, member, failed] = settle(run, Mix::plain());
     run.partition(&[caller], &[member, failed], secs(60));
@@ -448,7 +464,7 @@ pub fn the_only_seed_leaves_and_restarts_without_udp(run: &mut Run) {
     });
 }
 
-pub fn a_node_leaves_after_a_moving_member_has_failed(run: &mut Run) {
+fn a_node_leaves_after_a_moving_member_has_failed(run: &mut Run) {
     let [leaver, other, mover] = settle(run, Mix { has_map: true, ..Mix::plain() });
     map::write(run, other, "key".to_owned(), Some(Put::default()));
     traffic::broadcast_steadily(run, mover, secs(1), 1);
