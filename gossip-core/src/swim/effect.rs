@@ -202,11 +202,11 @@ pub enum Effect {
     },
     /// Ping `node` over a stream. The answer goes to `Swim::stream_ping_answered`.
     StreamPing {
-        /// The sequence number of the probe.
+        /// The sequence number of the same ping over UDP.
         seq: u32,
         /// The node to ping.
         node: Arc<Node>,
-        /// When the probe ends.
+        /// When to give up.
         deadline: Time,
     },
     /// Exchange states with this member.

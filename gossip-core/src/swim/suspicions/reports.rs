@@ -114,7 +114,7 @@ impl Swim {
         let node = record.node.clone();
         let seq = report.seq;
         // A connection for every report would cost too many sockets when many members fail together.
-        if report.tries == 1 && record.lacks_udp() {
+        if report.tries == 1 && report.dead.node != report.dead.from && record.lacks_udp() {
             let deadline = now + self.tuning.probe_timeout;
             self.effects.push_back(Effect::StreamPing { seq, node: node.clone(), deadline });
         }
@@ -159,7 +159,8 @@ impl Swim {
         let incarnation = record.incarnation;
         let node = Cow::Borrowed(&*record.name);
         if record.state == State::Dead as i64 && *node == *self.name.as_bytes() {
-            // Older nodes may store the start number of a new process in its predecessor's record, so it proves nothing.
+            // Some nodes store the start number of a new process in its predecessor's record, so only another number
+            // proves that the death was that of an earlier process.
             if [0, self.start].contains(&record.start) {
                 self.handle_own_death(now, incarnation);
             } else {

@@ -202,13 +202,13 @@ fn a_writer_leaves_while_most_members_are_silent(run: &mut Run) {
     run.leave(writer, |_| {});
 }
 
-/// With the preset `wan`, an attempt to connect to the former address lasts longer than the join.
-fn with_slow_timeouts() -> Mix {
+fn joining_on_a_wan() -> Mix {
     Mix { joining: Joining::Call, seed_list: SeedList::Name, is_wan: true, ..with_map() }
 }
 
+/// An attempt to connect to the former address lasts longer than the join.
 fn a_node_returns_while_it_checks_the_move_of_a_seed(run: &mut Run) {
-    let [_, away, mover] = settle(run, with_slow_timeouts());
+    let [_, away, mover] = settle(run, joining_on_a_wan());
     restart(run, mover, Ending::Crash, Duration::ZERO, true);
     run.leave(away, |_| {});
     run.pass(millis(11_500));
@@ -216,7 +216,7 @@ fn a_node_returns_while_it_checks_the_move_of_a_seed(run: &mut Run) {
 }
 
 pub fn a_node_joins_a_seed_whose_load_was_cut_short(run: &mut Run) {
-    let [source] = settle(run, with_slow_timeouts());
+    let [source] = settle(run, joining_on_a_wan());
     let seed = start_another(run);
     while !run.processes[seed].lists(&run.processes[source]) {
         run.pass(Duration::from_micros(100));
@@ -230,7 +230,7 @@ pub fn a_node_joins_a_seed_whose_load_was_cut_short(run: &mut Run) {
 }
 
 pub fn nodes_keep_arriving_while_a_load_waits_for_members_behind_a_cut(run: &mut Run) {
-    let mix = Mix { joining: Joining::Setting, seed_list: SeedList::Addresses(3), ..with_slow_timeouts() };
+    let mix = Mix { joining: Joining::Setting, seed_list: SeedList::Addresses(3), ..joining_on_a_wan() };
     run.mix = Mix { size: 7, has_silent_seed: true, ..mix };
     run.start_pool(millis(2));
     run.pass(secs(1));

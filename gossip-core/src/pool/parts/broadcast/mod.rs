@@ -80,7 +80,7 @@ pub(crate) struct Broadcast {
     rng: Rng,
     /// Whether the latest broadcast was relayed.
     relayed: Option<bool>,
-    /// No push/pull since the start, or since a leave.
+    /// Since the start or the last leave, no push/pull has shown another live member.
     is_newcomer: bool,
     /// When this node became a member. It gets no earlier messages.
     member_since: Time,

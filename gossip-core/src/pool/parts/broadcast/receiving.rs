@@ -380,7 +380,7 @@ impl Broadcast {
             return Vec::new();
         }
         let relay = &state.relay;
-        // So is one that has only reached a node that has left, and that knows no member.
+        // It also remains one if the other node has left and lists no member.
         self.is_newcomer = self.is_newcomer
             && !state.nodes().any(|record| {
                 State::from_wire(record.state).is_some_and(State::is_live)

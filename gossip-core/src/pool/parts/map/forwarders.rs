@@ -47,8 +47,10 @@ impl Forwarders {
         if let Some(place) = self.open.iter().position(|open| acknowledgement(open.range, &open.entry) == id)
         {
             let took = now.since(self.open.remove(place).sent);
-            // A pause of either side must not make the wait longer than a repair takes.
-            self.round_trip = took.max(self.round_trip * 15 / 16).min(self.shortest_wait * 4);
+            // A longer time comes from a pause. A shorter pause must not make the wait longer than a repair takes.
+            if took < KEPT {
+                self.round_trip = took.max(self.round_trip * 15 / 16).min(self.shortest_wait * 4);
+            }
         }
     }
 
@@ -111,6 +113,17 @@ mod tests {
         forwarders.on_sent(at(1000), RANGE, &entry(b"key"));
 
         assert_eq!(forwarders.next_deadline(), Some(at(1400)));
+    }
+
+    #[test]
+    fn a_long_pause_does_not_prolong_the_wait() {
+        let mut forwarders = Forwarders::new(Duration::from_millis(50));
+        forwarders.on_sent(at(0), RANGE, &entry(b"key"));
+        forwarders.on_acknowledged(at(1500), acknowledgement(RANGE, &entry(b"key")));
+
+        forwarders.on_sent(at(2000), RANGE, &entry(b"key"));
+
+        assert_eq!(forwarders.next_deadline(), Some(at(2050)));
     }
 
     #[test]

@@ -215,7 +215,7 @@ impl Load {
             let reason = "the shared map is larger than this node's map_size allows";
             return LoadStep::Done(Err(ExchangeError::Incompatible(reason.to_owned())));
         }
-        // However many nodes are left to try, a load ends within the time of an automatic join.
+        // If no node responds, the load ends within the time of an automatic join, however many are left to try.
         if now.since(self.heard) > context.config.tcp_timeout * 5 / 2 {
             return LoadStep::Done(Err(ExchangeError::Timeout));
         }

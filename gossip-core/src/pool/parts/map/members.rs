@@ -15,9 +15,7 @@ impl SharedMap {
         let name = member.name();
         let start = start_of(context, name.as_bytes());
         self.kept.close(context, name);
-        if member.state == State::Dead {
-            self.abandon_comparison(context, name);
-        }
+        self.abandon_former_address(context, member);
         let record = context.swim.roster().last_known(name.as_bytes());
         let has_crashed = record.and_then(Record::death) == Some(Death::Crash);
         let is_replaced = start.is_some_and(|start| start != 0);

@@ -13,12 +13,11 @@ use super::join_state::MapLoaded;
 use super::rules::EntryFate;
 use super::{MapEffect, SharedMap};
 use crate::base::ids::ExchangeId;
-use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::action::Action;
 use crate::pool::api::map_entry::MapEntry;
 use crate::pool::context::Context;
-use crate::swim::node::Node;
+use crate::swim::node::{Member, Node};
 
 /// Comparisons that this node runs at a time. Unless they are short, it only begins another while the peers of the
 /// others are silent.
@@ -68,11 +67,14 @@ impl SharedMap {
         self.must_advance = true;
     }
 
-    /// Gives up a comparison to which a dead member hasn't responded. If the member has moved, the attempt to connect
-    /// would delay the comparison with its new address.
-    pub(super) fn abandon_comparison(&mut self, context: &mut Context, name: &NodeName) {
-        let is_meant = |running: &Comparison| running.peer == *name && running.responses == 0;
-        let found = self.comparisons.extract_if(.., |_, running| is_meant(running)).next();
+    /// Gives up a comparison with an address from which `member` has moved. The attempt to connect would delay the
+    /// comparison with the new address.
+    pub(super) fn abandon_former_address(&mut self, context: &mut Context, member: &Member) {
+        let is_outdated = |id: &ExchangeId, running: &mut Comparison| {
+            running.peer == *member.name()
+                && context.streams.get(id).is_some_and(|stream| stream.peer != member.addr())
+        };
+        let found = self.comparisons.extract_if(.., is_outdated).next();
         if let Some((id, running)) = found {
             context.close(id);
             self.end_comparison(context, Comparison { result: Compared::Failed, ..running });
