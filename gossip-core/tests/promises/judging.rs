@@ -111,6 +111,17 @@ impl Run {
         pids.iter().all(|&pid| self.processes[pid].has_stayed_since(since))
     }
 
+    /// Whether `pid` lists the process `other`, which has ended, and not a later one at the same address.
+    pub fn lists_ended(&self, pid: Pid, other: Pid) -> bool {
+        let ended = &self.processes[other];
+        let listing = self.processes[pid].listed.get(&ended.host);
+        let mut successors = self.processes[other + 1..].iter().filter(|later| later.host == ended.host);
+        !ended.is_running()
+            && listing.is_some_and(|listing| {
+                listing.addr == ended.addr && successors.all(|later| later.started > listing.since)
+            })
+    }
+
     /// The process that ran on the same host before this one.
     pub fn predecessor(&self, pid: Pid) -> Option<Pid> {
         self.processes[..pid].iter().rposition(|old| old.host == self.processes[pid].host)

@@ -38,27 +38,32 @@ fn expect_known_at_once(run: &mut Run, pid: Pid) {
         since_both.is_some_and(|(one, other)| one.max(other) <= since)
     });
     // joining.md: "within 100 ms on a LAN"
-    run.after(millis(100), move |run| {
-        // joining.md: "to four others"
-        // Those that have failed stay witnesses until they are declared dead.
-        let is_failed_member = |other: &&Process| other.ended.is_some() && run.processes[pid].lists(other);
-        if run.processes.iter().filter(is_failed_member).count() >= 4 || is_replaced(run, pid) {
-            return;
+    run.after(millis(100), move |run| check_known_at_once(run, pid, members, since));
+}
+
+/// Checks those of the `members` that have stayed since `since`.
+fn check_known_at_once(run: &mut Run, pid: Pid, members: Vec<Pid>, since: Time) {
+    let killed = run.processes[pid].ended.unwrap();
+    // joining.md: "to four others"
+    // Those that have failed keep their watches until they are declared dead.
+    let failed = (0..run.processes.len()).filter(|&other| run.lists_ended(pid, other));
+    if failed.count() >= 4 || is_replaced(run, pid) {
+        return;
+    }
+    // joining.md: "or a packet is lost"
+    // The loss may have hit the only watch that is left.
+    let due = killed + millis(100) + run.network.delay_by_losses(&[run.processes[pid].host], killed);
+    if due > run.now() {
+        return run.after(due.since(run.now()), move |run| check_known_at_once(run, pid, members, since));
+    }
+    for member in members {
+        let pair = [member, pid];
+        let is_calm = run.is_perfect(&pair, killed)
+            && !run.network.is_troubled(&run.hosts_of(&pair), killed - run.limits.recovery);
+        if is_calm && run.processes[member].has_stayed_since(since) {
+            check_unlisted(run, Promise::KillIsKnownAtOnce, member, pid);
         }
-        // joining.md: "or a packet is lost"
-        // The watch that has lost it may be the only one.
-        if !run.network.delay_by_losses(&[run.processes[pid].host], killed).is_zero() {
-            return;
-        }
-        for member in members {
-            let pair = [member, pid];
-            let is_calm = run.is_perfect(&pair, killed)
-                && !run.network.is_troubled(&run.hosts_of(&pair), killed - run.limits.recovery);
-            if is_calm && run.processes[member].has_stayed_since(since) {
-                check_unlisted(run, Promise::KillIsKnownAtOnce, member, pid);
-            }
-        }
-    });
+    }
 }
 
 fn is_replaced(run: &Run, pid: Pid) -> bool {

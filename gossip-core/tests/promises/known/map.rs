@@ -1,10 +1,12 @@
 //! Known failures of the map.
 
+use gossip_core::sim::HostId;
+
 use super::KnownFailure;
 use crate::checks::map::BULK;
 use crate::checks::writes::Write;
 use crate::manual::millis;
-use crate::process::Pid;
+use crate::process::{Pid, Process};
 use crate::run::Run;
 use crate::scenarios;
 use crate::table::Promise;
@@ -43,10 +45,12 @@ pub const FAILURES: &[KnownFailure] = &[
         cause: "a join fails if its seed had left during its own load, and lists a silent member",
         scenario: scenarios::map::a_node_joins_a_seed_whose_load_was_cut_short,
         promises: &[Promise::OneSeedIsEnough],
-        explains: |run, _| {
+        explains: |run, concerned| {
             run.mix.has_map
                 && run.staying().iter().map(|&seed| &run.processes[seed]).any(|seed| {
-                    seed.member_since > seed.started
+                    run.seed_addresses().contains(&seed.addr)
+                        && run.processes[concerned[0]].lists(seed)
+                        && seed.member_since > seed.started
                         && run.now() < seed.started + run.limits.attempt
                         && seed.listed.values().any(|listing| run.running_at(listing.addr).is_none())
                 })
@@ -54,13 +58,19 @@ pub const FAILURES: &[KnownFailure] = &[
     },
     KnownFailure {
         // Every response restarts the time limit of a load, because a large map may take any time.
-        cause: "a load waits for one unreachable member after another, as long as any other responds",
+        cause: "a load keeps waiting for an unreachable member while others respond and leave",
         scenario: scenarios::map::nodes_keep_arriving_while_a_load_waits_for_members_behind_a_cut,
         promises: &[Promise::FirstEventComes],
         explains: |run, concerned| {
             let process = &run.processes[concerned[0]];
-            process.last_addresses.keys().any(|&host| run.network.is_cut(&[process.host, host], run.now()))
-                && run.last_change > process.started + run.limits.recovery
+            let is_cut = |&host: &HostId| run.network.is_cut(&[process.host, host], run.now());
+            let responds = |pid: &Pid| {
+                process.lists(&run.processes[*pid]) && !run.is_cut(&[concerned[0], *pid], run.now())
+            };
+            let has_left = |other: &&Process| other.left > Some(process.started);
+            process.last_addresses.keys().any(is_cut)
+                && run.staying().iter().any(responds)
+                && run.processes.iter().filter(has_left).count() > 1
         },
     },
 ];

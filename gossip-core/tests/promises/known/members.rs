@@ -1,8 +1,10 @@
 //! Known failures of membership.
 
+use gossip_core::State;
 use gossip_core::sim::HostId;
 
 use super::KnownFailure;
+use crate::process::Pid;
 use crate::scenarios;
 use crate::table::Promise;
 
@@ -18,14 +20,16 @@ pub const FAILURES: &[KnownFailure] = &[
         },
     },
     KnownFailure {
-        cause: "a silent member that a new node doesn't list takes the place of its last witness",
+        cause: "a member watches a silent member instead of a new node, whose other watches end with it",
         scenario: scenarios::members::most_members_are_killed_just_after_two_have_joined,
         promises: &[Promise::KillIsKnownAtOnce],
         explains: |run, concerned| {
-            let [member, killed] = [0, 1].map(|place| &run.processes[concerned[place]]);
-            let ended =
-                run.processes.iter().filter(|other| other.ended.is_some() && other.host != killed.host);
-            ended.filter(|other| killed.lists(other) || member.lists(other)).count() >= 4
+            let [member, killed] = [concerned[0], concerned[1]];
+            let is_silent = |other: Pid| run.hosts[run.processes[other].host.index()].silence.is_some();
+            let is_watched = |&other: &Pid| {
+                run.lists_ended(killed, other) || run.lists_ended(member, other) && is_silent(other)
+            };
+            (0..run.processes.len()).filter(|&other| other != killed).filter(is_watched).count() >= 4
         },
     },
     KnownFailure {
@@ -34,7 +38,8 @@ pub const FAILURES: &[KnownFailure] = &[
         promises: &[Promise::LeaveIsQuick],
         explains: |run, concerned| {
             let leaver = &run.processes[concerned[0]];
-            run.processes.iter().any(|other| {
+            let latest = run.hosts.iter().filter_map(|host| host.process);
+            latest.map(|pid| &run.processes[pid]).any(|other| {
                 let is_listed = leaver.lists(other) || leaver.lost.contains(&other.host);
                 other.has_left_well && other.first_met.is_none() && is_listed
             })
@@ -58,30 +63,22 @@ pub const FAILURES: &[KnownFailure] = &[
         scenario: scenarios::members::the_only_seed_leaves_and_restarts_without_udp,
         promises: &[Promise::HealthyMembersStay],
         explains: |run, concerned| {
-            run.network.lacks_datagrams(&run.hosts_of(concerned), run.now())
+            let hosts = run.hosts_of(concerned);
+            run.network.lacks_datagrams(&hosts, run.now())
+                && run.world.state(hosts[0], hosts[1]) == Some(State::Left)
                 && run.predecessor(concerned[1]).is_some_and(|old| run.processes[old].left.is_some())
         },
     },
     KnownFailure {
-        cause: "a leave waits a further second for a member that has failed during the check of its move",
-        scenario: scenarios::members::a_node_leaves_after_a_moving_member_has_failed,
-        promises: &[Promise::LeaveIsQuick],
-        explains: |run, concerned| {
-            let leaver = &run.processes[concerned[0]];
-            run.processes.iter().any(|other| {
-                let has_moved = leaver.listed.get(&other.host).is_some_and(|old| old.since < other.started);
-                has_moved && !leaver.lists(other) && other.ended.is_some()
-            })
-        },
-    },
-    KnownFailure {
-        // The event doesn't say which process it means, so the check assumes the latest. The death is that of an earlier one.
-        cause: "a member gets the event restarted only after the next restart",
+        // The member's program can't tell that the events restarted and left were about the previous process.
+        cause: "a node isn't notified of its death if the member had only learnt of its previous restart",
         scenario: scenarios::members::a_member_learns_of_a_restart_after_the_next_one,
         promises: &[Promise::DeclaredDeadIsNotified],
         explains: |run, concerned| {
             let started = run.processes[concerned[0]].started;
-            run.processes[concerned[1]].restarts_notified.contains_key(&concerned[0])
+            run.predecessor(concerned[0]).and_then(|old| run.predecessor(old)).is_some()
+                && run.processes[concerned[1]].restarts_notified.get(&concerned[0]) == Some(&1)
+                && run.processes[concerned[0]].learnt_of_death.is_none()
                 && run.network.is_cut_throughout(&run.hosts_of(concerned), started, started)
         },
     },
@@ -92,7 +89,7 @@ pub const FAILURES: &[KnownFailure] = &[
         promises: &[Promise::IsolatedWhenAlone],
         explains: |run, concerned| {
             let process = &run.processes[concerned[0]];
-            let has_left = |host: &HostId| run.processes[run.named(&run.world.name(*host))].left.is_some();
+            let has_left = |&host: &HostId| run.world.state(process.host, host) == Some(State::Left);
             !process.is_isolated && !process.lost.is_empty() && process.lost.iter().all(has_left)
         },
     },
