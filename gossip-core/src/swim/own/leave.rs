@@ -147,10 +147,7 @@ impl Swim {
             {
                 let record = self.roster.get(node.name.as_bytes());
                 let is_alive = record.is_some_and(|record| record.state == State::Alive);
-                let addr = node.addr.socket_addr();
-                let is_moving =
-                    self.claimants().any(|(name, claimed)| *name == node.name && *claimed == addr);
-                if let Some(record) = record.filter(|_| !is_moving) {
+                if let Some(record) = record.filter(|_| !self.is_claimant(node)) {
                     // The member may have returned at another address.
                     *node = Arc::clone(&record.node);
                 }
@@ -189,12 +186,20 @@ impl Swim {
         if self.own.is_leave_known || !self.own.unaware.is_empty() {
             return;
         }
-        let is_member =
-            |node: &Node| self.roster.get(node.name.as_bytes()).is_some_and(|record| record.state.is_live());
+        // A claim may be outdated. If it isn't, the ping to the member's former address keeps the leave open.
+        let is_member = |node: &Node| {
+            self.roster.get(node.name.as_bytes()).is_some_and(|record| record.state.is_live())
+                && !self.is_claimant(node)
+        };
         if !self.pings.iter().any(|(_, ping)| matches!(ping, PingFor::Leave(ping) if is_member(&ping.node))) {
             self.own.is_leave_known = true;
             self.effects.push_back(Effect::GoodbyeHeard);
         }
+    }
+
+    /// Whether `node` has an address that claims its name, and isn't listed at that address yet.
+    fn is_claimant(&self, node: &Node) -> bool {
+        self.claimants().any(|(name, addr)| *name == node.name && *addr == node.addr.socket_addr())
     }
 
     /// How long to wait for an ack. The gossip interval is configured for the network's latency, so this time is

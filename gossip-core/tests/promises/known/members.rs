@@ -5,6 +5,7 @@ use gossip_core::sim::HostId;
 
 use super::KnownFailure;
 use crate::process::Pid;
+use crate::run::Run;
 use crate::scenarios;
 use crate::table::Promise;
 
@@ -20,14 +21,14 @@ pub const FAILURES: &[KnownFailure] = &[
         },
     },
     KnownFailure {
-        cause: "a member watches a silent member instead of a new node, whose other watches end with it",
+        cause: "a member watches a silent member instead of one that is killed together with its other watchers",
         scenario: scenarios::members::most_members_are_killed_just_after_two_have_joined,
         promises: &[Promise::KillIsKnownAtOnce],
         explains: |run, concerned| {
             let [member, killed] = [concerned[0], concerned[1]];
-            let is_silent = |other: Pid| run.hosts[run.processes[other].host.index()].silence.is_some();
             let is_watched = |&other: &Pid| {
-                run.lists_ended(killed, other) || run.lists_ended(member, other) && is_silent(other)
+                run.lists_ended(killed, other)
+                    || run.processes[member].lists(&run.processes[other]) && is_silent(run, member, other)
             };
             (0..run.processes.len()).filter(|&other| other != killed).filter(is_watched).count() >= 4
         },
@@ -53,8 +54,9 @@ pub const FAILURES: &[KnownFailure] = &[
             let [joiner, seed] = [concerned[1], concerned[2]];
             let addresses = run.seed_addresses();
             let others = addresses.iter().filter(|&&addr| addr != run.processes[seed].addr);
-            let running = others.filter_map(|&addr| run.running_at(addr));
-            running.filter(|&other| run.is_cut(&[joiner, other], run.now())).count() >= 8
+            let latest =
+                others.filter_map(|&addr| run.processes.iter().rposition(|other| other.addr == addr));
+            latest.filter(|&other| is_silent(run, joiner, other)).count() >= 8
         },
     },
     KnownFailure {
@@ -94,3 +96,9 @@ pub const FAILURES: &[KnownFailure] = &[
         },
     },
 ];
+
+/// Whether the host of `other` doesn't respond to `pid` at all.
+fn is_silent(run: &Run, pid: Pid, other: Pid) -> bool {
+    let has_silent_host = run.hosts[run.processes[other].host.index()].silence.is_some();
+    has_silent_host && run.named(&run.processes[other].name) == other || run.is_cut(&[pid, other], run.now())
+}

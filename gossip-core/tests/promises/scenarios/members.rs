@@ -50,6 +50,7 @@ scenarios![
     a_sender_leaves_while_a_member_is_silent,
     a_member_without_udp_is_reported_dead: 12,
     the_last_member_moves_and_leaves,
+    a_node_leaves_while_it_checks_an_outdated_claim,
     a_node_leaves_after_a_moving_member_has_failed: 12,
     the_first_notice_of_a_leave_to_a_moving_member_is_lost: 12,
 ];
@@ -359,6 +360,17 @@ fn the_first_notice_of_a_leave_to_a_moving_member_is_lost(run: &mut Run) {
     run.pass(millis(60));
 
     assert!(!run.processes[moved].lists(&run.processes[leaver]));
+}
+
+fn a_node_leaves_while_it_checks_an_outdated_claim(run: &mut Run) {
+    let [leaver, mover] = settle(run, Mix { seed_list: SeedList::Addresses(1), ..Mix::plain() });
+    let second = restart(run, mover, Ending::Crash, Duration::ZERO, true);
+    run.pass(millis(100));
+    let third = restart(run, second, Ending::Crash, Duration::ZERO, true);
+    while !run.processes[leaver].lists(&run.processes[third]) {
+        run.pass(millis(10));
+    }
+    run.leave(leaver, |_| {});
 }
 
 pub fn a_member_forgets_an_outdated_incarnation(run: &mut Run) {
