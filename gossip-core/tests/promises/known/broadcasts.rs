@@ -54,6 +54,16 @@ pub const FAILURES: &[KnownFailure] = &[
                 && run.staying().iter().any(has_missed_leave)
         },
     },
+    KnownFailure {
+        cause: "a suspicion from a cut that has just ended expires during a leave, which then doesn't wait for the member",
+        scenario: scenarios::broadcasts::a_sender_leaves_just_after_the_outage_of_its_only_member,
+        promises: &[Promise::LeaveDeliversBroadcasts],
+        explains: |run, concerned| {
+            let leaver = &run.processes[concerned[1]];
+            leaver.lost.contains(&run.processes[concerned[0]].host)
+                && leaver.left.is_some_and(|left| run.is_cut(concerned, left - run.limits.about_a_second))
+        },
+    },
 ];
 
 /// Whether a broadcast preceded the join of `pid`, and all older members have only just become reachable.

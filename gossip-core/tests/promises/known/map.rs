@@ -73,6 +73,21 @@ pub const FAILURES: &[KnownFailure] = &[
                 && run.processes.iter().filter(has_left).count() > 1
         },
     },
+    KnownFailure {
+        // It may have entries that no seed has yet.
+        cause: "a join waits for another joining node that fails, until that node is declared dead",
+        scenario: scenarios::map::one_of_several_joining_nodes_fails,
+        promises: &[Promise::SilentSeedDelaysLittle],
+        explains: |run, concerned| {
+            let joiner = &run.processes[concerned[0]];
+            let has_failed = |other: &Process| {
+                other.ended > Some(joiner.member_since)
+                    && other.started + run.limits.address_check > joiner.member_since
+                    && joiner.last_addresses.contains_key(&other.host)
+            };
+            run.mix.has_map && run.processes.iter().any(has_failed)
+        },
+    },
 ];
 
 /// Whether `pid` lacks a write that was made after the expiry of an entry which its writer never had, and whose stamp

@@ -95,6 +95,36 @@ pub const FAILURES: &[KnownFailure] = &[
             !process.is_isolated && !process.lost.is_empty() && process.lost.iter().all(has_left)
         },
     },
+    KnownFailure {
+        cause: "a suspicion waits for confirmations from new members that never list the suspect",
+        scenario: scenarios::members::two_nodes_join_just_before_a_suspicion,
+        promises: &[Promise::OneFailureIsFound],
+        explains: |run, concerned| {
+            let failed = &run.processes[concerned[1]];
+            let (new, old): (Vec<_>, Vec<_>) =
+                run.staying().into_iter().partition(|&pid| Some(run.processes[pid].started) > failed.ended);
+            // Two members have to confirm the suspicion of a third.
+            old.len() < 3 && !new.is_empty()
+        },
+    },
+    KnownFailure {
+        // A node doesn't wait for the acknowledgement of one that has left, although that one may still wait for it.
+        cause: "a node that has announced its leave misses the leave of its last member, and waits for it",
+        scenario: scenarios::members::all_leave_while_packets_are_lost,
+        promises: &[Promise::LeaveIsQuick],
+        explains: |run, concerned| {
+            let leaver = &run.processes[concerned[0]];
+            run.processes.iter().any(|other| {
+                let has_lost_packet =
+                    |left| !run.network.delay_by_losses(&[leaver.host, other.host], left).is_zero();
+                let is_listed = leaver.lists(other) || leaver.lost.contains(&other.host);
+                other.has_left_well
+                    && other.left >= leaver.left
+                    && other.left.is_some_and(has_lost_packet)
+                    && is_listed
+            })
+        },
+    },
 ];
 
 /// Whether the host of `other` doesn't respond to `pid` at all.

@@ -6,6 +6,7 @@ use crate::mix::Mix;
 use crate::process::Ending;
 use crate::run::Run;
 use crate::traffic;
+use crate::troubles::SMALL_DATAGRAM;
 
 scenarios![
     udp_is_blocked_during_broadcasts,
@@ -148,4 +149,14 @@ pub fn a_member_leaves_and_restarts_during_a_long_outage(run: &mut Run) {
         run.stop(restarted, Ending::Crash);
         run.start(run.processes[restarted].host, false);
     });
+}
+
+pub fn a_sender_leaves_just_after_the_outage_of_its_only_member(run: &mut Run) {
+    let [sender, member] = settle(run, Mix { far_hosts: 1.0, has_map: true, ..Mix::plain() });
+    let outage = secs(4) + run.rng.up_to(secs(1));
+    run.outage(member, outage);
+    run.pass(outage + millis(200));
+    run.limit_datagrams(Some(sender), SMALL_DATAGRAM, secs(2));
+    traffic::broadcast_steadily(run, sender, secs(1), 1);
+    run.leave(sender, |_| {});
 }

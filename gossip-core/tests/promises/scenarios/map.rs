@@ -255,3 +255,13 @@ pub fn nodes_keep_arriving_while_a_load_waits_for_members_behind_a_cut(run: &mut
         });
     }
 }
+
+pub fn one_of_several_joining_nodes_fails(run: &mut Run) {
+    let mix = Mix { joining: Joining::Call, seed_list: SeedList::Addresses(3), ..with_map() };
+    let [silent, ..] = settle::<4>(run, mix);
+    run.stop(silent, Ending::Silence);
+    episodes::scale_up(run);
+    run.pass(secs(1));
+    let failed = run.processes.len() - 1;
+    run.stop(failed, Ending::Silence);
+}

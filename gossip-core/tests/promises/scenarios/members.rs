@@ -507,3 +507,23 @@ pub fn the_last_member_leaves_during_an_outage(run: &mut Run) {
     run.lose_datagrams(leaver, member, secs(1));
     run.world.join(run.processes[member].host, run.processes[leaver].host);
 }
+
+pub fn two_nodes_join_just_before_a_suspicion(run: &mut Run) {
+    let [failed, ..] = settle::<3>(run, Mix { seed_list: SeedList::Name, ..Mix::plain() });
+    run.stop(failed, Ending::Silence);
+    let delay = run.rng.up_to(secs(2));
+    run.pass(delay);
+    start_another(run);
+    start_another(run);
+}
+
+pub fn all_leave_while_packets_are_lost(run: &mut Run) {
+    let members = settle::<4>(run, Mix { has_map: true, ..Mix::plain() });
+    run.steady_loss = Some(run.light_loss(0.1));
+    for pid in members {
+        traffic::broadcast_steadily(run, pid, secs(1), 1);
+        run.leave(pid, move |run| run.stop(pid, Ending::Crash));
+        let delay = run.rng.up_to(millis(3));
+        run.pass(delay);
+    }
+}
