@@ -42,7 +42,7 @@ pub const FAILURES: &[KnownFailure] = &[
     },
     KnownFailure {
         // The silent member may have the entries that the seed lacks.
-        cause: "a join fails if its seed had left during its own load, and lists a silent member",
+        cause: "a join fails if its seed has only a part of the map, and lists a silent member",
         scenario: scenarios::map::a_node_joins_a_seed_whose_load_was_cut_short,
         promises: &[Promise::OneSeedIsEnough],
         explains: |run, concerned| {
@@ -50,8 +50,7 @@ pub const FAILURES: &[KnownFailure] = &[
                 && run.staying().iter().map(|&seed| &run.processes[seed]).any(|seed| {
                     run.seed_addresses().contains(&seed.addr)
                         && run.processes[concerned[0]].lists(seed)
-                        && seed.member_since > seed.started
-                        && run.now() < seed.started + run.limits.attempt
+                        && !run.world.machine(seed.host).map().unwrap().is_complete()
                         && seed.listed.values().any(|listing| run.running_at(listing.addr).is_none())
                 })
         },

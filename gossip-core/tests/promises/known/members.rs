@@ -125,6 +125,41 @@ pub const FAILURES: &[KnownFailure] = &[
             })
         },
     },
+    KnownFailure {
+        cause: "a join doesn't list a healthy member that its seed suspects",
+        scenario: scenarios::members::a_node_joins_while_its_seed_suspects_a_healthy_member,
+        promises: &[Promise::JoinBringsMembers],
+        // Only a cut between the member and a third one makes it a suspect.
+        explains: |run, concerned| {
+            run.staying().iter().any(|&other| run.is_cut(&[concerned[1], other], run.now()))
+        },
+    },
+    KnownFailure {
+        cause: "a leave waits a further second for a node that joins meanwhile and goes silent",
+        scenario: scenarios::members::a_node_joins_during_a_leave_and_is_suspended,
+        promises: &[Promise::LeaveIsQuick],
+        explains: |run, concerned| {
+            let leaver = &run.processes[concerned[0]];
+            run.processes.iter().enumerate().any(|(pid, other)| {
+                Some(other.started) >= leaver.left && leaver.lists(other) && is_silent(run, concerned[0], pid)
+            })
+        },
+    },
+    KnownFailure {
+        // The member is pinged only for `probe_timeout`, because the reporter has waited for its refutation already.
+        cause: "a short cut makes a member accept a death that another has declared behind a long one",
+        scenario: scenarios::members::a_cut_begins_when_a_death_is_reported,
+        promises: &[Promise::HealthyMembersStay],
+        explains: |run, concerned| {
+            let host = run.processes[concerned[1]].host;
+            let is_reporter = |&pid: &Pid| {
+                let cut =
+                    run.network.length_of_cuts(&run.hosts_of(&[pid, concerned[1]]), run.now(), run.now());
+                run.processes[pid].lost.contains(&host) && cut >= run.limits.address_check
+            };
+            run.is_cut(concerned, run.now()) && run.staying().iter().any(is_reporter)
+        },
+    },
 ];
 
 /// Whether the host of `other` doesn't respond to `pid` at all.

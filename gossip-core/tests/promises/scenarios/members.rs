@@ -527,3 +527,37 @@ pub fn all_leave_while_packets_are_lost(run: &mut Run) {
         run.pass(delay);
     }
 }
+
+pub fn a_node_joins_while_its_seed_suspects_a_healthy_member(run: &mut Run) {
+    let [seed, member, others @ ..] =
+        settle::<10>(run, Mix { joining: Joining::Call, seed_list: SeedList::Addresses(1), ..Mix::plain() });
+    run.partition(&[member], &others, secs(5));
+    let end = run.now() + secs(4);
+    while run.now() < end
+        && run.world.state(run.processes[seed].host, run.processes[member].host) != Some(State::Suspect)
+    {
+        run.pass(millis(1));
+    }
+    start_another(run);
+}
+
+pub fn a_node_joins_during_a_leave_and_is_suspended(run: &mut Run) {
+    let [_, leaver, slow] = settle(run, Mix { has_map: true, ..Mix::plain() });
+    run.pause(slow, millis(700));
+    write_and_leave(run, leaver);
+    let new = start_another(run);
+    run.pass(millis(600));
+    run.pause(new, secs(20));
+}
+
+pub fn a_cut_begins_when_a_death_is_reported(run: &mut Run) {
+    let [member, reported, reporters @ ..] = settle::<4>(run, Mix::plain());
+    run.partition(&[reported], &reporters, secs(30));
+    // The member must not pass the refutation on.
+    run.lose_datagrams(reported, member, secs(30));
+    let end = run.now() + secs(30);
+    while run.now() < end && reporters.iter().all(|&pid| run.processes[pid].lists(&run.processes[reported])) {
+        run.pass(Duration::from_micros(100));
+    }
+    run.partition(&[member], &[reported], secs(1));
+}
