@@ -39,7 +39,7 @@ use gossip_core::sim::seed::seeds;
 use crate::findings::Summary;
 
 /// Enough seeds for every check to be armed.
-const SEEDS: u64 = 300;
+const SEEDS: u64 = 400;
 
 #[test]
 fn deployments_keep_the_promises() {

@@ -133,7 +133,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("names", nargs="*", help="parts of the names of patches; by default all")
     parser.add_argument("--first", type=int, default=0, help="the first seed")
-    parser.add_argument("--seeds", type=int, default=300, help="the most seeds for each bug; by default those of CI")
+    parser.add_argument("--seeds", type=int, default=400, help="the most seeds for each bug; by default those of CI")
     parser.add_argument("--publish", action="store_true", help=f"write the table into {PAGE.name}")
     arguments = parser.parse_args()
     bugs = [Bug.read(patch) for patch in sorted(HERE.glob("*.patch"))]
