@@ -5,12 +5,21 @@ import sys
 from harness import pages
 from harness.simulator import printed
 
+# Large pools get only light loss: 3000 members with 20 % take more than five minutes.
+LARGE = 1000
+LIGHT_LOSS = 0.05
+
 
 def main() -> None:
     """Measures and writes. The arguments are the numbers of members and the shares lost, separated by commas."""
     members, losses = sys.argv[1:]
-    lines = printed("relay_table::", GOSSIP_RELAY_NODES=members, GOSSIP_RELAY_LOSS=losses)
-    pages.fill(pages.RELIABILITY, "make relay-table", "".join(line for line in lines if line.startswith("|")))
+    table: list[str] = []
+    for size in members.split(","):
+        shares = [share for share in losses.split(",") if int(size) < LARGE or float(share) <= LIGHT_LOSS]
+        if shares:
+            lines = printed("relay_table::", GOSSIP_RELAY_NODES=size, GOSSIP_RELAY_LOSS=",".join(shares))
+            table += [line for line in lines if line.startswith("|") and line not in table]
+    pages.fill(pages.RELIABILITY, "make relay-table", "".join(table))
 
 
 if __name__ == "__main__":
