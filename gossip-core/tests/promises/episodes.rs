@@ -40,7 +40,7 @@ pub enum Episode {
     ReaderOutlives,
     /// Nodes join while a member writes ascending keys.
     NumberedKeys,
-    /// The acknowledgement of a reliable message is lost. The receiver may restart too.
+    /// The acknowledgement of a reliable message is lost. The receiver may have left, and may restart too.
     LostAcknowledgement,
     /// A host fails, and an operator later calls `forget`.
     Forget,
@@ -143,7 +143,13 @@ pub fn begin(run: &mut Run, episode: Episode) {
             let time = any_length(run);
             run.leave(one, move |run| run.after(time, move |run| run.rejoin(one)));
         }
-        Episode::LostAcknowledgement => lose_acknowledgement(run, &members),
+        Episode::LostAcknowledgement => match members[..] {
+            // A message to a node that isn't a member travels without a link.
+            [_, receiver, ..] if run.rng.chance(0.5) => {
+                run.leave(receiver, move |run| lose_acknowledgement(run, &members));
+            }
+            _ => lose_acknowledgement(run, &members),
+        },
         Episode::Forget => forget(run, one),
         Episode::ReaderOutlives => outlive(run, &members),
         Episode::NumberedKeys => {
