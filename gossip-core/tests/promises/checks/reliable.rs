@@ -8,10 +8,10 @@ use crate::run::{Returned, Run, TIMEOUT};
 use crate::table::Promise;
 
 pub struct Reliable {
-    sender: Pid,
+    pub sender: Pid,
     receiver: Pid,
-    sent: Time,
-    delivered_to: Option<Pid>,
+    pub sent: Time,
+    pub delivered_to: Option<Pid>,
     /// The call has returned an error which says that the message won't be delivered.
     is_refused: bool,
 }

@@ -5,7 +5,7 @@ use gossip_core::sim::HostId;
 
 use super::KnownFailure;
 use crate::process::Pid;
-use crate::run::Run;
+use crate::run::{Run, TIMEOUT};
 use crate::scenarios;
 use crate::table::Promise;
 
@@ -158,6 +158,18 @@ pub const FAILURES: &[KnownFailure] = &[
                 run.processes[pid].lost.contains(&host) && cut >= run.limits.address_check
             };
             run.is_cut(concerned, run.now()) && run.staying().iter().any(is_reporter)
+        },
+    },
+    KnownFailure {
+        cause: "a leave waits for a sender that doesn't get its acknowledgement, and still reaches this node",
+        scenario: scenarios::members::a_node_leaves_while_its_acknowledgement_is_lost,
+        promises: &[Promise::LeaveIsQuick],
+        explains: |run, concerned| {
+            run.reliable.iter().any(|message| {
+                message.delivered_to == Some(concerned[0])
+                    && run.now() < message.sent + TIMEOUT
+                    && run.is_cut(&[concerned[0], message.sender], run.now())
+            })
         },
     },
 ];

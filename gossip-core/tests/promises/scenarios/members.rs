@@ -561,3 +561,13 @@ pub fn a_cut_begins_when_a_death_is_reported(run: &mut Run) {
     }
     run.partition(&[member], &[reported], secs(1));
 }
+
+pub fn a_node_leaves_while_its_acknowledgement_is_lost(run: &mut Run) {
+    let [_, sender, leaver] = settle(run, Mix::plain());
+    traffic::send_reliable(run, sender, leaver);
+    run.pass(millis(100));
+    run.cut_one_way(&[leaver], &[sender], secs(3));
+    traffic::send_reliable(run, sender, leaver);
+    run.pass(millis(200));
+    run.leave(leaver, |_| {});
+}
