@@ -78,7 +78,7 @@ class Rounds(unittest.TestCase):
         samples = interleaved({"a": Mock(side_effect=Broken("no build")), "gossip": lambda: {"rate": 1.0}}, 2)
         table = Table("case", "about")
         table.add("rate", rate(), samples, "rate", "a")
-        self.assertEqual((table.rows[0].own, table.rows[0].why, table.rows[0].failed), ([1, 1], "a: no build", True))
+        self.assertEqual((table.rows[0].ours, table.rows[0].why, table.rows[0].failed), ([1, 1], "a: no build", True))
 
     def test_the_search_for_a_limit_goes_on_until_a_rate_fails(self) -> None:
         self.assertEqual(limit(lambda tried: tried < 400, 100, 10_000), 338)

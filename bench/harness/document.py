@@ -36,8 +36,8 @@ def picture(table: Table, figure: str) -> str:
     values: dict[str, float] = {}
     unit = ""
     for row in table.rows:
-        if row.figure == figure and row.own and row.theirs:
-            values |= {THIS_LIBRARY: median(row.own), row.peer: median(row.theirs)}
+        if row.figure == figure and row.ours and row.theirs:
+            values |= {THIS_LIBRARY: median(row.ours), row.peer: median(row.theirs)}
             unit = row.unit.name
     return plot.amounts(figure, unit, values)
 
@@ -59,7 +59,7 @@ def listing(rows: list[Row]) -> str:
     """Rows without their goals."""
     lines = ["| | this library | compared with | its figure | difference |", "| --- | ---: | --- | ---: | --- |"]
     for row, is_first in grouped(rows):
-        own = [row.figure, row.middle(row.own) or "no result"] if is_first else ["", ""]
+        own = [row.figure, row.middle(row.ours) or "no result"] if is_first else ["", ""]
         theirs = row.middle(row.theirs) or ("no result" if row.peer else "")
         lines.append(line([*own, row.peer, theirs, row.comparison(HEADLINE_SAMPLES)]))
     return "\n".join(lines)

@@ -56,7 +56,7 @@ class Row:
 
     figure: str
     unit: Unit
-    own: list[float]
+    ours: list[float]
     peer: str = ""
     theirs: list[float] = field(default_factory=list)
     goal: Goal | None = None
@@ -95,16 +95,16 @@ class Row:
 
     def comparison(self, samples: int = SAMPLES) -> str:
         """The difference in words, as far as this number of samples on each side shows it."""
-        if not self.own or not self.theirs or self.is_late(self.own) or self.is_late(self.theirs):
+        if not self.ours or not self.theirs or self.is_late(self.ours) or self.is_late(self.theirs):
             return ""
-        taken = min(len(self.own), len(self.theirs))
+        taken = min(len(self.ours), len(self.theirs))
         if taken < samples:
             return TOO_FEW
-        own, theirs = median(self.own), median(self.theirs)
+        own, theirs = median(self.ours), median(self.theirs)
         low, high = sorted((own, theirs))
         if high <= low * self.resolution:
             return SAME
-        if min(self.own) <= max(self.theirs) and min(self.theirs) <= max(self.own):
+        if min(self.ours) <= max(self.theirs) and min(self.theirs) <= max(self.ours):
             # "The same" would hide what may be a large loss.
             return SAME if high <= low * CLOSE else "the samples overlap"
         if taken < HEADLINE_SAMPLES and high <= low * CLOSE:
@@ -115,11 +115,11 @@ class Row:
         """`met`, `missed`, `not shown` or `not run`, or nothing where there is no goal."""
         if not self.goal:
             return "not run" if self.why else ""
-        sides = [self.own, self.theirs] if self.goal.is_ratio else [self.own]
+        sides = [self.ours, self.theirs] if self.goal.is_ratio else [self.ours]
         if not all(sides):
             return "not run"
         limit = self.goal.limit * (median(self.theirs) if self.goal.is_ratio else 1)
-        if self.is_late(self.own) or not Goal(limit, is_ratio=False).is_met(median(self.own), self.unit):
+        if self.is_late(self.ours) or not Goal(limit, is_ratio=False).is_met(median(self.ours), self.unit):
             return "missed"
         return "met" if min(map(len, sides)) >= SAMPLES else "not shown"
 
@@ -159,12 +159,12 @@ class Table:
         def compared(peer: str, name: str, goal: Goal | None) -> Row:
             row = Row(figure, unit, [], name, goal=goal, limit=limit, resolution=resolution)
             try:
-                row.own = [sample * unit.scale for sample in samples.of(own, key)]
+                row.ours = [sample * unit.scale for sample in samples.of(own, key)]
                 if peer:
                     row.theirs = [sample * unit.scale for sample in samples.of(peer, key)]
             except Missing as why:
-                row.failed = not row.own or peer in samples.broken
-                row.why = f"{peer if row.own else THIS_LIBRARY}: {why}"
+                row.failed = not row.ours or peer in samples.broken
+                row.why = f"{peer if row.ours else THIS_LIBRARY}: {why}"
             return row
 
         self.rows.append(compared(peer, f"{peer} ({settings})" if settings else peer, goal))
@@ -189,7 +189,7 @@ class Table:
             "| --- | ---: | --- | ---: | --- | --- | --- |",
         ]
         for row, is_first in grouped([*self.rows, *self.changes]):
-            own = [row.figure, row.spread(row.own)] if is_first else ["", ""]
+            own = [row.figure, row.spread(row.ours)] if is_first else ["", ""]
             goal = row.goal.text(row.unit) if row.goal else ""
             text.append(line([*own, row.peer, row.spread(row.theirs), row.comparison(), goal, outcome(row)]))
         if self.notes:
@@ -201,8 +201,8 @@ def grouped(rows: Iterable[Row]) -> Iterator[tuple[Row, bool]]:
     """Each row, and whether its figure differs from that of the row before. A figure is shown only once."""
     before = None
     for row in rows:
-        yield row, (row.figure, row.own) != before
-        before = row.figure, row.own
+        yield row, (row.figure, row.ours) != before
+        before = row.figure, row.ours
 
 
 def label(contender: str) -> str:
