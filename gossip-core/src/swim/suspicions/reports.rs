@@ -6,9 +6,9 @@
 //! report a death and this node's last probe of the member failed too.
 //!
 //! Otherwise it sends the member a ping with the suspicion, which a running member refutes. An ack without a refutation
-//! shows that the member isn't dead, though it may have left. A member that responds to probes only over TCP is also
-//! pinged that way. If there is no response within `probe_timeout`, the message is accepted. A suspicion that others
-//! began and that expires here is checked in the same way.
+//! shows that the member isn't dead, though it may have left. If a member is reported dead and responds to probes only
+//! over TCP, this node pings it over TCP too. The node accepts the message if no response arrives within
+//! `probe_timeout`. It makes the same check when a suspicion that others began expires here.
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
