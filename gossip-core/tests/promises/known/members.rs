@@ -35,7 +35,7 @@ pub const FAILURES: &[KnownFailure] = &[
     },
     KnownFailure {
         cause: "a node that leaves before its seed has responded stays listed, and delays the leaves of others",
-        scenario: scenarios::members::a_node_leaves_before_its_seed_has_responded,
+        scenario: scenarios::leaves::a_node_leaves_before_its_seed_has_responded,
         promises: &[Promise::LeaveIsQuick],
         explains: |run, concerned| {
             let leaver = &run.processes[concerned[0]];
@@ -62,7 +62,7 @@ pub const FAILURES: &[KnownFailure] = &[
     KnownFailure {
         // An ack over TCP doesn't help, because a node that has left responds too.
         cause: "without UDP, a restarted node can't refute the leave of its predecessor in time",
-        scenario: scenarios::members::the_only_seed_leaves_and_restarts_without_udp,
+        scenario: scenarios::leaves::the_only_seed_leaves_and_restarts_without_udp,
         promises: &[Promise::HealthyMembersStay],
         explains: |run, concerned| {
             let hosts = run.hosts_of(concerned);
@@ -87,7 +87,7 @@ pub const FAILURES: &[KnownFailure] = &[
     KnownFailure {
         // The node doesn't look for a member that has left, but its program has only been notified of the death.
         cause: "the last member is declared dead while the report of its leave is checked",
-        scenario: scenarios::members::the_last_member_leaves_during_an_outage,
+        scenario: scenarios::leaves::the_last_member_leaves_during_an_outage,
         promises: &[Promise::IsolatedWhenAlone],
         explains: |run, concerned| {
             let process = &run.processes[concerned[0]];
@@ -110,7 +110,7 @@ pub const FAILURES: &[KnownFailure] = &[
     KnownFailure {
         // A node doesn't wait for the acknowledgement of one that has left, although that one may still wait for it.
         cause: "a node that has announced its leave misses the leave of its last member, and waits for it",
-        scenario: scenarios::members::all_leave_while_packets_are_lost,
+        scenario: scenarios::leaves::all_leave_while_packets_are_lost,
         promises: &[Promise::LeaveIsQuick],
         explains: |run, concerned| {
             let leaver = &run.processes[concerned[0]];
@@ -136,7 +136,7 @@ pub const FAILURES: &[KnownFailure] = &[
     },
     KnownFailure {
         cause: "a leave waits a further second for a node that joins meanwhile and goes silent",
-        scenario: scenarios::members::a_node_joins_during_a_leave_and_is_suspended,
+        scenario: scenarios::leaves::a_node_joins_during_a_leave_and_is_suspended,
         promises: &[Promise::LeaveIsQuick],
         explains: |run, concerned| {
             let leaver = &run.processes[concerned[0]];
@@ -162,7 +162,7 @@ pub const FAILURES: &[KnownFailure] = &[
     },
     KnownFailure {
         cause: "a leave waits for a sender that doesn't get its acknowledgement, and still reaches this node",
-        scenario: scenarios::members::a_node_leaves_while_its_acknowledgement_is_lost,
+        scenario: scenarios::leaves::a_node_leaves_while_its_acknowledgement_is_lost,
         promises: &[Promise::LeaveIsQuick],
         explains: |run, concerned| {
             run.reliable.iter().any(|message| {

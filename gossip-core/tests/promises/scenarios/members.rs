@@ -1,42 +1,35 @@
-//! Scenarios in which members join, leave, fail, restart and move.
+//! Scenarios in which members join, fail, restart and move.
 
 use std::time::Duration;
 
-use gossip_core::sim::fabric::{Carrier, Packet};
-use gossip_core::{Put, State};
+use gossip_core::State;
 
 use super::{restart, settle, start_another};
-use crate::checks::{failures, map};
+use crate::checks::failures;
+use crate::episodes;
 use crate::manual::{millis, secs};
 use crate::mix::{Joining, Mix, SeedList};
 use crate::process::{Ending, Pid};
 use crate::run::Run;
-use crate::troubles::SMALL_DATAGRAM;
-use crate::{episodes, traffic};
 
 scenarios![
     a_container_restarts_twice,
     the_only_seed_restarts,
     a_seed_is_joined_before_its_own_attempt,
-    the_members_that_could_confirm_a_suspicion_leave,
     many_nodes_join_just_after_a_failure: 12,
     a_member_is_killed_while_another_moves,
     a_restarted_node_is_cut_off_in_one_direction,
     nodes_join_while_their_seed_suspects_its_only_member,
     a_node_returns_after_a_member_has_moved,
-    a_node_leaves_and_returns_often,
     a_suspended_member_is_the_last_one,
     a_node_is_suspended_while_it_joins,
     a_lone_survivor_of_two_mass_failures,
-    two_nodes_leave_and_return: 12,
     the_first_ping_of_a_moved_node_is_lost,
-    a_member_returns_at_a_new_address_during_a_leave,
     a_member_without_udp_is_suspected: 12,
     a_moved_node_is_killed_before_its_witnesses_list_it,
     a_moved_node_that_one_member_lists_fails,
     a_new_node_is_killed_during_a_move,
     a_death_reaches_all_members_of_a_small_pool: 12,
-    a_push_pull_is_delayed_into_a_leave: 20,
     a_restarted_node_is_joined_before_it_joins: 20,
     nodes_join_through_a_seed_that_has_left,
     gossip_reaches_a_restarted_node_before_it_joins: 12,
@@ -44,15 +37,7 @@ scenarios![
     a_member_moves_during_a_join,
     a_member_learns_late_of_a_move,
     a_suspect_pings_a_member,
-    a_member_leaves_while_another_moves,
-    a_writer_leaves_while_members_are_silent,
-    a_writer_leaves_just_after_a_death,
-    a_sender_leaves_while_a_member_is_silent,
     a_member_without_udp_is_reported_dead: 12,
-    the_last_member_moves_and_leaves,
-    a_node_leaves_while_it_checks_an_outdated_claim,
-    a_node_leaves_after_a_moving_member_has_failed: 12,
-    the_first_notice_of_a_leave_to_a_moving_member_is_lost: 12,
 ];
 
 fn a_container_restarts_twice(run: &mut Run) {
@@ -76,15 +61,6 @@ fn a_seed_is_joined_before_its_own_attempt(run: &mut Run) {
     start_another(run);
     run.pass(millis(6));
     run.start(run.processes[seed].host, false);
-}
-
-fn the_members_that_could_confirm_a_suspicion_leave(run: &mut Run) {
-    let [_, failed, one, other] = settle(run, Mix::plain());
-    run.stop(failed, Ending::Silence);
-    run.pass(secs(2));
-    for pid in [one, other] {
-        run.leave(pid, move |run| run.stop(pid, Ending::Crash));
-    }
 }
 
 fn many_nodes_join_just_after_a_failure(run: &mut Run) {
@@ -125,17 +101,6 @@ fn a_node_returns_after_a_member_has_moved(run: &mut Run) {
     run.rejoin(away);
 }
 
-fn a_node_leaves_and_returns_often(run: &mut Run) {
-    let mix = Mix { joining: Joining::Call, seed_list: SeedList::Addresses(1), ..Mix::plain() };
-    let [.., node] = settle::<9>(run, mix);
-    for _ in 0..20 {
-        run.leave(node, |_| {});
-        run.pass(millis(300));
-        run.rejoin(node);
-        run.pass(millis(300));
-    }
-}
-
 fn a_suspended_member_is_the_last_one(run: &mut Run) {
     let [failed, survivor, sleeper] = settle(run, Mix::plain());
     run.pause(sleeper, secs(40));
@@ -166,31 +131,10 @@ fn a_lone_survivor_of_two_mass_failures(run: &mut Run) {
     }
 }
 
-fn two_nodes_leave_and_return(run: &mut Run) {
-    let [.., one, other] = settle::<9>(run, Mix { joining: Joining::Call, ..Mix::plain() });
-    for pid in [one, other] {
-        run.leave(pid, |_| {});
-        run.pass(secs(2));
-    }
-    for pid in [one, other] {
-        run.rejoin(pid);
-        run.pass(millis(20));
-    }
-}
-
 fn the_first_ping_of_a_moved_node_is_lost(run: &mut Run) {
     let [.., member, mover] = settle::<7>(run, Mix::plain());
     let moved = restart(run, mover, Ending::Silence, millis(50), true);
     run.lose_datagrams(moved, member, millis(100));
-}
-
-fn a_member_returns_at_a_new_address_during_a_leave(run: &mut Run) {
-    let [other, leaver, mover] = settle(run, Mix { joining: Joining::Call, ..Mix::plain() });
-    run.leave(mover, move |run| run.stop(mover, Ending::Kill));
-    run.pass(secs(2));
-    run.lose_datagrams(other, leaver, millis(10));
-    run.leave(leaver, |_| {});
-    run.start(run.processes[mover].host, true);
 }
 
 fn a_member_without_udp_is_suspected(run: &mut Run) {
@@ -243,22 +187,6 @@ fn a_death_reaches_all_members_of_a_small_pool(run: &mut Run) {
     run.pass(millis(600));
 
     assert_eq!(listing(run), 0);
-}
-
-fn a_push_pull_is_delayed_into_a_leave(run: &mut Run) {
-    let [leaver] = settle(run, Mix { seed_list: SeedList::Addresses(1), ..Mix::plain() });
-    let joiner = start_another(run);
-    run.pass(millis(30));
-    let host = run.processes[joiner].host;
-    let is_lost = move |packet: &Packet<'_>| {
-        packet.from == host && packet.carrier == Carrier::Stream && !packet.bytes.is_empty()
-    };
-    let guard = run.world.rule(run.network.losing(is_lost));
-    run.pass(millis(120));
-    drop(guard);
-    run.limit_datagrams(Some(leaver), SMALL_DATAGRAM, secs(1));
-    traffic::broadcast_steadily(run, leaver, secs(1), 1);
-    run.leave(leaver, |_| {});
 }
 
 fn a_restarted_node_is_joined_before_it_joins(run: &mut Run) {
@@ -336,43 +264,6 @@ fn a_suspect_pings_a_member(run: &mut Run) {
     assert_eq!(run.world.state(member, suspect), Some(State::Alive));
 }
 
-fn a_member_leaves_while_another_moves(run: &mut Run) {
-    let [_, leaver, mover] = settle(run, Mix::plain());
-    let moved = restart(run, mover, Ending::Kill, millis(50), true);
-    run.pass(millis(100));
-    assert!(run.processes[moved].lists(&run.processes[leaver]));
-
-    run.leave(leaver, |_| {});
-    run.pass(millis(10));
-
-    assert!(!run.processes[moved].lists(&run.processes[leaver]));
-}
-
-fn the_first_notice_of_a_leave_to_a_moving_member_is_lost(run: &mut Run) {
-    let [leaver, mover] = settle(run, Mix { seed_list: SeedList::Addresses(1), ..Mix::plain() });
-    let moved = restart(run, mover, Ending::Crash, millis(50), true);
-    // The push/pulls that follow a join would bring the news too.
-    run.pass(millis(1500));
-    assert!(run.processes[moved].lists(&run.processes[leaver]));
-
-    run.lose_datagrams(leaver, moved, millis(10));
-    run.leave(leaver, |_| {});
-    run.pass(millis(60));
-
-    assert!(!run.processes[moved].lists(&run.processes[leaver]));
-}
-
-fn a_node_leaves_while_it_checks_an_outdated_claim(run: &mut Run) {
-    let [leaver, mover] = settle(run, Mix { seed_list: SeedList::Addresses(1), ..Mix::plain() });
-    let second = restart(run, mover, Ending::Crash, Duration::ZERO, true);
-    run.pass(millis(100));
-    let third = restart(run, second, Ending::Crash, Duration::ZERO, true);
-    while !run.processes[leaver].lists(&run.processes[third]) {
-        run.pass(millis(10));
-    }
-    run.leave(leaver, |_| {});
-}
-
 pub fn a_member_forgets_an_outdated_incarnation(run: &mut Run) {
     let [caller, member, failed] = settle(run, Mix::plain());
     run.partition(&[caller], &[member, failed], secs(60));
@@ -385,51 +276,11 @@ pub fn a_member_forgets_an_outdated_incarnation(run: &mut Run) {
     failures::on_forget(run, caller, failed);
 }
 
-fn write_and_leave(run: &mut Run, pid: Pid) {
-    map::write(run, pid, "last".to_owned(), Some(Put::default()));
-    run.leave(pid, move |run| run.stop(pid, Ending::Crash));
-}
-
-fn a_writer_leaves_while_members_are_silent(run: &mut Run) {
-    let [_, leaver, silent @ ..] = settle::<6>(run, Mix { has_map: true, ..Mix::plain() });
-    for pid in silent {
-        run.stop(pid, Ending::Silence);
-    }
-    write_and_leave(run, leaver);
-}
-
-fn a_writer_leaves_just_after_a_death(run: &mut Run) {
-    let [_, leaver, failed] = settle(run, Mix { has_map: true, ..Mix::plain() });
-    run.stop(failed, Ending::Silence);
-    while run.processes[leaver].lists(&run.processes[failed]) {
-        run.pass(millis(10));
-    }
-    write_and_leave(run, leaver);
-}
-
-fn a_sender_leaves_while_a_member_is_silent(run: &mut Run) {
-    let [_, leaver, silent] = settle(run, Mix::plain());
-    run.stop(silent, Ending::Silence);
-    traffic::broadcast_steadily(run, leaver, millis(10), 1);
-    run.pass(millis(20));
-    run.leave(leaver, move |run| run.stop(leaver, Ending::Crash));
-}
-
 fn a_member_without_udp_is_reported_dead(run: &mut Run) {
     let [member, reporters @ .., reported] = settle::<5>(run, Mix::plain());
     run.limit_datagrams(Some(reported), 0, secs(40));
     run.pass(secs(10));
     run.cut_one_way(&[member, reported], &reporters, secs(30));
-}
-
-fn the_last_member_moves_and_leaves(run: &mut Run) {
-    let mix = Mix { joining: Joining::Call, seed_list: SeedList::Addresses(1), ..Mix::plain() };
-    let [member, mover] = settle(run, mix);
-    let moved = restart(run, mover, Ending::Crash, Duration::ZERO, true);
-    while !run.processes[member].lists(&run.processes[moved]) {
-        run.pass(millis(10));
-    }
-    run.leave(moved, |_| {});
 }
 
 pub fn most_members_are_killed_just_after_two_have_joined(run: &mut Run) {
@@ -442,18 +293,6 @@ pub fn most_members_are_killed_just_after_two_have_joined(run: &mut Run) {
     }
 }
 
-pub fn a_node_leaves_before_its_seed_has_responded(run: &mut Run) {
-    let [sender, other] = settle(run, Mix { joining: Joining::Call, ..Mix::plain() });
-    traffic::broadcast_steadily(run, sender, millis(1), 200);
-    run.pass(millis(1));
-    let job = start_another(run);
-    run.leave(sender, |_| {});
-    let delay = run.rng.up_to(millis(3));
-    run.pass(delay);
-    run.leave(job, move |run| run.stop(job, Ending::Crash));
-    run.leave(other, |_| {});
-}
-
 pub fn two_nodes_move_while_most_seeds_are_cut_off(run: &mut Run) {
     let [rest @ .., one, other] = settle::<12>(run, Mix { seed_list: SeedList::Name, ..Mix::plain() });
     run.partition(&rest, &[one, other], secs(5));
@@ -461,32 +300,6 @@ pub fn two_nodes_move_while_most_seeds_are_cut_off(run: &mut Run) {
     restart(run, one, Ending::Crash, Duration::ZERO, true);
     run.pass(millis(30));
     run.start(run.processes[other].host, true);
-}
-
-pub fn the_only_seed_leaves_and_restarts_without_udp(run: &mut Run) {
-    let [seed, ..] = settle::<3>(run, Mix { seed_list: SeedList::Addresses(1), ..Mix::plain() });
-    run.limit_datagrams(None, 0, secs(60));
-    run.world.update(run.processes[seed].host, "new");
-    run.leave(seed, move |run| {
-        run.stop(seed, Ending::Crash);
-        run.start(run.processes[seed].host, false);
-        for _ in 0..3 {
-            start_another(run);
-        }
-    });
-}
-
-fn a_node_leaves_after_a_moving_member_has_failed(run: &mut Run) {
-    let [leaver, other, mover] = settle(run, Mix { has_map: true, ..Mix::plain() });
-    map::write(run, other, "key".to_owned(), Some(Put::default()));
-    traffic::broadcast_steadily(run, mover, secs(1), 1);
-    run.pass(millis(10));
-    let moved = restart(run, mover, Ending::Crash, millis(30), true);
-    run.pass(millis(300));
-    for pid in [other, moved] {
-        run.stop(pid, Ending::Crash);
-    }
-    run.leave(leaver, |_| {});
 }
 
 pub fn a_member_learns_of_a_restart_after_the_next_one(run: &mut Run) {
@@ -498,16 +311,6 @@ pub fn a_member_learns_of_a_restart_after_the_next_one(run: &mut Run) {
     restart(run, second, Ending::Crash, millis(100), false);
 }
 
-pub fn the_last_member_leaves_during_an_outage(run: &mut Run) {
-    let [leaver, member] = settle(run, Mix { joining: Joining::Call, ..Mix::plain() });
-    let outage = secs(4) + run.rng.up_to(secs(2));
-    run.outage(member, outage);
-    run.leave(leaver, |_| {});
-    run.pass(outage);
-    run.lose_datagrams(leaver, member, secs(1));
-    run.world.join(run.processes[member].host, run.processes[leaver].host);
-}
-
 pub fn two_nodes_join_just_before_a_suspicion(run: &mut Run) {
     let [failed, ..] = settle::<3>(run, Mix { seed_list: SeedList::Name, ..Mix::plain() });
     run.stop(failed, Ending::Silence);
@@ -515,17 +318,6 @@ pub fn two_nodes_join_just_before_a_suspicion(run: &mut Run) {
     run.pass(delay);
     start_another(run);
     start_another(run);
-}
-
-pub fn all_leave_while_packets_are_lost(run: &mut Run) {
-    let members = settle::<4>(run, Mix { has_map: true, ..Mix::plain() });
-    run.steady_loss = Some(run.light_loss(0.1));
-    for pid in members {
-        traffic::broadcast_steadily(run, pid, secs(1), 1);
-        run.leave(pid, move |run| run.stop(pid, Ending::Crash));
-        let delay = run.rng.up_to(millis(3));
-        run.pass(delay);
-    }
 }
 
 pub fn a_node_joins_while_its_seed_suspects_a_healthy_member(run: &mut Run) {
@@ -541,15 +333,6 @@ pub fn a_node_joins_while_its_seed_suspects_a_healthy_member(run: &mut Run) {
     start_another(run);
 }
 
-pub fn a_node_joins_during_a_leave_and_is_suspended(run: &mut Run) {
-    let [_, leaver, slow] = settle(run, Mix { has_map: true, ..Mix::plain() });
-    run.pause(slow, millis(700));
-    write_and_leave(run, leaver);
-    let new = start_another(run);
-    run.pass(millis(600));
-    run.pause(new, secs(20));
-}
-
 pub fn a_cut_begins_when_a_death_is_reported(run: &mut Run) {
     let [member, reported, reporters @ ..] = settle::<4>(run, Mix::plain());
     run.partition(&[reported], &reporters, secs(30));
@@ -560,14 +343,4 @@ pub fn a_cut_begins_when_a_death_is_reported(run: &mut Run) {
         run.pass(Duration::from_micros(100));
     }
     run.partition(&[member], &[reported], secs(1));
-}
-
-pub fn a_node_leaves_while_its_acknowledgement_is_lost(run: &mut Run) {
-    let [_, sender, leaver] = settle(run, Mix::plain());
-    traffic::send_reliable(run, sender, leaver);
-    run.pass(millis(100));
-    run.cut_one_way(&[leaver], &[sender], secs(3));
-    traffic::send_reliable(run, sender, leaver);
-    run.pass(millis(200));
-    run.leave(leaver, |_| {});
 }

@@ -32,6 +32,7 @@ macro_rules! scenarios {
 }
 
 pub mod broadcasts;
+pub mod leaves;
 pub mod map;
 pub mod members;
 
