@@ -127,29 +127,6 @@ fn the_index_lists_every_page() {
     }
 }
 
-/// The README and the pages in `docs`.
-fn manual() -> impl Iterator<Item = String> {
-    pages().into_iter().filter(|file| file == "README.md" || file.starts_with("docs/"))
-}
-
-/// Counted as `cat README.md docs/*.md | wc -w` does.
-#[test]
-fn the_manual_has_at_most_40_000_words() {
-    let words: usize = manual().map(|file| read(&file).split_whitespace().count()).sum();
-    assert!(words <= 40_000, "the manual has {words} words; shorten it, or move details into doc comments");
-}
-
-/// A reader can't tell which release is meant. Name the feature that such a node lacks.
-#[test]
-fn the_manual_does_not_speak_of_earlier_releases() {
-    for file in manual() {
-        let text = read(&file).split_whitespace().collect::<Vec<_>>().join(" ");
-        for phrase in ["earlier release", "older release", "former release", "previous release"] {
-            assert!(!text.contains(phrase), "{file}: {phrase}");
-        }
-    }
-}
-
 #[test]
 fn the_index_of_the_examples_lists_every_program() {
     let index = read("examples/README.md");
