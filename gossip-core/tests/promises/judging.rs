@@ -85,7 +85,7 @@ impl Run {
     pub fn delay(&self, pids: &[Pid], begun: Time) -> Option<Duration> {
         let hosts = self.hosts_of(pids);
         let since = begun - self.limits.recovery;
-        // concepts.md: "Every member must be able to reach every other member over UDP and TCP"
+        // concepts.md#when-to-use-something-else: Every member must be able to reach every other member over UDP and TCP
         if self.network.is_cut(&hosts, since) || self.network.lacks_datagrams(&hosts, since) {
             return None;
         }

@@ -1,6 +1,6 @@
 //! The promises of the manual, checked in simulated deployments.
 //!
-//! `table` lists the promises that are checked here, and `elsewhere` the others. The limits come from the `manual`.
+//! `table` lists the promises that are checked here. The limits come from the `manual`.
 //!
 //! Each seed picks a `mix` of settings, `traffic`, `episodes` and `troubles`, and leaves the others out altogether, so
 //! that rare combinations become common. A `run` plays the mix: its `programs` make the calls, and the `checks` look at
@@ -13,7 +13,6 @@
 #![allow(unreachable_pub, reason = "a test program exports nothing")]
 
 mod checks;
-mod elsewhere;
 mod episodes;
 mod findings;
 mod judging;

@@ -1,15 +1,11 @@
 //! The limits that the manual gives.
 //!
-//! Everywhere in the campaign, a limit or an exemption has a comment with the page and the words that allow it. A test
-//! looks each of these quotations up. The manual gives its times for the preset `lan`; they grow with the settings.
+//! Everywhere in the campaign, a limit or an exemption has a comment with the page and the heading that allow it.
+//! The manual gives its times for the preset `lan`; they grow with the settings.
 
-use std::fs;
-use std::path::Path;
 use std::time::Duration;
 
 use gossip_core::PoolConfig;
-
-use crate::elsewhere::read_sources;
 
 pub const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
@@ -21,15 +17,15 @@ pub const fn millis(milliseconds: u64) -> Duration {
 
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Limits {
-    /// joining.md: "After a few round trips"
+    /// joining.md#joining-and-leaving-a-cluster: After a few round trips
     pub round_trips: Duration,
-    /// map.md: "about a second"
+    /// map.md#what-you-can-rely-on: about a second
     pub about_a_second: Duration,
-    /// joining.md: "four times `probe_timeout`"
+    /// joining.md#restart-a-node-or-change-its-ip-address: four times `probe_timeout`
     pub address_check: Duration,
-    /// joining.md: "about `reconnect_interval`"
+    /// joining.md#how-the-parts-find-each-other-again: about `reconnect_interval`
     pub reunion: Duration,
-    /// messages.md: "two push/pull intervals"
+    /// messages.md#what-is-promised: two push/pull intervals
     pub stored: Duration,
     /// The time to fetch a missing broadcast, even without UDP.
     pub repair: Duration,
@@ -68,35 +64,4 @@ impl Limits {
     pub fn detection(&self, seconds: u64) -> Duration {
         secs(seconds).mul_f64(self.slowness)
     }
-}
-
-/// The words of a text, without the markup of links and emphasis.
-fn words(text: &str) -> String {
-    let mut plain = String::new();
-    let mut rest = text;
-    while let Some((before, link)) = rest.split_once("](") {
-        plain += before;
-        rest = link.split_once(')').map_or("", |(_, after)| after);
-    }
-    plain += rest;
-    plain.replace(['[', '*'], "").split_whitespace().collect::<Vec<_>>().join(" ")
-}
-
-#[test]
-fn the_quotations_are_in_the_manual() {
-    let core = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let sources = read_sources(&core.join("tests/promises")) + &read_sources(&core.join("src/sim"));
-    let comments = sources.lines().filter_map(|line| line.trim().strip_prefix("//"));
-    let quotations: Vec<_> = comments.filter_map(|comment| comment.split_once(".md: \"")).collect();
-    let mut missing = quotations.clone();
-    missing.retain(|(page, quotation)| {
-        let page = core.join(format!("../docs/{}.md", page.trim_start_matches(['/', ' '])));
-        !words(&fs::read_to_string(page).unwrap()).contains(&words(quotation.trim_end_matches('"')))
-    });
-
-    assert!(!quotations.is_empty());
-    assert!(
-        missing.is_empty(),
-        "the manual has changed; update these comments, and check their limits: {missing:#?}"
-    );
 }

@@ -15,11 +15,11 @@ pub fn on_end(run: &mut Run, pid: Pid, ending: Ending) {
         if run.processes[survivor].lists(&run.processes[pid]) {
             let size = run.processes[survivor].listed.len() + 1;
             if ending != Ending::Kill && size <= 10 {
-                // concepts.md: "In a pool of ten, all members know of a silent host within 5 to 10 seconds"
+                // concepts.md#how-membership-works: In a pool of ten, all members know of a silent host within 5 to 10 seconds
                 run.after(run.limits.detection(10), move |run| check_single(run, survivor, pid));
             }
-            // concepts.md: "any number of processes are killed | 15 s"
-            // concepts.md: "their hosts go silent | 20 s"
+            // concepts.md#when-many-members-fail-at-once: any number of processes are killed | 15 s
+            // concepts.md#when-many-members-fail-at-once: their hosts go silent | 20 s
             let limit = run.limits.detection(if ending == Ending::Silence { 20 } else { 15 });
             run.after(limit, move |run| check_noticed(run, survivor, pid));
         }
@@ -37,20 +37,20 @@ fn expect_known_at_once(run: &mut Run, pid: Pid) {
         let since_both = other.knows_since(process).zip(process.knows_since(other));
         since_both.is_some_and(|(one, other)| one.max(other) <= since)
     });
-    // joining.md: "within 100 ms on a LAN"
+    // joining.md#crashes: within 100 ms on a LAN
     run.after(millis(100), move |run| check_known_at_once(run, pid, members, since));
 }
 
 /// Checks those of the `members` that have stayed since `since`.
 fn check_known_at_once(run: &mut Run, pid: Pid, members: Vec<Pid>, since: Time) {
     let killed = run.processes[pid].ended.unwrap();
-    // joining.md: "to four others"
+    // joining.md#crashes: to four others
     // Those that have failed keep their watches until they are declared dead.
     let failed = (0..run.processes.len()).filter(|&other| run.lists_ended(pid, other));
     if failed.count() >= 4 || is_replaced(run, pid) {
         return;
     }
-    // joining.md: "or a packet is lost"
+    // joining.md#crashes: or a packet is lost
     // The loss may have hit the only watch that is left.
     let due = killed + millis(100) + run.network.delay_by_losses(&[run.processes[pid].host], killed);
     if due > run.now() {
@@ -74,7 +74,7 @@ fn is_replaced(run: &Run, pid: Pid) -> bool {
 fn can_probe(run: &Run, survivor: Pid, pid: Pid) -> bool {
     let ended = run.processes[pid].ended.unwrap();
     let process = &run.processes[survivor];
-    // concepts.md: "A node whose own probes often fail assumes that the problem is on its side"
+    // concepts.md#how-membership-works: A node whose own probes often fail assumes that the problem is on its side
     process.has_stayed_since(ended)
         && !is_replaced(run, pid)
         && !run.network.is_troubled(&[process.host], ended - run.limits.aftermath)
@@ -128,10 +128,10 @@ fn end_of_patience(run: &Run, survivor: Pid, pid: Pid) -> Option<Time> {
     if has_company {
         return Some(failed.ended? + run.limits.detection(20));
     }
-    // concepts.md: "to a node | 40 s"
+    // concepts.md#when-many-members-fail-at-once: to a node | 40 s
     let listed = run.processes.iter().filter(|other| process.lists(other));
     let last_response = listed.filter_map(|other| other.ended).fold(process.last_response, Time::max);
-    // limits.md: "If new members reach a node to which no host had responded, the time to find the failed members begins again"
+    // limits.md#joining: If new members reach a node to which no host had responded, the time to find the failed members begins again
     let arrival = process.listed.values().map(|listing| listing.since).max().unwrap_or_default();
     Some((last_response + run.limits.detection(40)).max(arrival + run.limits.detection(20)))
 }

@@ -143,9 +143,9 @@ fn check_states(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
 fn check_duration(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
     let concerned = [&[join.joiner], reached_seeds].concat();
     let Some(delay) = run.delay(&concerned, join.begun) else { return };
-    // map.md: "It waits for a seed that is still loading"
+    // map.md#what-you-can-rely-on: It waits for a seed that is still loading
     let may_be_loading = |seed: &Pid| loading::was_loading(run, *seed, join.begun);
-    // joining.md: "eight at a time"
+    // joining.md#join-once: eight at a time
     let silent = join.addresses.len() - reached_seeds.len();
     let mut seeds = join.addresses.iter().filter_map(|&addr| run.running_at(addr));
     if seeds.any(|seed| seed != join.joiner && may_be_loading(&seed))
@@ -154,10 +154,10 @@ fn check_duration(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
     {
         return;
     }
-    // joining.md: "`join` waits two more seconds for the other seeds"
-    // limits.md: "`join` waits for the check of the old address"
+    // joining.md#join-once: `join` waits two more seconds for the other seeds
+    // limits.md#joining: `join` waits for the check of the old address
     let mut limit = secs(2).max(run.limits.address_check) + run.limits.round_trips * 2 + delay;
-    // joining.md: "the members that the seeds listed have been checked"
+    // joining.md#join-once: the members that the seeds listed have been checked
     let mut listed = reached_seeds.iter().flat_map(|&seed| run.processes[seed].listed.values());
     if listed.any(|listing| run.running_at(listing.addr).is_none()) {
         limit += run.limits.address_check / 4;
@@ -217,11 +217,11 @@ fn expect_mutual_listing(run: &mut Run, join: &Join) {
         if join.checkers.contains(&member) || is_second_move || has_to_check {
             promise = Promise::MoveIsNoticed;
             limit += check;
-            // joining.md: "second move"
+            // joining.md#restart-a-node-or-change-its-ip-address: second move
             if is_second_move {
                 limit += check * 3 / 2;
             }
-            // limits.md: "A node that has just moved learns of other moves up to 2 s later"
+            // limits.md#joining: A node that has just moved learns of other moves up to 2 s later
             if has_moved_since(run, member, begun - check) {
                 limit += check;
             }

@@ -87,7 +87,7 @@ fn expect_spreading(run: &mut Run, id: WriteId) {
     let Write { writer, at, .. } = run.writes.all[id];
     let mut members = run.staying();
     members.retain(|&member| run.processes[writer].is_with(&run.processes[member], at));
-    // map.md: "milliseconds later"
+    // map.md#what-you-can-rely-on: milliseconds later
     run.after(run.limits.round_trips, move |run| {
         let recent = run.writes.all.iter().rev().take_while(|write| write.at + secs(1) >= at);
         let weights = recent
@@ -101,14 +101,14 @@ fn expect_spreading(run: &mut Run, id: WriteId) {
             if is_relayed {
                 way.extend(&run.processes[writer].met);
             }
-            // concepts.md: "Every member must be able to reach every other member"
+            // concepts.md#when-to-use-something-else: Every member must be able to reach every other member
             if run.is_cut(&way, at) {
                 continue;
             }
             // A datagram to a member that has just left or moved is lost.
             let has_changed = is_relayed && run.last_change + run.limits.address_check > at;
             let is_steady = !has_changed && run.have_stayed(&way, at) && run.is_perfect(&way, at);
-            // map.md: "After packet loss, a bulk load or a partition, members catch up in about a second"
+            // map.md#what-you-can-rely-on: After packet loss, a bulk load or a partition, members catch up in about a second
             let mut limit = run.limits.round_trips;
             if is_bulk || !is_steady {
                 limit += run.limits.about_a_second;
@@ -133,7 +133,7 @@ fn check_expired(run: &mut Run, pid: Pid, id: WriteId) {
     let write = &run.writes.all[id];
     let Some(&received) = write.holders.get(&pid).filter(|_| run.processes[pid].can_act()) else { return };
     let is_shown = run.read(pid, &write.slot) == Some(id);
-    // map.md: "for the rest of its time to live"
+    // map.md#what-you-can-rely-on: for the rest of its time to live
     let latest = received + write.expires.unwrap().since(write.at) + run.limits.round_trips;
     if is_shown && run.now() < latest && run.may_be_late(id) {
         return run.after(latest.since(run.now()), move |run| check_expired(run, pid, id));
@@ -272,7 +272,7 @@ pub fn on_reunion(run: &mut Run, pid: Pid, other: Pid) {
     let mut writes = run.read_all(other);
     writes.retain(|&id| run.writes.all[id].slot.1.is_none_or(|owner| owner == other));
     writes.retain(|&id| !run.has(pid, id));
-    // map.md: "or a partition, members catch up in about a second"
+    // map.md#what-you-can-rely-on: or a partition, members catch up in about a second
     let limit = run.limits.about_a_second + run.limits.round_trips * 2;
     run.after(limit, move |run| {
         let pair = [pid, other];

@@ -89,7 +89,7 @@ fn check_that_it_responded(run: &mut Run, pid: Pid, member: &Member) {
 /// `pid` lists `subject` again, which it had declared dead at that time.
 fn expect_declared_dead(run: &mut Run, pid: Pid, subject: Pid, (declared, incarnation): (Time, u32)) {
     let returned = run.now();
-    // joining.md: "It gets the event *isolated*, and those members aren't notified"
+    // joining.md#when-this-node-was-declared-dead: It gets the event *isolated*, and those members aren't notified
     let other = &run.processes[subject];
     if run.processes[pid].is_isolated && !other.is_isolated && !other.was_paused_since(declared) {
         return;
@@ -121,7 +121,7 @@ pub fn on_declared_dead(run: &mut Run, pid: Pid) {
     let incarnation = run.world.belief(host, host).unwrap().incarnation;
     run.processes[pid].learnt_of_death = Some((run.now(), incarnation));
     run.processes[pid].deaths_notified += 1;
-    // limits.md: "A restarted node can get it needlessly from a member that has only met the earlier process"
+    // limits.md#joining: A restarted node can get it needlessly from a member that has only met the earlier process
     let process = &run.processes[pid];
     let is_mistaken = process.started < run.now() - secs(4)
         && run.processes.iter().any(|other| other.lost.contains(&process.host) && !other.met.contains(&pid));
@@ -136,7 +136,7 @@ pub fn on_declared_dead(run: &mut Run, pid: Pid) {
 
 fn expect_healed(run: &mut Run, pid: Pid, subject: Pid) {
     let since = run.now();
-    // joining.md: "or after 10 s at the latest"
+    // joining.md#the-events-isolated-and-healed: or after 10 s at the latest
     run.after(secs(10) + millis(100), move |run| {
         let process = &run.processes[pid];
         let has_member = process.knows_since(&run.processes[subject]).is_some_and(|known| known <= since);
@@ -161,10 +161,10 @@ pub fn on_left(run: &mut Run, pid: Pid, member: &Member) {
     let other = &run.processes[subject];
     let host = other.host;
     let is_about_this_process = run.processes[pid].knows_since(other).is_some();
-    // concepts.md: "A suspect that doesn't refute within a few seconds is *dead*"
+    // concepts.md#how-membership-works: A suspect that doesn't refute within a few seconds is *dead*
     let hosts = run.hosts_of(&[pid, subject]);
     let could_refute = run.network.length_of_cuts(&hosts, now - run.limits.aftermath, now) < secs(2);
-    // concepts.md: "Every member must be able to reach every other member over UDP and TCP"
+    // concepts.md#when-to-use-something-else: Every member must be able to reach every other member over UDP and TCP
     // Without UDP, one lost packet fails a probe, and the refutation has no way.
     let since = now - run.limits.aftermath;
     let had_a_way = !run.network.lacks_datagrams(&hosts, since)
@@ -190,7 +190,7 @@ pub fn on_left(run: &mut Run, pid: Pid, member: &Member) {
     } else {
         run.processes[pid].last_addresses.remove(&host);
     }
-    // joining.md: "A refused connection counts as a response"
+    // joining.md#when-a-node-is-cut-off: A refused connection counts as a response
     let is_silent = run.hosts[host.index()].silence.is_some();
     let responded = run.processes[subject].ended.filter(|_| is_silent).unwrap_or(now);
     run.processes[pid].last_response = run.processes[pid].last_response.max(responded);
@@ -227,7 +227,7 @@ pub fn on_restarted(run: &mut Run, pid: Pid, member: &Member) {
     let subject = run.named(member.name());
     let count = run.processes[pid].restarts_notified.entry(subject).or_default();
     *count += 1;
-    // limits.md: "The event *restarted* can occur twice"
+    // limits.md#joining: The event *restarted* can occur twice
     let is_true = *count <= 2 && run.predecessor(subject).is_some();
     run.check(Promise::RestartedIsTrue, &[pid, subject], is_true, |run| {
         format!("{} is notified that {} was restarted", run.processes[pid], run.processes[subject])

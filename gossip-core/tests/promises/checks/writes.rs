@@ -129,7 +129,7 @@ impl Run {
 
     /// Whether a process that has had an entry may have received it late, and so with too much time left.
     pub fn may_be_late(&self, id: WriteId) -> bool {
-        // map.md: "If a member was suspended or a connection stalled, an expired entry can appear again"
+        // map.md#what-you-can-rely-on: If a member was suspended or a connection stalled, an expired entry can appear again
         let write = &self.writes.all[id];
         let holders: Vec<_> = write.holders.keys().copied().collect();
         // A node that is still loading passes entries on without having had an event for them.
