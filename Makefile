@@ -141,11 +141,11 @@ promises:
 	$(CARGO) test --release --locked -p gossip-core --test promises --no-run
 	GOSSIP_SIM_FIRST=$(FIRST) GOSSIP_SIM_SEEDS=$(SEEDS) $(CARGO) test --quiet --release --locked -p gossip-core --test promises \
 		deployments -- --nocapture > $(BUILD)/promises.txt 2>&1; status=$$?; \
-		cat $(BUILD)/promises.txt; grep -E '^seeds |seeds failed' $(BUILD)/promises.txt; exit $$status
+		cat $(BUILD)/promises.txt; grep -E '^seeds |^worst delay|^(safety|eventually|timeliness): ' $(BUILD)/promises.txt; exit $$status
 
 # Adds one bug at a time to a copy of the sources, and expects make promises to find it. Only some: make planted BUG=map
 planted:
-	CARGO=$(CARGO) $(PYTHON) gossip-core/tests/promises/planted/run.py $(if $(PUBLISH),--publish) $(BUG)
+	CARGO=$(CARGO) $(PYTHON) gossip-core/tests/promises/planted/run.py $(BUG)
 
 # Runs make promises, and then the scenarios with many faults: make seeds SEEDS=20000 FIRST=5000. Every scenario: make seeds SCENARIO=
 SEEDS    ?= 200
@@ -234,11 +234,11 @@ header:
 # Records the current ABI as the baseline for later changes. Run it for a release, and after raising the soname
 # (libgossip.so.0.1).
 abi:
-	UPDATE_ABI=1 $(CARGO) test --locked -p gossip-ffi --test abi
+	UPDATE_ABI=1 $(CARGO) test --locked -p gossip-ffi --test tools abi::
 
 # Rewrites THIRD_PARTY.md from Cargo.lock; the tests fail while it is stale.
 licences:
-	UPDATE_LICENCES=1 $(CARGO) test --locked -p gossip-ffi --test third_party
+	UPDATE_LICENCES=1 $(CARGO) test --locked -p gossip-ffi --test interface third_party::
 
 # Rewrites the tables in docs/ that are made from the Rust source; the tests fail while they are stale.
 docs:

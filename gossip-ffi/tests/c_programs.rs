@@ -1,6 +1,4 @@
 //! Compiles and runs each program of `tests/c`.
-//!
-//! A missing tool is reported and its tests are skipped. With `CI=true` they fail.
 
 mod support;
 

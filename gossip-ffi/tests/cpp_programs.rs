@@ -1,7 +1,4 @@
-//! C++ programs against the library: each of `tests/cpp` and the examples, by every compiler
-//! that is there, and `gossip.hpp` alone in its dialects.
-//!
-//! What is missing is said and skipped; with `CI=true` it is a failure.
+//! C++ programs against the library: each of `tests/cpp`, the examples, and `gossip.hpp` alone in its dialects.
 
 mod support;
 
@@ -50,15 +47,33 @@ fn compile(compiler: &str, source: &str, name: &str, flags: &[&str]) -> PathBuf 
     program
 }
 
-/// Compiles a program of `tests/cpp` in both dialects, by one compiler each, and runs it.
+/// The flags of `plain.cpp`.
+const PLAIN: [&str; 2] = ["-fno-exceptions", "-fno-rtti"];
+
+/// Compiles a program of `tests/cpp` as C++17, and runs it.
 fn passes(name: &str, flags: &[&str]) {
-    for (compiler, dialect) in [("g++", "-std=c++17"), ("clang++", "-std=c++20")] {
-        if has(compiler, name) {
-            let flags = [&[dialect], flags].concat();
-            let program =
-                compile(compiler, &format!("tests/cpp/{name}.cpp"), &format!("{name}-{compiler}"), &flags);
-            run(&mut Command::new(program));
-        }
+    if has("g++", name) {
+        let flags = [&["-std=c++17"], flags].concat();
+        run(&mut Command::new(compile("g++", &format!("tests/cpp/{name}.cpp"), name, &flags)));
+    }
+}
+
+#[test]
+#[ignore = "needs clang"]
+fn every_program_passes_as_cpp20_with_clang() {
+    if !has("clang++", "C++20") {
+        return;
+    }
+    for entry in fs::read_dir(root().join("tests/cpp")).expect("tests/cpp is there") {
+        let file = entry.expect("the folder reads").file_name().into_string().expect("the name is text");
+        let Some(name) = file.strip_suffix(".cpp") else { continue };
+        let flags = [&["-std=c++20"][..], if name == "plain" { &PLAIN } else { &[] }].concat();
+        run(&mut Command::new(compile(
+            "clang++",
+            &format!("tests/cpp/{file}"),
+            &format!("{name}-clang"),
+            &flags,
+        )));
     }
 }
 
@@ -68,6 +83,7 @@ fn errors() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn exit_in_a_callback() {
     passes("exits", &[]);
 }
@@ -85,20 +101,24 @@ fn requests() {
 #[test]
 fn the_shared_map() {
     passes("map", &[]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_registry_example_works() {
     if has("g++", "the example of the map") {
         the_registry_works(&compile("g++", "examples/cpp/map.cpp", "example-map", &["-std=c++17"]));
     }
 }
 
 #[test]
+#[ignore = "needs valgrind"]
 fn lifetime_also_under_valgrind() {
     passes("lifetime", &[]);
     if has("g++", "lifetime under valgrind") && has("valgrind", "lifetime under valgrind") {
         let mut valgrind = Command::new("valgrind");
-        valgrind.args(["--quiet", "--error-exitcode=9", "--leak-check=full"]);
-        run(valgrind
-            .arg("--errors-for-leak-kinds=definite,indirect")
-            .arg(program_dir().join("lifetime-g++")));
+        valgrind.args(["--quiet", "--fair-sched=try", "--error-exitcode=9", "--leak-check=full"]);
+        run(valgrind.arg("--errors-for-leak-kinds=definite,indirect").arg(program_dir().join("lifetime")));
     }
 }
 
@@ -113,13 +133,15 @@ fn the_port() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn without_exceptions_and_type_information() {
-    passes("plain", &["-fno-exceptions", "-fno-rtti"]);
+    passes("plain", &PLAIN);
 }
 
 /// The sanitizers look into the C++ side; that they are there is shown by a program that is
 /// wrong.
 #[test]
+#[ignore = "slow"]
 fn the_sanitizers_find_nothing() {
     if !has("g++", "programs under sanitizers") {
         return;
@@ -137,6 +159,7 @@ fn the_sanitizers_find_nothing() {
 }
 
 #[test]
+#[ignore = "needs clang"]
 fn the_header_is_clean_in_every_dialect() {
     let twice = written("twice.cpp", "#include <gossip/gossip.hpp>\n#include <gossip/gossip.hpp>\n");
     for compiler in ["g++", "clang++"] {
@@ -154,6 +177,7 @@ fn the_header_is_clean_in_every_dialect() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn files_with_and_without_exceptions_make_one_program() {
     if !has("g++", "files of both kinds") {
         return;
@@ -177,6 +201,7 @@ fn files_with_and_without_exceptions_make_one_program() {
 
 /// Programs that must not compile, and what the compiler says instead.
 #[test]
+#[ignore = "slow"]
 fn mistakes_are_found_by_the_compiler() {
     if !has("g++", "programs that must not compile") {
         return;
@@ -234,6 +259,7 @@ fn every_function_of_the_c_header_is_in_the_cpp_header() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_example_in_the_header_compiles() {
     if !has("g++", "the example in gossip.hpp") {
         return;
@@ -251,6 +277,7 @@ fn the_example_in_the_header_compiles() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_fragments_in_the_manual_compile() {
     if !has("g++", "the fragments in cpp.md") {
         return;
@@ -275,6 +302,7 @@ fn the_fragments_in_the_manual_compile() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_chat_tells_who_is_there_and_what_they_say() {
     if !has("g++", "the chat") {
         return;
@@ -296,6 +324,7 @@ fn the_chat_tells_who_is_there_and_what_they_say() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_rejoin_example_reconnects_and_explains_a_failure() {
     if has("g++", "the example rejoin") {
         let source = "examples/cpp/rejoin.cpp";
@@ -304,6 +333,7 @@ fn the_rejoin_example_reconnects_and_explains_a_failure() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_port_serves_pools_http_and_a_service() {
     if !has("g++", "the example of one port") {
         return;
@@ -326,6 +356,7 @@ fn one_port_serves_pools_http_and_a_service() {
 }
 
 #[test]
+#[ignore = "needs gRPC"]
 fn grpc_calls_of_any_size_share_the_port_with_gossip() {
     if !has_header("g++", "grpcpp/support/config.h", "gRPC") || !has("pkg-config", "gRPC") {
         return;

@@ -1,6 +1,4 @@
 //! Programs of `tests/c` under valgrind, which finds leaks and invalid accesses in the Rust code too.
-//!
-//! A missing tool is reported and its tests are skipped. With `CI=true` they fail.
 
 mod support;
 

@@ -1,4 +1,4 @@
-/* What the program of gossip-ffi/tests/panics.rs does with each function: it lets the call
+/* What the program of gossip-ffi/tests/tools/panics.rs does with each function: it lets the call
  * panic, and looks at what is left. */
 #ifndef PANICS_H
 #define PANICS_H

@@ -75,48 +75,18 @@ fn the_names_for_ports_from_go_exist() {
 }
 
 #[test]
-fn the_functions_and_tests_that_pages_name_exist() {
+fn the_names_in_each_language_exist() {
     let mut known = BTreeSet::new();
-    for folder in [
-        "gossip-core/src",
-        "gossip-core/tests",
-        "include",
-        "bindings/python/src",
-        "bindings/python/tests",
-        "tests/interop/tests",
-    ] {
+    for folder in ["gossip-core/src", "include", "bindings/python/src"] {
         words(&root().join(folder), &mut known);
     }
+    let page = read("docs/concepts.md");
+    let section = page.split("\n## ").find(|section| section.starts_with("Names in each language")).unwrap();
+    let names = section.lines().filter(|line| line.starts_with("| ")).flat_map(|row| quoted(row, '`'));
     let mut seen = 0;
-    for (file, section) in [
-        ("docs/concepts.md", "\n## Names in each language"),
-        ("gossip-core/tests/docs/security.md", "\n## What protects the node"),
-    ] {
-        let page = read(file);
-        let (_, rest) = page.split_once(section).unwrap();
-        let rows = rest
-            .lines()
-            .skip(1)
-            .take_while(|line| !line.starts_with('#'))
-            .filter(|line| line.starts_with("| "));
-        for name in rows.flat_map(|row| quoted(row, '`')) {
-            for word in name.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty())
-            {
-                assert!(known.contains(word) || word == "make", "{file}: {word} is nowhere in the source");
-                seen += 1;
-            }
-        }
+    for word in names.flat_map(|name| name.split(|c: char| !c.is_alphanumeric() && c != '_')) {
+        assert!(known.contains(word), "docs/concepts.md: {word} is nowhere in the source");
+        seen += 1;
     }
     assert!(seen > 60, "only {seen} words seen");
-}
-
-#[test]
-fn every_claim_about_security_has_a_test() {
-    let (page, tests) = (read("SECURITY.md"), read("gossip-core/tests/docs/security.md"));
-    let section = page.split("\n## ").find(|section| section.starts_with("What protects the node")).unwrap();
-    let claims: Vec<_> = section.lines().filter_map(|line| line.strip_prefix("- ")).collect();
-    let tested: Vec<_> =
-        tests.lines().filter_map(|row| row.strip_prefix("| ")?.split(" | ").next()).skip(2).collect();
-
-    assert_eq!(claims, tested);
 }

@@ -2,6 +2,7 @@
 
 mod churn;
 mod ends;
+mod label_check;
 mod prefix;
 #[cfg(target_os = "linux")]
 mod source;

@@ -1,7 +1,6 @@
 //! Temporary IPv6 addresses, in a network namespace.
 
 use std::env;
-use std::io::{Write, stderr};
 use std::net::IpAddr;
 use std::process::Command;
 
@@ -15,10 +14,11 @@ echo 2 > /proc/sys/net/ipv6/conf/near/use_tempaddr
 echo 0 > /proc/sys/net/ipv6/conf/near/accept_dad
 ip link set near up; ip link set far up
 ip addr add fd00::5/64 dev near mngtmpaddr nodad
-GOSSIP_IN_NAMESPACE=1 exec "$0" a_temporary_address_is_replaced
+GOSSIP_IN_NAMESPACE=1 exec "$0" --ignored a_temporary_address_is_replaced
 "#;
 
 #[test]
+#[ignore = "needs root"]
 fn a_temporary_address_is_replaced_by_the_stable_one() {
     if env::var_os("GOSSIP_IN_NAMESPACE").is_some() {
         let fixed: IpAddr = "fd00::5".parse().unwrap();
@@ -41,6 +41,6 @@ fn a_temporary_address_is_replaced_by_the_stable_one() {
             .unwrap();
         assert!(String::from_utf8_lossy(&run.stdout).contains(" 1 passed"), "{run:?}");
     } else {
-        writeln!(stderr(), "SKIPPED: temporary addresses need root and iproute2").unwrap();
+        gossip_testing::skip("root and iproute2");
     }
 }

@@ -25,12 +25,12 @@ struct NameServer {
 }
 
 impl NameServer {
-    /// Prints a note and returns `None` if port 53 can't be bound.
+    /// Skips the test and returns `None` if port 53 can't be bound.
     fn start(address: Ipv4Addr, first_line: &str) -> Option<Self> {
         let listener = match TcpListener::bind((address, 53)) {
             Ok(listener) => listener,
-            Err(error) if error.kind() == ErrorKind::PermissionDenied && env::var_os("CI").is_none() => {
-                eprintln!("skipped: port 53 needs privileges: {error}");
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+                gossip_testing::skip("root, for port 53");
                 return None;
             }
             Err(error) => panic!("{address}:53: {error}"),
@@ -166,8 +166,7 @@ fn silent_servers_of_a_file_leave_time_to_the_next_and_to_the_system() {
     let silent: Vec<_> =
         (10..13).map(|last| TcpListener::bind((Ipv4Addr::new(127, 0, 53, last), 53))).collect();
     if let Some(Err(error)) = silent.iter().find(|bound| bound.is_err()) {
-        assert!(env::var_os("CI").is_none(), "{error}");
-        return eprintln!("skipped: port 53 needs privileges: {error}");
+        return gossip_testing::skip(&format!("port 53 ({error})"));
     }
     let servers = "nameserver 127.0.53.10\nnameserver 127.0.53.11\nnameserver 127.0.53.12";
     let Some(server) = NameServer::start(Ipv4Addr::new(127, 0, 53, 5), servers) else { return };

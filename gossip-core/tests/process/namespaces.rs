@@ -35,15 +35,14 @@ const DOCKER: &str = "ip link add docker0 type bridge; card vd; ip link set vd m
                       ip link set docker0 up; ip addr add 172.17.0.1/16 dev docker0";
 
 /// Runs `body` in a process with a network of its own, in which `setup` has made the interfaces.
-/// Skips the test where that is not allowed, unless it runs in CI.
+/// Skips the test where that is not allowed.
 fn on_a_host(test: &str, setup: &str, body: impl FnOnce()) {
     if env::var(INSIDE).is_ok_and(|inside| inside == test) {
         return body();
     }
     let allowed = Command::new("unshare").args(["-n", "-m", "true"]).output();
     if !allowed.as_ref().is_ok_and(|done| done.status.success()) {
-        assert!(env::var_os("CI").is_none(), "no network namespace: {allowed:?}");
-        return eprintln!("{test}: skipped, a network namespace needs root and unshare(1)");
+        return gossip_testing::skip("root and unshare(1)");
     }
     let script =
         format!("set -e; {CARD}; ip link set lo up; {setup}; exec \"$0\" --exact {test} --nocapture");

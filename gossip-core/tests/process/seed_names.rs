@@ -38,8 +38,7 @@ fn is_inside() -> bool {
     let test = thread::current().name().unwrap().to_owned();
     let allowed = Command::new("unshare").args(["-nm", "dnsmasq", "--version"]).output();
     if !allowed.as_ref().is_ok_and(|done| done.status.success()) {
-        assert!(env::var_os("CI").is_none(), "no network namespace or no dnsmasq: {allowed:?}");
-        eprintln!("{test}: skipped, it needs root, unshare(1) and dnsmasq");
+        gossip_testing::skip("root, unshare(1) and dnsmasq");
         return false;
     }
     let script = format!("{SETUP}; exec \"$0\" --exact {test} --nocapture");

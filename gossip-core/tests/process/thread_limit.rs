@@ -63,8 +63,7 @@ fn with_too_few_threads_a_node_starts_whole_or_not_at_all() {
         return node_with_few_threads();
     }
     if fs::metadata("/proc/self").unwrap().uid() != 0 {
-        assert!(std::env::var_os("CI").is_none(), "run it as root");
-        return eprintln!("skipped: other users can be had by root alone");
+        return gossip_testing::skip("root, to run as other users");
     }
     let children: Vec<_> = (1..=8).map(with_threads).collect();
     let clock = Instant::now();

@@ -2,11 +2,13 @@
 
 mod acknowledged;
 mod broadcast_queue;
+mod config_keys;
 mod exchange;
 mod fuzz_seeds;
 mod golden;
 mod machine_fuzz;
 mod migration_steps;
 mod pool_config;
+mod rendezvous;
 mod roundtrip;
 mod routing;

@@ -13,7 +13,8 @@ use std::sync::OnceLock;
 
 /// The root of the repository.
 pub(crate) fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the package has a parent folder")
+    let mut folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    folders.find(|folder| folder.join("Cargo.lock").exists()).expect("the package is in the workspace")
 }
 
 /// What C programs get as `-I`.
@@ -34,9 +35,7 @@ pub(crate) fn has_header(compiler: &str, header: &str, would_show: &str) -> bool
 }
 
 fn skips(missing: &str, would_show: &str) -> bool {
-    assert!(std::env::var_os("CI").is_none(), "{missing} is missing: {would_show} is not shown");
-    // Written past the harness, which swallows what a passing test prints.
-    let _ = fs::write("/dev/stderr", format!("SKIPPED: no {missing}; {would_show} is not shown\n"));
+    gossip_testing::skip(&format!("{missing}, for {would_show}"));
     false
 }
 

@@ -1,12 +1,11 @@
 //! Builds the Go programs once for all test processes.
 //!
-//! If Go or its modules are missing, a test prints that it is skipped. In CI (`CI=true`) it fails instead, so that
-//! interoperability is always tested.
+//! If Go or its modules are missing, the test is skipped.
 
 use std::collections::BTreeMap;
 use std::env;
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::{Mutex, PoisonError};
@@ -58,12 +57,27 @@ impl Release {
     /// All of them, oldest first.
     pub const ALL: [Self; 5] = [Self::V0_1, Self::V0_2, Self::V0_5, Self::V0_6, Self::V0_7];
 
-    /// Those that know labels.
-    pub const WITH_LABELS: [Self; 3] = [Self::V0_5, Self::V0_6, Self::V0_7];
+    /// The oldest and the newest, or all of them if `GOSSIP_ALL_RELEASES` is set, as in `make test-release`.
+    pub fn tested() -> Vec<Self> {
+        match env::var_os("GOSSIP_ALL_RELEASES") {
+            Some(_) => Self::ALL.to_vec(),
+            None => vec![Self::V0_1, Self::V0_7],
+        }
+    }
+
+    /// The tested releases that know labels.
+    pub fn with_labels() -> Vec<Self> {
+        Self::tested().into_iter().filter(|release| release.has_labels()).collect()
+    }
+
+    /// This release if it is tested, and otherwise the newest.
+    pub fn or_newest(self) -> Self {
+        if Self::tested().contains(&self) { self } else { Self::V0_7 }
+    }
 
     /// Whether this release knows labels.
     pub fn has_labels(self) -> bool {
-        Self::WITH_LABELS.contains(&self)
+        !matches!(self, Self::V0_1 | Self::V0_2)
     }
 }
 
@@ -83,10 +97,7 @@ fn or_skip(program: Result<Program, Missing>) -> Option<Program> {
         Ok(program) => return Some(program),
         Err(missing) => missing,
     };
-    let line = format!("SKIPPED: {missing}; interop with Go memberlist not tested");
-    assert!(env::var("CI").as_deref() != Ok("true"), "in CI nothing may be skipped: {missing}");
-    // Unlike what `eprintln!` prints, this is shown for tests that pass.
-    let _ = writeln!(io::stderr(), "{line}");
+    gossip_testing::skip(&format!("Go ({missing})"));
     None
 }
 

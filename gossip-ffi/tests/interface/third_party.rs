@@ -1,8 +1,6 @@
 //! `THIRD_PARTY.md`, which is installed with the library, lists what is linked into it, and
 //! nothing in there has a licence that a program could mind.
 
-mod support;
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::process::Command;
@@ -25,8 +23,11 @@ fn linked() -> BTreeMap<String, (String, String)> {
     let mut tree = Command::new(env!("CARGO"));
     tree.args(["tree", "--locked", "--package", "gossip-ffi", "--edges", "normal,no-proc-macro"]);
     tree.args(["--target", "x86_64-unknown-linux-gnu", "--prefix", "none", "--no-dedupe"]);
-    let told =
-        tree.args(["--format", "{p}|{l}|{r}"]).current_dir(support::root()).output().expect("cargo runs");
+    let told = tree
+        .args(["--format", "{p}|{l}|{r}"])
+        .current_dir(crate::support::root())
+        .output()
+        .expect("cargo runs");
     assert!(told.status.success(), "{}", String::from_utf8_lossy(&told.stderr));
     let lines = String::from_utf8(told.stdout).expect("cargo writes text");
     let crates = lines.lines().filter(|line| !line.starts_with("gossip-")).map(|line| {
@@ -50,7 +51,7 @@ fn the_list_of_what_is_linked_is_fresh() {
     for (name, (licence, home)) in linked() {
         text += &format!("| {name} | {licence} | <{home}> |\n");
     }
-    let path = support::root().join("THIRD_PARTY.md");
+    let path = crate::support::root().join("THIRD_PARTY.md");
 
     if std::env::var_os("UPDATE_LICENCES").is_some() {
         fs::write(&path, &text).expect("the list can be written");

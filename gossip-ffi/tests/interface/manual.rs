@@ -1,7 +1,5 @@
 //! The statuses in the header and the configuration keys in the manual are those of the library.
 
-mod support;
-
 use std::collections::BTreeSet;
 use std::ffi::{CStr, c_char};
 use std::fs;
@@ -10,7 +8,8 @@ use std::mem::MaybeUninit;
 use gossip::calls::config::{gossip_config_key_at, gossip_config_key_count};
 use gossip::calls::pool_config::{gossip_pool_config_key_at, gossip_pool_config_key_count};
 use gossip::values::status::{gossip_status_at, gossip_status_count, gossip_status_name};
-use support::{include_dir, root};
+
+use crate::support::{include_dir, root};
 
 /// A static text of the library.
 fn text(pointer: *const c_char) -> &'static str {

@@ -1,13 +1,11 @@
 //! The recipes of the manual for other event loops: the programs of `tests/loops` run, and what
 //! the manual shows stands in them.
 
-mod support;
-
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use support::{has_header, include_dir, library_dir, root, run};
+use crate::support::{has_header, include_dir, library_dir, root, run};
 
 /// Compiles a program of `tests/loops` and runs it.
 fn runs(compiler: &str, dialect: &str, source: &str, more: &[&str]) -> String {

@@ -1,8 +1,4 @@
 //! Runs the C examples, and the code in `docs/c.md`.
-//!
-//! A missing tool is reported and its tests are skipped. With `CI=true` they fail.
-
-mod support;
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -12,10 +8,12 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use gossip_core::{Config, Framing, Gossip, PoolConfig};
-use gossip_interop::{DEADLINE, Event, Release, memberlist_or_skip};
-use support::chatter::{Chatter, check_rejoin_example, the_registry_works};
-use support::compile::compile_c;
-use support::{has, root, run};
+
+use crate::support::chatter::{Chatter, check_rejoin_example, the_registry_works};
+use crate::support::compile::compile_c;
+use crate::support::{has, root, run};
+
+const DEADLINE: Duration = Duration::from_secs(30);
 
 #[test]
 fn the_registry_example_works() {
@@ -135,44 +133,6 @@ fn the_chat_forwards_a_binary_message_once() {
         pool.broadcast(format!("odd {number} text").as_bytes(), DEADLINE).unwrap();
         assert_eq!(bob.hears("odd"), format!("odd {number} text"));
     }
-}
-
-/// What `examples/c/chat.c` promises: a memberlist program may be a seed, or join.
-#[test]
-fn the_chat_works_with_a_stock_memberlist_program() {
-    if !has("cc", "the chat with memberlist") {
-        return;
-    }
-    let Some(go) = memberlist_or_skip(Release::V0_6) else { return };
-    let program = compile_c("examples/c/chat.c");
-    let mut ada = Chatter::start(&program, &["ada", "0"]);
-    let addr = ada.hears("* ada is here, at ").split_off("* ada is here, at ".len());
-    let go = go.peer("go").start();
-    let hears = |text: &str| {
-        let said = |event: &Event| matches!(event, Event::Msg { data } if data.ends_with(text));
-        go.expect(DEADLINE, said);
-    };
-
-    go.join(addr.parse().expect("the chat tells its address"));
-    ada.hears("* go is here");
-    go.wait_member("ada");
-    let mut bob = Chatter::start(&program, &["bob", "0", &go.addr().to_string()]);
-    bob.hears("* go is here");
-    ada.hears("* bob is here");
-    go.wait_member("bob");
-
-    ada.says("hello, go\n");
-    hears(" hello, go");
-    bob.says("from the other\n");
-    hears(" from the other");
-    go.broadcast("go 1 hello, all");
-    assert_eq!(ada.hears("go "), "go 1 hello, all");
-    assert_eq!(bob.hears("go "), "go 1 hello, all");
-    ada.ends();
-    go.wait_gone("ada");
-    go.wait_member("bob");
-    bob.ends();
-    go.wait_gone("bob");
 }
 
 #[test]

@@ -8,7 +8,7 @@ const KEY: [u8; 16] = [7; 16];
 
 #[test]
 fn a_go_node_closes_in_good_order_and_a_rust_node_acknowledges() {
-    for release in Release::WITH_LABELS {
+    for release in Release::with_labels() {
         for key in [false, true] {
             let Some(program) = memberlist_or_skip(release) else { return };
             let config = || match key {

@@ -1,6 +1,6 @@
 //! A label pool behind a gateway that removes the labels of inbound traffic.
 
-#[path = "runtime/support.rs"]
+#[path = "../runtime/support.rs"]
 #[allow(dead_code, reason = "this binary uses a part")]
 mod support;
 

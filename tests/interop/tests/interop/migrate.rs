@@ -12,7 +12,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 #[test]
 fn a_member_of_memberlist_is_named_and_served_by_hand() {
-    for release in Release::ALL {
+    for release in Release::tested() {
         let Some(program) = memberlist_or_skip(release) else { return };
         let config = PoolConfig { keyring: keyring(&[OLD]), ..bare() };
         let (rust, other) = (RustNode::start("ours", config.clone()), RustNode::start("other", config));

@@ -21,7 +21,7 @@ fn found(diagnosis: &Diagnosis, findings: &[Finding], go: &Peer) {
 
 #[test]
 fn a_stock_peer_is_found_healthy_and_answers_full_datagrams() {
-    for release in Release::ALL {
+    for release in Release::tested() {
         let Some(go) = memberlist_or_skip(release) else { return };
         for (rust, go) in [
             (bare(), go.peer("go").start()),
@@ -49,7 +49,7 @@ fn a_stock_peer_is_found_healthy_and_answers_full_datagrams() {
 
 #[test]
 fn a_stock_peer_with_other_keys_is_found_out() {
-    for release in Release::ALL {
+    for release in Release::tested() {
         let Some(go) = memberlist_or_skip(release) else { return };
         let clear = RustNode::start("clear", bare());
         let secret = RustNode::start("secret", PoolConfig { keyring: keyring(&[KEY]), ..bare() });
@@ -64,7 +64,7 @@ fn a_stock_peer_with_other_keys_is_found_out() {
 
 #[test]
 fn a_stock_peer_with_another_label_is_found_out() {
-    for release in Release::ALL.into_iter().filter(|release| release.has_labels()) {
+    for release in Release::with_labels() {
         let Some(go) = memberlist_or_skip(release) else { return };
         let rust = RustNode::start("ours", labelled("blue"));
         let red = go.peer("red").label("red").start();

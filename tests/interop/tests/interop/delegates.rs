@@ -82,7 +82,7 @@ fn knows(pool: &Pool, name: &str) -> bool {
 }
 
 fn each_release(test: impl Fn(&Program)) {
-    for release in Release::ALL {
+    for release in Release::tested() {
         let Some(go) = memberlist_or_skip(release) else { return };
         test(&go);
     }

@@ -71,7 +71,7 @@ fn two_and_two(program: &Program, home: u8) -> ([RustNode; 2], Vec<Peer>) {
 
 #[test]
 fn a_mixed_cluster_moves_from_plain_to_encrypted() {
-    for release in Release::ALL {
+    for release in Release::tested() {
         let Some(program) = memberlist_or_skip(release) else { return };
         let (rust, mut go) = two_and_two(&program, 30);
 
@@ -96,7 +96,7 @@ fn a_mixed_cluster_moves_from_plain_to_encrypted() {
 
 #[test]
 fn a_mixed_cluster_moves_from_no_label_to_one() {
-    for release in Release::WITH_LABELS {
+    for release in Release::with_labels() {
         let Some(program) = memberlist_or_skip(release) else { return };
         let (rust, mut go) = two_and_two(&program, 31);
 

@@ -1,14 +1,12 @@
 //! A panic in any function of the header: the caller hears of it, the node it happened to is
 //! FATAL, and the program lives on. The library is that of `tests/panics`.
 
-mod support;
-
 use std::fmt::Write;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use support::{Function, functions, has, include_dir, library_dir, root, run};
+use crate::support::{Function, functions, has, include_dir, library_dir, root, run};
 
 /// The fields of `struct world`, which are handles that lead to a node or a queue.
 const HANDLES: [(&str, &str); 5] = [
@@ -97,7 +95,7 @@ fn a_panic_in_any_function_is_a_status_and_the_end_of_its_node_alone() {
     let (source, binary) = (folder.join("panics.c"), folder.join("panics"));
     fs::write(&source, program).expect("the folder takes a file");
     let dir = library_dir();
-    let mut build = support::cargo();
+    let mut build = crate::support::cargo();
     // Together, as the library itself.
     build.args(["build", "--quiet", "--locked", "--lib", "-p", "gossip-panics", "-p", "gossip-ffi"]);
     build.args(["-p", "gossip-python", "-p", "gossip-examples"]).current_dir(root());

@@ -1,6 +1,6 @@
 //! Each folder of this crate uses only the folders below it, and no files import each other in a cycle.
 
-#[path = "../../gossip-core/tests/imports/mod.rs"]
+#[path = "../../../gossip-core/tests/imports/mod.rs"]
 #[allow(dead_code)]
 mod imports;
 

@@ -26,56 +26,56 @@ fn talk_with_each(releases: &[Release], rust: PoolConfig, set_up: impl Fn(Launch
 #[test]
 fn in_clear_and_uncompressed() {
     let rust = PoolConfig { enable_compression: false, ..bare() };
-    talk_with_each(&Release::ALL, rust, |go| go.compress(false));
+    talk_with_each(&Release::tested(), rust, |go| go.compress(false));
 }
 
 #[test]
 fn compressed() {
     let rust = PoolConfig { enable_compression: true, ..bare() };
-    talk_with_each(&Release::ALL, rust, |go| go.compress(true));
+    talk_with_each(&Release::tested(), rust, |go| go.compress(true));
 }
 
 #[test]
 fn compressed_by_go_only() {
     let rust = PoolConfig { enable_compression: false, ..bare() };
-    talk_with_each(&Release::ALL, rust, |go| go.compress(true));
+    talk_with_each(&Release::tested(), rust, |go| go.compress(true));
 }
 
 #[test]
 fn compressed_by_us_only() {
     let rust = PoolConfig { enable_compression: true, ..bare() };
-    talk_with_each(&Release::ALL, rust, |go| go.compress(false));
+    talk_with_each(&Release::tested(), rust, |go| go.compress(false));
 }
 
 #[test]
 fn encrypted_with_16_bytes() {
     let rust = PoolConfig { keyring: keyring(&[KEY_16]), enable_compression: false, ..bare() };
-    talk_with_each(&Release::ALL, rust, |go| go.key(KEY_16).compress(false));
+    talk_with_each(&Release::tested(), rust, |go| go.key(KEY_16).compress(false));
 }
 
 #[test]
 fn encrypted_with_24_bytes() {
     let rust = PoolConfig { keyring: keyring(&[KEY_24]), enable_compression: false, ..bare() };
-    talk_with_each(&Release::ALL, rust, |go| go.key(KEY_24).compress(false));
+    talk_with_each(&Release::tested(), rust, |go| go.key(KEY_24).compress(false));
 }
 
 #[test]
 fn encrypted_with_32_bytes() {
     let rust = PoolConfig { keyring: keyring(&[KEY_32]), enable_compression: false, ..bare() };
-    talk_with_each(&Release::ALL, rust, |go| go.key(KEY_32).compress(false));
+    talk_with_each(&Release::tested(), rust, |go| go.key(KEY_32).compress(false));
 }
 
 #[test]
 fn compressed_and_encrypted() {
     let rust = PoolConfig { keyring: keyring(&[KEY_32]), ..bare() };
-    talk_with_each(&Release::ALL, rust, |go| go.key(KEY_32));
+    talk_with_each(&Release::tested(), rust, |go| go.key(KEY_32));
 }
 
 /// Version 1 pads what it encrypts (encryption version 0), and knows no ports but its own,
 /// so each node has an address and all have the same port.
 #[test]
 fn encrypted_as_protocol_version_1_does() {
-    for release in Release::ALL {
+    for release in Release::tested() {
         let Some(go) = memberlist_or_skip(release) else { return };
         let rust = PoolConfig { protocol_version: 1, keyring: keyring(&[KEY_16]), ..bare() };
         let rust = RustNode::start_at("ours", (own_address(100 + release as u8), 7946).into(), rust);
@@ -92,7 +92,7 @@ fn encrypted_as_protocol_version_1_does() {
 
 #[test]
 fn every_protocol_version_is_spoken_to_every_other() {
-    for release in Release::ALL {
+    for release in Release::tested() {
         let Some(go) = memberlist_or_skip(release) else { return };
         for (we, they) in [(2, 3), (3, 4), (4, 5), (5, 2)] {
             let rust = RustNode::start("ours", PoolConfig { protocol_version: we, ..bare() });
@@ -108,7 +108,7 @@ fn every_protocol_version_is_spoken_to_every_other() {
 
 #[test]
 fn a_wrong_key_lets_no_member_in_and_is_counted() {
-    for release in Release::ALL {
+    for release in Release::tested() {
         let Some(go) = memberlist_or_skip(release) else { return };
         let rust = RustNode::start("ours", PoolConfig { keyring: keyring(&[KEY_16]), ..bare() });
         let go = go.peer("go").key(KEY_32).start();
@@ -123,7 +123,7 @@ fn a_wrong_key_lets_no_member_in_and_is_counted() {
 
 #[test]
 fn clear_text_and_encryption_do_not_mix() {
-    for release in Release::ALL {
+    for release in Release::tested() {
         let Some(go) = memberlist_or_skip(release) else { return };
         let closed = RustNode::start("closed", PoolConfig { keyring: keyring(&[KEY_16]), ..bare() });
         let open = RustNode::start("open", bare());
@@ -142,7 +142,7 @@ fn clear_text_and_encryption_do_not_mix() {
 
 #[test]
 fn a_key_is_changed_while_the_cluster_runs() {
-    for release in Release::ALL {
+    for release in Release::tested() {
         let Some(program) = memberlist_or_skip(release) else { return };
         rotate(&program);
     }
@@ -175,24 +175,24 @@ fn rotate(program: &Program) {
 
 #[test]
 fn under_a_label() {
-    talk_with_each(&Release::WITH_LABELS, labelled("blue"), |go| go.label("blue"));
+    talk_with_each(&Release::with_labels(), labelled("blue"), |go| go.label("blue"));
 }
 
 #[test]
 fn under_a_label_and_encrypted() {
     let rust = PoolConfig { keyring: keyring(&[KEY_24]), ..labelled("blue") };
-    talk_with_each(&Release::WITH_LABELS, rust, |go| go.label("blue").key(KEY_24));
+    talk_with_each(&Release::with_labels(), rust, |go| go.label("blue").key(KEY_24));
 }
 
 #[test]
 fn under_the_longest_label() {
     let label = "l".repeat(255);
-    talk_with_each(&Release::WITH_LABELS, labelled(&label), |go| go.label(&label));
+    talk_with_each(&Release::with_labels(), labelled(&label), |go| go.label(&label));
 }
 
 #[test]
 fn another_label_has_no_owner_and_is_counted_by_the_port() {
-    for release in Release::WITH_LABELS {
+    for release in Release::with_labels() {
         let Some(go) = memberlist_or_skip(release) else { return };
         let rust = RustNode::start("ours", labelled("blue"));
         let others = [go.peer("green").label("green").start(), go.peer("none").start()];
@@ -209,7 +209,7 @@ fn another_label_has_no_owner_and_is_counted_by_the_port() {
 
 #[test]
 fn a_label_is_refused_by_a_bare_pool_and_counted_there() {
-    for release in Release::WITH_LABELS {
+    for release in Release::with_labels() {
         let Some(go) = memberlist_or_skip(release) else { return };
         let rust = RustNode::start("ours", bare());
         let go = go.peer("go").label("blue").start();

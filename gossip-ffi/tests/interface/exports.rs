@@ -1,16 +1,12 @@
 //! The symbols that the library exports, and a generated program that calls each of them.
-//!
-//! A missing tool is reported and its tests are skipped. With `CI=true` they fail.
-
-mod support;
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use support::compile::compile_c;
-use support::{has, library_dir, run};
+use crate::support::compile::compile_c;
+use crate::support::{has, library_dir, run};
 
 #[test]
 fn the_library_exports_exactly_the_functions_of_the_header() {
@@ -22,7 +18,7 @@ fn the_library_exports_exactly_the_functions_of_the_header() {
     let listing = run(Command::new("nm").args(["-D", "--defined-only", "--format=posix"]).arg(library));
 
     let exported: BTreeSet<_> = listing.lines().filter_map(|line| line.split(' ').next()).collect();
-    let functions = support::functions();
+    let functions = crate::support::functions();
     let declared: BTreeSet<_> = functions.iter().map(|function| function.name.as_str()).collect();
     assert_eq!(exported, declared);
     assert!(declared.iter().all(|name| name.starts_with("gossip_")), "{declared:?}");
@@ -37,7 +33,11 @@ fn the_library_is_named_by_its_version_and_stays_loaded() {
 
         let dynamic = run(Command::new("readelf").args(["--dynamic", "--wide"]).arg(library));
 
-        let soname = format!("[libgossip.so.{}.{}]", support::version("MAJOR"), support::version("MINOR"));
+        let soname = format!(
+            "[libgossip.so.{}.{}]",
+            crate::support::version("MAJOR"),
+            crate::support::version("MINOR")
+        );
         assert!(dynamic.contains(&soname), "{dynamic}");
         assert!(dynamic.contains("NODELETE"), "{dynamic}");
     }
@@ -54,7 +54,7 @@ fn nothing_program() -> String {
          return;\n    \
          printf(\"%s: %s\\n\", name, gossip_status_name(status));\n    exit(1);\n}\n\nint main(void)\n{\n",
     );
-    for function in support::functions() {
+    for function in crate::support::functions() {
         for number in ["0", "-1", "0x7fffffff"] {
             let pointer = |parameter: &&String| {
                 parameter.contains('*') || parameter.ends_with(']') || parameter.contains("_cb_t ")

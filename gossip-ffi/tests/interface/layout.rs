@@ -1,21 +1,20 @@
 //! The header in every dialect of C and C++ and for every compiler, and its structs: laid out
 //! in C as in Rust.
 
-mod support;
-
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use support::{has, include_dir, root, run};
+use crate::support::{has, include_dir, root, run};
 
-/// Compiles a source without a word, as every compiler, in every dialect that is promised.
-fn is_clean_in_every_dialect(source: &Path) {
+const GCC: [&str; 2] = ["gcc", "g++"];
+const CLANG: [&str; 2] = ["clang", "clang++"];
+
+/// Compiles a source without a warning, in every dialect that is promised.
+fn is_clean_in_every_dialect(source: &Path, [cc, cxx]: [&str; 2]) {
     let c: &[&str] = &["c99", "c11", "c17"];
     let cpp: &[&str] = &["c++11", "c++17", "c++20"];
-    for (compiler, language, dialects) in
-        [("gcc", "c", c), ("clang", "c", c), ("g++", "c++", cpp), ("clang++", "c++", cpp)]
-    {
+    for (compiler, language, dialects) in [(cc, "c", c), (cxx, "c++", cpp)] {
         if !has(compiler, "the header in its dialects") {
             continue;
         }
@@ -33,7 +32,19 @@ fn is_clean_in_every_dialect(source: &Path) {
 
 #[test]
 fn the_header_is_clean_in_every_dialect() {
-    is_clean_in_every_dialect(&root().join("tests/c/header.c"));
+    is_clean_in_every_dialect(&root().join("tests/c/header.c"), GCC);
+}
+
+#[test]
+fn every_struct_is_laid_out_in_c_as_in_rust() {
+    check_layouts(GCC);
+}
+
+#[test]
+#[ignore = "needs clang"]
+fn clang_agrees_on_the_header_and_the_layouts() {
+    is_clean_in_every_dialect(&root().join("tests/c/header.c"), CLANG);
+    check_layouts(CLANG);
 }
 
 /// What C must find: size and alignment of a struct, and place and size of each field.
@@ -76,8 +87,7 @@ fn structs() -> Vec<Struct> {
     ]
 }
 
-#[test]
-fn every_struct_is_laid_out_in_c_as_in_rust() {
+fn check_layouts(compilers: [&str; 2]) {
     let mut program = String::from(
         "#include <gossip/gossip.h>\n\n#define SAME(name, condition) typedef char name[(condition) ? 1 : -1]\n\
          #define FIELD(type, field, offset, size) \\\n    \
@@ -91,10 +101,10 @@ fn every_struct_is_laid_out_in_c_as_in_rust() {
             program += &format!("FIELD({name}, {field}, {offset}, {size});\n");
         }
     }
-    let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join("layout.c");
+    let source = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("layout-{}.c", compilers[0]));
     fs::write(&source, program).expect("the folder takes a file");
 
-    is_clean_in_every_dialect(&source);
+    is_clean_in_every_dialect(&source, compilers);
 }
 
 #[test]

@@ -21,7 +21,10 @@ fn joined(one: &Peer, other: &Peer) {
 
 #[test]
 fn every_program_runs_the_release_in_its_name() {
-    for (release, version) in Release::ALL.into_iter().zip(["v0.1.5", "v0.2.4", "v0.5.4", "v0.6.0", "v0.7.0"])
+    for (release, version) in Release::ALL
+        .into_iter()
+        .zip(["v0.1.5", "v0.2.4", "v0.5.4", "v0.6.0", "v0.7.0"])
+        .filter(|(release, _)| Release::tested().contains(release))
     {
         let Some(go) = memberlist_or_skip(release) else { return };
         let peer = go.peer("alone").start();
@@ -115,14 +118,16 @@ fn a_keyring_is_rotated_in_a_running_cluster() {
 
     old.send_reliable("new", "under the next key");
     new.wait_message("under the next key");
-    let stranger = memberlist_or_skip(Release::V0_5).map(|go| go.peer("stranger").key(&KEY).start());
+    let stranger =
+        memberlist_or_skip(Release::V0_5.or_newest()).map(|go| go.peer("stranger").key(&KEY).start());
     let Some(stranger) = stranger else { return };
     assert!(stranger.try_command(&format!("join {}", new.addr())).is_err());
 }
 
 #[test]
 fn a_label_admits_only_nodes_with_that_label() {
-    let (Some(one), Some(other)) = (memberlist_or_skip(Release::V0_5), memberlist_or_skip(Release::V0_7))
+    let (Some(one), Some(other)) =
+        (memberlist_or_skip(Release::V0_5.or_newest()), memberlist_or_skip(Release::V0_7))
     else {
         return;
     };

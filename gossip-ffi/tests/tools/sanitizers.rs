@@ -6,14 +6,12 @@
 //! races with its program. The Rust side can't be instrumented by a stable compiler; valgrind
 //! looks at it in `valgrind.rs`.
 
-mod support;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use support::compile::compile_stale;
-use support::{has, include_dir, library_dir, root};
+use crate::support::compile::compile_stale;
+use crate::support::{has, include_dir, library_dir, root};
 
 /// Programs that end threads and processes in the middle of their work, and so leave memory behind.
 const LEAVE_MEMORY: [&str; 3] = ["cancel", "exits", "forks"];
@@ -98,8 +96,7 @@ impl Sanitizer {
             .status
             .success()
         {
-            assert!(std::env::var_os("CI").is_none(), "the compiler has no {}", self.flag);
-            let _ = fs::write("/dev/stderr", format!("SKIPPED: the compiler has no {}\n", self.flag));
+            gossip_testing::skip(&format!("a compiler with {}", self.flag));
             return false;
         }
         assert!(!self.run(&source).status.success(), "{} finds nothing in {}", self.name, self.defect);

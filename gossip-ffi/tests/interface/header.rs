@@ -1,7 +1,5 @@
 //! The header says of each function all that it must.
 
-mod support;
-
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -25,16 +23,16 @@ fn the_header_without_macros_is_read_without_a_preprocessor() {
         assert(library.gossip_delegate_init(delegate, ffi.sizeof(delegate)) == ffi.C.GOSSIP_OK)
         assert(delegate.struct_size == ffi.sizeof("struct gossip_delegate_t"))
     "#;
-    if !support::has("luajit", "the header without macros") {
+    if !crate::support::has("luajit", "the header without macros") {
         return;
     }
     let program = Path::new(env!("CARGO_TARGET_TMPDIR")).join("plain.lua");
     fs::write(&program, PROGRAM).expect("the folder takes a file");
-    let headers = support::include_dir().join("gossip");
+    let headers = crate::support::include_dir().join("gossip");
 
     let mut luajit = Command::new("luajit");
     luajit.arg(program).arg(headers.join("gossip.cdef.h")).arg(headers.join("gossip.constants.json"));
-    support::run(luajit.arg(support::library_dir().join("libgossip.so")));
+    crate::support::run(luajit.arg(crate::support::library_dir().join("libgossip.so")));
 }
 
 /// What a comment says behind `label`, up to the next label or its end.
@@ -46,7 +44,7 @@ fn said<'a>(comment: &'a str, label: &str) -> Option<&'a str> {
 
 #[test]
 fn every_function_says_who_owns_which_threads_and_whether_it_blocks() {
-    for function in support::functions() {
+    for function in crate::support::functions() {
         for label in ["Memory:", "Threads:", "Blocks:"] {
             let text = said(&function.comment, label).unwrap_or_default();
             assert!(text.len() > 1, "{} does not say {label}\n{}", function.name, function.comment);
@@ -65,7 +63,7 @@ fn every_function_that_can_fail_names_statuses_that_exist() {
             full.strip_prefix("GOSSIP_ERR_") == Some(name)
         })
     };
-    for function in support::functions().iter().filter(|function| function.can_fail()) {
+    for function in crate::support::functions().iter().filter(|function| function.can_fail()) {
         let text = said(&function.comment, "Status:");
         let text = text.unwrap_or_else(|| panic!("{} does not say Status:", function.name));
         let names: Vec<_> = text

@@ -7,14 +7,12 @@
 //!
 //! That the library is what the header says is shown by `exports.rs` and `layout.rs`.
 
-mod support;
-
 use std::fmt::Write;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use support::{functions_in, has, include_dir, root, run, version};
+use crate::support::{functions_in, has, include_dir, root, run, version};
 
 fn baseline() -> PathBuf {
     root().join("tests/abi/libgossip.abi")
@@ -103,7 +101,7 @@ fn a_program_of_the_last_release_runs_with_this_library() {
     );
 
     if let Some(words) = differences(&library) {
-        panic!("programs break; gossip-ffi/tests/abi.rs says what to do\n{words}");
+        panic!("programs break; gossip-ffi/tests/tools/abi.rs says what to do\n{words}");
     }
 }
 

@@ -10,17 +10,18 @@ use gossip_interop::{
 /// Each function below, once for each release.
 macro_rules! with_each_release {
     ($($test:ident)*) => {
-        with_each_release! { @ v0_1_5 V0_1 $($test)* }
-        with_each_release! { @ v0_2_4 V0_2 $($test)* }
-        with_each_release! { @ v0_5_4 V0_5 $($test)* }
-        with_each_release! { @ v0_6_0 V0_6 $($test)* }
-        with_each_release! { @ v0_7_0 V0_7 $($test)* }
+        with_each_release! { @ false v0_1_5 V0_1 $($test)* }
+        with_each_release! { @ true v0_2_4 V0_2 $($test)* }
+        with_each_release! { @ true v0_5_4 V0_5 $($test)* }
+        with_each_release! { @ true v0_6_0 V0_6 $($test)* }
+        with_each_release! { @ false v0_7_0 V0_7 $($test)* }
     };
-    (@ $module:ident $release:ident $($test:ident)*) => {
+    (@ $later:tt $module:ident $release:ident $($test:ident)*) => {
         mod $module {
             use gossip_interop::{Release, memberlist_or_skip};
             $(
                 #[test]
+                #[cfg_attr($later, ignore = "make test-release")]
                 fn $test() {
                     if let Some(go) = memberlist_or_skip(Release::$release) {
                         super::$test(&go, Release::$release);
@@ -255,6 +256,7 @@ fn a_pool_works_with_the_oldest_and_the_newest_go_release() {
 }
 
 #[test]
+#[ignore = "make test-release"]
 fn a_pool_works_with_the_go_releases_in_between() {
     three(Release::V0_5, Release::V0_2);
 }

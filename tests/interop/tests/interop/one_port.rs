@@ -15,7 +15,7 @@ fn every_framing_lives_on_one_port_with_the_peers_that_speak_it() {
     let Some(euforia) = euforia_or_skip() else { return };
     let (Some(old), Some(middle), Some(new)) = (
         memberlist_or_skip(Release::V0_1),
-        memberlist_or_skip(Release::V0_5),
+        memberlist_or_skip(Release::V0_5.or_newest()),
         memberlist_or_skip(Release::V0_7),
     ) else {
         return;

@@ -1,0 +1,8 @@
+//! The tests that need other tools and libraries, or another build of the library.
+
+mod abi;
+mod loops;
+mod panics;
+mod sanitizers;
+#[path = "../support/mod.rs"]
+mod support;
