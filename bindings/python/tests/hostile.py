@@ -2,21 +2,21 @@
 
 import asyncio
 import logging
+import os
 import re
 from argparse import Namespace
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, cast
 
+from gossip import Config, Gossip, PoolConfig
 from gossip_agent.cli.parser import parse
 from gossip_agent.config.keys import read_keys
 from gossip_agent.config.settings import load
-from gossip_agent.daemon.key_files import write_keys
 from gossip_agent.dashboard.http import Limits, Request, Response, Server
 from gossip_agent.status import Failure
 
 LIMITS = Limits(head=512, body=256)
-KEYS = (bytes(range(32)), bytes(16))
 STATUS = re.compile(rb"HTTP/1\.1 [1-5]\d\d ")
 
 HTTP = [
@@ -109,16 +109,18 @@ def config(data: bytes, path: Path, arguments: Namespace) -> None:
 
 
 def keys(data: bytes, path: Path) -> None:
-    """What a key file holds can be replaced, and is then read as it was written."""
+    """The library reads the same keys as the agent, and the agent reads what the library writes."""
     path.write_bytes(data)
     path.chmod(0o600)
     try:
         before = read_keys(str(path))
     except Failure:
         return
-    for wanted in ((*before, *KEYS), KEYS):
-        write_keys(str(path), wanted)
-        assert read_keys(str(path)) == wanted, data
+    with Gossip(Config(name="a", bind_addr="127.0.0.1", bind_port=0, threads=1)) as node:
+        keyring = node.register_pool(PoolConfig.local(1, key_file=path)).keyring
+        assert keyring.keys() == list(dict.fromkeys(before)), data
+        keyring.add(added := os.urandom(32))
+    assert read_keys(str(path)) == (*dict.fromkeys(before), added), data
 
 
 def targets(folder: Path) -> dict[str, tuple[Callable[[bytes], None], list[bytes]]]:

@@ -29,6 +29,7 @@
 //! | `driver` | the task that owns a pool's machine, and the tasks for its TCP connections |
 //! | `events` | event queues, delegates and callbacks |
 //! | `threads` | network and callback threads; blocking, interrupts and deadlock detection |
+//! | `key_file` | the file in which a pool keeps its keys |
 //! | `log`, `metrics` | log sinks and the Prometheus text |
 //!
 //! Only `clock` and `entropy` ask the operating system for the time and for random numbers.
@@ -41,6 +42,7 @@ mod entropy;
 pub mod error;
 pub mod events;
 pub(crate) mod handles;
+mod key_file;
 pub mod log;
 pub mod metrics;
 mod node;

@@ -93,7 +93,7 @@ impl Keyring {
 
     /// Installs a key for decryption; nothing happens if it is installed. In an empty ring it becomes the primary.
     pub fn add(&mut self, key: Key) {
-        if !self.keys.contains(&key) {
+        if !self.contains(&key) {
             self.keys.push(Key { is_never_sent: false, ..key });
         }
     }
@@ -139,8 +139,37 @@ impl Keyring {
         self.keys.is_empty()
     }
 
+    pub(crate) fn contains(&self, key: &Key) -> bool {
+        self.keys.contains(key)
+    }
+
     fn position(&self, key: &Key) -> Option<usize> {
         self.keys.iter().position(|installed| installed == key)
+    }
+}
+
+/// One change of a [`Keyring`].
+#[derive(Debug, Clone)]
+pub enum KeyChange {
+    /// [`Keyring::add`].
+    Add(Key),
+    /// [`Keyring::use_key`].
+    Use(Key),
+    /// [`Keyring::remove`].
+    Remove(Key),
+    /// [`Keyring::keep`].
+    Keep(Key),
+}
+
+impl KeyChange {
+    pub(crate) fn apply(&self, keyring: &mut Keyring) -> Result<(), KeyringError> {
+        match self {
+            Self::Add(key) => keyring.add(key.clone()),
+            Self::Use(key) => keyring.use_key(key)?,
+            Self::Remove(key) => keyring.remove(key)?,
+            Self::Keep(key) => keyring.keep(key),
+        }
+        Ok(())
     }
 }
 

@@ -222,6 +222,9 @@ pub enum StepRefusal {
     /// A reason that only a later version knows.
     #[error("reason {0}")]
     Other(u8),
+    /// It can't save the change in its `key_file`.
+    #[error("it cannot write its key_file; make that file writable, or replace the key in it first")]
+    KeyFile,
 }
 
 impl StepRefusal {
@@ -235,6 +238,7 @@ impl StepRefusal {
             Self::Order => "order",
             Self::Impossible => "impossible",
             Self::Other(_) => "other",
+            Self::KeyFile => "key_file",
         }
     }
 }
@@ -267,7 +271,7 @@ impl StepAnswer {
 
 const ANSWER_VERSION: u8 = 1;
 
-const RESULTS: [(u8, Result<Took, StepRefusal>); 9] = [
+const RESULTS: [(u8, Result<Took, StepRefusal>); 10] = [
     (0, Ok(Took::Done)),
     (1, Ok(Took::Draining)),
     (2, Ok(Took::Told)),
@@ -277,6 +281,7 @@ const RESULTS: [(u8, Result<Took, StepRefusal>); 9] = [
     (19, Err(StepRefusal::Busy)),
     (20, Err(StepRefusal::Order)),
     (21, Err(StepRefusal::Impossible)),
+    (22, Err(StepRefusal::KeyFile)),
 ];
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ mod futures;
 mod heal;
 mod interrupts;
 mod joins;
+mod key_file;
 mod lifecycle;
 mod manual_migration;
 mod map;

@@ -363,6 +363,11 @@ impl Pool {
         wait::detached(py, || pool.remove_key(&key))
     }
 
+    fn set_key_file(&self, py: Python<'_>, path: Option<String>) -> PyResult<()> {
+        let pool = self.pool.get()?;
+        wait::detached(py, || pool.set_key_file(path.as_deref()))
+    }
+
     /// The fields of `gossip.PoolStats` that the core counts.
     fn stats<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
         let pool = self.pool.get()?;

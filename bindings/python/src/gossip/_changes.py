@@ -4,6 +4,7 @@ A test compares them with the fields of the configurations.
 """
 
 from collections.abc import Sequence
+from os import PathLike
 from typing import TypedDict
 
 from ._address import Endpoint, Seconds
@@ -79,6 +80,7 @@ class PresetChanges(TypedDict, total=False):
     query_timeout: Seconds
     metric_labels: str | Sequence[str]
     queue_check_interval: Seconds
+    key_file: str | PathLike[str]
 
 
 class PoolChanges(PresetChanges, total=False):

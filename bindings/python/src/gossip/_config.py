@@ -5,6 +5,7 @@ does all validation.
 """
 
 from collections.abc import Callable, Iterable, Sequence
+from os import PathLike, fspath
 from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeAlias, Unpack, final
 
 from . import _core
@@ -329,6 +330,12 @@ class PoolConfig:
     """Labels `name=value` added to each line of the pool's metrics, at most 16."""
     queue_check_interval: Seconds = 30.0
     """How often the length of the queue of membership updates is sampled. 0 turns this off."""
+    key_file: str | PathLike[str] = ""
+    """A file with the keys in base64, one per line, the primary key first.
+
+    `register_pool` reads it instead of `keys`, or creates it from `keys` if it doesn't exist. Each change of the keys
+    is saved there before it takes effect, and fails if it can't be saved. Simulated pools ignore it.
+    """
 
     def __post_init__(self) -> None:
         if isinstance(self.id, bool) or not isinstance(self.id, int):
@@ -340,6 +347,8 @@ class PoolConfig:
         if isinstance(self.keys, str | bytes | bytearray | memoryview) or not isinstance(self.keys, Iterable):
             raise TypeError(f"keys must be a list, such as [key], not {type(self.keys).__name__}")
         object.__setattr__(self, "keys", tuple(_bytes(key, "each key must be bytes") for key in self.keys))
+        if isinstance(self.key_file, PathLike):
+            object.__setattr__(self, "key_file", fspath(self.key_file))
         values = _normalize(self, _POOL_TEXTS, problems)
         _refuse(problems, lambda: _core.check_pool(self.id & 255, values, self.meta, self.keys))
 

@@ -14,6 +14,7 @@ __all__ = [
     "map_preview",
     "members_by_name",
     "recent_deletion_bytes",
+    "set_key_file",
     "split",
 ]
 
@@ -31,6 +32,11 @@ def map_preview(pool: Pool, prefix: str, start: int, limit: int, length: int) ->
 def recent_deletion_bytes(pool: Pool, keys: list[str]) -> int:
     """The room that recent deletions of these shared keys use. Writing the keys again frees it."""
     return pool.map._pool.recent_deletion_bytes(keys)
+
+
+def set_key_file(pool: Pool, path: str | None) -> None:
+    """Makes a running pool save later changes of its keys in another file, or in none."""
+    pool.keyring._pool.set_key_file(path)
 
 
 class MapSnapshot:

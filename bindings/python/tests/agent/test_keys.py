@@ -13,7 +13,7 @@ from conftest import MakeNode
 from gossip_agent.cli import client
 from gossip_agent.config.keys import fingerprint, read_keys
 from gossip_agent.config.settings import Settings
-from gossip_agent.daemon.key_files import KeyFiles, write_keys
+from gossip_agent.daemon.key_files import KeyFiles
 from gossip_agent.status import Failure
 from support import DEADLINE, eventually, pool_config
 
@@ -41,7 +41,6 @@ def test_one_call_rotates_the_key_of_every_member_and_writes_it_to_the_key_files
     agent: StartAgent, tmp_path: Path, make_node: MakeNode
 ) -> None:
     files = [key_file(folder(tmp_path, name), OLD) for name in "abc"]
-    Path(files[2]).chmod(0o400)
     a = agent("a", "--key-file", files[0])
     b = agent("b", "--key-file", files[1], "--seed", a.address)
     c = agent("c", "--key-file", files[2], "--seed", a.address)
@@ -56,14 +55,10 @@ def test_one_call_rotates_the_key_of_every_member_and_writes_it_to_the_key_files
     [new] = program.keyring.keys()
     assert new != OLD and f"the new key is {fingerprint(new)}; it is saved in {files[0]}\n" in done.stdout
     assert [ring(each) for each in (a, b, c)] == [[fingerprint(new)]] * 3
-    eventually(lambda: read_keys(files[0]) == read_keys(files[1]) == (new,))
+    assert [read_keys(file) for file in files] == [(new,)] * 3
     assert (
         Path(files[0]).read_text().startswith("# keys of the pool\n") and Path(files[0]).stat().st_mode & 0o777 == 0o600
     )
-    # A file that its owner made read-only is left as it is, which is said.
-    told = c.warning("cannot be written")
-    assert f"{files[2]} cannot be written: its mode is 0400; put key {fingerprint(new)} there" in told
-    assert read_keys(files[2]) == (OLD,)
 
     # Neither a file that is as it was, nor one that brings the old key back, takes it in again.
     for each in (a, b, c):
@@ -102,12 +97,13 @@ def test_a_reload_after_a_rotation_by_hand_leaves_the_ring_alone(agent: StartAge
 
     assert ring(a) == [fingerprint(NEW)]
     assert json.loads(a.tell("members", "--json").stdout)["meta"] == "by command"
-    key_file(tmp_path, OLD, OTHER)
+    assert read_keys(str(tmp_path / "keys")) == (NEW,)
+    key_file(tmp_path, NEW, OTHER)
     reload(a)
     assert ring(a) == [fingerprint(NEW), fingerprint(OTHER)]
     key_file(tmp_path, OTHER)
     reload(a)
-    assert ring(a) == [fingerprint(OTHER), fingerprint(NEW)]
+    assert ring(a) == [fingerprint(OTHER)]
 
 
 def test_reloads_in_the_middle_of_a_rotation_put_nothing_back(agent: StartAgent, tmp_path: Path) -> None:
@@ -165,18 +161,35 @@ def test_pools_with_one_key_file_are_rotated_together(agent: StartAgent, tmp_pat
     assert new != OLD and ring(a, 1) == ring(a, 2) == [fingerprint(new)]
 
 
-def test_a_file_that_cannot_be_written_is_told_of_as_soon_as_members_speak_the_new_key(
+def test_a_read_only_file_stops_a_rotation_until_it_has_the_new_key(agent: StartAgent, tmp_path: Path) -> None:
+    secret = Path(key_file(folder(tmp_path, "b"), OLD, mode=0o400))
+    a = agent("a", "--key-file", key_file(tmp_path, OLD))
+    b = agent("b", "--key-file", str(secret), "--seed", a.address)
+    a.event("join", name="b")
+    new = key_file(folder(tmp_path, "new"), NEW, mode=0o400)
+
+    stuck = a.tell("keys", "rotate", new)
+
+    assert stuck.returncode == 1 and "b refuses: it cannot write its key_file" in stuck.stderr
+    assert "its mode is 0400" in b.warning("cannot be saved")
+    assert ring(a)[:1] == ring(b) == [fingerprint(OLD)]
+    Path(new).replace(secret)
+    assert a.tell("keys", "rotate").returncode == 0
+    assert ring(a) == ring(b) == [fingerprint(NEW)]
+
+
+def test_a_credential_is_told_of_as_soon_as_members_speak_the_new_key(
     agent: StartAgent, tmp_path: Path, make_node: MakeNode
 ) -> None:
     file = key_file(tmp_path, OLD, mode=0o400)
-    a = agent("a", "--key-file", file)
+    a = agent("a", "--key-file", file, CREDENTIALS_DIRECTORY=str(tmp_path))
     pool = make_node("b").register_pool(pool_config(keys=[OLD]))
     pool.join([a.endpoint], timeout=DEADLINE)
 
     pool.migrate(key=NEW, until="speak", timeout=DEADLINE)
 
     told = a.warning("cannot be written")
-    assert f"{file} cannot be written" in told and f"put key {fingerprint(NEW)} there" in told
+    assert f"{file} cannot be written" in told and f"put key {fingerprint(NEW)} where" in told
     pool.migrate(key=NEW, timeout=DEADLINE)
     a.event("migrated", step="require")
     reload(a)
@@ -212,19 +225,8 @@ def test_pools_that_other_programs_rotate_apart_keep_their_keys_in_the_file(
     a.warning("pools 1, 2 have the same key")
     pool.rotate_key(NEW, timeout=DEADLINE)
 
-    a.warning("also serves pool 2, which has a different key")
+    a.warning("also serves a pool that has a different key")
     assert set(read_keys(file)) == {OLD, NEW}
-
-
-def test_a_new_key_is_written_beside_those_of_other_pools(node: gossip.Gossip, tmp_path: Path) -> None:
-    file = key_file(tmp_path, OLD, NEW)
-    pools = pool_config(1, keys=[OLD]), pool_config(2, keys=[NEW])
-    settings = Settings(node.config, pools, key_files={1: file, 2: file})
-    files = KeyFiles(settings, {pool.id: node.register_pool(pool) for pool in pools})
-
-    files.announce(node.pool(1), OTHER)
-
-    assert read_keys(file) == (OLD, NEW, OTHER)
 
 
 def test_two_names_of_one_key_file_are_one_file(agent: StartAgent, tmp_path: Path) -> None:
@@ -333,27 +335,6 @@ def test_an_unencrypted_pool_has_no_key_to_rotate(agent: StartAgent) -> None:
     assert done.returncode == 1 and "pool 1 has no keys" in done.stderr
 
 
-def test_comments_links_and_modes_of_a_key_file_stay(tmp_path: Path) -> None:
-    real = Path(key_file(folder(tmp_path, "real"), OLD, NEW, mode=0o640))
-    real.write_text(real.read_text() + "# the end\n")
-    link = tmp_path / "link"
-    link.symlink_to(real)
-
-    write_keys(str(link), [OTHER, NEW])
-
-    assert link.is_symlink() and read_keys(str(link)) == (OTHER, NEW)
-    assert real.stat().st_mode & 0o777 == 0o640 and [path.name for path in real.parent.iterdir()] == ["keys"]
-    first, *_, last = real.read_text().splitlines()
-    assert (first, last) == ("# keys of the pool", "# the end")
-
-
-def test_a_comment_in_another_code_page_survives_a_rotation(tmp_path: Path) -> None:
-    file, comment = Path(key_file(tmp_path, OLD)), "# Zoë\n".encode("cp1252")
-    file.write_bytes(comment + file.read_bytes())
-    write_keys(str(file), [NEW])
-    assert file.read_bytes().startswith(comment) and read_keys(str(file)) == (NEW,)
-
-
 def test_a_spare_key_does_not_make_the_next_rotation_repeat_the_last(agent: StartAgent, tmp_path: Path) -> None:
     file = key_file(tmp_path, OLD)
     a = agent("a", "--key-file", file)
@@ -386,7 +367,7 @@ def test_a_blocked_rotation_does_not_continue_with_a_spare_key(
 def test_keys_that_were_changed_by_hand_are_not_mistaken_for_a_rotation(node: gossip.Gossip, tmp_path: Path) -> None:
     config, latest = pool_config(keys=[OLD]), bytes([9]) * 32
     pool = node.register_pool(config)
-    files = KeyFiles(Settings(node.config, (config,), key_files={1: key_file(tmp_path, OLD)}), node.pools)
+    files = KeyFiles(Settings(node.config, (config,), key_files={1: key_file(tmp_path, OLD)}))
     pool.keyring.add(NEW)
     pool.keyring.use(NEW)
     pool.keyring.remove(OLD)
@@ -418,3 +399,14 @@ def test_a_reload_holds_back_a_first_key_whose_settings_need_a_restart(agent: St
     file.write_text(keyed)
     reload(a)
     assert ring(a) == [fingerprint(OLD)]
+    assert a.tell("keys", "rotate", key_file(folder(tmp_path, "new"), NEW)).returncode == 0
+    assert read_keys(str(tmp_path / "keys")) == (NEW,)
+
+
+def test_a_program_keeps_its_keys_in_the_format_of_the_agent(node: gossip.Gossip, tmp_path: Path) -> None:
+    pool = node.register_pool(pool_config(key_file=Path(key_file(tmp_path, OLD))))
+    assert pool.keyring.keys() == [OLD]
+
+    pool.rotate_key(NEW, timeout=DEADLINE)
+
+    assert read_keys(str(tmp_path / "keys")) == (NEW,)

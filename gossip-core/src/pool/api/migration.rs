@@ -193,7 +193,7 @@ impl Trouble {
 }
 
 /// This node has taken a step of a migration. Save the change in your configuration, or the node can't rejoin
-/// after a restart.
+/// after a restart. A pool with a `key_file` has already saved its keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Migrated {
     /// What the migration changes.

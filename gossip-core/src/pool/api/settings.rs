@@ -99,6 +99,22 @@ pub const KEYS: &[ConfigKey<PoolConfig>] = &[
     ),
     label!(former_label, "the cluster's previous label, or bare for no label. The pool still accepts it"),
     row!(flag skip_inbound_label_check, "for proxies that remove labels: packets without a label are accepted, packets with one are refused"),
+    ConfigKey {
+        name: "key_file",
+        kind: Kind::Text,
+        unit: "",
+        range: Range::Words("the path of a file, or empty"),
+        about: "file from which the pool reads its keys, and in which it saves each change of them",
+        get: |config| config.key_file.clone(),
+        set: |config, text| {
+            text.clone_into(&mut config.key_file);
+            Ok(())
+        },
+        check: |config| match &config.key_file {
+            path if path.trim() != path => Err("must not begin or end with white space".to_owned()),
+            path => at_most(path.len(), 4096),
+        },
+    },
     row!(flag gossip_verify_incoming, "if there are keys, refuse unencrypted traffic. Turn off only while enabling encryption"),
     row!(flag gossip_verify_outgoing, "if there are keys, encrypt. Turn off only while enabling encryption"),
     choice!(

@@ -6,12 +6,13 @@ use std::sync::Arc;
 use tracing::info;
 
 use crate::base::ids::ExchangeId;
+use crate::base::time::Time;
 use crate::mux::prefix::MAX_LABEL;
 use crate::pool::api::error::{CommandError, fits};
 use crate::pool::api::labels::Labels;
 use crate::pool::machine::Machine;
 use crate::wire::budget::Budget;
-use crate::wire::keyring::{Key, Keyring};
+use crate::wire::keyring::{Key, KeyChange, Keyring};
 use crate::wire::layers::Wire;
 
 impl Machine {
@@ -38,31 +39,50 @@ impl Machine {
 
     /// Installs a key; the first one becomes primary and turns encryption on.
     pub fn add_key(&mut self, key: Key) -> Result<(), CommandError> {
-        self.change_keys("key added", |keyring| {
-            keyring.add(key);
-            Ok(())
-        })
+        self.change_keys(&KeyChange::Add(key))
     }
 
     /// Makes an installed key the one that encrypts.
     pub fn use_key(&mut self, key: &Key) -> Result<(), CommandError> {
-        self.change_keys("primary key changed", |keyring| keyring.use_key(key).map_err(Into::into))
+        self.change_keys(&KeyChange::Use(key.clone()))
     }
 
     /// Removes a key that is not primary.
     pub fn remove_key(&mut self, key: &Key) -> Result<(), CommandError> {
-        self.change_keys("key removed", |keyring| keyring.remove(key).map_err(Into::into))
+        self.change_keys(&KeyChange::Remove(key.clone()))
     }
 
-    fn change_keys(
-        &mut self,
-        what: &'static str,
-        change: impl FnOnce(&mut Keyring) -> Result<(), CommandError>,
-    ) -> Result<(), CommandError> {
-        self.context.change_layers(|wire| change(&mut wire.keyring))?;
+    pub(crate) fn change_keys(&mut self, change: &KeyChange) -> Result<(), CommandError> {
+        self.context.change_layers(|wire| Ok(change.apply(&mut wire.keyring)?))?;
+        let what = match change {
+            KeyChange::Add(_) => "key added",
+            KeyChange::Use(_) => "primary key changed",
+            KeyChange::Remove(_) | KeyChange::Keep(_) => "key removed",
+        };
         // Nothing about a key may be logged, only their number.
         info!(what, keys = self.keyring().keys().len(), "keyring changed");
         Ok(())
+    }
+
+    /// Sets whether the host saves the keys. If so, a migration changes them only after the host has taken the change
+    /// from [`poll_key_change`](Self::poll_key_change) and called [`handle_keys_saved`](Self::handle_keys_saved).
+    pub fn set_saves_keys(&mut self, saves_keys: bool) {
+        self.participant.host_saves_keys = saves_keys;
+    }
+
+    /// The change that the host must save for a step of a migration.
+    pub fn poll_key_change(&mut self) -> Option<KeyChange> {
+        self.participant.to_save.take()
+    }
+
+    /// Reports whether the host has saved that change.
+    pub fn handle_keys_saved(&mut self, now: Time, is_saved: bool) {
+        self.at(now);
+        let own_step = self.participant.on_keys_saved(&mut self.context, is_saved);
+        if let (Some(Err(refusal)), Some(coordinator)) = (own_step, &mut self.coordinator) {
+            coordinator.on_own_refusal(refusal);
+        }
+        self.advance_migration();
     }
 
     /// Sets whether a pool with keys refuses unencrypted traffic, and whether it encrypts.

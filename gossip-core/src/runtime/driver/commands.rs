@@ -6,7 +6,7 @@ use crate::base::time::Time;
 use crate::pool::api::labels::Labels;
 use crate::pool::core::Task;
 use crate::runtime::driver::Driver;
-use crate::runtime::driver::input::{CallId, Command};
+use crate::runtime::driver::input::{CallId, Command, Requester};
 use crate::runtime::driver::waiting::TaskCaller;
 use crate::runtime::error::{Error, from_net};
 use crate::runtime::events::subscriber::{PendingNotice, Subscriber};
@@ -38,6 +38,7 @@ impl Driver {
                 let labels = self.core.labels().clone().after(step, label);
                 let _ = reply.send(self.relabel(labels));
             }
+            Command::ChangeKeys(change, reply) => self.change_keys(now, change, Requester::Program(reply)),
             Command::Subscribe(subscriber, reply) => {
                 self.subscribe(now, subscriber);
                 let _ = reply.send(());

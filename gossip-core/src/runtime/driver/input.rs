@@ -9,6 +9,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::oneshot::Sender;
 
 use crate::base::addr::Target;
+use crate::base::config_error::ConfigError;
 use crate::base::ids::{AskId, ExchangeId};
 use crate::base::time::Time;
 use crate::net::inbound::{Datagram, InboundStream};
@@ -27,6 +28,7 @@ use crate::runtime::error::Error;
 use crate::runtime::events::subscriber::Subscriber;
 use crate::runtime::node::lookup::Resolved;
 use crate::runtime::stats::DriverStats;
+use crate::wire::keyring::KeyChange;
 use crate::wire::link::Batch;
 
 /// An input for the driver of a pool.
@@ -62,6 +64,8 @@ pub(crate) enum Input {
     Broadcast { name: Bytes, message: Bytes },
     /// A datagram of the application, for which room was reserved in `PoolInner::datagrams`.
     Send { to: Target, message: Bytes },
+    /// A change of the keys has been saved in the key file, or could not be.
+    KeysSaved(Result<(), ConfigError>),
     /// A call of the application.
     Command(CallId, Command),
     /// The caller has stopped waiting.
@@ -96,10 +100,18 @@ pub(crate) enum Command {
     Machine(AtOnce),
     /// A step towards another label, done at once.
     Relabel { step: Step, label: Bytes, reply: Sender<Result<(), Error>> },
+    /// A change of the keys.
+    ChangeKeys(KeyChange, Sender<Result<(), Error>>),
     /// Adds an event queue.
     Subscribe(Subscriber, Sender<()>),
     /// The counters of machine and driver.
     Stats(Sender<DriverStats>),
+}
+
+/// Who waits for a change of the keys.
+pub(crate) enum Requester {
+    Program(Sender<Result<(), Error>>),
+    Migration,
 }
 
 /// The number of a call, with which its caller can cancel it.

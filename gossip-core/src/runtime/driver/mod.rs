@@ -16,6 +16,7 @@ mod doorbell;
 mod first_request;
 mod inbound;
 pub(crate) mod input;
+mod keys;
 mod links;
 mod outputs;
 pub(crate) mod permits;
@@ -26,7 +27,7 @@ mod sleep;
 pub(crate) mod streams;
 mod waiting;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::mem;
 use std::net::{IpAddr, SocketAddr};
@@ -50,7 +51,7 @@ use crate::pool::exchange::link::LinkNews;
 use crate::pool::machine::{Machine, Received};
 use crate::runtime::driver::connection::LONG_TURN;
 use crate::runtime::driver::doorbell::Doorbell;
-use crate::runtime::driver::input::{CallId, Input, TopicQueue};
+use crate::runtime::driver::input::{CallId, Input, Requester, TopicQueue};
 use crate::runtime::driver::sleep::Sleep;
 use crate::runtime::driver::streams::Streams;
 use crate::runtime::driver::waiting::WaitingCalls;
@@ -60,6 +61,7 @@ use crate::runtime::node::address::OwnAddress;
 use crate::runtime::node::pool::PoolInner;
 use crate::runtime::node::watches::PoolWatches;
 use crate::runtime::stats::TurnStats;
+use crate::wire::keyring::KeyChange;
 use crate::wire::nonce::Nonces;
 
 /// The limit on the inputs of each kind in one turn.
@@ -111,6 +113,8 @@ pub(crate) struct Driver {
     streams: Streams,
     watches: PoolWatches,
     calls: WaitingCalls,
+    /// Changes of the keys that have not taken effect yet. The first one is being saved.
+    key_changes: VecDeque<(KeyChange, Requester)>,
     /// The queue of each topic that the application serves.
     servers: BTreeMap<Arc<str>, Box<TopicQueue>>,
     /// Calls whose callers have stopped waiting. They are cancelled together at the end of the turn, so that cancelling
@@ -145,6 +149,7 @@ impl Driver {
         let watches =
             PoolWatches::register(Arc::clone(&shared.resources.watches), shared.resources.inputs.clone());
         machine.detect_crashes(watches.watcher());
+        machine.set_saves_keys(shared.resources.key_file.load().is_some());
         let sleep = Sleep::new(shared.resources.clock);
         let advertised = machine.local().map_or(shared.resources.identity.addr, |member| member.node.addr);
         let now = shared.resources.clock.now();
@@ -174,6 +179,7 @@ impl Driver {
             streams,
             watches,
             calls: WaitingCalls::default(),
+            key_changes: VecDeque::new(),
             servers: BTreeMap::new(),
             abandoned: Vec::new(),
             pending_notices: Vec::new(),
@@ -393,6 +399,7 @@ impl Driver {
                 let shared = Arc::clone(&self.shared);
                 shared.resources.scope.enter(|| self.command(now, call, command));
             }
+            Input::KeysSaved(saved) => self.on_keys_saved(now, saved),
             Input::Abandon(call) => self.abandoned.push(call),
             Input::Stop => self.stopping = true,
         }
@@ -418,6 +425,10 @@ impl Driver {
             for call in mem::take(&mut self.abandoned) {
                 self.calls.cancel(call, &mut self.core);
             }
+            self.drain(now);
+        }
+        while let Some(change) = self.core.machine.poll_key_change() {
+            self.change_keys(now, change, Requester::Migration);
             self.drain(now);
         }
         if self.core.retry_broadcasts(now) {

@@ -13,8 +13,9 @@ use crate::runtime::call::Response;
 use crate::runtime::driver::input::{Command, Progress};
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
-use crate::runtime::threads::interrupt::block_on;
-use crate::wire::keyring::Key;
+use crate::runtime::key_file::KeyFile;
+use crate::runtime::threads::interrupt::{block_briefly, block_on};
+use crate::wire::keyring::{Key, KeyChange, Keyring};
 
 brief!(
     /// The keys, primary first.
@@ -23,20 +24,21 @@ brief!(
     }
 
     /// Accepts messages encrypted with `key`, too.
+    ///
+    /// With a `key_file`, this and the other changes of keys wait until they are saved. If that fails, the error is
+    /// [`Error::Config`], and nothing has changed.
     pub async fn add_key(&self, key: Key) -> Result<(), Error> {
-        self.0.with_machine(move |machine, _| machine.add_key(key)).await
+        self.change_keys(KeyChange::Add(key)).await
     }
 
     /// Encrypts with `key`, which must have been added.
     pub async fn use_key(&self, key: &Key) -> Result<(), Error> {
-        let key = key.clone();
-        self.0.with_machine(move |machine, _| machine.use_key(&key)).await
+        self.change_keys(KeyChange::Use(key.clone())).await
     }
 
     /// Removes `key`, which must not be the primary key.
     pub async fn remove_key(&self, key: &Key) -> Result<(), Error> {
-        let key = key.clone();
-        self.0.with_machine(move |machine, _| machine.remove_key(&key)).await
+        self.change_keys(KeyChange::Remove(key.clone())).await
     }
 
     /// Sets whether a pool with keys refuses unencrypted messages (`incoming`) and encrypts its own (`outgoing`).
@@ -90,8 +92,8 @@ impl Pool {
     /// some. The pool keeps working between two steps, and a later call on any member continues from there. Only one
     /// migration runs at a time (`MigrationBusy`).
     ///
-    /// Members take part if their `remote_migration` allows it. Their applications must save the new key or label for
-    /// the next start; see [`notify_migrated`](crate::Delegate::notify_migrated).
+    /// Members take part if their `remote_migration` allows it. Their applications must save a new label for the next
+    /// start, and a new key unless the pool has a `key_file`; see [`notify_migrated`](crate::Delegate::notify_migrated).
     pub fn migrate(
         &self,
         to: Migration,
@@ -111,6 +113,19 @@ impl Pool {
                 }
             }
         })
+    }
+
+    /// Saves later changes of the keys in another file, or in none. The agent needs this when it reloads its settings.
+    #[doc(hidden)]
+    pub fn set_key_file(&self, path: Option<&str>) -> Result<(), Error> {
+        let resources = &self.shared().resources;
+        let open = |path| KeyFile::open(&resources.key_files, resources.id, path, &Keyring::default());
+        resources.key_file.store(path.map(open).transpose()?);
+        let saves_keys = path.is_some();
+        block_briefly(self.shared().with_machine(move |machine, _| {
+            machine.set_saves_keys(saves_keys);
+            Ok(())
+        }))
     }
 }
 
@@ -140,6 +155,10 @@ impl AsyncPool {
             Response::Migrated(report) => Err(Error::Migration(Box::new(report))),
             other => Err(unexpected(&other)),
         }
+    }
+
+    async fn change_keys(&self, change: KeyChange) -> Result<(), Error> {
+        self.0.request(|reply| Command::ChangeKeys(change, reply)).await?
     }
 
     async fn relabel(&self, step: Step, label: &[u8]) -> Result<(), Error> {

@@ -49,6 +49,8 @@ async fn supervise(pool: Arc<PoolInner>, mut driver: Box<Driver>, running: WaitG
     } else {
         info!(target: LOG, "pool ended");
     }
+    // Pools that share the file need not keep this one's keys any more.
+    pool.resources.key_file.store(None);
     pool.end(bug);
     // Only now, so that waiting callers find the reason for the end.
     drop(driver);
@@ -71,6 +73,9 @@ fn log_start(pool: &PoolInner) {
     let addr = pool.resources.identity.addr;
     let is_encrypted = !config.keyring.is_empty();
     info!(target: LOG, %addr, framing = ?config.framing, encrypted = is_encrypted, "pool started");
+    if let Some(file) = pool.resources.key_file.load_full() {
+        file.warn_if_open();
+    }
     warn_about(addr, config, pool.resources.port.local_addrs());
 }
 

@@ -51,6 +51,7 @@ use crate::runtime::entropy;
 use crate::runtime::error::{Error, from_net};
 use crate::runtime::events::delegate::Delegate;
 use crate::runtime::events::subscriber::Subscriber;
+use crate::runtime::key_file::{KeyFile, KeyFiles};
 use crate::runtime::log::Log;
 use crate::runtime::node::address::{LatestCheck, first_addr, is_chosen};
 use crate::runtime::node::launch::launch;
@@ -79,6 +80,7 @@ pub(crate) struct NodeInner {
     /// Limits concurrent long steps of TCP exchanges to the number of network threads.
     pub(crate) blocking_permits: Arc<Semaphore>,
     watches: Arc<NodeWatches>,
+    key_files: Arc<KeyFiles>,
     /// The memory that the TCP messages of all pools may use.
     budget: Budget,
     latest_check: Arc<LatestCheck>,
@@ -138,6 +140,7 @@ impl NodeInner {
             number,
             blocking_permits: Arc::new(Semaphore::new(config.threads)),
             watches: Arc::default(),
+            key_files: Arc::default(),
             budget: Budget::default(),
             latest_check: Arc::default(),
             phase_seed,
@@ -241,12 +244,13 @@ impl NodeInner {
 
     fn add(
         self: &Arc<Self>,
-        checked: CheckedPool,
+        mut checked: CheckedPool,
         asks: Asks,
         delegate: (Option<Arc<dyn Delegate>>, Option<EventKinds>),
         subscribers: Vec<Subscriber>,
     ) -> Result<Arc<PoolInner>, Error> {
         let id = checked.config().id;
+        let key_file = self.open_key_file(&mut checked.config)?;
         // Fails now if the pool could not start later.
         let machine = self.machine(&checked, asks)?;
         // Held, so that the node neither starts nor ends meanwhile.
@@ -254,7 +258,7 @@ impl NodeInner {
         if self.pools.lock().contains_key(&id) {
             return Err(Error::PoolExists(id));
         }
-        let (resources, control) = self.resources(checked.config());
+        let (resources, control) = self.resources(checked.config(), key_file);
         let pools = Arc::downgrade(&self.pools);
         let pool = PoolInner::register(resources, control, pools, checked, asks, delegate, subscribers)?;
         pool.publish_limit(&machine);
@@ -266,8 +270,22 @@ impl NodeInner {
         Ok(pool)
     }
 
+    /// If the pool has a key file, replaces the configured keys with those of the file.
+    fn open_key_file(&self, pool: &mut PoolConfig) -> Result<Option<Arc<KeyFile>>, ConfigError> {
+        if pool.key_file.is_empty() {
+            return Ok(None);
+        }
+        let file = KeyFile::open(&self.key_files, pool.id, &pool.key_file, &pool.keyring)?;
+        pool.keyring = file.keyring();
+        Ok(Some(file))
+    }
+
     /// Creates the resources of a pool, and the channel to its driver.
-    fn resources(&self, pool: &PoolConfig) -> (PoolResources, UnboundedReceiver<Input>) {
+    fn resources(
+        &self,
+        pool: &PoolConfig,
+        key_file: Option<Arc<KeyFile>>,
+    ) -> (PoolResources, UnboundedReceiver<Input>) {
         // The channel needs no limit. A thread or a `Call` waits for each command. `BroadcastPermits` limits
         // broadcasts, and `datagrams` limits datagrams. Each verdict belongs to a message in a bounded queue.
         // Connections are limited by INBOUND_MAX and by the machine, and each carries one message at a time.
@@ -288,6 +306,8 @@ impl NodeInner {
             workers: Arc::clone(&self.workers),
             blocking_permits: Arc::clone(&self.blocking_permits),
             watches: Arc::clone(&self.watches),
+            key_file: key_file.into(),
+            key_files: Arc::clone(&self.key_files),
             is_abandoned: AtomicBool::new(false),
         };
         (resources, control)

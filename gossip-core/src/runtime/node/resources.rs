@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use arc_swap::ArcSwapOption;
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 use tokio::sync::mpsc::UnboundedSender;
@@ -19,6 +20,7 @@ use crate::runtime::clock::Clock;
 use crate::runtime::driver::input::Input;
 use crate::runtime::events::answer::Asker;
 use crate::runtime::events::responder::RequestReceiver;
+use crate::runtime::key_file::{KeyFile, KeyFiles};
 use crate::runtime::node::address::LatestCheck;
 use crate::runtime::node::watches::NodeWatches;
 use crate::runtime::stats::RuntimeCounters;
@@ -49,6 +51,8 @@ pub(crate) struct PoolResources {
     /// Limits the long steps of TCP exchanges, for all pools of the node together.
     pub(crate) blocking_permits: Arc<Semaphore>,
     pub(crate) watches: Arc<NodeWatches>,
+    pub(crate) key_file: ArcSwapOption<KeyFile>,
+    pub(crate) key_files: Arc<KeyFiles>,
     /// The program has dropped the node while this pool was running. The other members detect that as a crash.
     pub(crate) is_abandoned: AtomicBool,
 }

@@ -44,7 +44,7 @@ ENVIRONMENT = {
 
 PRESETS = {"lan": PoolConfig.lan, "wan": PoolConfig.wan, "local": PoolConfig.local}
 NODE_KEYS = {key.name: key for key in CONFIG_KEYS} | {"leave_timeout": Key("leave_timeout", "duration", "", "", "5000")}
-KEYS_OF_POOLS = {key.name: key for key in POOL_KEYS}
+KEYS_OF_POOLS = {key.name: key for key in POOL_KEYS if key.name != "key_file"}
 MORE_OF_POOLS = ("id", "preset", "seeds", "key_file")
 AGENT_KEYS = ("http", "token_file", "read_token_file", "control", "json", "log_level", "ready_timeout")
 READY_TIMEOUT = 30.0

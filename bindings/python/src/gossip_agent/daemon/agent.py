@@ -24,7 +24,7 @@ from ..output.terminal import complain
 from ..state import Event, View, endpoint
 from ..status import DONE, FAILED, USAGE, Failure
 from .control import Commands
-from .key_files import KeyFiles
+from .key_files import KeyFiles, with_key_file
 from .readiness import wait_until_ready
 from .systemd import is_credential, notify, reloading, take_sockets, watchdog_period
 
@@ -109,6 +109,11 @@ class Agent:
         self._warnings: list[str] = []
         self._key_files: KeyFiles
 
+    @property
+    def is_stopping(self) -> bool:
+        """Whether a signal or `stop` has told the agent to end. It is true before any pool leaves."""
+        return self._first_signal is not None or self._stop.is_set()
+
     async def run(self) -> int:
         """Runs until the agent is stopped, and returns the exit status."""
         self._catch_signals()
@@ -122,8 +127,8 @@ class Agent:
         servers = self._servers
         try:
             for pool in self._settings.pools:
-                _register(view.register_pool, pool)
-            self._key_files = KeyFiles(self._settings, node.pools)
+                _register(view.register_pool, with_key_file(pool, self._settings))
+            self._key_files = KeyFiles(self._settings)
             view.listeners.append(self._on_event)
             app = App(view, Commands(view, self.stop, self._key_files), self._metrics)
             servers += await self._serve(node, app)
@@ -364,10 +369,10 @@ class Agent:
 
     def _on_event(self, event: Event) -> None:
         if event["event"] == "migrated" and event["kind"] == "key":
-            self._begin(self._save_keys(event["pool"], event["step"]))
+            self._begin(self._follow_rotation(event["pool"], event["step"]))
 
-    async def _save_keys(self, id: int, step: str) -> None:
-        """Writes the keys of a rotation to the key file, for the next start."""
+    async def _follow_rotation(self, id: int, step: str) -> None:
+        """Tells the operator whether the new key is saved for the next start."""
         pool = self.view.node.pools[id]
         primary = pool.keyring.primary
         to_do = await asyncio.to_thread(self._key_files.follow, pool, None if step == "accept" else primary)

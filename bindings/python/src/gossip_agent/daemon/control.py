@@ -156,6 +156,8 @@ class Commands:
                 return self._rotate(pool, body, send_key=action == "rotate")
             case _:
                 raise ValueError(f"action is {action!r}, must be list, install, use, remove, {' or '.join(ROTATIONS)}")
+        if action != "list":
+            self._key_files.note_saved(pool)
         return self._ring(pool)
 
     def _ring(self, pool: Pool) -> dict[str, Any]:

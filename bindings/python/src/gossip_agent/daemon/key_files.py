@@ -1,33 +1,45 @@
-"""Key files and the keys of running pools: files are read again on SIGHUP, and written after a rotation."""
+"""Applies changed key files to running pools, and follows rotations. The pools write the files themselves."""
 
-import base64
 import errno
-import os
-import stat
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
-from gossip import Pool
+from gossip import Pool, PoolConfig
 
-from ..config.files import read_secret
-from ..config.keys import fingerprint, key_of, keys_in, parse_keys, read_keys
+from ..binding import set_key_file
+from ..config.keys import fingerprint, read_keys
 from ..config.settings import Settings
-from ..output.files import replace_file
 from ..status import Failure
 from .systemd import is_credential
 
-__all__ = ["KeyFiles", "write_keys"]
+__all__ = ["KeyFiles", "with_key_file"]
 
-IN_PLACE = (errno.EACCES, errno.EPERM, errno.EBUSY, errno.EROFS)
-"""Errors after which the file may still be writable in place: a read-only folder, or a bind-mounted file."""
+
+def with_key_file(pool: PoolConfig, settings: Settings) -> PoolConfig:
+    """The configuration with which a pool saves its keys, if they come from a file that can keep them."""
+    file = settings.key_files.get(pool.id)
+    return pool if file is None or _why_unsaved(file) else pool.replace(key_file=file)
+
+
+def _why_unsaved(file: str | None) -> str | None:
+    """Why a source of keys can't keep changes. Neither the agent nor an operator can update it while the agent runs."""
+    if file is None:
+        return "its keys come from GOSSIP_KEY"
+    if is_credential(file):
+        return f"{file} cannot be written: it is a systemd credential"
+    if Path(file).is_fifo():
+        return f"{file} cannot be written: it is not a regular file"
+    if file.encode(errors="replace").decode().strip() != file:
+        return f"{file} cannot be written: its name is not UTF-8, or begins or ends with a space"
+    return None
 
 
 class KeyFiles:
     """Keeps key files and keyrings in sync. Thread-safe."""
 
-    def __init__(self, settings: Settings, pools: Mapping[int, Pool]) -> None:
-        self._pools = pools
+    def __init__(self, settings: Settings) -> None:
         self._lock = threading.Lock()
         self._files = dict(settings.key_files)
         self._read = {pool.id: pool.keys for pool in settings.pools}
@@ -43,6 +55,8 @@ class KeyFiles:
         """
         with self._lock:
             if file is not None:
+                if file != self._files.get(pool.id):
+                    set_key_file(pool, None if _why_unsaved(file) else file)
                 self._files[pool.id] = file
                 # A rotation may have written it since the whole configuration was read. A pipe is read once.
                 keys = read_keys(file) if Path(file).is_file() else keys
@@ -75,13 +89,10 @@ class KeyFiles:
                 ring.remove(key)
 
     def announce(self, pool: Pool, key: bytes) -> None:
-        """Adds a new key to the file before any member gets it, so that it cannot be lost."""
+        """Notes a generated key. Raises `OSError` if the pool has no file in which to save it."""
         with self._lock:
-            if (file := self._files.get(pool.id)) is None:
-                raise OSError(errno.EINVAL, "its keys come from GOSSIP_KEY")
-            # The file may also have keys of other pools and agents.
-            keys, _ = self._for_all([pool.id, *self.sharing(pool.id)], read_keys(file))
-            write_keys(file, [*keys, key])
+            if why := _why_unsaved(self._files.get(pool.id)):
+                raise OSError(errno.EINVAL, why)
             self._known[pool.id].add(key)
             self._latest[pool.id] = key
 
@@ -92,7 +103,7 @@ class KeyFiles:
         return latest if latest in ring and self._outgoing.get(pool.id, set()).intersection(ring) else None
 
     def follow(self, pool: Pool, new: bytes | None = None) -> str | None:
-        """Writes the keyring to the pool's file after a rotation step, and returns what is left to do by hand.
+        """Notes a step of a rotation, and returns what is left to do by hand.
 
         `new` is the key of the rotation. By default, it is the key that was added last.
         """
@@ -104,39 +115,18 @@ class KeyFiles:
                 self._outgoing[pool.id] = set(ring) - {new}
             self._known[pool.id].update(ring)
             self._replaced[pool.id] = self._known[pool.id] - set(ring)
-            if (file := self._files.get(pool.id)) is None:
-                return f"its keys come from GOSSIP_KEY; {self._remedy(pool)}"
-            together = [pool.id, *self.sharing(pool.id)]
-            try:
-                keys, other = self._for_all(together, read_keys(file))
-                write_keys(file, keys)
-            except (OSError, Failure) as error:
-                why = (error.strerror or str(error)).lower() if isinstance(error, OSError) else str(error)
-                return f"{file} cannot be written: {why}; {self._remedy(pool)}"
-            for id in together:
-                self._read[id] = keys
-            if other is None:
-                return None
-            return (
-                f"{file} also serves pool {other}, which has a different key: after the next start, the members of one "
-                f"pool will refuse this node; rotate pool {other} too, or give it its own file"
-            )
+        self.note_saved(pool)
+        why = _why_unsaved(self._files.get(pool.id))
+        return f"{why}; {self._remedy(pool)}" if why else None
 
-    def _for_all(self, ids: list[int], present: tuple[bytes, ...]) -> tuple[tuple[bytes, ...], int | None]:
-        """The keys with which all these pools can start, and a pool that cannot.
-
-        The members of every pool must accept the first key. While the pools are at different steps, that is the
-        older key.
-        """
-        rings = {id: tuple(self._pools[id].keyring.keys()) for id in ids}
-        firsts = sorted({ring[0] for ring in rings.values()}, key=lambda key: key in self._latest.values())
-        common = [key for key in firsts if all(key in ring for ring in rings.values())]
-        first = common[0] if common else present[0]
-        # A key that no pool here has used may belong to another agent.
-        known = set[bytes]().union(*(self._known[id] for id in ids))
-        foreign = [key for key in present if key not in known]
-        keys = tuple(dict.fromkeys([first, *(key for ring in rings.values() for key in ring), *foreign]))
-        return keys, None if common else next(id for id in ids[1:] if rings[id] != rings[ids[0]])
+    def note_saved(self, pool: Pool) -> None:
+        """Notes what the pool has written to its file, so that a reload doesn't mistake it for an edit."""
+        with self._lock, suppress(Failure):
+            if (file := self._files.get(pool.id)) is None or _why_unsaved(file):
+                return
+            stored, ring = read_keys(file), pool.keyring.keys()
+            for id in (pool.id, *self.sharing(pool.id)):
+                self._read[id] = tuple(key for key in stored if key in ring or key in self._read[id])
 
     def file(self, id: int) -> str | None:
         """A pool's key file."""
@@ -154,42 +144,3 @@ class KeyFiles:
         name, file = fingerprint(pool.keyring.primary or b""), self._files.get(pool.id)
         where = "where LoadCredential copies it from" if file and is_credential(file) else "there"
         return f"put key {name} {where} before the next start, or the other members will refuse this node"
-
-
-def write_keys(path: str, keys: Sequence[bytes]) -> None:
-    """Replaces the keys in a file, and keeps its comments, mode and owner."""
-    # Write through a symbolic link instead of replacing it.
-    target = Path(path).resolve()
-    facts = target.stat()
-    if not stat.S_ISREG(facts.st_mode):
-        raise OSError(errno.EINVAL, "it is not a regular file")
-    text = read_secret(path, "key file")
-    if keys_in(text, path) == tuple(keys):
-        return
-    if not facts.st_mode & stat.S_IWUSR:
-        raise PermissionError(errno.EACCES, f"its mode is {stat.S_IMODE(facts.st_mode):04o}")
-    data = _with_keys(text, keys).encode("utf-8", "surrogateescape")
-    try:
-        replace_file(target, [data], facts)
-    except OSError as error:
-        if error.errno not in IN_PLACE:
-            raise
-        with target.open("r+b") as file:
-            file.write(data)
-            file.truncate()
-            file.flush()
-            os.fsync(file.fileno())
-
-
-def _with_keys(text: str, keys: Sequence[bytes]) -> str:
-    """Replaces the keys in the text of a key file. Keeps comment lines, and the comments of the remaining keys."""
-    head: list[str] = []
-    tail: list[str] = []
-    present: dict[bytes, str] = {}
-    for line in text.splitlines():
-        if encoded := key_of(line):
-            present[parse_keys([encoded], "key file")[0]] = line
-        else:
-            (tail if present else head).append(line)
-    lines = [*head, *(present.get(key) or base64.b64encode(key).decode() for key in keys), *tail]
-    return "\n".join(lines) + "\n"

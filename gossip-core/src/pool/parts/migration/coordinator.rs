@@ -91,7 +91,8 @@ impl Coordinator {
                 continue;
             }
             let is_over = self.is_over(context);
-            if !is_over {
+            // No member gets a key that this node has not saved.
+            if !is_over && self.own_trouble.is_none() && !participant.waits_for_host() {
                 self.ask_peers(context);
             }
             return is_over || self.must_stop();
@@ -110,10 +111,10 @@ impl Coordinator {
         {
             match participant.take_step(context, &self.to, next, name.clone(), None) {
                 Ok(_) | Err(StepRefusal::Busy) => {}
-                Err(refusal) => self.own_trouble = Some(Trouble::Refused(refusal)),
+                Err(refusal) => self.on_own_refusal(refusal),
             }
         }
-        // The step may have been taken earlier, or the host may have only now changed the labels.
+        // The step may have been taken earlier, or the host may have only now done its part.
         let is_reported = self.reported.get(&step).is_some_and(|reported| reported.contains(&name));
         if reached(context, &self.to) >= Some(step) && !is_reported {
             self.report_progress(context, step, name, None);
@@ -122,8 +123,12 @@ impl Coordinator {
 
     pub(crate) fn on_relabelled(&mut self, changed: bool) {
         if !changed {
-            self.own_trouble = Some(Trouble::Refused(StepRefusal::Impossible));
+            self.on_own_refusal(StepRefusal::Impossible);
         }
+    }
+
+    pub(crate) fn on_own_refusal(&mut self, refusal: StepRefusal) {
+        self.own_trouble = Some(Trouble::Refused(refusal));
     }
 
     /// Sends requests to the members that are due, up to the limit.

@@ -13,16 +13,17 @@ use crate::base::limit::warn_limited;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::action::{Action, Notice};
-use crate::pool::api::error::CommandError;
 use crate::pool::api::labels::Labels;
 use crate::pool::api::migration::{Migrated, Migration, MigrationKind, RemoteMigration, Step, StepRefusal};
 use crate::pool::context::{Context, Purpose};
-use crate::wire::keyring::Key;
+use crate::wire::keyring::{Key, KeyChange};
 use crate::wire::limits::LABEL_MAX;
 use crate::wire::step::{self, StepAnswer, StepRequest, Token, Took};
 
 /// How long other migrations are refused after a step.
 const LEASE: Duration = Duration::from_secs(60);
+
+type StepResult = Result<(), StepRefusal>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Participant {
@@ -30,12 +31,15 @@ pub(crate) struct Participant {
     token: Option<Token>,
     /// The migration in progress, and when its latest step was.
     lease: Option<(Migration, Time)>,
-    /// A change of labels that the host has not answered yet.
-    relabelling: Option<Relabelling>,
+    pending: Option<PendingStep>,
+    pub(crate) host_saves_keys: bool,
+    /// The change of the pending step, until the host has taken it.
+    pub(crate) to_save: Option<KeyChange>,
 }
 
+/// A step that waits for the host to change the labels, or to save the keys.
 #[derive(Debug)]
-struct Relabelling {
+struct PendingStep {
     to: Migration,
     migrated: Migrated,
     /// The exchange that asked for it, if not this node itself.
@@ -87,6 +91,9 @@ impl Participant {
                 context.limiter, context.now(), reason: refusal.name(), "a step of a migration is refused",
                 hint: "check remote_migration, and the report of the node that runs the migration", %refusal
             );
+        } else if result == Err(StepRefusal::KeyFile) {
+            // The host has logged the cause.
+            context.stats.steps_refused += 1;
         }
         let token = *self.token.get_or_insert_with(|| context.nonces.next());
         let reached = to.and_then(|to| reached(context, to));
@@ -94,13 +101,13 @@ impl Participant {
         context.act(Action::Reply { id, answer: answer.encode().into() });
     }
 
-    pub(super) fn is_relabelling(&self) -> bool {
-        self.relabelling.is_some()
+    pub(super) fn waits_for_host(&self) -> bool {
+        self.pending.is_some()
     }
 
     /// Whether another migration blocks this one.
     pub(super) fn is_busy(&self, context: &Context, to: &Migration) -> bool {
-        self.relabelling.as_ref().is_some_and(|relabelling| relabelling.to != *to)
+        self.pending.as_ref().is_some_and(|pending| pending.to != *to)
             || self.lease.as_ref().is_some_and(|(other, at)| other != to && context.now().since(*at) < LEASE)
             || matches!(to, Migration::Label(label) if would_cut_off_members(context, label))
     }
@@ -110,7 +117,7 @@ impl Participant {
         self.lease = Some((to.clone(), now)).filter(|_| step < Step::Require);
     }
 
-    /// Takes a step, unless it is already taken. Returns false if the host has yet to change the labels.
+    /// Takes a step, unless it is already taken. Returns false if the step waits for the host.
     pub(super) fn take_step(
         &mut self,
         context: &mut Context,
@@ -120,43 +127,55 @@ impl Participant {
         asked: Option<ExchangeId>,
     ) -> Result<bool, StepRefusal> {
         let reached = reached(context, to);
-        if reached < Some(step) {
-            if Step::after(reached) != Some(step) {
-                return Err(StepRefusal::Order);
-            }
-            let migrated = Migrated { kind: to.kind(), step, by };
-            if let Migration::Label(label) = to {
-                if self.relabelling.is_some() {
-                    return Err(StepRefusal::Busy);
-                }
+        if reached >= Some(step) {
+            self.keep_lease(context.now(), to, step);
+            return Ok(true);
+        }
+        if Step::after(reached) != Some(step) {
+            return Err(StepRefusal::Order);
+        }
+        if self.pending.is_some() {
+            return Err(StepRefusal::Busy);
+        }
+        let migrated = Migrated { kind: to.kind(), step, by };
+        match (to, key_change(to, step)) {
+            (Migration::Label(label), _) => {
                 let held = Labels { own: context.layers.own().label.clone(), ..Labels::default() };
                 // The host must know of the change before others do.
                 context.act(Action::Relabel { labels: held.after(step, label.clone()) });
-                self.relabelling = Some(Relabelling { to: to.clone(), migrated, asked });
-                return Ok(false);
             }
-            rekey(context, to, step).map_err(|error| {
-                debug!(%error, "a migration step is impossible");
-                StepRefusal::Impossible
-            })?;
-            step_taken(context, migrated);
+            (_, Some(change)) if self.host_saves_keys => self.to_save = Some(change),
+            _ => return self.complete(context, to, migrated).map(|()| true),
         }
-        self.keep_lease(context.now(), to, step);
-        Ok(true)
+        self.pending = Some(PendingStep { to: to.clone(), migrated, asked });
+        Ok(false)
     }
 
     /// The host has changed the labels, or could not; true if this node itself asked for it.
     pub(crate) fn on_relabelled(&mut self, context: &mut Context, changed: bool) -> bool {
-        let Some(Relabelling { to, migrated, asked }) = self.relabelling.take() else { return false };
-        if changed {
-            self.keep_lease(context.now(), &to, migrated.step);
-            step_taken(context, migrated);
+        self.resume(context, changed.then_some(()).ok_or(StepRefusal::Impossible)).is_some()
+    }
+
+    /// The host has saved the keys, or could not. Returns the step's result if this node itself asked for it.
+    pub(crate) fn on_keys_saved(&mut self, context: &mut Context, is_saved: bool) -> Option<StepResult> {
+        self.resume(context, is_saved.then_some(()).ok_or(StepRefusal::KeyFile))
+    }
+
+    fn resume(&mut self, context: &mut Context, of_host: StepResult) -> Option<StepResult> {
+        let PendingStep { to, migrated, asked } = self.pending.take()?;
+        let result = of_host.and_then(|()| self.complete(context, &to, migrated));
+        let Some(id) = asked else { return Some(result) };
+        self.answer(context, id, Some(&to), result.map(|()| took(context)));
+        None
+    }
+
+    fn complete(&mut self, context: &mut Context, to: &Migration, migrated: Migrated) -> StepResult {
+        if to.key().is_some() {
+            rekey(context, to, migrated.step)?;
         }
-        if let Some(id) = asked {
-            let result = changed.then(|| took(context)).ok_or(StepRefusal::Impossible);
-            self.answer(context, id, Some(&to), result);
-        }
-        asked.is_none()
+        self.keep_lease(context.now(), to, migrated.step);
+        step_taken(context, migrated);
+        Ok(())
     }
 }
 
@@ -254,25 +273,33 @@ fn step_taken(context: &mut Context, migrated: Migrated) {
     context.notify(Notice::Migrated(migrated));
 }
 
-fn rekey(context: &mut Context, to: &Migration, step: Step) -> Result<(), CommandError> {
-    let Some(key) = to.key().cloned() else { return Ok(()) };
-    let encrypts = matches!(to, Migration::Encryption(_));
-    context.change_layers(|wire| {
-        match step {
-            Step::Accept => {
-                if encrypts && wire.keyring.is_empty() {
-                    wire.verify_incoming = false;
-                    wire.verify_outgoing = false;
-                }
-                wire.keyring.add(key);
+fn key_change(to: &Migration, step: Step) -> Option<KeyChange> {
+    let key = to.key()?.clone();
+    match step {
+        Step::Accept => Some(KeyChange::Add(key)),
+        Step::Speak => Some(KeyChange::Use(key)),
+        Step::Require => (to.kind() == MigrationKind::Key).then_some(KeyChange::Keep(key)),
+    }
+}
+
+fn rekey(context: &mut Context, to: &Migration, step: Step) -> StepResult {
+    let changed = context.change_layers(|wire| {
+        match (to.kind(), step) {
+            (MigrationKind::Encryption, Step::Accept) if wire.keyring.is_empty() => {
+                wire.verify_incoming = false;
+                wire.verify_outgoing = false;
             }
-            Step::Speak => {
-                wire.keyring.use_key(&key)?;
-                wire.verify_outgoing |= encrypts;
-            }
-            Step::Require if encrypts => wire.verify_incoming = true,
-            Step::Require => wire.keyring.keep(&key),
+            (MigrationKind::Encryption, Step::Speak) => wire.verify_outgoing = true,
+            (MigrationKind::Encryption, Step::Require) => wire.verify_incoming = true,
+            _ => {}
+        }
+        if let Some(change) = key_change(to, step) {
+            change.apply(&mut wire.keyring)?;
         }
         Ok(())
+    });
+    changed.map_err(|error| {
+        debug!(%error, "a migration step is impossible");
+        StepRefusal::Impossible
     })
 }

@@ -173,7 +173,7 @@ impl Coordinator {
             return None;
         }
         let now = context.now();
-        let settled = !drains(context) && !participant.is_relabelling();
+        let settled = !drains(context) && !participant.waits_for_host();
         let own_is_done = |step| reached(context, &self.to) >= Some(step) && settled;
         match self.stage {
             MigrationStage::Survey => Some(MigrationStage::Ask(Step::Accept)),

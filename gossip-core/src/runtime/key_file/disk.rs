@@ -1,0 +1,104 @@
+//! Reads and replaces a small secret file.
+
+use std::fs::{self, File, Metadata, Permissions};
+use std::io::{self, ErrorKind, Read, Write};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
+use std::path::{Path, PathBuf};
+
+use zeroize::Zeroizing;
+
+use crate::runtime::entropy;
+
+const SIZE_MAX: usize = 65_536;
+
+const PRIVATE: u32 = 0o600;
+const OWNER_WRITES: u32 = 0o200;
+
+/// The group may write, or other users have any access.
+const OPEN_MODES: u32 = 0o027;
+
+/// The content of a file, or `None` if it doesn't exist.
+pub(super) fn read(path: &Path) -> io::Result<Option<Zeroizing<Vec<u8>>>> {
+    let metadata = match fs::metadata(path) {
+        // A link without a target must not be replaced: its volume may be missing.
+        Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => return Ok(None),
+        metadata => metadata?,
+    };
+    // Opening a pipe would wait for a writer.
+    if !metadata.is_file() {
+        return Err(io::Error::other("it is not a regular file"));
+    }
+    // The buffer never grows, which would leave copies of the keys in memory.
+    let mut data = Zeroizing::new(Vec::with_capacity(SIZE_MAX + 1));
+    File::open(path)?.take(SIZE_MAX as u64 + 1).read_to_end(&mut data)?;
+    check_size(&data)?;
+    Ok(Some(data))
+}
+
+fn check_size(data: &[u8]) -> io::Result<()> {
+    if data.len() > SIZE_MAX {
+        return Err(io::Error::other(format!("the content is larger than {SIZE_MAX} bytes")));
+    }
+    Ok(())
+}
+
+/// Whether other users have access to a file that this process can write. The mode of a mounted secret is fixed.
+pub(super) fn is_needlessly_open(path: &Path) -> bool {
+    fs::metadata(path).is_ok_and(|metadata| metadata.mode() & OPEN_MODES != 0)
+        && File::options().write(true).open(path).is_ok()
+}
+
+/// The path without symbolic links, if the file exists.
+pub(super) fn real_path(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| path.to_owned())
+}
+
+/// Replaces or creates a file, and waits until it is on the disk.
+pub(super) fn write(path: &Path, data: &[u8]) -> io::Result<()> {
+    check_size(data)?;
+    let path = real_path(path);
+    let Ok(old) = fs::metadata(&path) else { return replace(&path, data, None) };
+    if old.mode() & OWNER_WRITES == 0 {
+        return Err(io::Error::other(format!("its mode is {:04o}", old.mode() & 0o7777)));
+    }
+    replace(&path, data, Some(&old)).or_else(|error| match error.kind() {
+        // The folder is read-only, or the file is a mount point.
+        ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem | ErrorKind::ResourceBusy => {
+            overwrite(&path, data, &old)
+        }
+        _ => Err(error),
+    })
+}
+
+fn replace(path: &Path, data: &[u8], old: Option<&Metadata>) -> io::Result<()> {
+    let temporary = path.with_file_name(format!(".gossip-keys-{:016x}", entropy::seed()?));
+    let file = File::options().write(true).create_new(true).mode(PRIVATE).open(&temporary)?;
+    fill(file, data, old).and_then(|()| fs::rename(&temporary, path)).inspect_err(|_| {
+        let _ = fs::remove_file(&temporary);
+    })?;
+    // Without this, a power failure can bring back the old file (fsync(2)). Not every file system supports it.
+    let _ = File::open(path.with_file_name(".")).and_then(|folder| folder.sync_all());
+    Ok(())
+}
+
+/// Writes a new file. It gets the owner of the `old` one, and its mode if that is private.
+fn fill(mut file: File, data: &[u8], old: Option<&Metadata>) -> io::Result<()> {
+    let mode = old.map(Metadata::mode).filter(|mode| mode & OPEN_MODES == 0).unwrap_or(PRIVATE);
+    let new = file.metadata()?;
+    if let Some(old) = old.filter(|old| (old.uid(), old.gid()) != (new.uid(), new.gid())) {
+        fchown(&file, Some(old.uid()), Some(old.gid()))?;
+    }
+    file.set_permissions(Permissions::from_mode(mode & 0o777))?;
+    file.write_all(data)?;
+    file.sync_all()
+}
+
+/// One write covers all of the old content, so the file is valid even if the process ends before it is shortened.
+fn overwrite(path: &Path, data: &[u8], old: &Metadata) -> io::Result<()> {
+    let mut file = File::options().write(true).open(path)?;
+    let mut padded = Zeroizing::new(vec![b'\n'; (old.len() as usize).clamp(data.len(), SIZE_MAX)]);
+    padded[..data.len()].copy_from_slice(data);
+    file.write_all(&padded)?;
+    file.set_len(data.len() as u64)?;
+    file.sync_all()
+}

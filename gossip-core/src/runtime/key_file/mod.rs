@@ -1,0 +1,148 @@
+//! The file in which a pool keeps its keys (the setting `key_file`).
+//!
+//! A change is applied to the keys that the file has at that moment. So several pools and processes can share a file,
+//! and a read-only file blocks only the changes that it doesn't show yet.
+//!
+//! `open` and `save` wait for the disk, so the network threads must not call them.
+
+mod disk;
+mod format;
+
+use std::io;
+use std::path::{self, Path, PathBuf};
+use std::sync::{Arc, Mutex, Weak};
+
+use tracing::warn;
+
+use self::format::KeyText;
+use crate::base::config_error::ConfigError;
+use crate::base::ids::PoolId;
+use crate::base::lock::lock;
+use crate::wire::keyring::Keyring;
+
+/// The key files of a node's pools. The lock is held during a save, because two of them may be the same file.
+pub(crate) type KeyFiles = Mutex<Vec<Weak<KeyFile>>>;
+
+/// The key file of one pool.
+pub(crate) struct KeyFile {
+    pool: PoolId,
+    /// Absolute, because the program may change its working directory.
+    path: PathBuf,
+    /// Other users had access to it when it was opened.
+    is_open: bool,
+    /// The pool's keys, which other pools must leave in the file.
+    in_use: Mutex<Keyring>,
+    of_node: Arc<KeyFiles>,
+}
+
+impl KeyFile {
+    /// Reads the file. If it doesn't exist, it is created with the `initial` keys.
+    pub(crate) fn open(
+        of_node: &Arc<KeyFiles>,
+        pool: PoolId,
+        path: &str,
+        initial: &Keyring,
+    ) -> Result<Arc<Self>, ConfigError> {
+        let path = path::absolute(path).unwrap_or_else(|_| path.into());
+        let keyring = match read(&path)? {
+            Some(text) => text.keyring(),
+            None if initial.is_empty() => {
+                return Err(problem(&path, "does not exist; create it, or give the pool a key to put in it"));
+            }
+            None => {
+                write(&path, &KeyText::default(), initial)?;
+                initial.clone()
+            }
+        };
+        let is_open = disk::is_needlessly_open(&path);
+        let file =
+            Arc::new(Self { pool, path, is_open, in_use: Mutex::new(keyring), of_node: Arc::clone(of_node) });
+        let mut files = lock(of_node);
+        files.retain(|file| file.strong_count() > 0);
+        files.push(Arc::downgrade(&file));
+        Ok(file)
+    }
+
+    pub(crate) fn warn_if_open(&self) {
+        if self.is_open {
+            warn!(path = %self.path.display(), hint = "run chmod 600 on it", "other users have access to the key file");
+        }
+    }
+
+    pub(crate) fn keyring(&self) -> Keyring {
+        lock(&self.in_use).clone()
+    }
+
+    /// Saves the change of the pool's keys from `before` to `after`.
+    pub(crate) fn save(&self, before: &Keyring, after: &Keyring) -> Result<(), ConfigError> {
+        let files = lock(&self.of_node);
+        let path = disk::real_path(&self.path);
+        let shares = |other: &Arc<Self>| other.pool != self.pool && disk::real_path(&other.path) == path;
+        let others = files.iter().filter_map(Weak::upgrade).filter(shares);
+        let others: Vec<_> = others.map(|other| other.keyring()).collect();
+        let text = read(&self.path)?.unwrap_or_default();
+        let stored = text.keyring();
+        let changed = with_change(if stored.is_empty() { before } else { &stored }, before, after, &others);
+        if changed != stored {
+            write(&self.path, &text, &changed)?;
+        }
+        *lock(&self.in_use) = after.clone();
+        drop(files);
+        if changed.primary().is_some_and(|key| before.contains(key) && !after.contains(key)) {
+            warn!(
+                path = %self.path.display(),
+                hint = "rotate that pool to the same key, or give it its own file; until then this pool cannot rejoin after a restart",
+                "the key file also serves a pool that has a different key"
+            );
+        }
+        Ok(())
+    }
+
+    /// The error for a change that can't be saved.
+    pub(crate) fn unwritable(&self, error: &io::Error) -> ConfigError {
+        unwritable(&self.path, error)
+    }
+}
+
+/// Makes the same change in the `stored` keys, as far as the `others` that share the file can still start with it.
+fn with_change(stored: &Keyring, before: &Keyring, after: &Keyring, others: &[Keyring]) -> Keyring {
+    let mut changed = stored.clone();
+    let is_removed = |key| before.contains(key) && !after.contains(key);
+    for key in after.keys().iter().filter(|key| !before.contains(key)) {
+        changed.add(key.clone());
+    }
+    if let Some(primary) = after.primary()
+        && (before.primary() != Some(primary) || stored.primary().is_some_and(is_removed))
+    {
+        changed.add(primary.clone());
+        if others.iter().all(|other| other.contains(primary)) {
+            // This can't fail: the key was just added.
+            let _ = changed.use_key(primary);
+        }
+    }
+    for key in stored.keys() {
+        if is_removed(key) && !others.iter().any(|other| other.contains(key)) {
+            // The first key stays if no other key suits all pools.
+            let _ = changed.remove(key);
+        }
+    }
+    changed
+}
+
+fn read(path: &Path) -> Result<Option<KeyText>, ConfigError> {
+    let data = disk::read(path).map_err(|error| problem(path, &format!("cannot be read: {error}")))?;
+    let text = data.map(|data| KeyText::parse(&data)).transpose();
+    text.map_err(|flaw| problem(path, &format!("is invalid: {flaw}")))
+}
+
+fn write(path: &Path, text: &KeyText, keyring: &Keyring) -> Result<(), ConfigError> {
+    disk::write(path, &text.with_keys(keyring)).map_err(|error| unwritable(path, &error))
+}
+
+fn unwritable(path: &Path, error: &io::Error) -> ConfigError {
+    problem(path, &format!("cannot be written: {error}; make it writable, or change the keys in it first"))
+}
+
+fn problem(path: &Path, what: &str) -> ConfigError {
+    ConfigError::new("key_file", format!("{path:?}"), format!("which {what}"))
+}
