@@ -155,6 +155,28 @@ def test_clients_that_keep_coming_can_write_until_they_are_refused(start: Start)
     assert broken <= 1 and set(service.pool.map) == written
 
 
+@pytest.mark.parametrize("server", ["uvicorn", "gunicorn gthread"])
+def test_probes_do_not_close_the_port(start: Start, server: str) -> None:
+    service = start(server)
+    (service.folder / "hold").touch()
+    assert service.get("/") == 200
+    service.process.terminate()
+
+    def probe_until_it_leaves() -> bool:
+        for path, user_agent in (("/readyz", "curl/8"), ("/status", "kube-probe/1.33")):
+            with suppress(ConnectionError), closing(service.connect()) as probe:
+                probe.request("GET", path, headers={"User-Agent": user_agent})
+                probe.getresponse().close()
+        threading.Event().wait(0.1)
+        return (service.folder / "leaving").exists()
+
+    eventually(probe_until_it_leaves)
+    service.receives_messages()
+
+    (service.folder / "hold").unlink()
+    service.has_left()
+
+
 def test_a_node_on_inherited_sockets_leaves_new_clients_to_its_successor() -> None:
     need("uvicorn")
     from gossip.contrib.uvicorn import serve
@@ -237,9 +259,9 @@ def test_gunicorn_refuses_other_workers(node: gossip.Gossip, monkeypatch: pytest
         gunicorn.run(wsgi, listener, worker_class=kind)
 
 
-@pytest.mark.parametrize(("limit", "closes_after"), [(None, 10), (8, 4)])
+@pytest.mark.parametrize(("limit", "longest", "closes_after"), [(None, 0, 10), (20, 0, 18), (20, 3, 12), (8, 5, 4)])
 def test_a_long_request_does_not_keep_the_port_open_for_new_clients(
-    monkeypatch: pytest.MonkeyPatch, limit: float | None, closes_after: float
+    monkeypatch: pytest.MonkeyPatch, limit: float | None, longest: float, closes_after: float
 ) -> None:
     from gossip.contrib import _wind_down
 
@@ -249,6 +271,6 @@ def test_a_long_request_does_not_keep_the_port_open_for_new_clients(
         wind_down = _wind_down.WindDown(listener, limit)
 
         now += closes_after - 0.1
-        assert not wind_down.is_over(oldest=90, latest=now)
+        assert not wind_down.is_over(oldest=90, latest=now, longest=longest)
         now += 0.2
-        assert wind_down.is_over(oldest=90, latest=now)
+        assert wind_down.is_over(oldest=90, latest=now, longest=longest)

@@ -22,7 +22,7 @@ from gunicorn.workers.sync import SyncWorker
 from .._listener import Listener, check_plain
 from .._share import SharedListener
 from .._wait import monotonic
-from ._wind_down import Requests, WindDown
+from ._wind_down import Requests, WindDown, is_probe
 
 __all__ = ["run"]
 
@@ -51,7 +51,7 @@ class _WorkerRequests:
     def __init__(self) -> None:
         self._requests = Requests()
         self._lock = Lock()
-        self.times = memoryview(mmap.mmap(-1, 16)).cast("d")
+        self.times = memoryview(mmap.mmap(-1, 24)).cast("d")
         self.is_stopping = mmap.mmap(-1, 1)
         self._publish()
 
@@ -60,6 +60,8 @@ class _WorkerRequests:
         if self.is_stopping[0]:
             # The client then asks its load balancer for another server.
             request.must_close = True
+        if is_probe(request.path, dict(request.headers).get("USER-AGENT", "")):
+            return
         with self._lock:
             self._requests.begin(id(request))
             self._publish()
@@ -71,7 +73,11 @@ class _WorkerRequests:
             self._publish()
 
     def _publish(self) -> None:
-        self.times[0], self.times[1] = self._requests.oldest, self._requests.latest
+        self.times[0], self.times[1], self.times[2] = (
+            self._requests.oldest,
+            self._requests.latest,
+            self._requests.longest,
+        )
 
 
 def _record_requests(cfg: Any) -> None:
@@ -148,8 +154,10 @@ class _Arbiter(Arbiter):  # type: ignore[misc,unused-ignore]
                 worker.gossip_requests.is_stopping[0] = True
                 times.append(worker.gossip_requests.times)
             oldest = min((each[0] for each in times), default=inf)
-            latest = max((each[1] for each in times), default=-inf) if self._shared._is_empty() else monotonic()
-            if self._passed_on.is_set() or self._wind_down.is_over(oldest, latest):
+            latest = max((each[1] for each in times), default=-inf)
+            longest = max((each[2] for each in times), default=0.0)
+            has_queued = not self._shared._is_empty()
+            if self._passed_on.is_set() or self._wind_down.is_over(oldest, latest, longest, has_queued=has_queued):
                 raise StopIteration
         super().manage_workers()
 

@@ -17,7 +17,7 @@ from ..aio import AnyListener, Listener, Server, create_server
 from ..aio._queues import socket_without_tls
 from ..aio._shield import shielded
 from ._sigterm import exit_on_sigterm, wind_down
-from ._wind_down import Requests, WindDown
+from ._wind_down import Requests, WindDown, is_probe
 
 __all__ = ["serve"]
 
@@ -78,7 +78,7 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
             return True
         if self._wind_down is None:
             self._wind_down = WindDown(listener, self.config.timeout_graceful_shutdown)
-        return self._wind_down.is_over(self._requests.oldest, self._requests.latest)
+        return self._wind_down.is_over(self._requests.oldest, self._requests.latest, self._requests.longest)
 
     def drain(self) -> None:
         """Accepts no more connections. The server ends when it has served the accepted ones."""
@@ -141,7 +141,10 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
         async def counted(scope: Any, receive: Any, send: Any) -> Any:
             if scope["type"] != "http":
                 return await application(scope, receive, send)
-            self._requests.begin(request := object())
+            request = object()
+            user_agent = next((value for name, value in scope["headers"] if name == b"user-agent"), b"")
+            if not is_probe(scope["path"], user_agent.decode("latin-1")):
+                self._requests.begin(request)
             try:
                 return await application(scope, receive, send if self._wind_down is None else _last(send))
             finally:
