@@ -28,8 +28,7 @@ pub(super) struct Bound {
 
 impl Bound {
     /// Port 0 chooses a port that is free on all addresses. IPv6 sockets are IPv6-only, so that `0.0.0.0` and `::` can
-    /// both be bound. That pair is the default, so it must also work where only its first half can be bound. A mapped
-    /// IPv4 address is bound as IPv4.
+    /// both be bound. A mapped IPv4 address is bound as IPv4.
     pub(super) fn bind(addrs: &[SocketAddr]) -> Result<Self, NetError> {
         let port = addrs.first().ok_or(NetError::BindNothing)?.port();
         if let Some(other) = addrs.iter().find(|addr| addr.port() != port) {
@@ -41,9 +40,6 @@ impl Bound {
             match Self::try_bind(addrs) {
                 Err(NetError::Bind { reason, .. })
                     if reason.kind() == io::ErrorKind::AddrInUse && (tries > 0 || await_parent()) => {}
-                Err(NetError::Bind { addr, .. }) if addr.is_ipv6() && are_both_wildcards(addrs) => {
-                    return Self::bind(&addrs[..1]);
-                }
                 done => return done,
             }
         }
@@ -98,11 +94,6 @@ impl Bound {
     pub(super) fn recv_buffer(&self) -> usize {
         self.udp.iter().map(granted).min().unwrap_or_default()
     }
-}
-
-fn are_both_wildcards(addrs: &[SocketAddr]) -> bool {
-    matches!(addrs, [SocketAddr::V4(_), SocketAddr::V6(_)])
-        && addrs.iter().all(|addr| addr.ip().is_unspecified())
 }
 
 fn granted(udp: &Own<UdpSocket>) -> usize {

@@ -328,6 +328,12 @@ impl Port {
         Some(self.port_routes.table().pools.get(&id)?.counters.snapshot())
     }
 
+    /// Whether the program has a listener or the packet receiver.
+    pub(crate) fn serves_program(&self) -> bool {
+        let table = self.port_routes.table();
+        !table.listeners.is_empty() || table.packets.is_some()
+    }
+
     /// The counters of each listener, sorted by name.
     pub fn listener_stats(&self) -> Vec<(ListenerName, QueueStats)> {
         let table = self.port_routes.table();

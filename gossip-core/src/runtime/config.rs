@@ -12,8 +12,12 @@ pub struct Config {
     /// The node's name, which must be unique in each pool. Default: the host name.
     pub name: String,
     /// Addresses to listen on, all with the same port. `::` means all IPv6 interfaces only; add `0.0.0.0` for IPv4.
-    /// Default: `0.0.0.0` and `::`. In this list, `::` is left out if it can't be bound, as on a host without IPv6.
+    /// Default: `0.0.0.0` and `::`. See also `bind_addr_is_explicit`.
     pub bind_addr: Vec<IpAddr>,
+    /// Set this if you want `0.0.0.0` and `::` on purpose; it has no effect on other lists. Setting `bind_addr` from text
+    /// sets it too. Without it, IPv6 is only an addition: the node leaves `::` out if that can't be bound, prefers to
+    /// advertise IPv4, and warns if its listeners have a public IPv6 address.
+    pub bind_addr_is_explicit: bool,
     /// The TCP and UDP port; 0 chooses a free one. Default: 7946.
     pub bind_port: u16,
     /// The address to advertise. `None` means the bound address. If that is a wildcard, it means the local address that
@@ -45,6 +49,7 @@ impl Default for Config {
         Self {
             name: String::new(),
             bind_addr: vec![Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()],
+            bind_addr_is_explicit: false,
             bind_port: 7946,
             advertise_addr: None,
             advertise_port: 0,
@@ -65,6 +70,10 @@ impl Config {
         let mut problems = Problems::default();
         settings::check(KEYS, self, &mut problems);
         problems.into_result()
+    }
+
+    pub(crate) fn has_default_bind_addr(&self) -> bool {
+        !self.bind_addr_is_explicit && self.bind_addr == Self::default().bind_addr
     }
 }
 
@@ -97,7 +106,11 @@ pub const KEYS: &[Key<Config>] = &[
         range: Range::Words("IP addresses, separated by commas"),
         about: "addresses to listen on, all with the same port. The default leaves out IPv6 if it is not available",
         get: |config| write_list(&config.bind_addr),
-        set: |config, text| parse_list(text, parse_ip).map(|addrs| config.bind_addr = addrs),
+        set: |config, text| {
+            config.bind_addr = parse_list(text, parse_ip)?;
+            config.bind_addr_is_explicit = config.bind_addr == Config::default().bind_addr;
+            Ok(())
+        },
         check: |config| match config.bind_addr.is_empty() {
             true => Err("must name at least one address".to_owned()),
             false => Ok(()),

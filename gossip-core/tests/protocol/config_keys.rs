@@ -22,7 +22,9 @@ fn names<C>(keys: &[Key<C>]) -> BTreeSet<String> {
 
 #[test]
 fn every_field_has_a_key_but_those_without_a_text_form() {
-    assert_eq!(fields(&Config::default()), names(NODE_KEYS));
+    let mut of_node = fields(&Config::default());
+    assert!(of_node.remove("bind_addr_is_explicit"));
+    assert_eq!(of_node, names(NODE_KEYS));
 
     let mut of_pool = fields(&PoolConfig::default());
     for without_text in ["id", "keyring"] {
@@ -46,7 +48,11 @@ fn every_preset_survives_as_text() {
         config.clone().check().unwrap();
         survives_as_text(POOL_KEYS, &config, &PoolConfig::lan(0));
     }
-    survives_as_text(NODE_KEYS, &Config { bind_port: 1, ..Config::default() }, &Config::default());
+    survives_as_text(
+        NODE_KEYS,
+        &Config { bind_port: 1, bind_addr_is_explicit: true, ..Config::default() },
+        &Config::default(),
+    );
 }
 
 /// Values just inside and just outside of a key's range.

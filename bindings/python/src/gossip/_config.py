@@ -80,8 +80,14 @@ class Unset(int):
     """A default value, as opposed to the same number set by the program."""
 
 
+class _DefaultAddresses(tuple[str, ...]):
+    """The default of `bind_addr`, as opposed to the same addresses set by the program."""
+
+    __slots__ = ()
+
+
 _EVERY_INTERFACE = tuple(["0.0.0.0"])  # noqa: C409
-"""The default of `bind_addr`, which adds IPv6. It is known by its identity: a program's `0.0.0.0` means only IPv4."""
+"""Stands for the default in the signature of `Config`, which must stay as it was released. Known by its identity."""
 
 CONFIG_KEYS = [Key(*row) for row in _core.config_keys()]
 POOL_KEYS = [Key(*row) for row in _core.pool_keys("lan")]
@@ -109,7 +115,7 @@ def _normalize(config: Any, keys: list[Key], problems: list[Problem]) -> list[tu
         if key.kind == "duration":
             duration: Seconds = value
             object.__setattr__(config, key.name, seconds(duration))
-        elif key.kind == "list":
+        elif key.kind == "list" and not isinstance(value, _DefaultAddresses):
             value = tuple(joined(item) if isinstance(item, tuple) else item for item in value)
             object.__setattr__(config, key.name, value)
     return texts
@@ -138,9 +144,11 @@ def _refuse(problems: list[Problem], check: Callable[[], object]) -> None:
 class Config:
     """The settings of a node. Durations are seconds or `timedelta`, with a resolution of 1 ms.
 
-    An invalid value raises `ConfigError`, which names the field.
+    An invalid value raises `ConfigError`, which names the field. The default of `bind_addr` includes IPv6.
 
     >>> import gossip
+    >>> gossip.Config().bind_addr
+    ('0.0.0.0', '::')
     >>> gossip.Config(threads=0)
     Traceback (most recent call last):
     ...
@@ -152,7 +160,8 @@ class Config:
     bind_addr: str | Sequence[str] = _EVERY_INTERFACE
     """IP addresses to listen on, all with the same port.
 
-    If you don't set it, it is `("0.0.0.0", "::")`: every interface, with IPv6 if that is available.
+    If you don't set it, it is `("0.0.0.0", "::")`: every interface, with IPv6 if that is available. Listeners and
+    `packets` then give the address of every peer as a pair.
     """
     bind_port: int = 7946
     """The TCP and UDP port. 0 chooses one that is free for both."""
@@ -182,7 +191,7 @@ class Config:
 
     def __post_init__(self) -> None:
         if self.bind_addr is _EVERY_INTERFACE:
-            object.__setattr__(self, "bind_addr", ("0.0.0.0", "::"))
+            object.__setattr__(self, "bind_addr", _DefaultAddresses(("0.0.0.0", "::")))
         problems: list[Problem] = []
         values = _normalize(self, CONFIG_KEYS, problems)
         try:
@@ -198,7 +207,11 @@ class Config:
         return replace(self, **changes)
 
     def _values(self) -> list[tuple[str, str]]:
-        return _normalize(self, CONFIG_KEYS, [])
+        values = _normalize(self, CONFIG_KEYS, [])
+        return [(name, text) for name, text in values if name != "bind_addr" or not self._has_default_bind_addr()]
+
+    def _has_default_bind_addr(self) -> bool:
+        return isinstance(self.bind_addr, _DefaultAddresses)
 
 
 @final
@@ -300,7 +313,7 @@ class PoolConfig:
     require_node_names: bool = False
     """Refuse to talk to addresses without a node name."""
     dns_config_path: str = ""
-    """A file like `resolv.conf`, whose name servers resolve seeds over TCP. The default is the system's resolver."""
+    """A file like `resolv.conf`, whose name servers resolve seeds. The default is the system's resolver."""
     cidrs_allowed: str | Sequence[str] = ()
     """Networks that members' addresses must lie in; empty allows all."""
     max_members: int = 65536

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any, NoReturn, final
 
 from . import _core
 from ._lazy import LazyModule
-from ._proxy import Proxies
+from ._proxy import ProxiedSocket, Proxies
 from ._share import Channel, SharedListener
 from ._socket import NO_DESCRIPTOR, QueueSocket, calling_package
-from ._types import HostPort
+from ._types import HostPort, host_port
 from ._wait import deadline_of, seconds_until
 
 if TYPE_CHECKING:
@@ -123,6 +123,9 @@ class Listener(QueueSocket[tuple[int, Any]]):
         # As the standard library's accept does.
         if socket.getdefaulttimeout() is None and timeout:
             connection.setblocking(True)
+        if self._gives_pairs and family == socket.AF_INET6:
+            address = host_port(address)
+            connection = ProxiedSocket(connection, address)
         return connection, address
 
     def wrap_tls(self, context: "ssl.SSLContext") -> "TLSListener":

@@ -276,6 +276,8 @@ class Gossip(BaseNode, EventSource):
         return listener
 
     def _track(self, opened: S) -> S:
+        # Programs that haven't asked for IPv6 expect addresses with two values.
+        opened._gives_pairs = self._config._has_default_bind_addr() and not self._is_inherited
         self._sockets.add(opened)
         return opened
 

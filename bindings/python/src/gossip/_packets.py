@@ -66,7 +66,7 @@ class Packets(QueueSocket[tuple[bytes, Any]]):
     def recvfrom(self, bufsize: int = 65535, flags: int = 0, /) -> tuple[bytes, Any]:
         """Like `recv`, but also returns the sender's address."""
         data, address = self._next(0 if flags & socket.MSG_DONTWAIT else self.gettimeout())
-        return data[:bufsize], address
+        return data[:bufsize], host_port(address) if self._gives_pairs else address
 
     def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
         """Like `recv`, but writes into a buffer, and returns the number of bytes."""

@@ -29,7 +29,7 @@ _ADDRESS_SIZES = {0x11: 4, 0x21: 16}
 
 
 class ProxiedSocket(socket.socket):
-    """A connection from a load balancer. It names the client as its peer, because many servers ask the socket."""
+    """A connection whose peer is the address that `accept` has returned, because many servers ask the socket."""
 
     def __init__(self, connection: socket.socket, client: HostPort) -> None:
         timeout = connection.gettimeout()

@@ -98,6 +98,7 @@ class QueueSocket(WatchedSocket, Generic[T]):
         super().__init__(source.readiness_fd())
         self._source: Source[T] | ClosedSource = source
         self._address = address
+        self._gives_pairs = False
         self._kind = kind
         # Whether another library's server has made it non-blocking, and so watches it and will close it.
         self._is_served = False

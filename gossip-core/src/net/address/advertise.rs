@@ -1,4 +1,4 @@
-//! Chooses the advertised address (Go: `go-sockaddr`).
+//! The addresses of this host, and which of them a node advertises at its start (Go: `go-sockaddr`).
 
 use std::fs::{self, DirEntry};
 use std::io;
@@ -17,8 +17,15 @@ use crate::net::error::NetError;
 const OUTSIDE: [IpAddr; 2] =
     [IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), IpAddr::V6(Ipv6Addr::new(0x2001, 0xDB8, 0, 0, 0, 0, 0, 1))];
 
-/// The most peers whose routes are looked up.
-const ROUTES_MAX: usize = 64;
+/// What counts first among the addresses of a host.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Preference {
+    /// IPv4, because members may listen only on that.
+    #[default]
+    Ipv4,
+    /// A private address of either family.
+    Private,
+}
 
 /// `addr` and `port` default to the first bound address; a wildcard is replaced by an address of this host. IPv4 always
 /// has its 4-byte form, because peers compare addresses byte by byte.
@@ -26,6 +33,7 @@ pub fn advertise_addr(
     addr: Option<IpAddr>,
     port: Option<u16>,
     bound: &[SocketAddr],
+    preference: Preference,
 ) -> Result<NodeAddr, NetError> {
     let first = *bound.first().ok_or(NetError::BindNothing)?;
     let ip = match addr.map(|ip| ip.to_canonical()) {
@@ -38,46 +46,18 @@ pub fn advertise_addr(
             )));
         }
         Some(ip) => ip,
-        None if first.ip().is_unspecified() => own_addr(bound)?,
+        None if first.ip().is_unspecified() => own_addrs(bound, preference)?[0].ip,
         None => first.ip().to_canonical(),
     };
     Ok(SocketAddr::new(ip, port.unwrap_or_else(|| first.port())).into())
 }
 
-/// The source address of the routes to `peers`: `advertised` if any route uses it, otherwise the first reachable one
-/// that the port listens on. Local peers are ignored.
-pub fn addr_towards(
-    peers: impl IntoIterator<Item = SocketAddr>,
-    bound: &[SocketAddr],
-    advertised: Option<IpAddr>,
-) -> Option<IpAddr> {
-    let mut first = None;
-    for peer in peers.into_iter().take(ROUTES_MAX).filter(|peer| !is_here(peer.ip())) {
-        match source_towards(peer).map(stable).filter(|ip| is_reachable(*ip) && is_covered(*ip, bound)) {
-            Some(ip) if advertised == Some(ip) => return advertised,
-            source => first = first.or(source),
-        }
-    }
-    first
-}
-
-/// Like [`addr_towards`]. If all seeds are local, other nodes expect this one at the first seed's address.
-pub fn addr_for_seeds(
-    seeds: impl Iterator<Item = SocketAddr> + Clone,
-    bound: &[SocketAddr],
-    advertised: Option<IpAddr>,
-) -> Option<IpAddr> {
-    let own = |ip: &IpAddr| is_reachable(*ip) && is_covered(*ip, bound) && is_here(*ip);
-    addr_towards(seeds.clone(), bound, advertised)
-        .or_else(|| seeds.take(ROUTES_MAX).map(|seed| seed.ip()).find(own))
-}
-
-/// Whether `ip` belongs to an interface that only containers or virtual machines of this host reach.
-pub fn is_for_guests(ip: IpAddr) -> bool {
-    let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
-    candidates(&interfaces, &default_sources())
-        .iter()
-        .any(|candidate| candidate.ip == ip && candidate.is_for_guests)
+/// An address of this host on which the port listens.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct HostAddr {
+    pub(crate) ip: IpAddr,
+    /// Only local containers or virtual machines can reach it.
+    pub(crate) is_for_guests: bool,
 }
 
 /// Where Linux describes interfaces.
@@ -93,15 +73,17 @@ struct Candidate {
     is_for_guests: bool,
 }
 
-fn own_addr(bound: &[SocketAddr]) -> Result<IpAddr, NetError> {
-    own_addr_among(if_addrs::get_if_addrs(), default_sources(), bound).map(stable)
+/// The usable addresses of this host, best first. There is at least one.
+pub(crate) fn own_addrs(bound: &[SocketAddr], preference: Preference) -> Result<Vec<HostAddr>, NetError> {
+    own_addrs_among(if_addrs::get_if_addrs(), default_sources(), bound, preference)
 }
 
-fn own_addr_among(
+fn own_addrs_among(
     listed: io::Result<Vec<Interface>>,
     outward: [Option<IpAddr>; 2],
     bound: &[SocketAddr],
-) -> Result<IpAddr, NetError> {
+    preference: Preference,
+) -> Result<Vec<HostAddr>, NetError> {
     let (interfaces, failure) = match listed {
         Ok(interfaces) => (interfaces, None),
         Err(error) => (Vec::new(), Some(error)),
@@ -113,7 +95,8 @@ fn own_addr_among(
             candidates.push(Candidate { ip, prefix_len: 0, has_default_route: true, is_for_guests: false });
         }
     }
-    choose(&candidates, bound).ok_or_else(|| cause(&candidates, bound, failure))
+    let usable = in_order(&candidates, bound, preference);
+    if usable.is_empty() { Err(cause(&candidates, bound, failure)) } else { Ok(usable) }
 }
 
 /// The source addresses of the default routes, by family.
@@ -130,7 +113,11 @@ fn candidates(interfaces: &[Interface], outward: &[Option<IpAddr>]) -> Vec<Candi
         let is_for_guests = !has_default_route && is_guest_bridge(&interface.name);
         Candidate { ip: interface.ip(), prefix_len, has_default_route, is_for_guests }
     };
-    interfaces.iter().filter(|interface| interface.is_oper_up()).map(candidate).collect()
+    interfaces
+        .iter()
+        .filter(|interface| interface.is_oper_up() && is_reachable(interface.ip()))
+        .map(candidate)
+        .collect()
 }
 
 /// Whether the interface `name` is a bridge for local containers or virtual machines. Either its name is one that
@@ -159,19 +146,23 @@ fn is_guest_bridge(name: &str) -> bool {
         || ports.is_ok_and(|mut ports| !ports.any(leads_out))
 }
 
-/// The best of `candidates` that a wildcard among `bound` covers: IPv4 before IPv6, because members may
-/// listen only on IPv4, private before public, on the default route's interface first, the larger network first, then
-/// in the host's order.
-/// Addresses that only guests of this host can reach come last.
-fn choose(candidates: &[Candidate], bound: &[SocketAddr]) -> Option<IpAddr> {
-    candidates
-        .iter()
-        .filter(|candidate| is_covered(candidate.ip, bound) && is_reachable(candidate.ip))
-        .min_by_key(|candidate| {
-            let Candidate { ip, prefix_len, has_default_route, is_for_guests } = candidate;
-            (*is_for_guests, ip.is_ipv6(), !is_private(*ip), !has_default_route, *prefix_len)
-        })
-        .map(|candidate| candidate.ip)
+/// The usable `candidates`: by `preference`, then private before public, on the default route's interface first, IPv4
+/// first, the larger network first. Addresses that only guests of this host can reach come last.
+fn in_order(candidates: &[Candidate], bound: &[SocketAddr], preference: Preference) -> Vec<HostAddr> {
+    let mut usable: Vec<_> = candidates.iter().filter(|candidate| is_usable(candidate.ip, bound)).collect();
+    usable.sort_by_key(|&&Candidate { ip, prefix_len, has_default_route, is_for_guests }| {
+        let is_fallback = preference == Preference::Ipv4 && ip.is_ipv6();
+        (is_for_guests, is_fallback, !is_private(ip), !has_default_route, ip.is_ipv6(), prefix_len)
+    });
+    usable
+        .into_iter()
+        .map(|addr| HostAddr { ip: stable(addr.ip), is_for_guests: addr.is_for_guests })
+        .collect()
+}
+
+/// Whether other hosts may reach the port at `ip`, if this host has it.
+pub(super) fn is_usable(ip: IpAddr, bound: &[SocketAddr]) -> bool {
+    is_covered(ip, bound) && is_reachable(ip)
 }
 
 /// Explains why no candidate can be advertised.
@@ -281,6 +272,10 @@ mod tests {
         addrs.iter().map(|addr| addr.parse().unwrap()).collect()
     }
 
+    fn choose(candidates: &[Candidate], bound: &[SocketAddr]) -> Option<IpAddr> {
+        in_order(candidates, bound, Preference::Ipv4).first().map(|addr| addr.ip)
+    }
+
     fn candidate(text: &str, has_default_route: bool) -> Candidate {
         let net: IpNet = text.parse().unwrap();
         Candidate { ip: net.addr(), prefix_len: net.prefix_len(), has_default_route, is_for_guests: false }
@@ -289,7 +284,7 @@ mod tests {
     #[test]
     fn the_given_or_bound_address_is_advertised_but_never_a_wildcard() {
         let advertised = |ip: Option<&str>, port, addrs: &[&str]| {
-            advertise_addr(ip.map(|ip| ip.parse().unwrap()), port, &bound(addrs))
+            advertise_addr(ip.map(|ip| ip.parse().unwrap()), port, &bound(addrs), Preference::Ipv4)
         };
         let addr = |text: &str| NodeAddr::from(text.parse::<SocketAddr>().unwrap());
 
@@ -359,8 +354,9 @@ mod tests {
         let error = cause(&only_v6, &bound(&[ANY]), None).to_string();
 
         assert!(error.contains("2600::1") && error.contains("add :: to bind_addr"), "{error}");
-        let error =
-            advertise_addr(Some([127, 0, 0, 1].into()), None, &bound(&[ANY_V6])).unwrap_err().to_string();
+        let error = advertise_addr(Some([127, 0, 0, 1].into()), None, &bound(&[ANY_V6]), Preference::Ipv4)
+            .unwrap_err()
+            .to_string();
         assert!(error.contains("add 0.0.0.0 to bind_addr"), "{error}");
     }
 
@@ -369,10 +365,12 @@ mod tests {
         let denied = || Err(io::ErrorKind::PermissionDenied.into());
         let routes = [Some([10, 0, 0, 5].into()), Some("fd00::5".parse().unwrap())];
 
-        let advertised = |bind: &str| own_addr_among(denied(), routes, &bound(&[bind])).unwrap();
+        let advertised =
+            |bind: &str| own_addrs_among(denied(), routes, &bound(&[bind]), Preference::Ipv4).unwrap()[0].ip;
 
         assert_eq!((advertised(ANY), advertised(ANY_V6)), (routes[0].unwrap(), routes[1].unwrap()));
-        let error = own_addr_among(denied(), [None; 2], &bound(&[ANY])).unwrap_err().to_string();
+        let error =
+            own_addrs_among(denied(), [None; 2], &bound(&[ANY]), Preference::Ipv4).unwrap_err().to_string();
         assert!(error.contains("cannot be listed (permission denied)"), "{error}");
     }
 

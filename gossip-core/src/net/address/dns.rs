@@ -1,91 +1,95 @@
-//! Looks up names over TCP, with the servers of a `resolv.conf` file.
+//! Looks up names with the servers and the search list of a `resolv.conf` file.
 //!
-//! This is used if a pool names such a file (memberlist: `DNSConfigPath`), and the system's resolver otherwise. It uses
-//! TCP because the addresses of a large service don't fit into a datagram. Go asks for type ANY, which many servers
-//! refuse (RFC 8482). This module asks for A and AAAA, and follows the file's search list and CNAME records.
+//! For addresses, this is used only if a pool names such a file (memberlist: `DNSConfigPath`). Its servers are asked
+//! over TCP first, because the addresses of a large service don't fit into a datagram. Go asks for type ANY, which many
+//! servers refuse (RFC 8482). This module asks for A and AAAA.
 
-use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
-use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
 
 use nix::net::if_::if_nametoindex;
 use resolv_conf::Config;
+use simple_dns::TYPE;
 use simple_dns::rdata::RData;
-use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinSet;
-use tokio::time::timeout;
 use tracing::debug;
 
-use crate::net::error::timed_out;
-use crate::net::tcp::dial::connect;
+use crate::net::address::name_server::{NameServer, parse};
+use crate::net::address::stagger::{
+    Attempt, BETTER_ANSWER, NO_HOST, SAME_ANSWER, absent, first_success, is_absent,
+};
 
 /// Programs filter by log target, so it does not follow the module path.
 const LOG: &str = "gossip_core::net::dns";
 
 const PORT: u16 = 53;
 
-/// The addresses of `host`. Empty if the name doesn't exist.
-pub(in crate::net) async fn lookup(path: &str, host: &str, limit: Duration) -> io::Result<Vec<IpAddr>> {
-    let ask = |server, names: Arc<[String]>, limit| async move { ask_names(server, &names, limit).await };
-    ask_servers(path, host, limit, ask).await
+const SYSTEM_FILE: &str = "/etc/resolv.conf";
+
+/// Seconds for which a query stays open: at least as long as `dig` tries, and at most as long as glibc can.
+const PATIENCE_MIN: u32 = 15;
+const PATIENCE_MAX: u32 = 150;
+
+/// The addresses of a name, as far as they have arrived.
+#[derive(Default)]
+pub(super) struct Addresses {
+    pub(super) found: Vec<SocketAddr>,
+    /// The query for the other family. Some old servers never respond for IPv6.
+    pub(super) pending: JoinSet<io::Result<Vec<SocketAddr>>>,
 }
 
-/// Calls `ask` with a server of the file, the names for `host`, and the timeout of one query. The next server is asked
-/// when one has failed, or hasn't responded within its share of `limit`.
-pub(in crate::net) async fn ask_servers<T, F>(
-    path: &str,
+/// The addresses of `host`, from the servers of the file at `path`.
+pub(super) async fn lookup(path: &str, host: &str, port: u16) -> io::Result<Addresses> {
+    search(Some(path), host, |server, name| Box::pin(addresses(server, name, port))).await
+}
+
+/// Calls `ask` with the servers of a file, by default the system's, and with the names for `host`, until it succeeds.
+pub(super) async fn search<T: Send>(
+    path: Option<&str>,
     host: &str,
-    limit: Duration,
-    mut ask: impl FnMut(SocketAddr, Arc<[String]>, Duration) -> F,
-) -> io::Result<T>
-where
-    T: Send + 'static,
-    F: Future<Output = io::Result<T>> + Send + 'static,
-{
-    let in_file = |error: io::Error| io::Error::new(error.kind(), format!("{path}: {error}"));
-    // Read directly: the file is small, and starting a thread could fail.
-    let text = std::fs::read(path).map_err(in_file)?;
-    let (config, _) = Config::parse_with_errors(&text);
-    let mut failure = in_file(io::Error::new(io::ErrorKind::InvalidInput, "the file lists no name server"));
-    let servers = servers(&text);
-    let names = Arc::<[String]>::from(names(&config, host));
-    // A timeout for one name must leave time for the others.
-    let query_timeout = Duration::from_secs(u64::from(config.timeout.max(1)));
-    let query_timeout = query_timeout.min(limit / u32::try_from(names.len() + 1).unwrap_or(u32::MAX));
-    let share = limit / u32::try_from(servers.len()).unwrap_or(u32::MAX).max(1);
-    let mut waiting = servers.into_iter();
-    let mut asked = JoinSet::new();
-    loop {
-        let next = waiting.next();
-        let is_last = next.is_none();
-        match next {
-            Some(Ok(server)) => {
-                let answer = ask(server, Arc::clone(&names), query_timeout);
-                asked.spawn(async move { (server, answer.await) });
+    ask: impl Fn(NameServer, String) -> Attempt<'static, T> + Sync,
+) -> io::Result<T> {
+    let in_file =
+        |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.unwrap_or(SYSTEM_FILE)));
+    let (config, servers) = read(path).map_err(in_file)?;
+    let names = names(&config, host);
+    let seconds = config.timeout.saturating_mul(config.attempts).clamp(PATIENCE_MIN, PATIENCE_MAX);
+    let patience = Duration::from_secs(seconds.into());
+    let mut attempts: Vec<Attempt<'_, io::Result<T>>> = Vec::new();
+    for addr in servers {
+        attempts.push(Box::pin(async {
+            let server = NameServer { addr: addr.map_err(in_file)?, prefers_tcp: path.is_some(), patience };
+            let queries = names.iter().map(|name| ask(server, name.clone())).collect();
+            match first_success(BETTER_ANSWER, queries).await {
+                Err(error) if !is_absent(&error) => {
+                    debug!(target: LOG, server = %server.addr, host, %error, "name server");
+                    Err(io::Error::new(error.kind(), format!("name server {}: {error}", server.addr)))
+                }
+                // If one server says that the name doesn't exist, the others would too.
+                answer => Ok(answer),
             }
-            Some(Err(error)) => {
-                failure = in_file(error);
-                continue;
-            }
-            None => {}
-        }
-        let answer = match is_last {
-            true => asked.join_next().await,
-            false => timeout(share, asked.join_next()).await.unwrap_or_default(),
-        };
-        match answer {
-            Some(Ok((_, Ok(found)))) => return Ok(found),
-            Some(Ok((server, Err(error)))) => {
-                debug!(target: LOG, %server, host, %error, "name server");
-                failure = io::Error::new(error.kind(), format!("name server {server}: {error}"));
-            }
-            Some(Err(error)) => failure = error.into(),
-            None if is_last => return Err(failure),
-            None => {}
-        }
+        }));
     }
+    first_success(SAME_ANSWER, attempts).await?
+}
+
+/// The options and servers of a file. It is read directly: it is small, and starting a thread could fail.
+fn read(path: Option<&str>) -> io::Result<(Config, Vec<io::Result<SocketAddr>>)> {
+    let text = match fs::read(path.unwrap_or(SYSTEM_FILE)) {
+        Err(error) if path.is_none() && error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        text => text?,
+    };
+    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
+    let mut servers = servers(text);
+    if servers.is_empty() {
+        servers.push(match path {
+            // The default of resolv.conf(5).
+            None => Ok((Ipv4Addr::LOCALHOST, PORT).into()),
+            Some(_) => Err(io::Error::new(io::ErrorKind::InvalidInput, "the file lists no name server")),
+        });
+    }
+    Ok((Config::parse_with_errors(text).0, servers))
 }
 
 /// RFC 6761, section 6.4: such names never exist, and no server should be asked for them.
@@ -127,69 +131,25 @@ fn names(config: &Config, host: &str) -> Vec<String> {
     names
 }
 
-/// The addresses of the first name that has any. One family is enough, because some old servers fail for IPv6. After a
-/// failure the next name is tried: only one search domain may be down.
-async fn ask_names(server: SocketAddr, names: &[String], query_timeout: Duration) -> io::Result<Vec<IpAddr>> {
-    let mut failure = None;
-    for name in names {
-        let of = |kind| async move {
-            timeout(query_timeout, ask(server, name, kind))
-                .await
-                .unwrap_or_else(|_| Err(timed_out(query_timeout)))
-        };
-        match tokio::join!(of(TYPE::A), of(TYPE::AAAA)) {
-            (Ok(v4), Ok(v6)) if v4.is_empty() && v6.is_empty() => {}
-            (Ok(v4), Ok(v6)) => return Ok([v4, v6].concat()),
-            (Ok(found), Err(_)) | (Err(_), Ok(found)) if !found.is_empty() => return Ok(found),
-            (Err(error), _) | (_, Err(error)) => match error.kind() {
-                io::ErrorKind::InvalidData | io::ErrorKind::TimedOut => failure = failure.or(Some(error)),
-                // The server is unreachable.
-                _ => return Err(error),
-            },
+/// Asks for both families, and returns as soon as one has addresses.
+async fn addresses(server: NameServer, name: String, port: u16) -> io::Result<Addresses> {
+    let mut pending = JoinSet::<io::Result<Vec<_>>>::new();
+    for (kind, name) in [(TYPE::A, name.clone()), (TYPE::AAAA, name)] {
+        pending.spawn(async move {
+            let response = server.ask(&name, kind).await?;
+            let ips = parse(&response)?.answers.into_iter().filter_map(|record| address(&record.rdata));
+            Ok(ips.map(|ip| SocketAddr::new(ip, port)).collect())
+        });
+    }
+    let mut failure = absent(NO_HOST);
+    while let Some(answer) = pending.join_next().await {
+        match answer? {
+            Ok(found) if found.is_empty() => {}
+            Ok(found) => return Ok(Addresses { found, pending }),
+            Err(error) => failure = error,
         }
     }
-    failure.map_or_else(|| Ok(Vec::new()), Err)
-}
-
-/// Asks one server for the records of one type.
-async fn ask(server: SocketAddr, name: &str, kind: TYPE) -> io::Result<Vec<IpAddr>> {
-    // Each query has its own connection, so the id doesn't matter.
-    const ID: u16 = 1;
-
-    addresses(&ask_over_tcp(server, &query(ID, name, kind)?).await?, ID)
-}
-
-pub(in crate::net) fn query(id: u16, name: &str, kind: TYPE) -> io::Result<Vec<u8>> {
-    let invalid =
-        |error: simple_dns::SimpleDnsError| io::Error::new(io::ErrorKind::InvalidInput, error.to_string());
-    let mut query = Packet::new_query(id);
-    query.set_flags(PacketFlag::RECURSION_DESIRED);
-    let name = Name::new(name).map_err(invalid)?;
-    query.questions.push(Question::new(name, kind.into(), CLASS::IN.into(), false));
-    query.build_bytes_vec().map_err(invalid)
-}
-
-pub(in crate::net) async fn ask_over_tcp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
-    let length = u16::try_from(query.len()).unwrap_or(u16::MAX);
-    let mut stream = connect(server).await?;
-    stream.write_all(&[&length.to_be_bytes()[..], query].concat()).await?;
-    let mut answer = vec![0; usize::from(stream.read_u16().await?)];
-    stream.read_exact(&mut answer).await?;
-    Ok(answer)
-}
-
-/// The response to the query `id`, unless it reports a failure. A name that doesn't exist is not a failure.
-pub(in crate::net) fn parse(answer: &[u8], id: u16) -> io::Result<Packet<'_>> {
-    let bad = |what: String| io::Error::new(io::ErrorKind::InvalidData, what);
-    let answer =
-        Packet::parse(answer).map_err(|error| bad(format!("the response cannot be parsed: {error}")))?;
-    if answer.id() != id || !answer.has_flags(PacketFlag::RESPONSE) {
-        return Err(bad("the response does not match the query".to_owned()));
-    }
-    match answer.rcode() {
-        RCODE::NoError | RCODE::NameError => Ok(answer),
-        other => Err(bad(format!("the response code is {other:?}"))),
-    }
+    Err(failure)
 }
 
 pub(in crate::net) fn address(data: &RData<'_>) -> Option<IpAddr> {
@@ -198,10 +158,6 @@ pub(in crate::net) fn address(data: &RData<'_>) -> Option<IpAddr> {
         RData::AAAA(aaaa) => Some(IpAddr::V6(Ipv6Addr::from_bits(aaaa.address))),
         _ => None,
     }
-}
-
-fn addresses(answer: &[u8], id: u16) -> io::Result<Vec<IpAddr>> {
-    Ok(parse(answer, id)?.answers.iter().filter_map(|record| address(&record.rdata)).collect())
 }
 
 #[cfg(test)]
@@ -243,19 +199,5 @@ mod tests {
             matches!(missing, [one] if one.starts_with("name server fe80::53%br-none.5: ")),
             "{missing:?}"
         );
-    }
-
-    #[test]
-    fn a_response_that_does_not_match_the_query_is_refused() {
-        let mut reply = Packet::new_reply(7);
-        let read = |reply: &Packet<'_>, id| addresses(&reply.build_bytes_vec().unwrap(), id);
-
-        assert!(addresses(b"\0\x07", 7).is_err());
-        assert_eq!(read(&reply, 7).unwrap(), Vec::<IpAddr>::new());
-        assert!(read(&reply, 8).is_err());
-        *reply.rcode_mut() = RCODE::ServerFailure;
-        assert!(read(&reply, 7).unwrap_err().to_string().contains("ServerFailure"));
-        *reply.rcode_mut() = RCODE::NameError;
-        assert_eq!(read(&reply, 7).unwrap(), Vec::<IpAddr>::new());
     }
 }

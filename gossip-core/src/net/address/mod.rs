@@ -2,6 +2,9 @@
 
 pub mod advertise;
 pub(super) mod dns;
+mod name_server;
+pub(crate) mod ranking;
 pub mod resolve;
 pub mod source;
 pub(super) mod srv;
+mod stagger;

@@ -1,25 +1,33 @@
 //! Resolves endpoints to addresses.
+//!
+//! A search ends by itself, and knows no deadline. Only a caller that waits for the result sets one.
 
 use std::collections::BTreeSet;
-use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
+use std::ops::ControlFlow;
+use std::pin::pin;
 use std::time::Duration;
 
 use crossbeam_channel::bounded;
 use gossip_os::PerProcess;
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::base::addr::Target;
 use crate::base::endpoint::Endpoint;
-use crate::base::rng::Rng;
-use crate::base::seed::Seed;
-use crate::net::address::{dns, srv};
+use crate::base::seed::{Seed, ServiceQuery};
+use crate::net::address::dns::{self, Addresses};
+use crate::net::address::srv;
+use crate::net::address::stagger::{Attempt, BETTER_ANSWER, NO_HOST, absent, first_success};
 use crate::net::error::{NetError, timed_out};
 
 /// Limits concurrent lookups in the process, because each one that hangs occupies a thread.
 static LOOKUPS: PerProcess<Semaphore> = PerProcess::new(|| Semaphore::new(64));
+
+/// How long addresses that have arrived wait for the rest: the other family, or other targets of SRV records.
+const REST_WAIT: Duration = Duration::from_secs(1);
 
 impl Endpoint {
     /// Reads `[name/]host[:port]`.
@@ -34,30 +42,83 @@ impl Endpoint {
         dns_config: Option<&str>,
         limit: Duration,
     ) -> Result<Vec<SocketAddr>, NetError> {
-        if let Some(addr) = self.literal() {
+        self.lookup_within(None, dns_config, limit).await
+    }
+
+    async fn lookup_within(
+        &self,
+        service: Option<ServiceQuery>,
+        dns_config: Option<&str>,
+        limit: Duration,
+    ) -> Result<Vec<SocketAddr>, NetError> {
+        if let (Some(addr), None) = (self.literal(), service) {
             return Ok(vec![addr]);
         }
         // Boxed, so that the futures of all callers stay small.
-        let found = timeout(limit, Box::pin(self.ask(dns_config, limit))).await;
-        self.found(found.unwrap_or_else(|_| Err(timed_out(limit))))
+        let found = Box::pin(self.collect(service, dns_config, |_| ControlFlow::Break(())));
+        timeout(limit, found).await.unwrap_or_else(|_| self.found(Err(timed_out(limit))))
     }
 
-    async fn ask(&self, dns_config: Option<&str>, limit: Duration) -> io::Result<Vec<SocketAddr>> {
-        // The other half is for the system's resolver.
-        let half = limit / 2;
-        let by_file = match dns_config {
-            Some(path) => timeout(half, dns::lookup(path, &self.host, half)).await.unwrap_or_else(|_| {
-                Err(io::Error::new(io::ErrorKind::TimedOut, format!("{path}: no name server responds")))
-            }),
-            None => Ok(Vec::new()),
-        };
-        if let Ok(found) = &by_file
-            && !found.is_empty()
-        {
-            return Ok(found.iter().map(|ip| SocketAddr::new(*ip, self.port)).collect());
+    /// Runs a search. If some answers are late, `on_partial` gets the addresses so far, and decides whether to go on.
+    async fn collect(
+        &self,
+        service: Option<ServiceQuery>,
+        dns_config: Option<&str>,
+        mut on_partial: impl FnMut(Vec<SocketAddr>) -> ControlFlow<()>,
+    ) -> Result<Vec<SocketAddr>, NetError> {
+        let (sender, mut arrived) = unbounded_channel();
+        let mut search = pin!(async {
+            match service {
+                None => self.search(dns_config, &sender).await,
+                Some(query) => srv::search(self, query, dns_config, &sender).await,
+            }
+        });
+        let mut addrs = Vec::new();
+        loop {
+            let rest_is_late = async {
+                addrs.extend(arrived.recv().await.unwrap_or_default());
+                sleep(REST_WAIT).await;
+            };
+            let ended = tokio::select! {
+                ended = &mut search => Some(ended),
+                () = rest_is_late => None,
+            };
+            addrs.extend(std::iter::from_fn(|| arrived.try_recv().ok()).flatten());
+            if dns_config.is_some() {
+                // Its servers answer for the two families in any order.
+                addrs.sort_by_key(SocketAddr::is_ipv6);
+            }
+            match ended {
+                Some(Err(error)) if addrs.is_empty() => return self.found(Err(error)),
+                None if on_partial(self.found(Ok(addrs.clone()))?).is_continue() => {}
+                _ => return self.found(Ok(addrs)),
+            }
         }
-        // If both fail, the error from the configured servers is more useful.
-        self.ask_system().await.map_err(|error| by_file.err().unwrap_or(error))
+    }
+
+    /// Sends the addresses of the host to `found` as they arrive.
+    pub(super) async fn search(
+        &self,
+        dns_config: Option<&str>,
+        found: &UnboundedSender<Vec<SocketAddr>>,
+    ) -> io::Result<()> {
+        let mut sources: Vec<Attempt<'_, _>> = Vec::new();
+        if let Some(path) = dns_config {
+            sources.push(Box::pin(dns::lookup(path, &self.host, self.port)));
+        }
+        sources.push(Box::pin(async {
+            Ok(Addresses { found: self.ask_system().await?, ..Addresses::default() })
+        }));
+        let mut addresses = first_success(BETTER_ANSWER, sources).await?;
+        let _ = found.send(addresses.found);
+        if let Some(Ok(Ok(other_family))) = addresses.pending.join_next().await {
+            let _ = found.send(other_family);
+        }
+        Ok(())
+    }
+
+    fn targets(&self, addrs: Vec<SocketAddr>) -> Vec<Target> {
+        addrs.into_iter().map(|addr| Target { name: self.name.clone(), addr }).collect()
     }
 
     async fn ask_system(&self) -> io::Result<Vec<SocketAddr>> {
@@ -93,7 +154,7 @@ impl Endpoint {
         then: impl FnOnce(io::Result<Vec<SocketAddr>>) + Send + 'static,
     ) -> io::Result<()> {
         if dns::is_invalid(&self.host) {
-            then(Err(io::Error::new(io::ErrorKind::NotFound, "no such host")));
+            then(Err(absent(NO_HOST)));
             return Ok(());
         }
         let host = (self.host.clone(), self.port);
@@ -111,7 +172,7 @@ impl Endpoint {
         }
         addrs.retain(|addr| seen.insert(*addr));
         if addrs.is_empty() {
-            return Err(failed(io::Error::new(io::ErrorKind::NotFound, "no such host")));
+            return Err(failed(absent(NO_HOST)));
         }
         Ok(addrs)
     }
@@ -138,17 +199,30 @@ pub async fn resolve(
     dns_config: Option<&str>,
     limit: Duration,
 ) -> Result<Vec<Target>, NetError> {
-    let Seed { endpoint, service } =
-        Seed::read(text, default_port).map_err(|flaw| NetError::Address { text: text.into(), flaw })?;
-    let addrs = match service {
-        None => endpoint.lookup(dns_config, limit).await?,
-        Some(query) => {
-            // The standard library seeds its hashers from the system, and never fails.
-            let rng = Rng::from_seed(RandomState::new().hash_one(text));
-            endpoint.found(Box::pin(srv::lookup(&endpoint, query, dns_config, limit, rng)).await)?
-        }
+    let Seed { endpoint, service } = read_seed(text, default_port)?;
+    Ok(endpoint.targets(endpoint.lookup_within(service, dns_config, limit).await?))
+}
+
+/// Like [`resolve`], but waits for every answer. While some are late, `on_partial` gets the targets so far.
+pub async fn resolve_in_background(
+    text: &str,
+    default_port: u16,
+    dns_config: Option<&str>,
+    mut on_partial: impl FnMut(Vec<Target>),
+) -> Result<Vec<Target>, NetError> {
+    let Seed { endpoint, service } = read_seed(text, default_port)?;
+    if let (Some(addr), None) = (endpoint.literal(), service) {
+        return Ok(endpoint.targets(vec![addr]));
+    }
+    let go_on = |addrs| {
+        on_partial(endpoint.targets(addrs));
+        ControlFlow::Continue(())
     };
-    Ok(addrs.into_iter().map(|addr| Target { name: endpoint.name.clone(), addr }).collect())
+    Ok(endpoint.targets(Box::pin(endpoint.collect(service, dns_config, go_on)).await?))
+}
+
+fn read_seed(text: &str, default_port: u16) -> Result<Seed, NetError> {
+    Seed::read(text, default_port).map_err(|flaw| NetError::Address { text: text.into(), flaw })
 }
 
 #[cfg(test)]

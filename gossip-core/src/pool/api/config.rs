@@ -133,7 +133,7 @@ pool_config! {
     dead_node_reclaim_time: Duration = Duration::ZERO,
     /// Refuse to talk to addresses without a node name.
     require_node_names: bool = false,
-    /// A `resolv.conf` file whose servers are queried over TCP for the names passed to a join. The system's
+    /// A `resolv.conf` file whose servers are queried, over TCP first, for the names passed to a join. The system's
     /// resolver is used for names that they don't know, or if this is empty.
     dns_config_path: String = String::new(),
     /// Networks that members' addresses must lie in; empty allows all.

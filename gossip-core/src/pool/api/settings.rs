@@ -165,7 +165,7 @@ pub const KEYS: &[ConfigKey<PoolConfig>] = &[
         kind: Kind::Text,
         unit: "",
         range: Range::Words("the path of a file such as /etc/resolv.conf, or empty"),
-        about: "file that lists the name servers for the names passed to a join. They are queried over TCP. If empty, the system resolves names",
+        about: "file that lists the name servers for the names passed to a join. They are queried over TCP first. If empty, the system resolves names",
         get: |config| config.dns_config_path.clone(),
         set: |config, text| {
             text.clone_into(&mut config.dns_config_path);

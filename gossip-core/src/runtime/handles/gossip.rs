@@ -137,12 +137,12 @@ impl Gossip {
     /// Opens any kind of listener, with its own backlog.
     pub fn listen_with(&self, name: ListenerName, options: ListenOptions) -> Result<Listener, Error> {
         options.check()?;
-        self.node().port.listen(name, options).map_err(from_net)
+        self.node().port.listen(name, options).map_err(from_net).inspect(|_| self.node().warn_if_exposed())
     }
 
     /// Receives the datagrams that aren't gossip, and sends from the shared port.
     pub fn packets(&self) -> Result<Packets, Error> {
-        self.node().port.packets().map_err(from_net)
+        self.node().port.packets().map_err(from_net).inspect(|_| self.node().warn_if_exposed())
     }
 
     /// Closes the listening sockets, for a restart without lost connections. [`Listener::accept`] returns the

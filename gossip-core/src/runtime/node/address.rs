@@ -1,4 +1,7 @@
 //! A pool's advertised address, which the host may lose or change.
+//!
+//! If the library chooses the address, it follows the [ranking](Facts::ranking) at each check, and whenever seeds have
+//! been resolved. An address that members already use stays for as long as the host has it.
 
 use std::mem;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -11,8 +14,9 @@ use tracing::{info, warn};
 use crate::base::addr::NodeAddr;
 use crate::base::time::Time;
 use crate::net::address::advertise::{
-    addr_for_seeds, addr_towards, advertise_addr, is_family_bound, is_for_guests, is_public, public_ipv6,
+    HostAddr, Preference, advertise_addr, is_family_bound, is_public, own_addrs, public_ipv6,
 };
+use crate::net::address::ranking::{Facts, ROUTES_MAX, sources, sources_for_seeds};
 use crate::net::address::source::{AdvertisedSource, is_here};
 use crate::net::error::NetError;
 use crate::pool::api::config::PoolConfig;
@@ -33,9 +37,6 @@ const SHARED_FOR: Duration = Duration::from_millis(100);
 /// How long the source addresses of datagrams are cached. Routes and addresses can change.
 const SOURCE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// How many members' routes are checked to choose a new address.
-const PEERS: usize = 64;
-
 /// The longest time for which the first connection of another node waits for the lookup of the seeds.
 const SEEDS_WAIT: Duration = Duration::from_secs(1);
 
@@ -44,15 +45,20 @@ pub(crate) fn is_chosen(config: &Config, bound: &[SocketAddr]) -> bool {
     config.advertise_addr.is_none() && bound.first().is_some_and(|addr| addr.ip().is_unspecified())
 }
 
+fn preference(config: &Config) -> Preference {
+    if config.has_default_bind_addr() { Preference::Ipv4 } else { Preference::Private }
+}
+
 /// The address to advertise at the start. It is loopback until the host has a network; see [`OwnAddress::check`].
 pub(crate) fn first_addr(config: &Config, bound: &[SocketAddr]) -> Result<NodeAddr, NetError> {
     let port = Some(config.advertise_port).filter(|port| *port != 0);
-    match advertise_addr(config.advertise_addr, port, bound) {
+    let advertise = |ip| advertise_addr(ip, port, bound, preference(config));
+    match advertise(config.advertise_addr) {
         Err(NetError::NoAdvertiseAddr { bound: SocketAddr::V4(_) }) => {
-            advertise_addr(Some(Ipv4Addr::LOCALHOST.into()), port, bound)
+            advertise(Some(Ipv4Addr::LOCALHOST.into()))
         }
         Err(NetError::NoAdvertiseAddr { bound: SocketAddr::V6(_) }) => {
-            advertise_addr(Some(Ipv6Addr::LOCALHOST.into()), port, bound)
+            advertise(Some(Ipv6Addr::LOCALHOST.into()))
         }
         advertised => advertised,
     }
@@ -89,16 +95,33 @@ pub(crate) fn warn_about(addr: NodeAddr, config: &PoolConfig, bound: &[SocketAdd
     }
 }
 
-/// The latest check of an address by any pool of a node. A check opens a socket and reads a file.
+/// The latest check of the host's addresses by any pool of a node. A check opens sockets and reads files.
 #[derive(Debug, Default)]
-pub(crate) struct LatestCheck(Mutex<Option<(IpAddr, Time, bool)>>);
+pub(crate) struct LatestCheck {
+    preference: Preference,
+    one: Mutex<Option<(IpAddr, Time, bool)>>,
+    all: Mutex<Option<(Time, Arc<[HostAddr]>)>>,
+}
 
 impl LatestCheck {
+    pub(crate) fn new(config: &Config) -> Self {
+        Self { preference: preference(config), ..Self::default() }
+    }
+
+    fn host_addrs(&self, now: Time, bound: &[SocketAddr]) -> Arc<[HostAddr]> {
+        let known = self.all.lock().clone().filter(|(at, _)| now.since(*at) < SHARED_FOR);
+        let (_, addrs) = known.unwrap_or_else(|| {
+            let check = (now, own_addrs(bound, self.preference).unwrap_or_default().into());
+            self.all.lock().insert(check).clone()
+        });
+        addrs
+    }
+
     fn is_here(&self, now: Time, ip: IpAddr) -> bool {
-        let known = self.0.lock().filter(|&(checked, at, _)| checked == ip && now.since(at) < SHARED_FOR);
+        let known = self.one.lock().filter(|&(checked, at, _)| checked == ip && now.since(at) < SHARED_FOR);
         let (.., is_here) = known.unwrap_or_else(|| {
             let check = (ip, now, is_here(ip));
-            *self.0.lock().insert(check)
+            *self.one.lock().insert(check)
         });
         is_here
     }
@@ -122,8 +145,10 @@ pub(crate) struct OwnAddress {
     bound: Vec<SocketAddr>,
     is_chosen: bool,
     choice: AddressChoice,
-    /// The address was chosen because there was no better one. Members may be unable to reach it.
-    is_provisional: bool,
+    /// The latest addresses of the seeds.
+    seeds: Vec<SocketAddr>,
+    /// The address under which the node has met its members.
+    known_as: Option<IpAddr>,
     /// Whether the host had the address at the last check; `None` if it never had it, as behind NAT.
     is_here: Option<bool>,
     /// A datagram has arrived at the address since the last check, so the next check can be skipped.
@@ -143,8 +168,6 @@ impl OwnAddress {
         latest: Arc<LatestCheck>,
     ) -> Self {
         let ip = advertised.ip.ip();
-        // IPv4 often arrives after IPv6, and members may listen only on IPv4.
-        let awaits_ipv4 = ip.is_ipv6() && is_family_bound(Ipv4Addr::UNSPECIFIED.into(), bound);
         Self {
             latest,
             is_reached: false,
@@ -152,7 +175,8 @@ impl OwnAddress {
             bound: bound.to_vec(),
             is_chosen,
             choice: if is_chosen { AddressChoice::Open } else { AddressChoice::Made },
-            is_provisional: is_chosen && (ip.is_loopback() || is_for_guests(ip) || awaits_ipv4),
+            seeds: Vec::new(),
+            known_as: None,
             is_here: (is_chosen || is_here(ip)).then_some(true),
             is_loss_logged: false,
             checked: now,
@@ -173,7 +197,7 @@ impl OwnAddress {
         self.is_reached |= self.is_here == Some(true) && to == Some(self.advertised.ip.ip());
     }
 
-    /// Switches to the address that leads to `seeds`, unless the pool already has other members.
+    /// Notes the addresses of the seeds, which may change the ranking.
     pub(crate) fn choose_for_seeds(
         &mut self,
         now: Time,
@@ -183,12 +207,13 @@ impl OwnAddress {
         if self.choice != AddressChoice::Open || seeds.clone().next().is_some() {
             self.choice = AddressChoice::Made;
         }
-        if self.is_chosen
-            && !self.others(machine).any(|member| member.state.is_live())
-            && let Some(ip) = addr_for_seeds(seeds, &self.bound, Some(self.advertised.ip.ip()))
-            && self.change(now, machine, ip)
-        {
-            self.is_provisional = false;
+        if !self.is_chosen || seeds.clone().next().is_none() {
+            return;
+        }
+        self.seeds = seeds.take(ROUTES_MAX).collect();
+        if !others(machine).any(|member| member.state.is_live()) {
+            self.known_as = None;
+            self.choose(now, machine);
         }
     }
 
@@ -242,13 +267,10 @@ impl OwnAddress {
         machine.miss_address(self.is_here == Some(false));
         // Wait for a second check: an interface that restarts has no address for a moment.
         let is_gone = !is_here && was_here == Some(false);
-        if self.is_chosen
-            && (is_gone || self.is_provisional)
-            && let Some(ip) = self.best(machine)
-            && self.change(now, machine, ip)
-        {
-            self.is_provisional = true;
-        } else if is_gone && !mem::replace(&mut self.is_loss_logged, true) {
+        if self.is_chosen && (is_here || is_gone) {
+            self.choose(now, machine);
+        }
+        if is_gone && self.advertised.ip.ip() == ip && !mem::replace(&mut self.is_loss_logged, true) {
             let hint = match self.is_chosen {
                 true => "check the network of this host; the node advertises a new address when there is one",
                 false => "restore the address, or change advertise_addr and restart",
@@ -262,37 +284,60 @@ impl OwnAddress {
         true
     }
 
-    /// The address that leads to other members. If they are all on this host, any address that other hosts may reach.
-    fn best(&self, machine: &Machine) -> Option<IpAddr> {
-        let peers = || self.others(machine).map(|member| member.addr()).take(PEERS);
-        if peers().any(|peer| !is_here(peer.ip())) {
-            return addr_towards(peers(), &self.bound, Some(self.advertised.ip.ip()));
+    /// Moves to the best address that the pool allows, unless members use the current one.
+    fn choose(&mut self, now: Time, machine: &mut Machine) {
+        let current = Some(self.advertised.ip.ip()).filter(|_| self.is_here == Some(true));
+        if current.is_some_and(|ip| self.is_in_use(now, ip, machine)) {
+            return;
         }
-        let any = advertise_addr(None, None, &self.bound).ok()?.ip.ip();
-        Some(any).filter(|ip| !is_for_guests(*ip))
+        let to_seeds = sources_for_seeds(&self.seeds, &self.bound);
+        // Lost members may have moved, so seeds are the better guide.
+        let members = others(machine).filter(|member| member.state.is_live() || to_seeds.is_empty());
+        let members: Vec<_> = members.map(|member| member.addr()).take(ROUTES_MAX).collect();
+        let host = self.latest.host_addrs(now, &self.bound);
+        let facts = Facts { host: &host, current, to_members: sources(&members, &self.bound), to_seeds };
+        if let Some(ip) = facts.ranking().into_iter().find(|ip| machine.config().allows(*ip)) {
+            self.change(now, machine, ip);
+        }
     }
 
-    fn others(&self, machine: &Machine) -> impl Iterator<Item = Member> {
-        let own = machine.local().map(|member| member.node);
-        machine.members().filter(move |member| own.as_ref() != Some(&member.node))
+    /// Whether the node has met its members under `ip`, and they can all reach it. The first such address is remembered.
+    fn is_in_use(&mut self, now: Time, ip: IpAddr, machine: &Machine) -> bool {
+        let live = || others(machine).filter(|member| member.state.is_live());
+        // A member that advertises IPv4 may listen only on that.
+        if ip.is_ipv6() && live().any(|member| member.addr().is_ipv4()) {
+            return false;
+        }
+        if self.known_as.is_none()
+            && live().next().is_some()
+            && self.latest.host_addrs(now, &self.bound).contains(&HostAddr { ip, is_for_guests: false })
+        {
+            self.known_as = Some(ip);
+        }
+        self.known_as == Some(ip)
     }
 
-    /// Advertises `ip`. Returns false if the machine refuses it.
-    fn change(&mut self, now: Time, machine: &mut Machine, ip: IpAddr) -> bool {
+    fn change(&mut self, now: Time, machine: &mut Machine, ip: IpAddr) {
         let was = self.advertised;
         let addr = NodeAddr { ip: ip.into(), port: self.advertised.port };
-        if addr == was {
-            return true;
-        }
-        if !machine.move_to(now, addr) {
-            return false;
+        if addr == was || !machine.move_to(now, addr) {
+            return;
         }
         info!(target: LOG, %addr, %was, "advertised address changed");
         warn_about(addr, machine.config(), &self.bound);
         let changed = Self::new(now, addr, self.is_chosen, &self.bound, Arc::clone(&self.latest));
-        *self = Self { choice: self.choice, ..changed };
-        true
+        *self = Self {
+            choice: self.choice,
+            seeds: mem::take(&mut self.seeds),
+            known_as: self.known_as,
+            ..changed
+        };
     }
+}
+
+fn others(machine: &Machine) -> impl Iterator<Item = Member> {
+    let own = machine.local().map(|member| member.node);
+    machine.members().filter(move |member| own.as_ref() != Some(&member.node))
 }
 
 #[cfg(test)]

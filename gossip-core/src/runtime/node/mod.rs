@@ -10,6 +10,7 @@
 
 pub(crate) mod address;
 pub(crate) mod commands;
+mod exposure;
 mod launch;
 pub(crate) mod lookup;
 pub(crate) mod outcome;
@@ -36,7 +37,8 @@ use crate::base::endpoint::Endpoint;
 use crate::base::lock::lock;
 use crate::base::name::NodeName;
 use crate::net;
-use crate::net::address::advertise::addr_for_seeds;
+use crate::net::address::ranking::sources_for_seeds;
+use crate::net::error::NetError;
 use crate::net::inherited::Sockets;
 use crate::net::port::{Port, PortConfig};
 use crate::pool::api::action::Asks;
@@ -54,6 +56,7 @@ use crate::runtime::events::subscriber::Subscriber;
 use crate::runtime::key_file::{KeyFile, KeyFiles};
 use crate::runtime::log::Log;
 use crate::runtime::node::address::{LatestCheck, first_addr, is_chosen};
+use crate::runtime::node::exposure::Exposure;
 use crate::runtime::node::launch::launch;
 use crate::runtime::node::pool::{PoolInner, Pools};
 use crate::runtime::node::resources::PoolResources;
@@ -84,6 +87,8 @@ pub(crate) struct NodeInner {
     /// The memory that the TCP messages of all pools may use.
     budget: Budget,
     latest_check: Arc<LatestCheck>,
+    /// Present if the port listens on IPv6 only because that is the default.
+    exposure: Option<Arc<Exposure>>,
     /// Chooses the moments at which the pools probe and exchange states.
     phase_seed: u64,
     pub(crate) pools: Arc<Pools>,
@@ -118,36 +123,39 @@ impl NodeInner {
         let phase_seed = entropy::seed().map_err(Error::System)?;
         let number = NODES.fetch_add(1, Relaxed);
         let log = Log::new(number, &name);
-        let limits = port_config(&config);
+        let is_default = sockets.is_none() && config.has_default_bind_addr();
+        let latest_check = Arc::new(LatestCheck::new(&config));
         let advertised = |bound: &[SocketAddr]| first_addr(&config, bound);
         let (port, addr) = match sockets {
             None => {
-                let port = Port::bind(limits)?;
+                let port = bind(&config)?;
                 let addr = advertised(port.local_addrs())?;
                 (port, addr)
             }
             Some(sockets) => {
                 // First, because a program may keep copies of these sockets, and taking them over changes those.
                 let addr = advertised(&sockets.addrs()?)?;
-                let port = Port::adopt(sockets, limits)?;
+                let port = Port::adopt(sockets, port_config(&config))?;
                 config.bind_addr = port.local_addrs().iter().map(SocketAddr::ip).collect();
                 config.bind_port = port.local_addr().port();
                 (port, addr)
             }
         };
-        let port = port.logging_to(log.scope.clone());
+        let port = Arc::new(port.logging_to(log.scope.clone()));
+        let has_ipv6 = port.local_addrs().iter().any(SocketAddr::is_ipv6);
         Ok(Arc::new(Self {
             number,
             blocking_permits: Arc::new(Semaphore::new(config.threads)),
             watches: Arc::default(),
             key_files: Arc::default(),
             budget: Budget::default(),
-            latest_check: Arc::default(),
+            latest_check,
+            exposure: (is_default && has_ipv6).then(|| Exposure::new(&port)),
             phase_seed,
             config,
             identity: Identity { name, addr },
             clock: Clock::start(),
-            port: Arc::new(port),
+            port,
             log,
             workers: Arc::default(),
             pools: Arc::default(),
@@ -161,8 +169,18 @@ impl NodeInner {
         self.log.choose_default();
         if with_stack(|| self.start_all()).map_err(Error::System)?? {
             self.log.scope.enter(|| self.log_start());
+            self.warn_if_exposed();
         }
         Ok(())
+    }
+
+    /// Call this when the program has opened a listener or the packet receiver. Before the start, it may have no log yet.
+    pub(crate) fn warn_if_exposed(&self) {
+        if let Some(exposure) = &self.exposure
+            && self.is_running()
+        {
+            self.log.scope.enter(|| exposure.check());
+        }
     }
 
     /// Returns false if the node is already running.
@@ -188,6 +206,9 @@ impl NodeInner {
         }
         for (pool, machine) in pools.iter().zip(machines) {
             launch(pool, machine, runtime.handle());
+        }
+        if let Some(exposure) = &self.exposure {
+            runtime.spawn(self.log.scope.clone().run(Arc::clone(exposure).keep_checking()));
         }
         state.runtime = Some(runtime);
         state.phase = Phase::Running;
@@ -338,7 +359,7 @@ impl NodeInner {
         let bound = self.port.local_addrs();
         if is_chosen(&self.config, bound) {
             let seeds = pool.seeds.iter().filter_map(|seed| Endpoint::read(seed, addr.port).ok()?.literal());
-            if let Some(ip) = addr_for_seeds(seeds, bound, None) {
+            if let Some(&ip) = sources_for_seeds(&seeds.collect::<Vec<_>>(), bound).first() {
                 addr.ip = ip.into();
             }
         }
@@ -387,6 +408,18 @@ fn own_name(config: &Config) -> Result<NodeName, ConfigError> {
         return Err(ConfigError::new("name", "empty", "must be given: this host has no name"));
     }
     Ok(NodeName::from(host.as_encoded_bytes()))
+}
+
+/// The default addresses must also work on a host without IPv6.
+fn bind(config: &Config) -> Result<Port, NetError> {
+    let mut wanted = port_config(config);
+    match Port::bind(wanted.clone()) {
+        Err(NetError::Bind { addr, .. }) if addr.is_ipv6() && config.has_default_bind_addr() => {
+            wanted.bind.retain(SocketAddr::is_ipv4);
+            Port::bind(wanted)
+        }
+        bound => bound,
+    }
 }
 
 fn port_config(config: &Config) -> PortConfig {
