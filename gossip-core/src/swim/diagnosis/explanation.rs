@@ -50,6 +50,11 @@ pub struct Explanation {
     pub is_isolated: bool,
     /// The name of this node.
     pub observer: NodeName,
+    /// Sentences about this node's requests and reliable messages to the member in the last minute. If the member is
+    /// this node: about its troubled topics, and the members to which its calls keep failing.
+    pub calls: Vec<String>,
+    /// Whether those calls keep failing.
+    pub calls_fail: bool,
 }
 
 /// A probe that a member acknowledged directly.
@@ -187,7 +192,11 @@ impl fmt::Display for Explanation {
             let health = self.health;
             writeln!(f, "this node's own probes are failing too (health score {health})")?;
         }
-        write!(f, "conclusion: {}", self.conclusion())
+        for sentence in &self.calls {
+            writeln!(f, "{}", Line(sentence))?;
+        }
+        let calls = if self.calls_fail { "calls keep failing, see gossip topics; " } else { "" };
+        write!(f, "conclusion: {calls}{}", self.conclusion())
     }
 }
 

@@ -77,6 +77,8 @@ impl Swim {
             health: self.awareness.score(),
             is_isolated: self.alarms.is_isolated(),
             observer: self.name.clone(),
+            calls: Vec::new(),
+            calls_fail: false,
         })
     }
 }

@@ -4,8 +4,6 @@
 //! again sends it that message, until it is acknowledged. The message has the start number of the process if the member
 //! knows it. Without that number, a new member can't tell whether it is meant or its predecessor, and ignores the message.
 
-use tracing::info;
-
 use crate::base::time::Time;
 use crate::swim::diagnosis::evidence::Death;
 use crate::swim::effect::{Body, Effect};
@@ -66,7 +64,6 @@ impl Swim {
         self.own.deaths.reported = incarnation;
         self.own.deaths.settled = self.own.deaths.settled.max(incarnation);
         if !self.has_left() {
-            info!(incarnation, "other members had declared this node dead");
             self.effects.push_back(Effect::DeclaredDead);
         }
     }
