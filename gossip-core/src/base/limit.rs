@@ -36,6 +36,24 @@ impl Limiter {
     }
 }
 
+/// Lets the first few records of a period pass. A period begins with its first record.
+#[derive(Debug, Default)]
+pub(crate) struct Quota {
+    ends: Time,
+    used: usize,
+}
+
+impl Quota {
+    /// Counts a record, and returns whether it is one of the first `most` of its period.
+    pub(crate) fn take(&mut self, now: Time, most: usize, period: Duration) -> bool {
+        if now >= self.ends {
+            *self = Self { ends: now + period, used: 0 };
+        }
+        self.used += 1;
+        self.used <= most
+    }
+}
+
 /// Logs a warning at most once a minute for each `reason` (by default, the message). `suppressed` counts those left
 /// out, and `hint` tells the operator what to do. Nothing is counted while warnings are disabled, so that the first
 /// one after that is logged.

@@ -48,7 +48,13 @@ impl Context {
                     }
                     Notice::Suspected(member)
                 }
-                Effect::DeclaredDead => Notice::DeclaredDead,
+                Effect::DeclaredDead => {
+                    warn_limited!(
+                        self.limiter, self.now, "other members had declared this node dead",
+                        hint: "check whether this process was paused or cut off; others may have taken over its work"
+                    );
+                    Notice::DeclaredDead
+                }
                 Effect::Conflict { existing, other } => {
                     self.warn_of_conflict(&existing, &other);
                     Notice::Conflict { existing, other }

@@ -23,6 +23,7 @@ pub(crate) enum Timer {
     Crashes,
     Startup,
     Links,
+    MemberLog,
 }
 
 /// Each timer has one deadline, except those that were [added](Self::add).

@@ -32,6 +32,7 @@ use crate::pool::parts::crashes::Crashes;
 use crate::pool::parts::doctor::Doctor;
 use crate::pool::parts::links::Links;
 use crate::pool::parts::map::SharedMap;
+use crate::pool::parts::member_log::MemberLog;
 use crate::pool::parts::messages::receiving::Receiving;
 use crate::pool::parts::messages::sending::Sending;
 use crate::pool::parts::migration::coordinator::{self, Coordinator};
@@ -93,6 +94,7 @@ pub struct Machine {
     links: Option<Box<Links>>,
     /// `None` without a `map_size`.
     map: Option<Box<SharedMap>>,
+    member_log: MemberLog,
     /// The migration that this node is running.
     coordinator: Option<Box<Coordinator>>,
     participant: Participant,
@@ -139,6 +141,7 @@ impl Machine {
             doctor: Doctor::default(),
             links: None,
             map: None,
+            member_log: MemberLog::default(),
             coordinator: None,
             participant: Participant::default(),
             push_pull: PushPull::default(),
@@ -208,6 +211,7 @@ impl Machine {
             Timer::Crashes => self.wake_crashes(),
             Timer::Startup => self.advance_startup(),
             Timer::Links => self.with_links(|links, _| links.on_timer()),
+            Timer::MemberLog => self.member_log.summarise(),
             Timer::Doctor => self.doctor.tick(context),
             Timer::Migration => {
                 coordinator::tick(context);
@@ -274,6 +278,7 @@ impl Machine {
 
     fn perform(&mut self, effect: Effect) {
         let context = &mut self.context;
+        self.member_log.on_effect(context, &effect);
         if let Some(map) = &mut self.map {
             match &effect {
                 Effect::Joined(member) | Effect::Left(member) | Effect::Restarted(member) => {

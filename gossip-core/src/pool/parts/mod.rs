@@ -7,6 +7,7 @@ pub(crate) mod crashes;
 pub(crate) mod doctor;
 pub(crate) mod links;
 pub(crate) mod map;
+pub(crate) mod member_log;
 pub(crate) mod messages;
 pub(crate) mod migration;
 pub(crate) mod push_pull;
