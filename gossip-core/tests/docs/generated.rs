@@ -29,7 +29,7 @@ fn check(file: &str, name: &str, generated: &str) {
 
 /// The settings of a pool by subject, the usual ones first. Each row has the beginnings of their names.
 const GROUPS: [(&str, &[&str]); 6] = [
-    ("Usual settings", &["seeds", "meta", "framing", "label", "map_size", "name"]),
+    ("Usual settings", &["seeds", "key_file", "meta", "framing", "label", "map_size", "name"]),
     ("Failure detection", &["crash_", "probe_", "indirect_", "disable_tcp", "awareness_", "suspicion_"]),
     ("Security", &["gossip_verify", "remote_", "next_label", "former_label", "skip_", "cidrs_", "require_"]),
     (
