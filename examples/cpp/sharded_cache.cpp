@@ -39,8 +39,6 @@ constexpr std::string_view topic = "cache";
 constexpr std::string_view role = "role=cache";
 // How long an owner has to respond.
 constexpr auto response_timeout = 500ms;
-// How long an owner is skipped after a failure. It takes longer to declare a frozen process dead.
-constexpr auto skip_time = 2s;
 constexpr auto ttl = 60s;
 constexpr std::size_t most_values = 10000;
 constexpr std::size_t longest_line = 65536;
@@ -178,8 +176,11 @@ public:
         const std::string key = take_word(words);
         const gossip::members members = pool_.members();
         if (const std::optional<gossip::member> owner = owner_of(key, members); owner && owner->name() != name_) {
-            if (std::optional<std::string> response = forward(std::string(owner->name()), request))
-                return *response;
+            // While the owner is silent, this copy responds at once. It stores nothing, so the key keeps a single writer.
+            std::error_code failed;
+            const auto reply = pool_.request_first({*owner, pool_.local_node()}, topic, request, response_timeout, failed);
+            if (!failed)
+                return reply.data.str();
         }
         return shard_.respond(request);
     }
@@ -194,12 +195,7 @@ public:
             break;
         case gossip::event_type::join:
         case gossip::event_type::update:
-            forget(event.member());
             shard_.keep_if([this](const std::string &key) { return shard_.owns(key); });
-            break;
-        case gossip::event_type::leave:
-        case gossip::event_type::restart:
-            forget(event.member());
             break;
         default:
             break;
@@ -207,30 +203,9 @@ public:
     }
 
 private:
-    std::optional<std::string> forward(const std::string &owner, std::string_view request)
-    {
-        if (const std::lock_guard<std::mutex> lock(mutex_); steady::now() < skipped_until_[owner])
-            return std::nullopt;
-        std::error_code failed;
-        const gossip::bytes response = pool_.request(owner, topic, request, response_timeout, failed);
-        if (!failed)
-            return response.str();
-        const std::lock_guard<std::mutex> lock(mutex_);
-        skipped_until_[owner] = steady::now() + skip_time;
-        return std::nullopt;
-    }
-
-    void forget(const gossip::member &member)
-    {
-        const std::lock_guard<std::mutex> lock(mutex_);
-        skipped_until_.erase(std::string(member.name()));
-    }
-
     const std::string name_;
     const gossip::pool &pool_;
     shard &shard_;
-    std::mutex mutex_;
-    std::map<std::string, steady::time_point> skipped_until_;
 };
 
 // Responds to each line on the connections of a listener.

@@ -32,9 +32,6 @@ ROLE = b"role=cache"
 TIMEOUT = 0.5
 """Seconds that an owner has to respond."""
 
-PAUSE = 2.0
-"""Seconds for which an owner is skipped after a failure. It takes longer to declare a frozen process dead."""
-
 TTL = 60.0
 MOST_VALUES = 10_000
 LONGEST_LINE = 65_536
@@ -80,15 +77,14 @@ class Router:
     def __init__(self, pool: aio.Pool, shard: Shard) -> None:
         self.pool = pool
         self.shard = shard
-        self.skipped_until: dict[str, float] = {}
 
     async def respond(self, request: bytes) -> bytes:
         owner = self.shard.owner(request.partition(b" ")[2].partition(b" ")[0])
-        if owner and owner.name.encode() != self.shard.name and monotonic() >= self.skipped_until.get(owner.name, 0.0):
-            try:
-                return await self.pool.request(owner, TOPIC, request, timeout=TIMEOUT)
-            except (gossip.NotTakenError, gossip.RequestError, TimeoutError, ConnectionError):
-                self.skipped_until[owner.name] = monotonic() + PAUSE
+        if owner and owner.name.encode() != self.shard.name:
+            # While the owner is silent, this copy responds at once. It stores nothing, so the key keeps a single writer.
+            with suppress(gossip.NotTakenError, gossip.RequestError, TimeoutError, ConnectionError):
+                reply = await self.pool.request_first([owner, self.pool.local_node], TOPIC, request, timeout=TIMEOUT)
+                return reply.data
         return self.shard.respond(request)
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -106,8 +102,7 @@ class Router:
             if isinstance(event, gossip.DeclaredDead):
                 self.shard.values.clear()
                 print("declared dead: dropped all values", flush=True)
-            elif isinstance(event, kinds):
-                self.skipped_until.pop(event.member.name, None)
+            else:
                 self.shard.values = {key: value for key, value in self.shard.values.items() if self.shard.owns(key)}
 
 

@@ -1,4 +1,4 @@
-//! Requests between two nodes in one process. The caller tries the next member if one doesn't take the request.
+//! Requests between two nodes in one process. The request goes to the first member that takes it.
 
 use std::thread;
 use std::time::Duration;
@@ -35,15 +35,11 @@ fn main() -> Result<(), Error> {
 
     let (_node, ada) = start("ada")?;
     ada.join(&[seed.local_addr().to_string()], TIMEOUT)?;
-    for member in ada.members().members() {
-        match ada.request(member, "shout", "hello", TIMEOUT) {
-            // The handler never runs, so it is safe to ask another member. After a timeout it may still run.
-            Err(Error::RequestNotTaken(why)) => println!("{}: {why}", member.name()),
-            reply => {
-                println!("{}: {}", member.name(), reply?.escape_ascii());
-                break;
-            }
-        }
+    // ada doesn't serve the topic, so the request moves on to bob.
+    let end = ada.request_first(ada.members().members(), "shout", "hello", TIMEOUT)?;
+    let reply = end.result?;
+    if let Some(chosen) = end.chosen {
+        println!("{}: {}", chosen.member.name(), reply.escape_ascii());
     }
     ada.leave(TIMEOUT)
 }

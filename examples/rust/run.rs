@@ -78,5 +78,5 @@ fn a_node_prints_the_map_that_its_join_brought() {
 #[test]
 fn a_request_that_one_member_does_not_take_goes_to_the_next() {
     let output = printed(env!("CARGO_BIN_EXE_requests"), &[]);
-    assert!(output.starts_with("ada: ") && output.ends_with("\nbob: HELLO\n"), "{output}");
+    assert_eq!(output, "bob: HELLO\n");
 }

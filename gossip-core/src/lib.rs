@@ -107,7 +107,7 @@ pub use pool::api::map::{MapChange, MapView, Put};
 pub use pool::api::map_entry::{MAP_KEY_MAX, MAP_VALUE_MAX, MapEntry};
 pub use pool::api::readiness::Readiness;
 pub use pool::api::rendezvous::owners;
-pub use pool::api::request::{DEFAULT_SERVE_LIMIT, MAX_REQUEST_LEN, MAX_TOPIC_LEN};
+pub use pool::api::request::{Chosen, DEFAULT_SERVE_LIMIT, MAX_REQUEST_LEN, MAX_TOPIC_LEN, RequestEnd};
 pub use pool::api::settings::KEYS as POOL_KEYS;
 pub use pool::config::{BroadcastMode, PoolConfig};
 pub use pool::diagnosis::{Check, CheckKind, CheckResult, Diagnosis, Finding};

@@ -191,7 +191,8 @@
 //     gossip_message_is_reliable gossip_message_is_encrypted gossip_message_received_ns
 //     gossip_message_origin_name gossip_message_broadcast_name gossip_message_origin
 // Requests
-//     gossip_pool_request gossip_pool_request_async gossip_pool_serve
+//     gossip_pool_request gossip_pool_request_async gossip_pool_request_first
+//     gossip_pool_request_first_async gossip_pool_serve
 // The shared map
 //     gossip_pool_put gossip_pool_get gossip_pool_entries gossip_pool_each
 //     gossip_pool_map_is_complete gossip_entries_len gossip_entries_get gossip_entries_free
@@ -211,7 +212,7 @@
 //     gossip_event_state_sender gossip_event_rtt_ns gossip_event_dropped gossip_event_returned
 //     gossip_event_missing gossip_event_joined gossip_event_entry gossip_event_record
 //     gossip_event_free gossip_event_deadline_ms gossip_event_reply_verdict
-//     gossip_event_reply_bytes
+//     gossip_event_reply_bytes gossip_event_decline
 // Asynchronous calls
 //     gossip_pool_join_async gossip_pool_wait_ready_async gossip_pool_leave_async
 //     gossip_pool_update_node_async gossip_pool_send_reliable_async
@@ -1985,7 +1986,8 @@ gossip_status_t gossip_message_origin(const gossip_message_t *message,
 ///
 /// - OK and REQUEST_FAILED: it ran. The message of the error has the reason that it gave.
 /// - NOT_TAKEN: it never runs, so you can try another member. The member is unknown, unreachable or
-///   leaving, doesn't serve the topic, or has reached a limit. With a timeout of 0 nothing is sent.
+///   leaving, doesn't serve the topic, is overloaded, or has declined. With a timeout of 0 nothing is
+///   sent.
 /// - TIMEOUT, CONNECT, CANCELLED and CLOSED: it may have run, or may still run.
 ///
 /// Memory: copies the arguments; free `reply` with gossip_event_free. Threads: any. Blocks: up to
@@ -2004,7 +2006,7 @@ gossip_status_t gossip_pool_request(const gossip_pool_t *pool,
                                     gossip_error_t **err);
 
 /// Starts `gossip_pool_request`. `gossip_event_result` returns its status, and `gossip_event_data`
-/// the reply. A cancelled request may still run.
+/// the reply. The member drops a cancelled request unless its handler has begun.
 ///
 /// Memory: copies the arguments. Threads: any. Blocks: no.
 /// Status: as gossip_pool_join_async; TOO_LARGE.
@@ -2020,9 +2022,55 @@ gossip_status_t gossip_pool_request_async(const gossip_pool_t *pool,
                                           uint64_t tag,
                                           gossip_error_t **err);
 
+/// Like `gossip_pool_request`, for the first of `count` members that takes the request, such as the
+/// owners of a key. The timeout is for all attempts together. The request moves on only if it wasn't
+/// taken, so at most one handler acts on it. Members that are suspect or don't respond are tried
+/// last. Two members can therefore act for one key: if a key must have a single writer, pass only
+/// its first owner.
+///
+/// `chosen` may be NULL. Otherwise it receives the index of the member that was tried last, even if
+/// the request fails there. It is unchanged if no member was tried, or if the call was interrupted.
+/// NOT_TAKEN means that no member has taken the request.
+///
+/// Memory: copies the arguments; free `reply` with gossip_event_free. Threads: any. Blocks: up to
+/// `timeout_ms`.
+/// Status: as gossip_pool_request.
+GOSSIP_API
+GOSSIP_NODISCARD
+gossip_status_t gossip_pool_request_first(const gossip_pool_t *pool,
+                                          const gossip_member_t *const *members,
+                                          size_t count,
+                                          const char *topic,
+                                          const void *data,
+                                          size_t len,
+                                          int32_t timeout_ms,
+                                          size_t *chosen,
+                                          gossip_event_t **reply,
+                                          gossip_error_t **err);
+
+/// Starts `gossip_pool_request_first`. `gossip_event_result` returns its status, `gossip_event_data`
+/// the reply, and `gossip_event_member` the member that was tried last, or NULL.
+///
+/// Memory: copies the arguments. Threads: any. Blocks: no.
+/// Status: as gossip_pool_request_async.
+GOSSIP_API
+GOSSIP_NODISCARD
+gossip_status_t gossip_pool_request_first_async(const gossip_pool_t *pool,
+                                                const gossip_member_t *const *members,
+                                                size_t count,
+                                                const char *topic,
+                                                const void *data,
+                                                size_t len,
+                                                int32_t timeout_ms,
+                                                const gossip_queue_t *queue,
+                                                uint64_t tag,
+                                                gossip_error_t **err);
+
 /// Serves `topic`, which has 1 to 255 bytes: each request for it becomes a GOSSIP_EVENT_REQUEST
 /// with `tag` in `queue`. That needn't be the queue of the pool, and a pool with a delegate can
 /// serve too. While `limit` requests are unanswered, further callers get NOT_TAKEN.
+/// A request that is cancelled, or can't be answered in time, disappears from the queue. So poll a
+/// request only when you can begin it.
 ///
 /// To stop serving, pass a NULL `queue`, or close the queue. Requests that have been queued can
 /// still be answered.
@@ -2428,7 +2476,8 @@ GOSSIP_API const gossip_record_t *gossip_event_record(const gossip_event_t *even
 GOSSIP_API void gossip_event_free(gossip_event_t *event);
 
 /// Returns the milliseconds that are left to answer a question or a request: 0 if it is too late,
-/// and -1 if the event needs no answer.
+/// and -1 if the event needs no answer. A request's time counts from when this node read it, so the
+/// caller has less left if the network was slow or this process was paused.
 ///
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 GOSSIP_API int32_t gossip_event_deadline_ms(const gossip_event_t *event);
@@ -2448,7 +2497,8 @@ gossip_status_t gossip_event_reply_verdict(const gossip_event_t *event,
                                            const char *reason);
 
 /// Answers a REQUEST with up to 1 MiB, or ASK_LOCAL_STATE with up to 20 MiB. If the data is too
-/// large, the event stays unanswered.
+/// large, the event stays unanswered. For a request, TIMEOUT only says that the caller has stopped
+/// waiting; go on serving.
 ///
 /// Memory: copies the bytes. Threads: any. Blocks: no.
 /// Status: NULL_ARG, FORKED; TOO_LARGE; INVALID_ARG for other events; INVALID_STATE if
@@ -2457,6 +2507,14 @@ GOSSIP_API
 gossip_status_t gossip_event_reply_bytes(const gossip_event_t *event,
                                          const void *data,
                                          size_t len);
+
+/// Declines a REQUEST that you haven't acted on, for example because too little time is left. The
+/// caller gets NOT_TAKEN, and may send the request to another member.
+///
+/// Memory: borrows `event`. Threads: any. Blocks: no.
+/// Status: NULL_ARG, FORKED; INVALID_ARG for other events; INVALID_STATE if it has been answered;
+/// CLOSED if the pool is shut down.
+GOSSIP_API gossip_status_t gossip_event_decline(const gossip_event_t *event);
 
 // =================================================================================================
 // Asynchronous calls

@@ -2349,14 +2349,15 @@ public:
     /// `reject` makes the caller fail with `request_failed` and `reason`, and `accept` sends an empty reply.
     ///
     /// Errors: invalid_arg for other events, invalid_state if it has been answered, timeout if it is too
-    /// late, invalid_utf8; closed if the pool of a request is shut down.
+    /// late for a question, invalid_utf8; closed if the pool of a request is shut down. A late reply to a
+    /// request is dropped without an error.
     void reply(verdict answer, std::string_view reason GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const detail::c_text text(reason);
         if (!text.ok)
             fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
         else
-            fail.ok(gossip_event_reply_verdict(c_handle(), static_cast<std::int32_t>(answer), text.get()));
+            fail.ok(unless_late(gossip_event_reply_verdict(c_handle(), static_cast<std::int32_t>(answer), text.get())));
     }
 
     /// Answers a request with up to 1 MiB, or `ask_local_state` with up to 20 MiB.
@@ -2364,10 +2365,21 @@ public:
     /// Errors: too_large, after which the event is still unanswered, and as above.
     void reply(bytes answer, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(gossip_event_reply_bytes(c_handle(), answer.data(), answer.size()));
+        fail.ok(unless_late(gossip_event_reply_bytes(c_handle(), answer.data(), answer.size())));
     }
 
+    /// Declines a request that you haven't acted on. The caller gets `not_taken`, and may try another member.
+    ///
+    /// Errors: invalid_arg for other events, invalid_state if it has been answered, closed.
+    void decline(on_error fail GOSSIP_HPP_OR_THROW) const { fail.ok(gossip_event_decline(c_handle())); }
+
 private:
+    /// A caller that has given up must not cause an exception in the server.
+    gossip_status_t unless_late(gossip_status_t status) const noexcept
+    {
+        return status == GOSSIP_ERR_TIMEOUT && type() == event_type::request ? gossip_status_t(GOSSIP_OK) : status;
+    }
+
     bool succeeded(on_error &fail) const { return fail.ok(gossip_event_result(c_handle(), fail.c_handle())); }
 
     template <class View, class T> View view(const T *of) { return View(of, leave_to_views()); }
@@ -2538,6 +2550,14 @@ inline pool_config &pool_config::set_queue(const queue &into, std::uint64_t tag,
 // Requests
 // ---------------------------------------------------------------------------------------------
 
+/// The result of `pool::request_first`.
+struct first_reply {
+    /// The member of the list that was tried last, even if the request has failed there. Empty if none was.
+    gossip::member member;
+    /// The reply, which owns its data.
+    bytes data;
+};
+
 /// The options of `pool::serve` with a handler.
 struct serve_options {
     /// How many requests may be queued or running. Further callers get `not_taken`.
@@ -2628,6 +2648,8 @@ private:
             // Skipping the requests whose callers have timed out lets an overloaded server catch up.
             if (request.type() == event_type::request && request.deadline().count() > 0)
                 handle_request(**owner, request);
+            else
+                (void)gossip_event_decline(request.c_handle());
         }
         return nullptr;
     }
@@ -3601,7 +3623,19 @@ public:
     bytes request(const member &to, std::string_view topic, bytes data, milliseconds timeout,
                   on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        return request_to(to.name(), topic, data, timeout, fail);
+        return request_to_first({to}, topic, data, timeout, fail).data;
+    }
+
+    /// Sends a request to the first of `candidates` that takes it, for example to the `owners` of a key.
+    /// It moves on only if it wasn't taken. Members that are suspect or don't respond are tried last, so two
+    /// members can act for one key. If a key must have a single writer, pass only its first owner.
+    ///
+    /// Memory: the result's member is valid as long as the candidate. Blocks: up to `timeout` in all.
+    /// Errors: as `request`; not_taken if no member has taken it.
+    first_reply request_first(const std::vector<member> &candidates, std::string_view topic, bytes data, milliseconds timeout,
+                              on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return request_to_first(candidates, topic, data, timeout, fail);
     }
 
     /// Serves `topic`, which has 1 to 255 bytes, for as long as the result exists. `handler` runs on the
@@ -3611,7 +3645,8 @@ public:
     ///     void handler(gossip::event &request);   // calls `request.reply`, or moves it to answer later
     ///
     /// The reply may be of any type that converts to `bytes`. An exception fails the request with its
-    /// `what()`. A request whose caller has timed out while it was queued is skipped.
+    /// `what()`. The second form can also read `request.deadline()` and call `request.decline()`. A queued
+    /// request that is cancelled, or can't be answered in time, never reaches the handler.
     ///
     /// Memory: the server owns `handler`. Errors: invalid_state if the topic is already served; invalid_arg
     /// for an invalid topic or an option that is 0; invalid_utf8, resource_limit.
@@ -3852,6 +3887,18 @@ public:
             start(gossip_pool_request_async, timeout, results, tag, fail, name.get(), text.get(), data.data(), data.size());
     }
 
+    /// Starts `request_first`, like `request_async`. `event::member` is the member that was tried last.
+    void request_first_async(const std::vector<member> &candidates, std::string_view topic, bytes data, milliseconds timeout,
+                             const queue &results, std::uint64_t tag, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(topic);
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        else
+            start(gossip_pool_request_first_async, timeout, results, tag, fail, handles_of(candidates).data(), candidates.size(),
+                  text.get(), data.data(), data.size());
+    }
+
     /// Starts `send_best_effort_to`.
     void send_best_effort_async(std::string_view to, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
                                 on_error fail GOSSIP_HPP_OR_THROW) const
@@ -3924,6 +3971,29 @@ private:
             fail.ok(gossip_pool_request(c_handle(), name.get(), text.get(), data.data(), data.size(), detail::c_timeout(timeout),
                                         &reply, fail.c_handle()));
         return reply == nullptr ? bytes() : event(reply).data();
+    }
+
+    first_reply request_to_first(const std::vector<member> &candidates, std::string_view topic, const bytes &data,
+                                 milliseconds timeout, on_error &fail) const
+    {
+        const detail::c_text text(topic);
+        std::size_t chosen = candidates.size();
+        gossip_event_t *reply = nullptr;
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        else
+            fail.ok(gossip_pool_request_first(c_handle(), handles_of(candidates).data(), candidates.size(), text.get(), data.data(),
+                                              data.size(), detail::c_timeout(timeout), &chosen, &reply, fail.c_handle()));
+        return {chosen < candidates.size() ? candidates[chosen] : member(), reply == nullptr ? bytes() : event(reply).data()};
+    }
+
+    static std::vector<const gossip_member_t *> handles_of(const std::vector<member> &candidates)
+    {
+        std::vector<const gossip_member_t *> handles;
+        handles.reserve(candidates.size());
+        for (const member &candidate : candidates)
+            handles.push_back(candidate.c_handle());
+        return handles;
     }
 
     bool set_server(std::string_view topic, std::size_t limit, const gossip_queue_t *into, std::uint64_t tag, on_error &fail) const

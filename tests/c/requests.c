@@ -54,6 +54,38 @@ static void a_request_is_answered_once(void)
     expect_result(GOSSIP_OK, "noon");
 }
 
+static void a_declined_request_goes_to_the_next_member(void)
+{
+    gossip_members_t *all;
+    size_t chosen = 9;
+
+    OK(gossip_pool_serve(ada.pool, "time", GOSSIP_SERVE_LIMIT, requests, SERVED, &err));
+    EXPECT(GOSSIP_OK, gossip_pool_members(ada.pool, &all));
+    const gossip_member_t *members[] = {gossip_members_get(all, 0), gossip_members_get(all, 1), NULL};
+
+    OK(gossip_pool_request_first_async(ada.pool, members, 2, "time", NULL, 0, PATIENCE_MS, results, CALL, &err));
+    gossip_event_t *event = await(requests, GOSSIP_EVENT_REQUEST);
+    EXPECT(GOSSIP_OK, gossip_event_decline(event));
+    EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_event_decline(event));
+    gossip_event_free(event);
+    event = await(requests, GOSSIP_EVENT_REQUEST);
+    EXPECT(GOSSIP_OK, gossip_event_reply_bytes(event, "noon", 4));
+    gossip_event_free(event);
+    event = await(results, GOSSIP_EVENT_RESULT);
+    CHECK(is_text(event, "noon"));
+    CHECK(strcmp(gossip_member_name(gossip_event_member(event), NULL), gossip_member_name(members[1], NULL)) == 0);
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_event_decline(event));
+    gossip_event_free(event);
+
+    EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_request_first(ada.pool, members, 3, "none", NULL, 0, PATIENCE_MS, &chosen, NULL, NULL));
+    EXPECT(GOSSIP_ERR_NOT_TAKEN, gossip_pool_request_first(ada.pool, NULL, 0, "none", NULL, 0, PATIENCE_MS, &chosen, NULL, NULL));
+    CHECK(chosen == 9);
+    EXPECT(GOSSIP_ERR_NOT_TAKEN, gossip_pool_request_first(ada.pool, members, 2, "none", NULL, 0, PATIENCE_MS, &chosen, NULL, NULL));
+    CHECK(chosen == 1);
+    gossip_members_free(all);
+    OK(gossip_pool_serve(ada.pool, "time", 0, NULL, 0, &err));
+}
+
 static void a_verdict_or_freeing_the_event_ends_a_request(void)
 {
     gossip_event_t *event;
@@ -94,11 +126,16 @@ static void the_status_tells_not_taken_from_in_doubt(void)
     expect_result(GOSSIP_ERR_CANCELLED, "");
     gossip_event_free(event);
 
-    /* On a slow machine, a short timeout expires before the request is written. */
-    gossip_status_t status = GOSSIP_ERR_NOT_TAKEN;
-    for (int32_t ms = 50; status == GOSSIP_ERR_NOT_TAKEN && ms < PATIENCE_MS; ms *= 2)
-        status = gossip_pool_request(ada.pool, "bob", "time", "late", 4, ms, NULL, NULL);
-    EXPECT(GOSSIP_ERR_TIMEOUT, status);
+    /* A request that has been read is in doubt at its timeout. On a slow machine, it may expire before that. */
+    for (int32_t ms = 100;; ms *= 2) {
+        OK(gossip_pool_request_async(bob.pool, "bob", "time", "late", 4, ms, results, CALL, &err));
+        if (gossip_queue_poll(requests, ms, &event) == GOSSIP_OK)
+            break;
+        gossip_event_free(await(results, GOSSIP_EVENT_RESULT));
+    }
+    expect_result(GOSSIP_ERR_TIMEOUT, "");
+    EXPECT(GOSSIP_ERR_TIMEOUT, gossip_event_reply_bytes(event, "", 0));
+    gossip_event_free(event);
 }
 
 static void invalid_arguments_are_refused(void)
@@ -234,6 +271,7 @@ int main(void)
     OK(gossip_pool_serve(bob.pool, "time", GOSSIP_SERVE_LIMIT, requests, SERVED, &err));
 
     a_request_is_answered_once();
+    a_declined_request_goes_to_the_next_member();
     a_verdict_or_freeing_the_event_ends_a_request();
     the_status_tells_not_taken_from_in_doubt();
     invalid_arguments_are_refused();

@@ -118,6 +118,35 @@ void an_event_loop_serves_from_its_queue(const gossip::pool &ada, const gossip::
     THROWS(gossip::errc::null_arg, bob.serve("loop", gossip::queue()));
 }
 
+void a_declined_request_goes_to_the_next_member(const gossip::pool &ada, const gossip::pool &bob)
+{
+    const gossip::server busy = ada.serve("first", [](gossip::event &request) { request.decline(); });
+    const gossip::server willing = bob.serve("first", greet);
+    const std::vector<gossip::member> members{ada.local_node(), bob.local_node()};
+
+    const auto [member, reply] = ada.request_first(members, "first", "hello", patience);
+    CHECK(member.name() == "bob" && reply == "hello, ada");
+    std::error_code code;
+    CHECK(ada.request_first(members, "first", "throw", patience, code).member.name() == "bob" && code == gossip::errc::request_failed);
+    const gossip::queue results(1, 1);
+    ada.request_first_async(members, "first", "hi", patience, results, 0);
+    CHECK(results.poll(patience).member().name() == "bob");
+}
+
+void a_late_reply_does_not_throw(const gossip::pool &bob)
+{
+    const gossip::queue queue(10, 1);
+    bob.serve("late", queue);
+    gossip::event request;
+    // On a busy machine, a request may expire before it is read.
+    while (request.type() != gossip::event_type::request) {
+        bob.request_async("bob", "late", "", 200ms, queue, 0);
+        request = queue.poll(patience);
+    }
+    THROWS(gossip::errc::timeout, queue.poll(patience).result());
+    request.reply(gossip::bytes("too late"));
+}
+
 } // namespace
 
 int main()
@@ -134,6 +163,8 @@ int main()
 
     a_handler_returns_the_reply_or_throws(ada, bob);
     a_handler_may_answer_later(ada, bob);
+    a_declined_request_goes_to_the_next_member(ada, bob);
+    a_late_reply_does_not_throw(bob);
     threads_run_at_once_and_stopping_waits_for_them(ada, bob);
     a_handler_may_stop_its_own_server(ada, bob);
     an_event_loop_serves_from_its_queue(ada, bob);

@@ -94,6 +94,12 @@ impl Wire {
         self.sealing_key().is_some()
     }
 
+    /// Whether traffic with this key, or without one, is accepted.
+    pub(crate) fn accepts(&self, key: Option<&Key>) -> bool {
+        let keys = self.keyring.keys();
+        key.map_or_else(|| keys.is_empty() || !self.verify_incoming, |key| keys.contains(key))
+    }
+
     /// The key that encrypts output.
     pub(crate) fn sealing_key(&self) -> Option<&Key> {
         self.keyring.primary().filter(|_| self.verify_outgoing)

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use crate::base::name::NodeName;
 
 /// Longest name of a node that asks for a watch, in bytes.
-const NAME_MAX: usize = 1024;
+pub(super) const NAME_MAX: usize = 1024;
 
 /// The value of the key `Watch` in a TCP ping. Nodes without crash detection, such as memberlist, ignore the key.
 #[derive(Debug, Clone, PartialEq, Eq)]

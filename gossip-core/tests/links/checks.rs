@@ -241,7 +241,9 @@ impl<'a> Judge<'a> {
                 && (delivery.at..=left).contains(&departure.at)
         });
         let is_gone = (has_departed || !delivery.is_from_member) && delays.is_disturbed();
-        if call.ended > process.began_leave && call.deadline() > left && !is_gone {
+        // A node takes its own requests during its leave, but doesn't wait for them.
+        let is_earlier = delivery.at < process.began_leave;
+        if is_earlier && call.ended > process.began_leave && call.deadline() > left && !is_gone {
             self.findings.check(Check::Leave, call.ended <= left, || format!("{call} was open at {left:?}"));
         }
     }

@@ -40,6 +40,15 @@ checks! {
     Descriptors: "8. links open at most half as many connections as there are file descriptors",
     Counters: "8. the counters of requests match their results",
     Idle: "8. an idle pool has no links, and holds no bytes of calls",
+    Memory: "8. the bytes of calls stay near their limit",
+    Modest: "9. a modest call between healthy members to a healthy topic succeeds",
+    Unwanted: "10. no handler begins a request that has expired or was cancelled",
+    Freed: "10. queued requests and stored replies are freed at their deadlines",
+    Goodput: "11. an overloaded topic answers 90 % of what it can",
+    Shedding: "11. the other requests aren't taken, nearly all within half of their time",
+    Burst: "11. a burst that fits its timeout is served, in order",
+    MessagesWait: "12. messages wait for room, in order, and a leave waits for them",
+    Failover: "13. a second after a member goes silent, requests to a list succeed at the next one",
     Simulator: "the simulator's own checks hold, and nothing panics",
 }
 

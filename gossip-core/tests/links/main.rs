@@ -2,7 +2,8 @@
 //!
 //! Each seed makes a `plan`: a small pool, calls between its members, and faults. A `run` carries it out and records a
 //! `history`, which the `checks` then judge. `recovery` says how long a fault may delay a call, and `forgery` tampers
-//! with frames. `findings` lists the checks. `scenarios` are scripted tests of the limits and of single rules.
+//! with frames. Each seed also runs a trial of `load`, which reaches the limits. `findings` lists the checks.
+//! `scenarios` are scripted tests of the limits and of single rules.
 //!
 //! `GOSSIP_SIM_SEEDS` and `GOSSIP_SIM_FIRST` select the seeds. `GOSSIP_SEED` replays one, and prints all that happens.
 //! `GOSSIP_SIM_STOP_AFTER` ends the campaign once so many seeds have failed.
@@ -13,6 +14,7 @@ mod checks;
 mod findings;
 mod forgery;
 mod history;
+mod load;
 mod plan;
 mod recovery;
 mod run;

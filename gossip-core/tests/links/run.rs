@@ -16,12 +16,12 @@ use gossip_core::sim::report::Failure;
 use gossip_core::sim::{HostId, Rejection, RequestError, RequestId, World};
 use gossip_core::{Asks, ExchangeError, Notice, Outcome, Refusal, State, TaskId, Time, UserMessage};
 
-use crate::checks;
 use crate::findings::{Check, Findings};
 use crate::forgery::Forger;
 use crate::history::{Call, CallResult, Delivery, Departure, FaultKind, History, Process, ProcessId};
 use crate::plan::{self, Host, PlannedCall, Response, SECOND, STUCK, Setup, Step, Topic};
 use crate::run::faults::Rotations;
+use crate::{checks, load};
 
 /// An idle connection is closed after 10 s. This allows for silence, and for a close that times out.
 const OUTBOUND_GONE_WITHIN: Duration = Duration::from_secs(25);
@@ -41,6 +41,7 @@ pub fn play(seed: u64, is_verbose: bool) -> Findings {
                 run.schedule(Time::ZERO + at, Item::Step(step));
             }
             run.finish();
+            load::play(seed, &mut findings);
         })
     }));
     findings.check(Check::Simulator, matches!(result, Ok(Ok(()))), || match result {
@@ -388,7 +389,7 @@ impl<'a> Run<'a> {
             && message.sender.as_ref().is_none_or(|sender| *sender == caller)
             && message.encrypted == self.history.setup.has_key;
         self.findings.check(Check::Contents, is_intact, || format!("{call} has changed on the way"));
-        let is_refused = is_leaving && request.is_some();
+        let is_refused = is_leaving && request.is_some() && call.plan.from != host;
         self.findings.require(Check::Leave, !is_refused, || format!("{call} was taken during a leave"));
         let finished =
             if request.is_some() { Time::FAR } else { at + self.history.setup.hosts[host].callback };

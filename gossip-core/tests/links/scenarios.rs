@@ -1,6 +1,7 @@
 //! Scripted tests of single rules, and of the limits that the campaign's small pools don't reach.
 
 mod changes;
+mod endings;
 mod limits;
 mod security;
 mod silence;

@@ -58,7 +58,7 @@ fn lost_broadcasts_are_reported() {
 }
 
 #[test]
-fn every_reliable_message_is_received_once_or_fails_at_its_sender() {
+fn every_reliable_message_is_received_once_through_a_queue_of_one() {
     const EACH: usize = 150;
     let (a, _, events) = queued("a", 1, EventKinds::NONE.with(EventKind::Message));
     let (_b, pool_b, _) = started("b");
@@ -89,7 +89,7 @@ fn every_reliable_message_is_received_once_or_fails_at_its_sender() {
         (taker.join().unwrap(), acknowledged)
     });
 
-    assert!((1..4 * EACH).contains(&taken.len()), "{} of {} were taken", taken.len(), 4 * EACH);
+    assert_eq!(taken.len(), 4 * EACH);
     assert_eq!(taken.len(), acknowledged.len());
     assert_eq!(BTreeSet::from_iter(taken), BTreeSet::from_iter(acknowledged));
 }

@@ -80,7 +80,7 @@ fn each_response_reaches_the_caller_on_another_node_and_on_the_same() {
         let too_large =
             respond(|_, responder| assert!(responder.reply(vec![0; MAX_REQUEST_LEN + 1]).is_err()));
         assert!(failure(too_large).contains("1048577 bytes"));
-        assert_eq!(refusal(respond(|_, responder| responder.decline().unwrap())), Refusal::UnknownTopic);
+        assert_eq!(refusal(respond(|_, responder| responder.decline().unwrap())), Refusal::Declined);
     }
     let stats = a.stats().unwrap().machine;
     assert_eq!((stats.requests_replied, stats.requests_failed, stats.requests_not_taken), (1, 3, 1));
@@ -235,4 +235,58 @@ fn messages_of_all_sizes_keep_their_order_while_the_key_is_rotated() {
         _ => None,
     });
     assert!(numbers.eq(0..COUNT));
+}
+
+#[test]
+fn queued_requests_disappear_when_they_are_cancelled_or_expire() {
+    let [(_a, a), (_b, b)] = pair(None);
+    let events = Events::new(1);
+    let server = b.serve("t", 8, &events, 0).unwrap();
+    let call = |data, timeout| a.call_request("b", "t", data, timeout, drop).unwrap();
+    let [_first, cancelled, _last] = ["first", "cancelled", "last"].map(|data| call(data, 10 * PATIENCE));
+    eventually("all are queued", || events.stats().pending == 3);
+
+    assert!(b.request("b", "t", "expired", Duration::from_millis(200)).is_err());
+    drop((server, cancelled));
+
+    eventually("two are left", || events.stats().pending == 2);
+    assert_eq!([(); 2].map(|()| next_request(&events).0.bytes), ["first", "last"]);
+}
+
+#[test]
+fn queued_requests_are_not_taken_at_a_leave_or_a_shutdown() {
+    for stop in [Pool::leave, Pool::shutdown] {
+        let [(_a, a), (_b, b)] = pair(None);
+        let events = Events::new(1);
+        let _server = b.serve("t", 8, &events, 0).unwrap();
+        let result = begin(&a, "b", "t", "");
+        eventually("it is queued", || events.stats().pending == 1);
+
+        stop(&b, PATIENCE).unwrap();
+
+        assert_eq!(refusal(result.recv().unwrap()), Refusal::Leaving);
+        assert_eq!(events.stats().pending, 0);
+    }
+}
+
+#[test]
+fn messages_wait_for_a_queue_that_is_read_and_are_refused_by_one_that_is_not() {
+    let (inbox, results) = (Events::new(2), Events::new(100));
+    let [(_a, a), (_b, b)] = pair(Some(inbox.delegate(0, Asks::default())));
+    let (to, _) = a.look_up("b", PATIENCE).unwrap();
+
+    for number in 0..100 {
+        results.call(&a, Request::SendReliable(to.clone(), vec![number].into()), PATIENCE, 0).unwrap();
+    }
+
+    let events = std::iter::repeat_with(|| inbox.take_one(Some(PATIENCE)).unwrap());
+    let numbers = events.filter_map(|event| match event {
+        Event::Told { notice: Notice::Message(message), .. } => Some(message.bytes[0]),
+        _ => None,
+    });
+    assert!(numbers.take(100).eq(0..100));
+    assert_eq!(inbox.stats().dropped, 0);
+    let [first, second, third] = [(); 3].map(|()| b.send_reliable("b", b"unread", Duration::from_secs(6)));
+    assert!(first.is_ok() && second.is_ok());
+    assert!(third.unwrap_err().to_string().contains("its queue is full"));
 }

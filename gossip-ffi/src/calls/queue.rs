@@ -331,7 +331,7 @@ pub extern "C" fn gossip_queue_free(queue: Option<Box<gossip_queue_t>>) {
         while let Ok(event) = open.events.take_one(Some(Duration::ZERO)) {
             if let Event::Requested { responder, .. } = event {
                 // It fails only if the pool has ended, and then no answer can be sent.
-                let _ = responder.decline();
+                let _ = responder.refuse();
             }
         }
         Ok(())

@@ -4,16 +4,17 @@ use std::ffi::{c_char, c_void};
 use std::mem::MaybeUninit;
 
 use bytes::Bytes;
-use gossip_core::MAX_REQUEST_LEN;
+use gossip_core::{MAX_REQUEST_LEN, Target};
 
 use crate::boundary::entry::cancellable;
 use crate::boundary::failure::{Failure, gossip_error_t};
-use crate::boundary::pointers::{bytes_up_to, text};
+use crate::boundary::pointers::{bytes_up_to, list, required, text};
 use crate::boundary::status::gossip_status_t;
 use crate::boundary::timeout::Timeout;
 use crate::calls::pool::{gossip_pool_t, pool_of};
 use crate::calls::queue::{events_of, gossip_queue_t};
 use crate::values::event::gossip_event_t;
+use crate::values::members::gossip_member_t;
 
 /// The limits of requests.
 #[repr(C)]
@@ -51,7 +52,8 @@ unsafe fn arguments<'a>(
 ///
 /// - OK and REQUEST_FAILED: it ran. The message of the error has the reason that it gave.
 /// - NOT_TAKEN: it never runs, so you can try another member. The member is unknown, unreachable or
-///   leaving, doesn't serve the topic, or has reached a limit. With a timeout of 0 nothing is sent.
+///   leaving, doesn't serve the topic, is overloaded, or has declined. With a timeout of 0 nothing is
+///   sent.
 /// - TIMEOUT, CONNECT, CANCELLED and CLOSED: it may have run, or may still run.
 ///
 /// Memory: copies the arguments; free `reply` with gossip_event_free. Threads: any. Blocks: up to
@@ -76,14 +78,14 @@ pub unsafe extern "C-unwind" fn gossip_pool_request(
         let (to, topic, data) = unsafe { arguments(to, topic, data, len) }?;
         let data = pool.request(to, topic, data, Timeout(timeout_ms).duration())?;
         if let Some(reply) = reply {
-            reply.write(Box::into_raw(gossip_event_t::reply_from(pool.id(), data).boxed()));
+            reply.write(Box::into_raw(gossip_event_t::reply_from(pool.id(), None, data).boxed()));
         }
         Ok(())
     })
 }
 
 /// Starts `gossip_pool_request`. `gossip_event_result` returns its status, and `gossip_event_data`
-/// the reply. A cancelled request may still run.
+/// the reply. The member drops a cancelled request unless its handler has begun.
 ///
 /// Memory: copies the arguments. Threads: any. Blocks: no.
 /// Status: as gossip_pool_join_async; TOO_LARGE.
@@ -108,9 +110,108 @@ pub unsafe extern "C-unwind" fn gossip_pool_request_async(
     })
 }
 
+/// Reads the members, the topic and the data of a request to a list.
+///
+/// # Safety
+/// As for `list`, `text` and `bytes`. Each member is NULL or valid.
+unsafe fn list_arguments<'a>(
+    members: *const *const gossip_member_t,
+    count: usize,
+    topic: *const c_char,
+    data: *const c_void,
+    len: usize,
+) -> Result<(Vec<Target>, &'a str, Bytes), Failure> {
+    // SAFETY: this function's contract is the same.
+    let (members, topic, data) = unsafe {
+        (
+            list(members, count, "members")?,
+            text(topic, "topic")?,
+            bytes_up_to(MAX_REQUEST_LEN, data, len, "data")?,
+        )
+    };
+    let mut targets = Vec::with_capacity(count);
+    for member in members {
+        // SAFETY: it is NULL or valid.
+        targets.push(required(unsafe { member.as_ref() }, "members")?.member().into());
+    }
+    Ok((targets, topic, Bytes::copy_from_slice(data)))
+}
+
+/// Like `gossip_pool_request`, for the first of `count` members that takes the request, such as the
+/// owners of a key. The timeout is for all attempts together. The request moves on only if it wasn't
+/// taken, so at most one handler acts on it. Members that are suspect or don't respond are tried
+/// last. Two members can therefore act for one key: if a key must have a single writer, pass only
+/// its first owner.
+///
+/// `chosen` may be NULL. Otherwise it receives the index of the member that was tried last, even if
+/// the request fails there. It is unchanged if no member was tried, or if the call was interrupted.
+/// NOT_TAKEN means that no member has taken the request.
+///
+/// Memory: copies the arguments; free `reply` with gossip_event_free. Threads: any. Blocks: up to
+/// `timeout_ms`.
+/// Status: as gossip_pool_request.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_request_first(
+    pool: Option<&gossip_pool_t>,
+    members: *const *const gossip_member_t,
+    count: usize,
+    topic: *const c_char,
+    data: *const c_void,
+    len: usize,
+    timeout_ms: i32,
+    chosen: Option<&mut MaybeUninit<usize>>,
+    reply: Option<&mut MaybeUninit<*mut gossip_event_t>>,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        let pool = pool_of(pool)?;
+        // SAFETY: the header's rules for arrays, texts and bytes.
+        let (members, topic, data) = unsafe { list_arguments(members, count, topic, data, len) }?;
+        let end = pool.request_first(members, topic, data, Timeout(timeout_ms).duration())?;
+        if let (Some(index), Some(chosen)) = (chosen, &end.chosen) {
+            index.write(chosen.index);
+        }
+        let (member, data) = (end.chosen.map(|chosen| chosen.member), end.result?);
+        if let Some(reply) = reply {
+            reply.write(Box::into_raw(gossip_event_t::reply_from(pool.id(), member, data).boxed()));
+        }
+        Ok(())
+    })
+}
+
+/// Starts `gossip_pool_request_first`. `gossip_event_result` returns its status, `gossip_event_data`
+/// the reply, and `gossip_event_member` the member that was tried last, or NULL.
+///
+/// Memory: copies the arguments. Threads: any. Blocks: no.
+/// Status: as gossip_pool_request_async.
+#[must_use]
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_request_first_async(
+    pool: Option<&gossip_pool_t>,
+    members: *const *const gossip_member_t,
+    count: usize,
+    topic: *const c_char,
+    data: *const c_void,
+    len: usize,
+    timeout_ms: i32,
+    queue: Option<&gossip_queue_t>,
+    tag: u64,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        let (pool, events) = (pool_of(pool)?, events_of(queue)?);
+        // SAFETY: the header's rules for arrays, texts and bytes.
+        let (members, topic, data) = unsafe { list_arguments(members, count, topic, data, len) }?;
+        Ok(events.request_first(&pool, members, topic, data, Timeout(timeout_ms).duration(), tag)?)
+    })
+}
+
 /// Serves `topic`, which has 1 to 255 bytes: each request for it becomes a GOSSIP_EVENT_REQUEST
 /// with `tag` in `queue`. That needn't be the queue of the pool, and a pool with a delegate can
 /// serve too. While `limit` requests are unanswered, further callers get NOT_TAKEN.
+/// A request that is cancelled, or can't be answered in time, disappears from the queue. So poll a
+/// request only when you can begin it.
 ///
 /// To stop serving, pass a NULL `queue`, or close the queue. Requests that have been queued can
 /// still be answered.

@@ -140,12 +140,14 @@ impl gossip_event_t {
     }
 
     /// The result of a blocking request.
-    pub(crate) fn reply_from(pool: PoolId, data: Bytes) -> Self {
-        Self { pool_id: pool.0.into(), data, ..Self::new(GOSSIP_EVENT_RESULT) }
+    pub(crate) fn reply_from(pool: PoolId, member: Option<Member>, data: Bytes) -> Self {
+        let member = member.map(|member| Box::new(gossip_member_t::new(member)));
+        Self { pool_id: pool.0.into(), member, data, ..Self::new(GOSSIP_EVENT_RESULT) }
     }
 
     fn finished(call: CallResult) -> Self {
         let mut event = Self { tag: call.tag, pool_id: call.pool.0.into(), ..Self::new(GOSSIP_EVENT_RESULT) };
+        event.member = call.chosen.map(|chosen| Box::new(gossip_member_t::new(chosen.member)));
         if let Some(data) = call.reply {
             return Self { data, ..event };
         }

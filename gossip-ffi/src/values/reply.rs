@@ -60,7 +60,8 @@ impl gossip_event_t {
 }
 
 /// Returns the milliseconds that are left to answer a question or a request: 0 if it is too late,
-/// and -1 if the event needs no answer.
+/// and -1 if the event needs no answer. A request's time counts from when this node read it, so the
+/// caller has less left if the network was slow or this process was paused.
 ///
 /// Memory: borrows `event`. Threads: any. Blocks: no.
 #[unsafe(no_mangle)]
@@ -112,7 +113,8 @@ pub unsafe extern "C-unwind" fn gossip_event_reply_verdict(
 }
 
 /// Answers a REQUEST with up to 1 MiB, or ASK_LOCAL_STATE with up to 20 MiB. If the data is too
-/// large, the event stays unanswered.
+/// large, the event stays unanswered. For a request, TIMEOUT only says that the caller has stopped
+/// waiting; go on serving.
 ///
 /// Memory: copies the bytes. Threads: any. Blocks: no.
 /// Status: NULL_ARG, FORKED; TOO_LARGE; INVALID_ARG for other events; INVALID_STATE if
@@ -135,5 +137,19 @@ pub unsafe extern "C-unwind" fn gossip_event_reply_bytes(
         event.reply(&[GOSSIP_EVENT_ASK_LOCAL_STATE], |answer| {
             answer.give(Reply::State(Bytes::copy_from_slice(data)));
         })
+    })
+}
+
+/// Declines a REQUEST that you haven't acted on, for example because too little time is left. The
+/// caller gets NOT_TAKEN, and may send the request to another member.
+///
+/// Memory: borrows `event`. Threads: any. Blocks: no.
+/// Status: NULL_ARG, FORKED; INVALID_ARG for other events; INVALID_STATE if it has been answered;
+/// CLOSED if the pool is shut down.
+#[unsafe(no_mangle)]
+pub extern "C-unwind" fn gossip_event_decline(event: Option<&gossip_event_t>) -> gossip_status_t {
+    uncancellable(None, || match required(event, "event")?.incoming_request()? {
+        Some(request) => Ok(request.take()?.decline()?),
+        None => Err(Failure::argument(GOSSIP_ERR_INVALID_ARG, "event", "is not a request")),
     })
 }

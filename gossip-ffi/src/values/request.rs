@@ -35,14 +35,20 @@ impl IncomingRequest {
 
     /// Answers the request with `send`, unless it has been answered.
     pub(crate) fn answer(&self, send: impl FnOnce(Responder) -> Result<(), Error>) -> Result<(), Failure> {
-        let answered = || Failure::new(GOSSIP_ERR_INVALID_STATE, "event has already been answered");
-        let responder = self.responder().take().ok_or_else(answered)?;
+        let responder = self.take()?;
         let is_late = responder.time_left().is_zero();
         send(responder)?;
         if is_late {
             return Err(Failure::new(GOSSIP_ERR_TIMEOUT, "answer is too late; the caller has timed out"));
         }
         Ok(())
+    }
+
+    /// Fails if the request has been answered.
+    pub(crate) fn take(&self) -> Result<Responder, Failure> {
+        self.responder()
+            .take()
+            .ok_or_else(|| Failure::new(GOSSIP_ERR_INVALID_STATE, "event has already been answered"))
     }
 
     fn responder(&self) -> MutexGuard<'_, Option<Responder>> {

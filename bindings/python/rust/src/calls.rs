@@ -11,7 +11,9 @@ use std::sync::{Arc, mpsc};
 
 use bytes::Bytes;
 use crossbeam_channel::bounded;
-use gossip_core::{Call, Delivery, Error, MigrationProgress, Readiness, Request, Response, Target};
+use gossip_core::{
+    Call, Chosen, Delivery, Error, MigrationProgress, Readiness, Request, RequestEnd, Response, Target,
+};
 use parking_lot::Mutex;
 use pyo3::exceptions::PyBaseException;
 use pyo3::prelude::*;
@@ -43,6 +45,7 @@ enum Update {
     Answer(Result<Response, Error>),
     Ready(Readiness),
     Reply(Result<Bytes, Error>),
+    First(Box<RequestEnd<Error>>),
 }
 
 /// Updates that Python hasn't read. Their number is bounded by the open calls, so the core never has to wait.
@@ -182,6 +185,10 @@ impl Calls {
                     });
                     continue;
                 }
+                Update::First(end) if inner.open.lock().calls.remove(&number).is_some() => {
+                    ended.push((number, request_end(py, end.chosen, end.result)?, None, true));
+                    continue;
+                }
                 Update::Answer(answer) if inner.open.lock().calls.remove(&number).is_some() => answer,
                 _ => continue,
             };
@@ -273,6 +280,27 @@ impl Calls {
         })
     }
 
+    fn request_first(
+        &self,
+        pool: PyRef<'_, Pool>,
+        members: Vec<Peer>,
+        topic: &str,
+        data: Payload,
+        timeout: f64,
+    ) -> PyResult<u64> {
+        let (inner, pool, limit) = (self.inner.get()?, pool.core()?, convert::limit(Some(timeout)));
+        inner.begin(|number| {
+            let ended = Arc::clone(&inner.ended);
+            let done = move |end| match end {
+                Ok(end) => ended.put(number, Update::First(Box::new(end))),
+                Err(error) => ended.put(number, Update::Answer(Err(error))),
+            };
+            let members = members.into_iter().map(Target::from);
+            wait::attached(|| pool.call_request_first(members, topic, data.0, limit, done))?
+                .map_err(errors::to_python)
+        })
+    }
+
     fn look_up(&self, pool: PyRef<'_, Pool>, text: String, timeout: Option<f64>) -> PyResult<u64> {
         self.inner.get()?.call(&pool, Request::LookUp(text), timeout)
     }
@@ -300,6 +328,20 @@ impl Calls {
         let (to, options) = change.into_core()?;
         inner.call(&pool, Request::Migrate(to, options, None), timeout)
     }
+}
+
+/// The fields of the member that a request to a list has gone to, and the reply or an exception.
+pub(crate) fn request_end(
+    py: Python<'_>,
+    chosen: Option<Chosen>,
+    result: Result<Bytes, Error>,
+) -> PyResult<Bound<'_, PyAny>> {
+    let member = chosen.map(|chosen| convert::member(py, &chosen.member)).transpose()?;
+    let result = match result {
+        Ok(reply) => PyBytes::new(py, &reply).into_any(),
+        Err(error) => errors::to_python(error).into_value(py).into_bound(py).into_any(),
+    };
+    Ok((member, result).into_pyobject(py)?.into_any())
 }
 
 fn failed(py: Python<'_>, number: u64, error: PyErr) -> Ended<'_> {

@@ -214,6 +214,7 @@ fn reason(refusal: Refusal) -> &'static str {
         Refusal::Unreachable => "unreachable",
         Refusal::Expired => "expired",
         Refusal::Backlog => "backlog",
+        Refusal::Declined => "declined",
         _ => "other",
     }
 }

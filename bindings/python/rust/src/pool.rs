@@ -12,6 +12,7 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyString, PyTuple};
 
+use crate::calls::request_end;
 use crate::convert::{self, Payload, Peer};
 use crate::diagnosis;
 use crate::errors;
@@ -213,6 +214,21 @@ impl Pool {
         let reply =
             wait::for_call(py, |done| pool.call_request(Target::from(to), topic, data.0, limit, done))?;
         Ok(PyBytes::new(py, &reply.map_err(errors::to_python)?))
+    }
+
+    fn request_first<'py>(
+        &self,
+        py: Python<'py>,
+        members: Vec<Peer>,
+        topic: &str,
+        data: Payload,
+        timeout: f64,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let (pool, limit) = (self.pool.get()?, convert::limit(Some(timeout)));
+        let members = members.into_iter().map(Target::from);
+        let end = wait::for_call(py, |done| pool.call_request_first(members, topic, data.0, limit, done))?;
+        let end = end.map_err(errors::to_python)?;
+        request_end(py, end.chosen, end.result)
     }
 
     fn serve(&self, py: Python<'_>, topic: &str, limit: usize) -> PyResult<Server> {

@@ -65,6 +65,15 @@ impl Server {
         Ok(Some(requests))
     }
 
+    /// The number of queued requests, or `None` once the server is closed and has none left.
+    fn pending(&self) -> PyResult<Option<usize>> {
+        let queue = &self.0.get()?.queue;
+        wait::attached(|| {
+            let is_closed = queue.is_closed();
+            Some(queue.stats().pending).filter(|pending| *pending > 0 || !is_closed)
+        })
+    }
+
     /// Waits for one request, on a thread that only calls handlers. Returns `()` after `timeout`, and `None` at the end.
     fn wait<'py>(&self, py: Python<'py>, timeout: Option<f64>) -> PyResult<Option<Bound<'py, PyTuple>>> {
         exit::mark_hook_thread();
@@ -123,14 +132,19 @@ impl Responder {
         self.answer(|responder| responder.fail(text))
     }
 
-    /// Reports the request as not taken. Its handler must not have begun.
+    /// Reports the request as not taken. Its handler must not have acted on it.
     fn decline(&self) -> PyResult<()> {
         self.answer(CoreResponder::decline)
     }
 
-    /// Whether the caller has stopped waiting.
-    fn is_expired(&self) -> PyResult<bool> {
-        Ok(self.0.get()?.lock().as_ref().is_none_or(|responder| responder.time_left().is_zero()))
+    /// Reports the request as not taken, because its server has stopped.
+    fn refuse(&self) -> PyResult<()> {
+        self.answer(CoreResponder::refuse)
+    }
+
+    /// The seconds for which the caller will still wait.
+    fn time_left(&self) -> PyResult<f64> {
+        Ok(self.0.get()?.lock().as_ref().map_or(0.0, |responder| responder.time_left().as_secs_f64()))
     }
 }
 

@@ -58,11 +58,13 @@ from ._types import (
     PortStats,
     QueueStats,
     Readiness,
+    Reply,
 )
 from .errors import (
     BusyError,
     ClosedError,
     ConfigError,
+    Declined,
     ForkedError,
     GossipError,
     InternalError,
@@ -181,6 +183,8 @@ __all__ = [
     "Refusal",
     "RegistrationError",
     "Rejected",
+    "Declined",
+    "Reply",
     "RemoteState",
     "RequestError",
     "RequestServer",

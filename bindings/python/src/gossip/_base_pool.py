@@ -240,6 +240,11 @@ class BasePool:
             raise ValueError(f"member is {member!r}, must be a Member, its name, or an IP address with a port")
         return found
 
+    def _callees(self, members: Iterable[Target]) -> list[Peer]:
+        if isinstance(members, (str, bytes, Member)):
+            raise TypeError(f"members must be a list, not {type(members).__name__}")
+        return [self._callee(member) for member in members]
+
     def _known(self, name: str) -> Member | None:
         """Finds a member by name, including dead members that are still remembered."""
         if (member := self.find(name)) is None and not is_address(name):

@@ -5,7 +5,7 @@ from typing import Any, Protocol
 
 from ._base_pool import BasePool
 from ._types import Message
-from .errors import Rejected
+from .errors import Declined, Rejected
 
 __all__ = ["CLOSE_TIMEOUT", "RequestSource", "Responder", "TopicHandler"]
 
@@ -22,7 +22,8 @@ class Responder(Protocol):
     def reply(self, data: Any, /) -> None: ...
     def fail(self, text: str, /) -> None: ...
     def decline(self) -> None: ...
-    def is_expired(self) -> bool: ...
+    def refuse(self) -> None: ...
+    def time_left(self) -> float: ...
 
 
 class RequestSource(Protocol):
@@ -30,6 +31,10 @@ class RequestSource(Protocol):
 
     def take(self, limit: int, /) -> list[Any] | None:
         """Returns pairs of message fields and responder without waiting, or `None` if it is closed and empty."""
+        ...
+
+    def pending(self) -> int | None:
+        """The number of requests, or `None` if it is closed and empty."""
         ...
 
     def close(self) -> None:
@@ -50,14 +55,14 @@ class TopicHandler:
     def call(self, fields: tuple[Any, ...], responder: Responder) -> None:
         """Answers a request with a handler that is a plain function."""
         try:
-            self.finish(responder, self._function(Message._from_core(self.pool_id, fields)))
+            self.finish(responder, self._function(Message._from_core(self.pool_id, fields, responder)))
         # SystemExit too: it would silently end the thread.
         except BaseException as error:
             self.fail(responder, error)
 
-    def begin(self, fields: tuple[Any, ...]) -> Any:
+    def begin(self, fields: tuple[Any, ...], responder: Responder) -> Any:
         """Calls the handler, and returns its result, which may be a coroutine."""
-        return self._function(Message._from_core(self.pool_id, fields))
+        return self._function(Message._from_core(self.pool_id, fields, responder))
 
     def finish(self, responder: Responder, reply: object) -> None:
         """Sends the handler's result. Raises `TypeError` or `MessageTooLargeError` if that is impossible."""
@@ -66,7 +71,9 @@ class TopicHandler:
         responder.reply(reply)
 
     def fail(self, responder: Responder, error: BaseException) -> None:
-        """Fails a request because of an exception."""
+        """Ends a request because of an exception."""
+        if isinstance(error, Declined):
+            return responder.decline()
         if isinstance(error, Rejected):
             return responder.fail(_text_of(error))
         from ._logging import delegates, log_safely

@@ -25,7 +25,7 @@ from ._lazy import LazyModule
 from ._migration import MigrationProgress, MigrationReport, Step, progress_of
 from ._source import EventSource
 from ._subscription import Subscription
-from ._types import Buffer, Delivery, JoinResult, Member, Message, Readiness, host_port
+from ._types import Buffer, Delivery, JoinResult, Member, Message, Readiness, Reply, host_port
 from ._wait import deadline_of, monotonic, seconds_until
 from .errors import ClosedError
 
@@ -177,6 +177,21 @@ class Pool(BasePool, EventSource):
         wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
         return self._core.request(self._callee(member), check_topic(topic), data, wait)
 
+    def request_first(
+        self, members: Iterable[Target], topic: str, data: Buffer, *, timeout: Seconds | None = None
+    ) -> Reply:
+        """Sends a request to the first of `members` that takes it, and returns that member and its reply.
+
+        Pass the `owners` of a key, for example. The timeout is for all attempts together. The request moves on only if
+        it wasn't taken, so at most one handler acts on it. Members that are suspect or don't respond are tried last. Two
+        members can therefore act for one key: if a key must have a single writer, pass only its first owner.
+
+        The exceptions are those of `request`, and their attribute `member` is the member that was tried last, or `None`.
+        `NotTakenError` means that no member has taken the request.
+        """
+        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
+        return Reply._from_core(self._core.request_first(self._callees(members), check_topic(topic), data, wait))
+
     def serve(
         self, topic: str, handler: Callable[[Message], Buffer], *, limit: int = 1024, threads: int = 1
     ) -> "_request_server.RequestServer":
@@ -184,7 +199,8 @@ class Pool(BasePool, EventSource):
 
         The topic has its own `threads`, so a slow handler delays no other topic. With one thread, each member's
         requests are handled in the order of its calls. Beyond `limit` unanswered requests, callers get `NotTakenError`.
-        A request whose timeout expires in the queue isn't handled.
+        So do those whose requests can't be answered in time.
+        The handler can read `request.time_left`, and raise `Declined` if it hasn't acted.
 
         If the handler raises an exception, the caller gets a `RequestError`, and the exception is logged to
         `gossip.delegate`. Raise `Rejected` to fail a request without that log record. Raises `RegistrationError` if the

@@ -114,7 +114,7 @@ class RequestServer:
         with suppress(ForkedError):
             while requests := self._source.take(256):
                 for _, responder in requests:
-                    responder.decline()
+                    responder.refuse()
 
     def _join(self, deadline: float | None) -> bool:
         with waiting_for(self._threads) as threads:

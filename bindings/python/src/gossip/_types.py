@@ -14,6 +14,7 @@ __all__ = [
     "Member",
     "MemberState",
     "Message",
+    "Reply",
     "Origin",
     "Packet",
     "PoolStats",
@@ -40,7 +41,7 @@ def mutable_twin(cls: Any) -> Any:
 
     That is several times faster than the record's constructor, which calls `object.__setattr__` for each field.
     """
-    return type(cls.__name__, (), {"__slots__": cls.__slots__})
+    return type(cls.__name__, cls.__bases__, {"__slots__": cls.__slots__})
 
 
 class MemberState(IntEnum):
@@ -173,9 +174,15 @@ class Origin:
     """The name under which it replaces older broadcasts, or empty."""
 
 
+class _WithResponder:
+    """A slot outside of the fields of a record, so that it isn't compared, printed or pickled."""
+
+    __slots__ = ("_responder",)
+
+
 @final
 @record()
-class Message:
+class Message(_WithResponder):
     """A message from another node's application.
 
     Without keys, the sender isn't verified. With keys, you only know that the sender has one.
@@ -208,9 +215,16 @@ class Message:
     origin: Origin | None = None
     """The author of a relayed broadcast. `None` for direct messages, and for plain broadcasts such as Go's."""
 
+    @property
+    def time_left(self) -> float:
+        """In a handler, the seconds until the caller's timeout, or 0 after it. Infinite if this isn't a request."""
+        responder = getattr(self, "_responder", None)
+        return float("inf" if responder is None else responder.time_left())
+
     @classmethod
-    def _from_core(cls, pool_id: int, fields: tuple[Any, ...], /) -> "Message":
+    def _from_core(cls, pool_id: int, fields: tuple[Any, ...], responder: object = None, /) -> "Message":
         made = _MutableMessage()
+        made._responder = responder
         made.data, source, made.reliable, made.sender, made.encrypted, made.received, origin = fields
         made.source = source if len(source) == 2 else host_port(source)
         made.pool_id, made.origin = pool_id, origin and _origin(*origin)
@@ -235,6 +249,29 @@ class Packet:
     """The bytes as sent."""
     address: HostPort
     """The sender's address. A link-local one includes the interface: `fe80::1%2`."""
+
+
+@with_fields
+class Reply(NamedTuple):
+    """The result of `Pool.request_first`."""
+
+    member: Member
+    """The member that has taken the request."""
+    data: bytes
+    """The reply of its handler."""
+
+    @classmethod
+    def _from_core(cls, end: tuple[Any, ...], /) -> "Reply":
+        fields, result = end
+        member = fields and Member._from_core(fields)
+        if isinstance(result, bytes):
+            return cls(member, result)
+        result.member = member
+        try:
+            raise result
+        finally:
+            # The traceback refers to this frame, which would keep the exception in a cycle.
+            del end, result
 
 
 @with_fields

@@ -29,6 +29,7 @@ __all__ = [
     "QueueFullError",
     "Refusal",
     "RegistrationError",
+    "Declined",
     "Rejected",
     "RequestError",
     "UnknownMemberError",
@@ -210,7 +211,9 @@ class Refusal(Enum):
     EXPIRED = "expired"
     """The timeout expired before the request was sent, or before its handler began."""
     BACKLOG = "backlog"
-    """This pool already has 64 MiB of pending requests or messages. Try again later."""
+    """This pool has 64 MiB of open requests, and those to this member and topic have used up their share."""
+    DECLINED = "declined"
+    """The handler has declined the request."""
     OTHER = "other"
     """For a reason that this version does not know."""
 
@@ -260,6 +263,10 @@ class Rejected(GossipError):
     def __init__(self, reason: str = "the application refused") -> None:
         super().__init__(reason)
         self.reason = reason
+
+
+class Declined(GossipError):
+    """Raise this in a handler that hasn't acted on its request. The caller gets `NotTakenError`."""
 
 
 # The package may be imported twice, or vendored. All copies share one set of classes, so that `except` works.

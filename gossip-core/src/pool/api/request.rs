@@ -11,6 +11,7 @@ use crate::base::time::Time;
 use crate::pool::api::action::UserMessage;
 use crate::pool::api::error::{CommandError, fits};
 use crate::pool::exchange::Refusal;
+use crate::swim::node::Member;
 use crate::wire::link::{REQUEST_MAX, TOPIC_MAX};
 
 /// The longest request or reply, in bytes.
@@ -25,9 +26,36 @@ pub const DEFAULT_SERVE_LIMIT: usize = 1024;
 /// A request that this node is about to make.
 #[derive(Debug, Clone)]
 pub struct OutgoingRequest {
-    pub(crate) to: Callee,
+    pub(crate) to: Callees,
     pub(crate) topic: Bytes,
     pub(crate) data: Bytes,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) enum Callees {
+    One(Callee),
+    /// The first of these that takes the request.
+    First(Vec<Callee>),
+}
+
+/// The member of a list that a request has gone to last. Unless the request is *not taken*, no other one has taken it.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Chosen {
+    /// Its index in the list.
+    pub index: usize,
+    /// The member, as it was listed when the request went to it.
+    pub member: Member,
+}
+
+/// How a request of this node has ended.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct RequestEnd<E = RequestError> {
+    /// The reply, or why there is none.
+    pub result: Result<Bytes, E>,
+    /// For a request to a list, the member that the result is about. It is `None` if no member was tried.
+    pub chosen: Option<Chosen>,
 }
 
 /// The member that gets a request.
@@ -48,6 +76,15 @@ impl From<Target> for Callee {
 impl OutgoingRequest {
     /// Fails if the topic or the data has an invalid length.
     pub fn new(to: Callee, topic: &str, data: Bytes) -> Result<Self, CommandError> {
+        Self::checked(Callees::One(to), topic, data)
+    }
+
+    /// Like [`new`](Self::new), for the first of `members` that takes it.
+    pub fn to_first(members: Vec<Callee>, topic: &str, data: Bytes) -> Result<Self, CommandError> {
+        Self::checked(Callees::First(members), topic, data)
+    }
+
+    fn checked(to: Callees, topic: &str, data: Bytes) -> Result<Self, CommandError> {
         check_topic(topic)?;
         fits("request", data.len(), MAX_REQUEST_LEN)?;
         Ok(Self { to, topic: Bytes::copy_from_slice(topic.as_bytes()), data })

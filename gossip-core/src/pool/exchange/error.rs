@@ -106,7 +106,7 @@ pub enum Refusal {
     /// The receiver doesn't serve the topic of the request.
     #[error("it does not serve this topic")]
     UnknownTopic,
-    /// The topic has reached its limit of unfinished requests.
+    /// The topic has reached its limit of unfinished requests, or has too many to answer this one in time.
     #[error("it has too many unfinished requests for this topic")]
     TopicFull,
     /// The receiver has begun to leave the pool.
@@ -124,9 +124,12 @@ pub enum Refusal {
     /// No connection to the member could be opened, or the member died before the request was written.
     #[error("it could not be reached")]
     Unreachable,
-    /// This node has reached its own limit on the bytes of open calls.
-    #[error("this node already has 64 MiB of calls that are waiting")]
+    /// This node has 64 MiB of open requests, and those to this member and topic have used up their share.
+    #[error("this node already has too many bytes of open requests to it")]
     Backlog,
+    /// The handler has declined the request.
+    #[error("its handler has declined")]
+    Declined,
 }
 
 impl Refusal {
@@ -142,6 +145,7 @@ impl Refusal {
             Self::TopicFull => vec![7],
             Self::Leaving => vec![8],
             Self::Expired => vec![9],
+            Self::Declined => vec![10],
             // These arise at the caller. An application that passes one on hasn't accepted the call.
             Self::NoMember | Self::NoLinks | Self::Unreachable | Self::Backlog => vec![2],
             Self::Other(byte) => vec![byte],
@@ -161,6 +165,7 @@ impl Refusal {
             (7, _) => Self::TopicFull,
             (8, _) => Self::Leaving,
             (9, _) => Self::Expired,
+            (10, _) => Self::Declined,
             (other, _) => Self::Other(other),
         })
     }

@@ -36,6 +36,8 @@ pub enum LinkInput {
     Send(Batch),
     /// Drops the call with this number, unless it has been written completely.
     Cancel(u64),
+    /// Replaces the results with these ascending numbers by blanks, unless they have been written completely.
+    Blank(Vec<u64>),
     /// Closes the connection after the records in transit.
     Close {
         /// Waits until the peer has closed too. Otherwise a reset may discard the end of what was written.
@@ -50,8 +52,8 @@ pub enum LinkNews {
     Hello {
         /// Its hello.
         hello: Box<Hello>,
-        /// Whether the hello and the calls are encrypted.
-        encrypted: bool,
+        /// The key of the hello and the calls, if they are encrypted.
+        key: Option<Key>,
     },
     /// The receiver has accepted the hello.
     Welcomed(Box<Welcomed>),
@@ -72,8 +74,8 @@ pub struct Welcomed {
     pub highest: u64,
     /// The receiver's name.
     pub name: NodeName,
-    /// Whether the welcome and the results are encrypted.
-    pub encrypted: bool,
+    /// The key of the welcome and the results, if they are encrypted.
+    pub key: Option<Key>,
     /// The round-trip time of the handshake.
     pub rtt: Duration,
 }
@@ -150,6 +152,7 @@ impl Channel {
                 self.writer.push(batch);
             }
             LinkInput::Cancel(number) => self.writer.cancel(number),
+            LinkInput::Blank(numbers) => self.writer.blank(&numbers),
             LinkInput::Close { lingers } => self.close(lingers),
             LinkInput::Welcome { .. } => {}
         }
@@ -178,6 +181,11 @@ impl Channel {
             self.end_after_record();
         }
         Ok(Some(LinkNews::Frames(batch)))
+    }
+
+    #[cfg(any(feature = "net", feature = "sim"))]
+    pub(super) fn has_unread_frames(&self) -> bool {
+        self.reader.has_unread_frames()
     }
 
     /// A part of a frame has arrived. If the frame is slow, the caller must learn that the connection isn't silent, or

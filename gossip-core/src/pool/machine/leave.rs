@@ -47,7 +47,7 @@ impl Machine {
             self.context.swim.begin_leave(now);
             self.broadcast.on_leave(&mut self.context, until_announcement);
             self.with_map(|map, context| map.on_leave(context));
-            self.with_links(|links, _| links.on_leave());
+            self.with_links(|links, context| links.on_leave(context));
         }
         self.end_leaves();
         Ok(id)
@@ -63,10 +63,11 @@ impl Machine {
         }
         let tasks = &self.context.tasks;
         self.leaves.deadlines.retain(|id, _| tasks.kind(*id).is_some());
-        let is_delivered = self.has_delivered();
+        let is_sending = self.is_sending();
+        let is_delivered = self.has_delivered() && !is_sending;
         let is_confirmed = !self.is_handing_over() && !self.broadcast.is_confirming(&self.context);
         // If the caller has given up, no timeout is left that would notify the members.
-        if is_confirmed || self.leaves.deadlines.is_empty() {
+        if (is_confirmed && !is_sending) || self.leaves.deadlines.is_empty() {
             self.announce_leave();
         }
         if !is_delivered || self.leaves.deadlines.is_empty() {
@@ -111,19 +112,20 @@ impl Machine {
         if self.context.now() < deadline {
             return self.context.timers.set(deadline, Timer::TaskEnd(id));
         }
+        let messages = self.is_sending();
         let swim = &self.context.swim;
         let is_gossiped = self.context.tasks.kind(id) == Some(TaskKind::Leave { gossiped: true })
             || swim.is_goodbye_heard()
             || !swim.has_peers();
         let is_unwitnessed = self.broadcast.is_unwitnessed(&self.context);
         let requests = self.links.as_ref().is_some_and(|links| links.owes_replies(self.context.now()));
-        let is_delivered = self.has_delivered() && !is_unwitnessed && !requests;
+        let is_delivered = self.has_delivered() && !is_unwitnessed && !requests && !messages;
         if !is_delivered {
             let broadcasts = self.broadcast.is_delivering(&self.context) || is_unwitnessed;
             let map = self.is_handing_over();
             info!(
                 broadcasts,
-                map, requests, "the leave has timed out before members confirmed this node's data"
+                map, messages, requests, "the leave has timed out before members confirmed this node's data"
             );
         }
         self.context.finish(id, if is_gossiped && is_delivered { Outcome::Left } else { Outcome::TimedOut });

@@ -10,18 +10,20 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::base::ids::TaskId;
+use crate::base::ids::{ExchangeId, TaskId};
 use crate::base::time::Time;
 use crate::pool::api::request::{OutgoingRequest, Rejection, RequestId};
 use crate::pool::context::Context;
 use crate::pool::machine::Machine;
-pub(crate) use crate::pool::parts::links::LinkAction;
 use crate::pool::parts::links::Links;
+#[cfg(feature = "net")]
+pub(crate) use crate::pool::parts::links::{DescriptorLedger, READS_WITHIN, time_to_return};
+pub(crate) use crate::pool::parts::links::{LinkAction, LinkLimits};
 
 impl Machine {
-    /// Turns links on. `descriptors` is the limit on the file descriptors of the process.
-    pub(crate) fn use_links(&mut self, descriptors: usize) {
-        self.links = Some(Box::new(Links::new(descriptors)));
+    /// Turns links on.
+    pub(crate) fn use_links(&mut self, limits: LinkLimits) {
+        self.links = Some(Box::new(Links::new(limits)));
     }
 
     /// Makes a request, which ends with a [`LinkAction::Replied`]. The result is `None` if links are off.
@@ -32,7 +34,9 @@ impl Machine {
         timeout: Duration,
     ) -> Option<TaskId> {
         self.at(now);
-        Some(self.links.as_mut()?.request(&mut self.context, request, timeout))
+        let mut task = None;
+        self.with_links(|links, context| task = Some(links.request(context, request, timeout)));
+        task
     }
 
     /// Accepts up to `limit` unfinished requests for `topic`. A limit of 0 stops that.
@@ -46,6 +50,21 @@ impl Machine {
         self.with_links(|links, context| links.respond(context, id, response));
     }
 
+    /// Reports that the request of a [`LinkAction::Withdraw`] was still queued, and is gone now.
+    pub(crate) fn withdrawn(&mut self, id: RequestId) {
+        self.with_links(|links, context| links.on_withdrawn(context, id));
+    }
+
+    /// When the sender of a delivered message stops waiting, if it came over a link.
+    pub(crate) fn message_deadline(&self, id: ExchangeId) -> Option<Time> {
+        self.links.as_ref()?.message_deadline(id)
+    }
+
+    /// Whether a reliable message from before the leave may still arrive.
+    pub(super) fn is_sending(&mut self) -> bool {
+        self.links.as_mut().is_some_and(|links| links.is_sending(&self.context))
+    }
+
     /// Confirms the results that this node has received, because the pool is about to end.
     #[cfg(feature = "net")]
     pub(crate) fn close_links(&mut self) {
@@ -54,12 +73,14 @@ impl Machine {
 
     /// Writes the calls and results that have gathered, and returns false if there was nothing to do.
     pub(crate) fn flush_links(&mut self, now: Time) -> bool {
-        if !self.links.as_ref().is_some_and(|links| links.has_changed()) {
+        let Some(links) = &mut self.links else { return false };
+        links.set_taken(self.sending.connections());
+        if !links.has_changed() {
             return false;
         }
+        self.sending.set_max(links.connections_allowed());
         self.at(now);
-        let taken = self.sending.connections();
-        self.with_links(|links, context| links.flush(context, taken));
+        self.with_links(Links::flush);
         true
     }
 
@@ -71,6 +92,7 @@ impl Machine {
     pub(super) fn with_links(&mut self, act: impl FnOnce(&mut Links, &mut Context)) {
         let Some(links) = &mut self.links else { return };
         act(links, &mut self.context);
+        links.reroute(&mut self.context);
         while let Some((task, call)) = links.poll_fallback() {
             self.sending.take_over(&mut self.context, task, call.to, call.data, call.deadline);
         }

@@ -339,6 +339,10 @@ impl ConnectionTask {
         self.request = FirstRequest::Settled;
         if self.exchange.is_link() {
             self.read_frames(now, bytes).await;
+            while self.exchange.has_unread_frames() {
+                yield_now().await;
+                self.read_frames(now, &[]).await;
+            }
         } else {
             run_blocking(&self.resources.blocking_permits, self.exchange.decoded_len(bytes), || {
                 self.exchange.handle_bytes(now, bytes)

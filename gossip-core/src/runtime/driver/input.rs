@@ -17,7 +17,7 @@ use crate::pool::api::action::{Outcome, Reply};
 use crate::pool::api::error::CommandError;
 use crate::pool::api::joined::Joined;
 use crate::pool::api::migration::{MigrationProgress, Step};
-use crate::pool::api::request::{OutgoingRequest, Rejection, RequestError, RequestId};
+use crate::pool::api::request::{OutgoingRequest, Rejection, RequestEnd, RequestId};
 use crate::pool::core::Task;
 use crate::pool::exchange::traffic::Traffic;
 use crate::pool::exchange::{ExchangeNews, Verdict};
@@ -93,7 +93,7 @@ pub(crate) enum Command {
         reply: ReplyTo<Result<Outcome, CommandError>>,
     },
     /// A request to a member.
-    Request { request: OutgoingRequest, timeout: Duration, reply: ReplyTo<Result<Bytes, RequestError>> },
+    Request { request: OutgoingRequest, timeout: Duration, reply: ReplyTo<RequestEnd> },
     /// A broadcast that waits up to `timeout` for room.
     Broadcast { name: Bytes, message: Bytes, timeout: Duration, reply: Sender<Result<(), CommandError>> },
     /// A function to run on the machine. It sends its own reply.

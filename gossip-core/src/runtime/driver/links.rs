@@ -1,10 +1,11 @@
 //! The part of the driver that serves links: it passes frames to connections, and requests to event queues.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use crate::base::time::Time;
-use crate::pool::api::request::{IncomingRequest, Rejection};
+use crate::pool::api::request::{IncomingRequest, Rejection, RequestId};
 use crate::pool::exchange::{ExchangeInput, Refusal};
 use crate::pool::machine::links::LinkAction;
 use crate::runtime::driver::Driver;
@@ -16,12 +17,17 @@ impl Driver {
     pub(super) fn flush_links(&mut self, now: Time) {
         while self.core.machine.flush_links(now) {
             self.drain(now);
+            let mut unwanted = BTreeMap::<_, Vec<_>>::new();
             while let Some(action) = self.core.machine.poll_link_action() {
                 match action {
                     LinkAction::Give(id, input) => self.streams.instruct(id, ExchangeInput::Link(input)),
                     LinkAction::Requested(request) => self.queue_request(now, request),
                     LinkAction::Replied(id, result) => self.calls.end_request(id, result),
+                    LinkAction::Withdraw(topic, id) => unwanted.entry(topic).or_default().push(id),
                 }
+            }
+            for (topic, ids) in unwanted {
+                self.withdraw(&topic, ids);
             }
         }
     }
@@ -29,10 +35,32 @@ impl Driver {
     /// Passes the requests for `topic` to a queue, or stops that.
     pub(super) fn set_server(&mut self, topic: Arc<str>, server: Option<Box<TopicQueue>>) {
         self.core.machine.serve(&topic, server.as_ref().map_or(0, |server| server.limit));
-        match server {
+        let former = match server {
             Some(server) => self.servers.insert(topic, server),
             None => self.servers.remove(&topic),
         };
+        if let Some(former) = former {
+            self.former_servers.push(former.queue);
+            self.former_servers.retain(|queue| {
+                let (has_requests, waker) = queue.has_requests();
+                self.shared.callbacks.wake_if(waker);
+                has_requests
+            });
+        }
+    }
+
+    /// Removes those of the requests that the program hasn't read yet.
+    fn withdraw(&mut self, topic: &str, mut ids: Vec<RequestId>) {
+        ids.sort_unstable();
+        for queue in
+            self.servers.get(topic).map(|server| &server.queue).into_iter().chain(&self.former_servers)
+        {
+            let (withdrawn, waker) = queue.withdraw(&ids);
+            self.shared.callbacks.wake_if(waker);
+            for responder in withdrawn {
+                self.core.machine.withdrawn(responder.into_id());
+            }
+        }
     }
 
     fn queue_request(&mut self, now: Time, request: IncomingRequest) {

@@ -14,6 +14,7 @@ mod connection;
 mod deadline;
 mod doorbell;
 mod first_request;
+mod held_messages;
 mod inbound;
 pub(crate) mod input;
 mod keys;
@@ -51,12 +52,13 @@ use crate::pool::exchange::link::LinkNews;
 use crate::pool::machine::{Machine, Received};
 use crate::runtime::driver::connection::LONG_TURN;
 use crate::runtime::driver::doorbell::Doorbell;
+use crate::runtime::driver::held_messages::HeldMessages;
 use crate::runtime::driver::input::{CallId, Input, Requester, TopicQueue};
 use crate::runtime::driver::sleep::Sleep;
 use crate::runtime::driver::streams::Streams;
 use crate::runtime::driver::waiting::WaitingCalls;
 use crate::runtime::entropy;
-use crate::runtime::events::subscriber::PendingNotice;
+use crate::runtime::events::subscriber::{PendingNotice, Subscriber};
 use crate::runtime::node::address::OwnAddress;
 use crate::runtime::node::pool::PoolInner;
 use crate::runtime::node::watches::PoolWatches;
@@ -117,6 +119,9 @@ pub(crate) struct Driver {
     key_changes: VecDeque<(KeyChange, Requester)>,
     /// The queue of each topic that the application serves.
     servers: BTreeMap<Arc<str>, Box<TopicQueue>>,
+    /// The queues that get no more requests, but may still have some.
+    former_servers: Vec<Subscriber>,
+    held_messages: HeldMessages,
     /// Calls whose callers have stopped waiting. They are cancelled together at the end of the turn, so that cancelling
     /// one doesn't let the next one begin.
     abandoned: Vec<CallId>,
@@ -181,6 +186,8 @@ impl Driver {
             calls: WaitingCalls::default(),
             key_changes: VecDeque::new(),
             servers: BTreeMap::new(),
+            former_servers: Vec::new(),
+            held_messages: HeldMessages::default(),
             abandoned: Vec::new(),
             pending_notices: Vec::new(),
             pending_bytes: 0,
@@ -240,6 +247,7 @@ impl Driver {
     fn end(&mut self) {
         let abandoned = self.packets.len() + self.inbound.len() + usize::from(self.held.is_some());
         self.shared.resources.counters.packets_abandoned.add(abandoned as u64);
+        self.shared.resources.counters.notices_abandoned.add(self.held_messages.len() as u64);
         *self.shared.last_stats.lock() = self.driver_stats();
     }
 
@@ -262,6 +270,9 @@ impl Driver {
         }
         if self.published_version != self.core.machine.version() {
             due = due.min(self.view_due());
+        }
+        if let Some(retry) = self.held_messages.due() {
+            due = due.min(retry);
         }
         if self.held.is_some() {
             due = due.min(self.now() + inbound::FULL_RETRY_INTERVAL);

@@ -39,6 +39,7 @@ impl Driver {
         if self.shared.publish_map(&self.core.machine) {
             self.core.machine.check_clocks(Clock::wall());
         }
+        self.held_messages.sort(&mut self.pending_notices, &self.core.machine, &self.shared);
         let count = self.pending_notices.len();
         self.pending_bytes = 0;
         if count > 0 {

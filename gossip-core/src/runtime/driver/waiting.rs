@@ -3,20 +3,19 @@
 use std::collections::BTreeMap;
 use std::mem;
 
-use bytes::Bytes;
 use tokio::sync::oneshot::Sender;
 
 use crate::base::ids::TaskId;
 use crate::pool::api::action::Outcome;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::migration::MigrationProgress;
-use crate::pool::api::request::RequestError;
+use crate::pool::api::request::RequestEnd;
 use crate::pool::core::{BroadcastId, PoolCore};
 use crate::runtime::driver::input::{CallId, Progress};
 use crate::runtime::driver::reply::ReplyTo;
 
 pub(crate) type TaskReply = ReplyTo<Result<Outcome, CommandError>>;
-pub(crate) type RequestReply = ReplyTo<Result<Bytes, RequestError>>;
+pub(crate) type RequestReply = ReplyTo<RequestEnd>;
 pub(crate) type BroadcastReply = Sender<Result<(), CommandError>>;
 
 /// The calls that wait for a pool. The pool reports the end of each exactly once.
@@ -28,7 +27,7 @@ pub(crate) struct WaitingCalls {
     requests: BTreeMap<TaskId, (CallId, RequestReply)>,
     /// Held back until the member list shows the outcome.
     done: Vec<(TaskReply, Outcome)>,
-    replied: Vec<(RequestReply, Result<Bytes, RequestError>)>,
+    replied: Vec<(RequestReply, RequestEnd)>,
 }
 
 enum Awaited {
@@ -59,7 +58,7 @@ impl WaitingCalls {
         self.requests.insert(id, (call, reply));
     }
 
-    pub(crate) fn end_request(&mut self, id: TaskId, result: Result<Bytes, RequestError>) {
+    pub(crate) fn end_request(&mut self, id: TaskId, result: RequestEnd) {
         if let Some((call, reply)) = self.requests.remove(&id) {
             self.calls.remove(&call);
             self.replied.push((reply, result));

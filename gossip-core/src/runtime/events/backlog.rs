@@ -11,11 +11,13 @@ use crate::net::wait::queue::QueueStats;
 use crate::pool::api::action::Notice;
 use crate::pool::api::map::MapChange;
 use crate::runtime::events::event::{Event, Keep, MergeKey};
+use crate::runtime::events::queued_requests::{QueuedRequest, QueuedRequests};
 
 /// Pending events, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Backlog {
     queue: VecDeque<Event>,
+    pub(super) requests: QueuedRequests,
     /// The number of the first entry. Entries are numbered in the order in which they were appended.
     front: u64,
     /// The number of the latest pending entry with each key.
@@ -51,6 +53,32 @@ pub(crate) struct Depth {
     pub(crate) bytes: usize,
     /// The largest number of pending entries.
     pub(crate) peak: usize,
+}
+
+/// The room that a queue has for messages.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Room {
+    count: usize,
+    bytes: usize,
+    bytes_max: usize,
+    /// How many events the program has read so far.
+    pub(crate) read: u64,
+}
+
+impl Room {
+    /// Uses up the room for a message of this length, and returns false if there is too little.
+    pub(crate) fn reserve(&mut self, len: usize) -> bool {
+        let fits = self.count > 0 && len <= self.bytes;
+        if fits {
+            self.count -= 1;
+            self.bytes -= len;
+        }
+        fits
+    }
+
+    pub(crate) fn can_ever_fit(&self, len: usize) -> bool {
+        len <= self.bytes_max
+    }
 }
 
 impl Backlog {
@@ -118,22 +146,41 @@ impl Backlog {
             Keep::Always => {}
         }
         self.bytes = bytes;
-        self.queue.push_back(entry);
-        self.depth.peak = self.depth.peak.max(self.queue.len());
+        match entry {
+            Event::Requested { source, message, responder } => {
+                self.requests.push(QueuedRequest { precedes: number, source, message, responder })
+            }
+            entry => self.queue.push_back(entry),
+        }
+        self.depth.peak = self.depth.peak.max(self.len());
         true
+    }
+
+    fn len(&self) -> usize {
+        self.queue.len() + self.requests.len()
+    }
+
+    /// `None` if the queue is closed.
+    pub(crate) fn room(&self) -> Option<Room> {
+        (!self.closed).then(|| Room {
+            count: self.capacity.saturating_sub(self.droppable),
+            bytes: self.bytes_max.saturating_sub(self.bytes - self.map_bytes),
+            bytes_max: self.bytes_max,
+            read: self.front,
+        })
     }
 
     /// Returns the overflow report if one is due, otherwise the oldest entry.
     pub(crate) fn pop(&mut self) -> Option<Event> {
         // Never two reports in a row while entries wait, or a slow reader would get nothing else during a flood.
-        self.just_reported = self.dropped > 0 && (!self.just_reported || self.queue.is_empty());
+        self.just_reported = self.dropped > 0 && (!self.just_reported || self.len() == 0);
         if self.just_reported {
             return Some(Event::Overflow { dropped: mem::take(&mut self.dropped) });
         }
-        let mut entry = self.queue.pop_front()?;
-        if let Event::Requested { responder, .. } = &mut entry {
-            responder.mark_taken();
+        if let Some(request) = self.requests.pop_before(self.front) {
+            return Some(request);
         }
+        let entry = self.queue.pop_front()?;
         let number = self.front;
         self.front += 1;
         self.bytes -= entry.payload_len();
@@ -157,7 +204,7 @@ impl Backlog {
 
     /// Drops all entries and returns their number.
     pub(crate) fn clear(&mut self) -> usize {
-        let waiting = self.queue.len();
+        let waiting = self.len();
         let dropped = self.dropped;
         let states = self.states;
         let depth = self.depth;
@@ -171,7 +218,7 @@ impl Backlog {
     }
 
     pub(crate) fn depth(&self) -> Depth {
-        let queue = QueueStats { pending: self.queue.len(), limit: self.capacity, ..self.depth.queue };
+        let queue = QueueStats { pending: self.len(), limit: self.capacity, ..self.depth.queue };
         Depth { queue, bytes: self.bytes, ..self.depth }
     }
 
@@ -190,7 +237,7 @@ impl Backlog {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.queue.is_empty() && self.dropped == 0
+        self.len() == 0 && self.dropped == 0
     }
 }
 

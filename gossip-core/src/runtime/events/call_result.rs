@@ -9,6 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::base::ids::PoolId;
 use crate::pool::api::readiness::Readiness;
+use crate::pool::api::request::{Chosen, RequestEnd};
 use crate::runtime::call::{Call, Response};
 use crate::runtime::error::Error;
 
@@ -30,6 +31,8 @@ pub struct CallResult {
     pub readiness: Option<Readiness>,
     /// The reply to a successful `request`.
     pub reply: Option<Bytes>,
+    /// The member that the result of `request_first` is about.
+    pub chosen: Option<Box<Chosen>>,
     /// Whether the timeout had expired when the call ended.
     pub is_late: bool,
     /// Frees the slot when the result is dropped.
@@ -63,6 +66,7 @@ pub(crate) enum CallValue {
     Connection(TcpStream),
     Readiness(Readiness),
     Reply(Bytes),
+    First(RequestEnd<Error>),
 }
 
 pub(crate) type CallOutcome = Result<CallValue, Error>;
@@ -138,6 +142,7 @@ impl OpenCall {
             connection: None,
             readiness: None,
             reply: None,
+            chosen: None,
             is_late,
             _slot: slot,
         };
@@ -146,6 +151,13 @@ impl OpenCall {
             Ok(CallValue::Connection(connection)) => ended.connection = Some(connection),
             Ok(CallValue::Readiness(readiness)) => ended.readiness = Some(readiness),
             Ok(CallValue::Reply(reply)) => ended.reply = Some(reply),
+            Ok(CallValue::First(end)) => {
+                ended.chosen = end.chosen.map(Box::new);
+                match end.result {
+                    Ok(reply) => ended.reply = Some(reply),
+                    Err(error) => ended.result = Err(error),
+                }
+            }
             Err(error) => ended.result = Err(error),
         }
         (ended, call)

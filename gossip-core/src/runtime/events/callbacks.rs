@@ -31,7 +31,7 @@ use crate::pool::api::action::{Notice, Question};
 use crate::pool::exchange::Refusal;
 use crate::runtime::driver::input::Input;
 use crate::runtime::events::answer::Answer;
-use crate::runtime::events::backlog::{Backlog, Depth};
+use crate::runtime::events::backlog::{Backlog, Depth, Room};
 use crate::runtime::events::delegate::{CallbackFailed, Delegate};
 use crate::runtime::events::event::{Event, Source};
 use crate::runtime::events::queue::Waker;
@@ -178,6 +178,16 @@ impl Callbacks {
                 }
             });
         }
+    }
+
+    pub(crate) fn wake_if(self: &Arc<Self>, waker: Option<Arc<Waker>>) {
+        if let Some(waker) = waker {
+            self.wake(waker);
+        }
+    }
+
+    pub(crate) fn room(&self) -> Option<Room> {
+        self.notices.look(Backlog::room)
     }
 
     /// Waits until the delegate has merged the remote states queued so far, or the pool has ended.

@@ -186,6 +186,11 @@ impl Notice {
         }
     }
 
+    /// Whether it counts towards the capacity of a queue, as a message does.
+    pub(crate) fn needs_room(&self) -> bool {
+        matches!(self.keep(Source::untagged(PoolId(0))), Keep::IfRoom)
+    }
+
     pub(crate) fn payload_len(&self) -> usize {
         match self {
             Self::Message(message) => message.bytes.len(),

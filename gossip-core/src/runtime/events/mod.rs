@@ -15,6 +15,7 @@ pub mod delegate;
 pub(crate) mod event;
 mod event_delegate;
 pub(crate) mod queue;
+mod queued_requests;
 pub(crate) mod responder;
 pub(crate) mod subscriber;
 pub(crate) mod subscribers;

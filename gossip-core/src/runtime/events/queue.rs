@@ -192,6 +192,10 @@ impl Events {
         Some(Waker::new(move || drop(last.lock().take())))
     }
 
+    pub(crate) fn inspect<T>(&self, inspect: impl FnOnce(&Backlog) -> T) -> T {
+        self.state.look(|state| inspect(&state.queue))
+    }
+
     /// Changes the queue under one lock. Call the returned waker afterwards, on a thread that may run application code.
     pub(crate) fn fill<T>(&self, fill: impl FnOnce(&mut Backlog) -> T) -> (T, Option<Arc<Waker>>) {
         self.change(|queue, _| fill(queue))

@@ -49,6 +49,16 @@ impl Responder {
         self.is_taken = true;
     }
 
+    pub(super) fn id(&self) -> RequestId {
+        self.id
+    }
+
+    /// Ends it without a response, because the driver reports the request itself.
+    pub(crate) fn into_id(mut self) -> RequestId {
+        self.pool = None;
+        self.id
+    }
+
     /// The topic of the request.
     pub fn topic(&self) -> &str {
         &self.topic
@@ -60,7 +70,8 @@ impl Responder {
         now.map_or(Duration::ZERO, |now| self.deadline.since(now))
     }
 
-    /// Sends the reply. If it is longer than [`MAX_REQUEST_LEN`], both this call and the request fail.
+    /// Sends the reply, unless the caller has stopped waiting, which isn't an error.
+    /// If it is longer than [`MAX_REQUEST_LEN`], both this call and the request fail.
     pub fn reply(mut self, data: impl Into<Bytes>) -> Result<(), Error> {
         let data = data.into();
         let size = data.len();
@@ -76,11 +87,17 @@ impl Responder {
         self.respond(Err(Rejection::Failed(text.to_owned())))
     }
 
-    /// Returns a request that the program hasn't acted on, for example because it is stopping. The caller gets
+    /// Returns a request that the program hasn't acted on, for example because too little time is left. The caller gets
     /// [`Error::RequestNotTaken`], and can safely try another member.
     pub fn decline(mut self) -> Result<(), Error> {
-        let refusal = if self.time_left().is_zero() { Refusal::Expired } else { Refusal::UnknownTopic };
+        let refusal = if self.time_left().is_zero() { Refusal::Expired } else { Refusal::Declined };
         self.respond(Err(Rejection::NotTaken(refusal)))
+    }
+
+    /// Like [`decline`](Self::decline), for a server that has stopped before a handler got the request.
+    #[doc(hidden)]
+    pub fn refuse(mut self) -> Result<(), Error> {
+        self.respond(Err(Rejection::NotTaken(Refusal::UnknownTopic)))
     }
 
     fn respond(&mut self, response: Result<Bytes, Rejection>) -> Result<(), Error> {

@@ -7,9 +7,10 @@ use std::sync::{Arc, Weak};
 use crate::base::ids::{ExchangeId, PoolId};
 use crate::pool::api::action::kinds::{EventKind, EventKinds};
 use crate::pool::api::action::{Asks, Notice, Question, UserMessage};
+use crate::pool::api::request::RequestId;
 use crate::pool::exchange::{Refusal, Verdict};
 use crate::runtime::events::answer::Answer;
-use crate::runtime::events::backlog::Backlog;
+use crate::runtime::events::backlog::{Backlog, Room};
 use crate::runtime::events::event::{Event, Source};
 use crate::runtime::events::queue::{Events, Waker};
 use crate::runtime::events::responder::Responder;
@@ -146,6 +147,24 @@ impl Subscriber {
                     .is_some_and(|responder| queue.push(Event::Requested { source, message, responder }))
         };
         self.fill(push).unwrap_or_default()
+    }
+
+    /// Removes the requests with these ascending `ids`, unless the program has read them.
+    pub(crate) fn withdraw(&self, ids: &[RequestId]) -> (Vec<Responder>, Option<Arc<Waker>>) {
+        self.visit(|events| events.fill(|queue| queue.requests.withdraw(self.number, ids)).0)
+    }
+
+    pub(crate) fn has_requests(&self) -> (bool, Option<Arc<Waker>>) {
+        self.visit(|events| events.inspect(|queue| queue.requests.has_any_of(self.number)))
+    }
+
+    pub(crate) fn room(&self) -> (Option<Room>, Option<Arc<Waker>>) {
+        self.visit(|events| events.inspect(Backlog::room))
+    }
+
+    /// Uses the queue without adding an event. There is a waker only if the queue must be freed.
+    fn visit<T: Default>(&self, visit: impl FnOnce(&Events) -> T) -> (T, Option<Arc<Waker>>) {
+        self.events.upgrade().map(|events| (visit(&events), events.release())).unwrap_or_default()
     }
 
     /// Closes the queue.

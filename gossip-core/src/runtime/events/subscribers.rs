@@ -10,6 +10,7 @@ use crate::base::ids::PoolId;
 use crate::pool::api::action::kinds::{EventKind, EventKinds};
 use crate::pool::api::action::{Asks, Notice, Question};
 use crate::runtime::events::answer::Answer;
+use crate::runtime::events::backlog::Room;
 use crate::runtime::events::callbacks::Callbacks;
 use crate::runtime::events::queue::Waker;
 use crate::runtime::events::subscriber::{PendingNotice, Subscriber};
@@ -58,6 +59,18 @@ impl Subscribers {
         });
         drop(list);
         callbacks.emit(pending);
+    }
+
+    /// Appends the room of each queue that can accept a reliable message. If there is a callback, only it can.
+    pub(crate) fn message_rooms(&self, callbacks: &Arc<Callbacks>, rooms: &mut Vec<Room>) {
+        if callbacks.wants().contains(EventKind::Message) {
+            return rooms.extend(callbacks.room());
+        }
+        for subscriber in self.list.lock().iter().filter(|it| it.options.kinds.contains(EventKind::Message)) {
+            let (room, waker) = subscriber.room();
+            callbacks.wake_if(waker);
+            rooms.extend(room);
+        }
     }
 
     /// Passes a question to the queue that answers questions, or else to the delegate.

@@ -82,6 +82,24 @@ impl Events {
         })
     }
 
+    /// Begins [`Pool::request_first`] and returns at once, like [`request`](Self::request).
+    /// [`CallResult::chosen`](crate::CallResult::chosen) says which member the result is about.
+    pub fn request_first(
+        self: &Arc<Self>,
+        pool: &Pool,
+        members: impl IntoIterator<Item = impl Into<Recipient>>,
+        topic: &str,
+        data: impl Into<Bytes>,
+        timeout: Duration,
+        tag: u64,
+    ) -> Result<(), Error> {
+        self.begin(pool, timeout, tag, |reply| {
+            pool.call_request_first(members, topic, data, timeout, move |end| {
+                reply.give(end.map(CallValue::First))
+            })
+        })
+    }
+
     /// Begins [`Pool::dial`] and returns at once, like [`call`](Self::call). On success the result is
     /// `Response::Done`, and [`CallResult::connection`](crate::CallResult::connection) holds a blocking socket.
     pub fn dial(

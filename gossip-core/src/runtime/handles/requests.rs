@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::base::endpoint::Endpoint;
-use crate::pool::api::request::{Callee, OutgoingRequest, check_service};
+use crate::pool::api::request::{Callee, OutgoingRequest, RequestEnd, check_service};
 use crate::runtime::call::Call;
 use crate::runtime::driver::input::Command;
 use crate::runtime::error::Error;
@@ -38,9 +38,29 @@ interruptible!(
         timeout: Duration,
     ) -> Result<Bytes, Error> {
         let request = self.outgoing(to.into(), topic, data.into())?;
-        let result =
-            self.0.request(|reply| Command::Request { request, timeout, reply: reply.into() }).await?;
-        result.map_err(|error| Error::of_request(error, timeout))
+        let end = self.0.request(|reply| Command::Request { request, timeout, reply: reply.into() }).await?;
+        with_error(end, timeout).result
+    }
+
+    /// Sends a request to the first of `members` that takes it, for example to the [`owners`](crate::owners) of a key.
+    /// The `timeout` is for all attempts together.
+    ///
+    /// The request moves on only if it wasn't taken, so at most one handler acts on it. Members that are suspect or
+    /// don't respond are tried last. Two members can therefore act for one key at the same time: if a key must have a
+    /// single writer, pass only its first owner.
+    ///
+    /// It returns the result that [`request`](Self::request) would, and the member that this result is about. The
+    /// call itself fails only for invalid arguments, an interrupt, or a pool that isn't running.
+    pub async fn request_first(
+        &self,
+        members: impl IntoIterator<Item = impl Into<Recipient>>,
+        topic: &str,
+        data: impl Into<Bytes>,
+        timeout: Duration,
+    ) -> Result<RequestEnd<Error>, Error> {
+        let request = self.outgoing_to_first(members, topic, data.into())?;
+        let end = self.0.request(|reply| Command::Request { request, timeout, reply: reply.into() }).await?;
+        Ok(with_error(end, timeout))
     }
 );
 
@@ -48,6 +68,8 @@ immediate!(
     /// Serves the requests for `topic`: each becomes an [`Event::Requested`](crate::Event::Requested) with this `tag`
     /// in `events`. The queue's capacity doesn't apply to them. Instead, requests are not taken while `limit` of them
     /// have no response yet; [`DEFAULT_SERVE_LIMIT`](crate::DEFAULT_SERVE_LIMIT) suits most programs.
+    /// A request that is cancelled, or can't be answered in time, disappears from the queue. So read a request only
+    /// when you can begin it.
     ///
     /// Serving ends when you drop the result, or close or drop the queue. You can still take the queued requests and
     /// respond; those in a dropped queue count as not taken. Call it before the node starts, and no request finds the topic unserved.
@@ -92,16 +114,26 @@ immediate!(
 
 impl AsyncPool {
     fn outgoing(&self, to: Recipient, topic: &str, data: Bytes) -> Result<OutgoingRequest, Error> {
-        let to = match to {
-            Recipient::Target(target) => target.into(),
-            Recipient::Text(text) => self.callee(&text),
-        };
-        Ok(OutgoingRequest::new(to, topic, data)?)
+        Ok(OutgoingRequest::new(self.callee(to), topic, data)?)
+    }
+
+    fn outgoing_to_first(
+        &self,
+        members: impl IntoIterator<Item = impl Into<Recipient>>,
+        topic: &str,
+        data: Bytes,
+    ) -> Result<OutgoingRequest, Error> {
+        let members = members.into_iter().map(|member| self.callee(member.into())).collect();
+        Ok(OutgoingRequest::to_first(members, topic, data)?)
     }
 
     /// Reads text as [`look_up`](Self::look_up) does, but never as a host name, so that a member that is gone costs no
     /// time.
-    fn callee(&self, text: &str) -> Callee {
+    fn callee(&self, to: Recipient) -> Callee {
+        let text = match &to {
+            Recipient::Target(target) => return target.clone().into(),
+            Recipient::Text(text) => text.as_str(),
+        };
         if let Some(member) = self.0.member_named(text) {
             return member.into();
         }
@@ -127,11 +159,29 @@ impl Pool {
         let request = self.0.outgoing(to.into(), topic, data.into())?;
         self.shared().call(
             |reply| Command::Request { request, timeout, reply },
-            move |result| {
-                done(result.and_then(|reply| reply.map_err(|error| Error::of_request(error, timeout))))
-            },
+            move |end| done(end.and_then(|end| with_error(end, timeout).result)),
         )
     }
+
+    /// Begins [`request_first`](Self::request_first) and returns at once. `done` is called as by [`call`](Self::call).
+    pub fn call_request_first(
+        &self,
+        members: impl IntoIterator<Item = impl Into<Recipient>>,
+        topic: &str,
+        data: impl Into<Bytes>,
+        timeout: Duration,
+        done: impl FnOnce(Result<RequestEnd<Error>, Error>) + Send + 'static,
+    ) -> Result<Call, Error> {
+        let request = self.0.outgoing_to_first(members, topic, data.into())?;
+        self.shared().call(
+            |reply| Command::Request { request, timeout, reply },
+            move |end| done(end.map(|end| with_error(end, timeout))),
+        )
+    }
+}
+
+fn with_error(end: RequestEnd, timeout: Duration) -> RequestEnd<Error> {
+    RequestEnd { result: end.result.map_err(|error| Error::of_request(error, timeout)), chosen: end.chosen }
 }
 
 /// Serves a topic until it is dropped; see [`Pool::serve`].

@@ -10,6 +10,7 @@
 
 pub(crate) mod address;
 pub(crate) mod commands;
+mod descriptors;
 mod exposure;
 mod launch;
 pub(crate) mod lookup;
@@ -26,7 +27,6 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 
 use gossip_os::with_stack;
-use rustix::process::{Resource, getrlimit};
 use tokio::runtime::Runtime;
 use tokio::sync::Semaphore;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -344,11 +344,10 @@ impl NodeInner {
         machine.set_budget(self.budget.clone());
         machine.report_details();
         machine.share_phases(self.phase_seed);
+        let limits = descriptors::link_limits();
         // Leave half of the file descriptors to the program.
-        let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-        let descriptors = usize::try_from(descriptors).unwrap_or(usize::MAX);
-        machine.set_sends_max(descriptors / 2);
-        machine.use_links(descriptors);
+        machine.set_sends_max(limits.descriptors / 2);
+        machine.use_links(limits);
         Ok(machine)
     }
 

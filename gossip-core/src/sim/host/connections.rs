@@ -86,6 +86,9 @@ impl Host {
                     fabric.note_read(stream, at, bytes.len());
                 }
                 connection.exchange.handle_bytes(now, &bytes);
+                while connection.exchange.has_unread_frames() {
+                    connection.exchange.handle_bytes(now, &[]);
+                }
             }
             Piece::Window(length) => fabric.free_buffer(stream, at, length),
             Piece::End => connection.exchange.handle_eof(now),

@@ -17,8 +17,6 @@ use std::error::Error;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use bytes::Bytes;
-
 use crate::base::ids::{AskId, ExchangeId, PoolId, TaskId};
 use crate::base::rng::Rng;
 use crate::base::time::Time;
@@ -27,9 +25,10 @@ use crate::pool::api::check::CheckedPool;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::joined::Joined;
 use crate::pool::api::labels::Labels;
-use crate::pool::api::request::{IncomingRequest, RequestError};
+use crate::pool::api::request::{IncomingRequest, RequestEnd, RequestId};
 use crate::pool::core::{BroadcastId, PoolCore};
 use crate::pool::exchange::Exchange;
+use crate::pool::machine::links::LinkLimits;
 use crate::pool::machine::{Identity, Machine, Received};
 use crate::sim::app::{App, Program, Script};
 use crate::sim::checks::map::MapObserver;
@@ -53,9 +52,9 @@ pub(crate) struct Host {
     pub(crate) wants: EventKinds,
     /// An application that is called directly. It replaces the script.
     pub(crate) program: Option<Box<dyn Program>>,
-    /// Whether its next start has links, and the limit on file descriptors that they then assume.
+    /// Whether its next start has links, and their limits.
     pub(crate) has_links: bool,
-    pub(crate) descriptors: usize,
+    pub(crate) link_limits: LinkLimits,
     /// `None` while it is down.
     pub(crate) core: Option<PoolCore>,
     pub(crate) calls: HostCalls,
@@ -101,10 +100,12 @@ pub(crate) struct HostCalls {
     pub(crate) broadcasts: BTreeMap<BroadcastId, Result<(), CommandError>>,
     pub(crate) seeds_tried: Vec<Joined>,
     /// The results of its requests.
-    pub(crate) replies: BTreeMap<TaskId, Result<Bytes, RequestError>>,
+    pub(crate) replies: BTreeMap<TaskId, RequestEnd>,
     /// The topics that it serves, and the requests that the scenario hasn't taken.
     pub(crate) topics: BTreeSet<String>,
     pub(crate) requests: Vec<IncomingRequest>,
+    /// The requests that no handler has begun, for each topic that is served with a queue.
+    pub(crate) queues: BTreeMap<String, BTreeMap<RequestId, IncomingRequest>>,
     /// The attempts to join added seeds, by the task of their join.
     attempts: BTreeMap<TaskId, SeedAttempt>,
 }
@@ -134,7 +135,7 @@ impl Host {
             script,
             wants: EventKinds::ALL,
             has_links: true,
-            descriptors: DESCRIPTORS,
+            link_limits: LinkLimits::new(DESCRIPTORS),
             core: None,
             calls: HostCalls::default(),
             life: 0,
@@ -189,7 +190,7 @@ impl Host {
             Ok(mut machine) => {
                 machine.report_details();
                 if self.has_links {
-                    machine.use_links(self.descriptors);
+                    machine.use_links(self.link_limits);
                 }
                 machine.detect_crashes(self.watcher());
                 self.core = Some(PoolCore::new(Box::new(machine)));

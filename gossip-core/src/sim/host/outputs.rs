@@ -100,6 +100,15 @@ impl Host {
     pub(super) fn act_for_link(&mut self, fabric: &mut Fabric, action: LinkAction) {
         match action {
             LinkAction::Give(id, input) => self.instruct(fabric, id, ExchangeInput::Link(input)),
+            LinkAction::Requested(request) if self.calls.queues.contains_key(&*request.topic) => {
+                self.calls.queues.entry(request.topic.to_string()).or_default().insert(request.id, request);
+            }
+            LinkAction::Withdraw(topic, id) => {
+                let queued = self.calls.queues.get_mut(&*topic).and_then(|queue| queue.remove(&id));
+                if let (Some(_), Some(machine)) = (queued, self.machine_mut()) {
+                    machine.withdrawn(id);
+                }
+            }
             LinkAction::Requested(request) if self.script.guest.is_some() => {
                 fabric.guest_events.push_back(GuestEvent::Requested {
                     host: self.id,

@@ -97,6 +97,14 @@ impl World {
         self.crash(host);
     }
 
+    /// Ends a host's process as a power cut does. Until its restart, the host is silent: it neither resets nor refuses
+    /// a connection, so calls to it wait.
+    pub fn power_off(&mut self, host: HostId) {
+        let silence = self.isolate(host);
+        self.powered_off.insert(self.fabric.ports.computer(host), silence);
+        self.crash(host);
+    }
+
     /// Starts a new process with the host's name and address. If the host is running, it crashes first.
     pub fn restart(&mut self, host: HostId) {
         if self.is_up(host) {
@@ -106,6 +114,7 @@ impl World {
     }
 
     pub(crate) fn start(&mut self, host: HostId) {
+        self.powered_off.remove(&self.fabric.ports.computer(host));
         self.settle(host, true);
         self.fabric.not_listening.remove(&host);
         self.hosts[host.index()].start(&mut self.fabric);

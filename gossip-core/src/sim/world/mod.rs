@@ -59,6 +59,8 @@ pub struct World {
     pub(crate) ledgers: BTreeMap<PoolId, GroundTruth>,
     scheduled: BTreeMap<u64, Scheduled>,
     cues_given: u64,
+    /// The rules that silence the computers without power.
+    powered_off: BTreeMap<HostId, RuleGuard>,
     /// Exists once a host has a delegate.
     #[cfg(feature = "net")]
     pub(crate) deferred: Option<Arc<Mutex<Deferred>>>,
@@ -92,6 +94,7 @@ impl World {
             ledgers: BTreeMap::new(),
             scheduled: BTreeMap::new(),
             cues_given: 0,
+            powered_off: BTreeMap::new(),
             #[cfg(feature = "net")]
             deferred: None,
             test: None,

@@ -7,8 +7,9 @@ use bytes::Bytes;
 use crate::base::ids::TaskId;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::request::{
-    Callee, IncomingRequest, OutgoingRequest, Rejection, RequestError, RequestId, check_service,
+    Callee, IncomingRequest, OutgoingRequest, Rejection, RequestEnd, RequestError, RequestId, check_service,
 };
+use crate::pool::exchange::Refusal;
 use crate::sim::network::ports::HostId;
 use crate::sim::world::World;
 
@@ -23,20 +24,43 @@ impl World {
         timeout: Duration,
     ) -> Result<TaskId, CommandError> {
         let request = OutgoingRequest::new(to.into(), topic, data.into())?;
+        Ok(self.begin_request(from, request, timeout))
+    }
+
+    /// Makes a request like `Pool::request_first`. Its [end](Self::take_request_end) says which member has taken it.
+    pub fn request_first(
+        &mut self,
+        from: HostId,
+        members: impl IntoIterator<Item = impl Into<Callee>>,
+        topic: &str,
+        data: impl Into<Bytes>,
+        timeout: Duration,
+    ) -> Result<TaskId, CommandError> {
+        let request =
+            OutgoingRequest::to_first(members.into_iter().map(Into::into).collect(), topic, data.into())?;
+        Ok(self.begin_request(from, request, timeout))
+    }
+
+    fn begin_request(&mut self, from: HostId, request: OutgoingRequest, timeout: Duration) -> TaskId {
         let begun = self.hosts[from.index()].begin(&mut self.fabric, Some(timeout), |core, now| {
             core.machine.request(now, request, timeout).ok_or(())
         });
         self.inspect(from);
-        Ok(begun.unwrap_or_else(|()| self.fail(&format!("{} has no links", self.name(from)))))
+        begun.unwrap_or_else(|()| self.fail(&format!("{} has no links", self.name(from))))
     }
 
     /// The result of a request that the host has made since its start, once it has ended.
     pub fn request_result(&self, from: HostId, task: TaskId) -> Option<&Result<Bytes, RequestError>> {
-        self.hosts[from.index()].calls.replies.get(&task)
+        self.hosts[from.index()].calls.replies.get(&task).map(|end| &end.result)
     }
 
     /// Like [`request_result`](Self::request_result), but the host then forgets the result.
     pub fn take_request_result(&mut self, from: HostId, task: TaskId) -> Option<Result<Bytes, RequestError>> {
+        self.take_request_end(from, task).map(|end| end.result)
+    }
+
+    /// Like [`take_request_result`](Self::take_request_result), with the member that a request to a list has gone to.
+    pub fn take_request_end(&mut self, from: HostId, task: TaskId) -> Option<RequestEnd> {
         self.hosts[from.index()].calls.replies.remove(&task)
     }
 
@@ -46,14 +70,31 @@ impl World {
     }
 
     /// Serves `topic` until the host goes down, with at most `limit` unfinished requests. A guest gets them as events;
-    /// otherwise use [`take_requests`](Self::take_requests).
+    /// otherwise use [`take_requests`](Self::take_requests). Each request counts as begun when it arrives.
     pub fn serve(&mut self, host: HostId, topic: &str, limit: usize) -> Result<(), CommandError> {
         check_service(topic, limit)?;
         if !self.hosts[host.index()].calls.topics.insert(topic.to_owned()) {
             return Err(CommandError::TopicServed(topic.to_owned()));
         }
+        let former = self.hosts[host.index()].calls.queues.remove(topic);
+        for id in former.unwrap_or_default().into_keys() {
+            self.respond(host, id, Err(Rejection::NotTaken(Refusal::UnknownTopic)));
+        }
         self.command(host, |machine, _| machine.serve(topic, limit));
         Ok(())
+    }
+
+    /// Like [`serve`](Self::serve), but requests wait in a queue until [`next_request`](Self::next_request) begins them.
+    /// As on a real node, a request leaves the queue if it is cancelled or can't be answered in time.
+    pub fn serve_queued(&mut self, host: HostId, topic: &str, limit: usize) -> Result<(), CommandError> {
+        self.serve(host, topic, limit)?;
+        self.hosts[host.index()].calls.queues.entry(topic.to_owned()).or_default();
+        Ok(())
+    }
+
+    /// Begins the oldest request in the queue of `topic`.
+    pub fn next_request(&mut self, host: HostId, topic: &str) -> Option<IncomingRequest> {
+        self.hosts[host.index()].calls.queues.get_mut(topic)?.pop_first().map(|(_, request)| request)
     }
 
     /// Stops serving `topic`. The host can still respond to the requests that it has taken.

@@ -3,6 +3,7 @@
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
 use crate::base::name::NodeName;
+use crate::wire::watch::NAME_MAX;
 
 /// The random bytes that each side contributes to the keys of a connection.
 pub type Random = [u8; 16];
@@ -35,12 +36,12 @@ impl Hello {
         bytes
     }
 
-    /// `None` if `bytes` are too short.
+    /// `None` if `bytes` are too short, or the name is too long.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (random, rest) = bytes.split_first_chunk()?;
         let (instance, rest) = rest.split_first_chunk()?;
         let (ip, rest) = rest.split_first_chunk::<16>()?;
-        let (port, from) = rest.split_first_chunk()?;
+        let (port, from) = rest.split_first_chunk().filter(|(_, from)| from.len() <= NAME_MAX)?;
         Some(Self {
             random: *random,
             instance: u64::from_be_bytes(*instance),
@@ -72,12 +73,12 @@ impl Welcome {
         [&self.echo[..], &self.random, &link, &highest, self.name.as_bytes()].concat()
     }
 
-    /// `None` if `bytes` are too short.
+    /// `None` if `bytes` are too short, or the name is too long.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (echo, rest) = bytes.split_first_chunk()?;
         let (random, rest) = rest.split_first_chunk()?;
         let (link, rest) = rest.split_first_chunk()?;
-        let (highest, name) = rest.split_first_chunk()?;
+        let (highest, name) = rest.split_first_chunk().filter(|(_, name)| name.len() <= NAME_MAX)?;
         Some(Self {
             echo: *echo,
             random: *random,

@@ -10,16 +10,21 @@ use crate::wire::compress::Coder;
 use crate::wire::error::Refused;
 use crate::wire::limits::{TAG_LEN, USER_MESSAGE_MAX};
 use crate::wire::link::cipher::{Direction, FrameCipher};
-use crate::wire::link::record::{BODY_MAX, Batch, Head, LinkRecord, REQUEST_MAX, Status, flag, kind};
+use crate::wire::link::record::{
+    BODY_MAX, Batch, Head, LinkRecord, NO_CALL, REQUEST_MAX, Status, flag, kind,
+};
 
 /// The buffer of a record begins with at most this capacity. Beyond that, it grows with the bytes that arrive.
 const RESERVED_MAX: usize = 256 * 1024;
+
+/// One read stops after the frame that brings its decompressed bytes to this number.
+const UNPACKED_MAX: usize = 256 * 1024;
 
 /// The reading half of a link's connection. After an error, the connection must be closed.
 #[derive(Debug)]
 pub struct LinkReader {
     cipher: Option<FrameCipher>,
-    /// The start of a frame that is incomplete.
+    /// The bytes of frames that haven't been read.
     buffer: Vec<u8>,
     records: Records,
 }
@@ -34,6 +39,8 @@ struct Records {
     accepts_new: bool,
     /// The flags of all frames so far.
     flags: u8,
+    /// How many bytes the latest read has decompressed.
+    unpacked: usize,
 }
 
 /// A record of which more pieces will come.
@@ -49,14 +56,22 @@ impl LinkReader {
     /// A reader for `direction`, whose frames are encrypted if it has a `cipher`. Long records take their memory from
     /// `budget`.
     pub fn new(cipher: Option<FrameCipher>, direction: Direction, budget: &Budget) -> Self {
-        let records =
-            Records { direction, partial: None, memory: budget.share(), accepts_new: true, flags: 0 };
+        let records = Records {
+            direction,
+            partial: None,
+            memory: budget.share(),
+            accepts_new: true,
+            flags: 0,
+            unpacked: 0,
+        };
         Self { cipher, buffer: Vec::new(), records }
     }
 
-    /// Adds received bytes, and returns the contents of the frames that they complete.
+    /// Adds received bytes, and returns the contents of the frames that they complete. Call it again while it
+    /// [has unread frames](Self::has_unread_frames).
     pub fn push(&mut self, now: Time, chunk: &[u8]) -> Result<Option<Batch>, Refused> {
         self.buffer.extend_from_slice(chunk);
+        self.records.unpacked = 0;
         let mut batch = None;
         let mut rest = self.buffer.as_mut_slice();
         while let Some((length, after)) = rest.split_first_chunk_mut::<4>() {
@@ -64,7 +79,7 @@ impl LinkReader {
             if len > BODY_MAX + TAG_LEN {
                 return Err(Refused::RecordTooLong(BODY_MAX + TAG_LEN));
             }
-            if after.len() < len {
+            if after.len() < len || self.records.unpacked >= UNPACKED_MAX {
                 break;
             }
             let length = *length;
@@ -80,6 +95,11 @@ impl LinkReader {
         let left = rest.len();
         self.buffer.drain(..self.buffer.len() - left);
         Ok(batch)
+    }
+
+    /// Whether the latest read has stopped at its limit.
+    pub fn has_unread_frames(&self) -> bool {
+        self.records.unpacked >= UNPACKED_MAX && !self.buffer.is_empty()
     }
 
     /// Ignores all records that begin from now on.
@@ -132,6 +152,7 @@ impl Records {
             if first & kind::COMPRESSED != 0 {
                 coder.get_or_insert_with(Coder::default).decompress(piece, room, &mut unpacked)?;
                 piece = &unpacked;
+                self.unpacked += piece.len();
             }
             room = room.checked_sub(piece.len()).ok_or(Refused::DecompressedTooLarge(BODY_MAX))?;
             let have = partial.data.len() + piece.len();
@@ -147,7 +168,9 @@ impl Records {
                 partial.data.reserve_exact(capacity - partial.data.len());
             }
             partial.data.extend_from_slice(piece);
-            if is_complete {
+            if is_complete && partial.number == NO_CALL && self.direction == Direction::Calls {
+                batch.cancelled.extend(partial.data.as_chunks().0.iter().copied().map(u64::from_be_bytes));
+            } else if is_complete {
                 let Partial { number, head, data, .. } = partial;
                 batch.records.push(LinkRecord { number, head, data: data.into() });
             } else {

@@ -15,6 +15,9 @@ pub const TOPIC_MAX: usize = 255;
 /// The longest body of a frame, both as sent and with its pieces decompressed.
 pub(super) const BODY_MAX: usize = 64 * 1024;
 
+/// No call has this number, so every version ignores a record with it. A request with it lists cancelled requests.
+pub(super) const NO_CALL: u64 = 0;
+
 /// The flags of a frame.
 pub(super) mod flag {
     /// The sender asks for a frame in response.
@@ -45,6 +48,13 @@ pub struct LinkRecord {
     pub head: Head,
     /// The application's bytes. For a call that wasn't successful, they give the reason.
     pub data: Bytes,
+}
+
+impl LinkRecord {
+    /// A result that the caller only counts.
+    pub fn blank() -> Self {
+        Self { number: NO_CALL, head: Head::Result(Status::Done), data: Bytes::new() }
+    }
 }
 
 /// Without the data, which does not belong in a log.
@@ -88,4 +98,6 @@ pub struct Batch {
     pub confirmed: u64,
     /// Complete records, in order.
     pub records: Vec<LinkRecord>,
+    /// The numbers of requests that the caller has given up.
+    pub cancelled: Vec<u64>,
 }

@@ -58,7 +58,7 @@ fn frames_match_the_vectors_of_the_specification() {
         let writer = |direction| LinkWriter::new(cipher(direction).filter(|_| encrypts), true);
         let mut caller = writer(Direction::Calls);
         written.extend(frames(&mut caller, batch(vec![call(7, Some("get"), "hi")])));
-        written.extend(frames(&mut caller, Batch { asks: true, confirmed: 1, records: Vec::new() }));
+        written.extend(frames(&mut caller, Batch { asks: true, confirmed: 1, ..Batch::default() }));
         let reply = LinkRecord { number: 7, head: Head::Result(Status::Done), data: "ok".into() };
         written.extend(frames(&mut writer(Direction::Results), batch(vec![reply])));
     }
@@ -231,4 +231,39 @@ fn changed_frames_and_handshakes_cause_no_panic() {
     let welcome = Welcome { echo: RANDOMS[0], random: RANDOMS[1], link: 1, highest: 2, name: "bob".into() };
     assert_eq!(Hello::decode(&hello.encode()), Some(hello));
     assert_eq!(Welcome::decode(&welcome.encode()), Some(welcome));
+}
+
+#[test]
+fn a_hello_has_no_longer_name_than_a_member() {
+    for (len, is_valid) in [(1024, true), (1025, false)] {
+        assert_eq!(Hello::decode(&vec![b'n'; 42 + len]).is_some(), is_valid);
+        assert_eq!(Welcome::decode(&vec![b'n'; 48 + len]).is_some(), is_valid);
+    }
+}
+
+#[test]
+fn one_read_decompresses_a_limited_amount() {
+    let (mut writer, mut reader) = (LinkWriter::new(None, true), reader(None));
+    writer.set_distant();
+    let wire =
+        frames(&mut writer, batch((1..=20).map(|number| call(number, None, vec![0; 60_000])).collect()));
+
+    let mut counts = vec![reader.push(Time::ZERO, &wire.concat()).unwrap().unwrap().records.len()];
+    while reader.has_unread_frames() {
+        counts.push(reader.push(Time::ZERO, &[]).unwrap().unwrap().records.len());
+    }
+
+    assert!(counts.iter().all(|count| *count <= 6) && counts.iter().sum::<usize>() == 20, "{counts:?}");
+}
+
+#[test]
+fn cancellations_follow_the_record_in_transit_and_pass_the_others() {
+    let (mut writer, mut reader) = (LinkWriter::new(None, false), reader(None));
+    writer.push(batch([3, 4].map(|number| call(number, None, vec![0; BODY_MAX])).into()));
+    reader.push(Time::ZERO, &writer.next_frame(Time::ZERO).unwrap()).unwrap();
+
+    writer.push(Batch { cancelled: vec![2, 1], ..Batch::default() });
+
+    let read = reader.push(Time::ZERO, &writer.next_frame(Time::ZERO).unwrap()).unwrap().unwrap();
+    assert_eq!((read.records.len(), read.cancelled), (1, vec![2, 1]));
 }

@@ -2,11 +2,13 @@
 
 use std::collections::VecDeque;
 
+use bytes::Bytes;
+
 use crate::base::time::Time;
 use crate::wire::compress::Coder;
 use crate::wire::limits::TAG_LEN;
 use crate::wire::link::cipher::FrameCipher;
-use crate::wire::link::record::{BODY_MAX, Batch, Head, LinkRecord, TOPIC_MAX, flag, kind};
+use crate::wire::link::record::{BODY_MAX, Batch, Head, LinkRecord, NO_CALL, TOPIC_MAX, flag, kind};
 use crate::wire::lzw::may_shrink;
 
 /// The bytes of a frame's length field.
@@ -30,6 +32,8 @@ pub struct LinkWriter {
     cipher: Option<FrameCipher>,
     allows_compression: bool,
     queue: VecDeque<LinkRecord>,
+    /// Cancelled requests. They are written before the next record.
+    cancelled: Vec<u64>,
     /// How many bytes of the first record's data are in earlier frames, if it has begun.
     begun: Option<usize>,
     /// A frame is written even if no record is queued.
@@ -60,6 +64,7 @@ impl LinkWriter {
         self.asks |= batch.asks;
         self.confirmed = batch.confirmed;
         self.queue.extend(batch.records);
+        self.cancelled.extend(batch.cancelled);
     }
 
     /// Drops a call, or the rest of it, unless it has been framed completely. Calls are queued in the order of their
@@ -69,6 +74,26 @@ impl LinkWriter {
             self.queue.remove(place);
             // The next frame tells the reader that the rest won't come.
             self.is_due |= self.begun.take_if(|_| place == 0).is_some();
+        }
+    }
+
+    /// Replaces the queued results with these ascending `numbers` by blanks, even one that has begun.
+    pub fn blank(&mut self, numbers: &[u64]) {
+        for (place, record) in self.queue.iter_mut().enumerate() {
+            if numbers.binary_search(&record.number).is_ok() {
+                *record = LinkRecord::blank();
+                self.begun.take_if(|_| place == 0);
+            }
+        }
+    }
+
+    /// Puts a record with cancelled requests at the front of the queue, unless another record has begun.
+    fn queue_cancelled(&mut self, now: Time) {
+        if self.begun.is_none() && !self.cancelled.is_empty() {
+            let count = self.cancelled.len().min(BODY_MAX / size_of::<u64>());
+            let data = self.cancelled.drain(..count).flat_map(u64::to_be_bytes).collect();
+            let head = Head::Call { topic: Some(Bytes::new()), deadline: now };
+            self.queue.push_front(LinkRecord { number: NO_CALL, head, data });
         }
     }
 
@@ -111,6 +136,7 @@ impl LinkWriter {
 
     /// The next frame, with as much of the queue as fits.
     pub fn next_frame(&mut self, now: Time) -> Option<Vec<u8>> {
+        self.queue_cancelled(now);
         if self.has_ended || self.is_exhausted() || (!self.is_due && self.queue.is_empty()) {
             return None;
         }
@@ -184,6 +210,7 @@ impl LinkWriter {
             if self.begun.is_none() {
                 self.queue.pop_front();
                 self.framed += 1;
+                self.queue_cancelled(now);
             }
         }
         false

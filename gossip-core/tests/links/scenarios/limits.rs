@@ -114,7 +114,7 @@ fn the_application_has_256_messages_from_all_its_senders() {
 }
 
 #[test]
-fn a_caller_holds_64_mib_of_waiting_messages_and_as_much_of_requests() {
+fn a_caller_holds_64_mib_of_requests_and_lets_all_messages_wait() {
     for_each_seed(1, |world| {
         let (from, to) = two(world, &quiet(), Duration::ZERO);
         let _cut = world.isolate(to);
@@ -129,8 +129,7 @@ fn a_caller_holds_64_mib_of_waiting_messages_and_as_much_of_requests() {
                 Some(Outcome::Failed(ExchangeError::NotTaken(Refusal::Backlog)))
             ) || world.request_result(from, **task) == Some(&Err(RequestError::NotTaken(Refusal::Backlog)))
         };
-        // Four messages fit the window, and don't count as waiting.
-        assert_eq!([&messages, &requests].map(|tasks| tasks.iter().filter(is_refused).count()), [12, 16]);
+        assert_eq!([&messages, &requests].map(|tasks| tasks.iter().filter(is_refused).count()), [0, 16]);
         world.run_for(SECOND * 2);
         assert_eq!(world.machine(from).stats().call_bytes_outbound, 0);
     });

@@ -121,8 +121,10 @@ pub(crate) fn to_python(py: Python<'_>, Item { host, life, content }: Item) -> P
             (hook.ok_or_else(|| errors::internal("an event of an unknown kind"))?, None)
         }
         Content::Question(AskId(ask), question) => (notice::question(py, &question)?, Some(ask)),
-        Content::Request(IncomingRequest { id, topic, message, .. }) => {
-            let args = (&*topic, notice::message(py, &message, &mut None)?, id.0).into_pyobject(py)?;
+        Content::Request(IncomingRequest { id, topic, message, deadline, .. }) => {
+            let deadline = deadline.since(Time::ZERO).as_secs_f64();
+            let args =
+                (&*topic, notice::message(py, &message, &mut None)?, id.0, deadline).into_pyobject(py)?;
             ((PyString::intern(py, "request"), args), None)
         }
         Content::Alarm(number) => ((PyString::intern(py, "alarm"), (number,).into_pyobject(py)?), None),

@@ -79,30 +79,27 @@ impl SimulatedPool {
         self.begin(Task::Send(to.into(), message.0.into()), timeout)
     }
 
-    fn request(&self, to: Peer, topic: &str, data: Payload, timeout: f64) -> PyResult<u64> {
-        let (to, timeout) = (Target::from(to), convert::limit(Some(timeout)));
+    fn request(&self, members: Vec<Peer>, topic: &str, data: Payload, timeout: f64) -> PyResult<u64> {
+        let (to, timeout) = (members.into_iter().map(Target::from), convert::limit(Some(timeout)));
         let begun = self
             .world
-            .on_running_host(self.host, |sim, id| sim.world.request(id, to, topic, data.0, timeout))?;
+            .on_running_host(self.host, |sim, id| sim.world.request_first(id, to, topic, data.0, timeout))?;
         begun.map(|TaskId(task)| task).map_err(refused)
     }
 
-    /// Whether a request of the current process has ended.
-    fn is_request_done(&self, task: u64) -> PyResult<bool> {
-        self.world.read(|sim| {
-            sim.running(self.host).map_or(true, |id| sim.world.request_result(id, TaskId(task)).is_some())
-        })
-    }
-
-    /// The reply to a request that has ended, or its error.
-    fn request_result<'py>(&self, py: Python<'py>, task: u64, timeout: f64) -> PyResult<Bound<'py, PyBytes>> {
-        self.world.read(|sim| match sim.world.request_result(sim.running(self.host)?, TaskId(task)) {
-            Some(Ok(reply)) => Ok(PyBytes::new(py, reply)),
-            Some(Err(error)) => {
-                Err(errors::to_python(Error::of_request(error.clone(), convert::limit(Some(timeout)))))
-            }
-            None => Err(errors::internal("a request has not ended")),
-        })?
+    /// Removes the result of a request, in the form of `_core.Pool.request_first`. `None` if it hasn't ended.
+    fn take_request_end<'py>(
+        &self,
+        py: Python<'py>,
+        task: u64,
+        timeout: f64,
+    ) -> PyResult<Option<Bound<'py, PyAny>>> {
+        let end = self
+            .world
+            .update(|sim| sim.running(self.host).map(|id| sim.world.take_request_end(id, TaskId(task))))??;
+        let Some(end) = end else { return Ok(None) };
+        let result = end.result.map_err(|error| Error::of_request(error, convert::limit(Some(timeout))));
+        calls::request_end(py, end.chosen, result).map(Some)
     }
 
     /// On a paused host, the request ends at its timeout instead.
@@ -111,6 +108,7 @@ impl SimulatedPool {
             let id = sim.running(self.host)?;
             if !sim.world.is_paused(id) {
                 sim.world.cancel_call(id, TaskId(task));
+                sim.world.take_request_end(id, TaskId(task));
             }
             Ok(())
         })?
@@ -135,6 +133,11 @@ impl SimulatedPool {
             return Err(refused(CommandError::TooLarge { what: "reply", size, limit: MAX_REQUEST_LEN }));
         }
         Ok(())
+    }
+
+    fn decline(&self, request: u64) -> PyResult<()> {
+        let response = Err(Rejection::NotTaken(Refusal::Declined));
+        self.world.on_running_host(self.host, |sim, id| sim.world.respond(id, RequestId(request), response))
     }
 
     fn ping(&self, to: Peer, timeout: Option<f64>) -> PyResult<u64> {

@@ -67,6 +67,10 @@ impl Simulation {
         self.0.update(|sim| sim.stop(host, World::crash))
     }
 
+    fn power_off(&self, host: usize) -> PyResult<()> {
+        self.0.update(|sim| sim.stop(host, World::power_off))
+    }
+
     fn kill(&self, host: usize) -> PyResult<()> {
         self.0.update(|sim| sim.stop(host, World::kill))
     }

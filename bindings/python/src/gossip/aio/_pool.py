@@ -25,7 +25,7 @@ from .._events import CHANGES
 from .._handler import TopicHandler
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._pool import Pool as SyncPool
-from .._types import Buffer, Delivery, JoinResult, Member, Message, Readiness, host_port
+from .._types import Buffer, Delivery, JoinResult, Member, Message, Readiness, Reply, host_port
 from .._wait import deadline_of, monotonic, seconds_until
 from ._calls import Calls
 from ._dial import dial, dial_in_thread
@@ -200,13 +200,33 @@ class Pool(BasePool, EventSource):
         )
         return reply
 
+    async def request_first(
+        self, members: Iterable[Target], topic: str, data: Buffer, *, timeout: Seconds | None = None
+    ) -> Reply:
+        """Sends a request to the first of `members` that takes it, and returns that member and its reply.
+
+        Pass the `owners` of a key, for example. The timeout is for all attempts together. The request moves on only if
+        it wasn't taken, so at most one handler acts on it. Members that are suspect or don't respond are tried last. Two
+        members can therefore act for one key: if a key must have a single writer, pass only its first owner.
+
+        The exceptions are those of `request`, and their attribute `member` is the member that was tried last, or `None`.
+        `NotTakenError` means that no member has taken the request.
+        """
+        wait, calls = seconds(self._config.tcp_timeout if timeout is None else timeout), self._calls
+        return Reply._from_core(
+            await calls.run(
+                calls.core.request_first, self._core, self._callees(members), check_topic(topic), data, wait
+            )
+        )
+
     def serve(
         self, topic: str, handler: Callable[[Message], Awaitable[Buffer] | Buffer], *, limit: int = 1024
     ) -> RequestServer:
         """Answers the requests for `topic` with the result of `handler`, from now until the server is closed.
 
         Each request gets a task, and those of one member start in the order of its calls. Beyond `limit` unanswered
-        requests, callers get `NotTakenError`. A request whose timeout expires in the queue isn't handled.
+        requests, callers get `NotTakenError`. So do those whose requests can't be answered in time.
+        The handler can read `request.time_left`, and raise `Declined` if it hasn't acted.
 
         If the handler raises an exception, the caller gets a `RequestError`, and the exception is logged to
         `gossip.delegate`. Raise `Rejected` to fail a request without that log record. Raises `RegistrationError` if the

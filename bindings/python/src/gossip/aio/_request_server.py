@@ -37,10 +37,13 @@ class RequestServer:
         self._loop = loop
         self._process = os.getpid()
         self._watched = -1
-        self._tasks: dict[asyncio.Task[None], Responder] = {}
+        self._tasks: dict[asyncio.Task[None], Responder | None] = {}
+        """A task takes its request only when it starts. Until then the pool can still withdraw the request."""
+        self._starting = 0
+        self._is_closed = False
         self._is_aborted = False
         self._is_empty = asyncio.Event()
-        """Set when the source is closed, and each of its requests has a task."""
+        """Set when the source is closed, and empty."""
         pool._servers.add(self)
 
     @property
@@ -51,14 +54,14 @@ class RequestServer:
     @property
     def closed(self) -> bool:
         """Whether it has stopped taking requests."""
-        return self._source is None or self._is_aborted
+        return self._source is None or self._is_closed or self._is_aborted
 
     def close(self) -> None:
         """Stops taking requests, so that callers get `NotTakenError`. Those that were taken are still answered."""
         if self._source is not None and self._process == os.getpid():
             self._source.close()
-            while self._source is not None:
-                self._on_readable()
+            self._is_closed = True
+            self._on_readable()
 
     async def drain(self, timeout: Seconds | None) -> bool:
         """Waits until the server is closed and has answered all requests. Returns false if the timeout expires first.
@@ -110,10 +113,13 @@ class RequestServer:
         await self.drain(min(timeout, CANCEL_TIMEOUT))
 
     def _cancel_handlers(self) -> None:
+        self._is_aborted = True
+        self._on_readable()
         with waiting_for(self._tasks) as tasks:
             for task in tasks:
                 # The handler may ignore the cancellation.
-                self._tasks[task].fail("the server has stopped")
+                if responder := self._tasks[task]:
+                    responder.fail("the server has stopped")
                 task.cancel()
 
     def _abort(self) -> None:
@@ -130,27 +136,33 @@ class RequestServer:
     def _on_readable(self) -> None:
         if self._source is None:
             return
-        if (requests := self._source.take(BATCH)) is None:
+        if self._is_aborted or self._loop.is_closed():
+            while requests := self._source.take(BATCH):
+                for _, responder in requests:
+                    responder.refuse()
+        if (pending := self._source.pending()) is None:
             if self._watched >= 0 and not self._loop.is_closed():
                 self._loop.remove_reader(self._watched)
             self._source = None
             self._is_empty.set()
             return self._release_if_ended()
-        for fields, responder in requests:
-            if self._is_aborted or self._loop.is_closed():
-                responder.decline()
-            else:
-                task = self._loop.create_task(self._answer(fields, responder))
-                self._tasks[task] = responder
-                task.add_done_callback(self._task_ended)
+        for _ in range(min(pending - self._starting, BATCH)):
+            # Counted first, because a task factory may start the task at once.
+            self._starting += 1
+            task = self._loop.create_task(self._answer())
+            self._tasks.setdefault(task)
+            task.add_done_callback(self._task_ended)
 
-    async def _answer(self, fields: tuple[Any, ...], responder: Responder) -> None:
-        # Earlier handlers may have blocked the loop since the request was taken.
-        if responder.is_expired():
-            return responder.decline()
-        current_hook_runner.set(asyncio.current_task())
+    async def _answer(self) -> None:
+        task = asyncio.current_task()
+        if task is None or self._source is None or self._is_aborted or not (requests := self._source.take(1)):
+            return
+        [(fields, responder)] = requests
+        self._tasks[task] = responder
+        self._starting -= 1
+        current_hook_runner.set(task)
         try:
-            reply = self._handler.begin(fields)
+            reply = self._handler.begin(fields, responder)
             self._handler.finish(responder, await reply if isawaitable(reply) else reply)
         except (asyncio.CancelledError, GeneratorExit, KeyboardInterrupt, SystemExit):
             raise
@@ -159,8 +171,14 @@ class RequestServer:
             self._handler.fail(responder, error)
 
     def _task_ended(self, task: asyncio.Task[None]) -> None:
-        # This has no effect on a request that was answered.
-        self._tasks.pop(task).fail("the handler was cancelled")
+        if responder := self._tasks.pop(task):
+            # This has no effect on a request that was answered.
+            responder.fail("the handler was cancelled")
+        else:
+            self._starting -= 1
+        # A simulated source has no file descriptor that would report its end.
+        if self._is_closed:
+            self._on_readable()
         self._release_if_ended()
 
     def _release_if_ended(self) -> None:

@@ -1,7 +1,7 @@
 """The synchronous API of a simulated pool."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import wraps
 from typing import Any, TypeVar
 
@@ -11,7 +11,7 @@ from .._events import RawEvent
 from .._pool import Pool
 from .._request_server import RequestServer, blocking_handler
 from .._subscription import Subscription
-from .._types import Buffer, Message, Readiness
+from .._types import Buffer, Message, Readiness, Reply
 from ._loop import Loop
 from ._subscription import HANG_LIMIT, finite
 from ._task import Task
@@ -56,10 +56,15 @@ class BlockingPool(Pool):
         self._wait(self._node._broadcast(as_bytes(name), message, optional_seconds(timeout)), timeout)
 
     def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None) -> bytes:
+        return self.request_first([member], topic, data, timeout=timeout).data
+
+    def request_first(
+        self, members: Iterable[Target], topic: str, data: Buffer, *, timeout: Seconds | None = None
+    ) -> Reply:
         # This comes first, because the request would be sent although the call fails.
         if self._node._clock.is_running:
             raise RuntimeError("the simulation is already advancing; a handler that makes requests must await them")
-        reply: bytes = self._wait(self._node.request(member, topic, data, timeout=timeout), timeout)
+        reply: Reply = self._wait(self._node.request_first(members, topic, data, timeout=timeout), timeout)
         return reply
 
     def serve(

@@ -65,14 +65,17 @@ class Handle:
         self._operations.add(operation)
         return operation
 
-    def request(self, to: Peer, topic: str, data: Buffer, timeout: float) -> Operation:
+    def request(self, members: list[Peer], topic: str, data: Buffer, timeout: float) -> Operation:
         """Begins and follows a request."""
-        number = self._pool.request(to, topic, data, timeout)
-        operation = Operation(
-            partial(self._pool.is_request_done, number),
-            partial(self._pool.request_result, number, timeout),
-            partial(self._pool.cancel_request, number),
-        )
+        number = self._pool.request(members, topic, data, timeout)
+        end: tuple[Any, ...] | None = None
+
+        def take_end() -> tuple[Any, ...] | None:
+            nonlocal end
+            end = end or self._pool.take_request_end(number, timeout)
+            return end
+
+        operation = Operation(lambda: take_end() is not None, take_end, partial(self._pool.cancel_request, number))
         self._operations.add(operation)
         return operation
 
@@ -108,7 +111,7 @@ def _frozen(call: Callable[[], T]) -> Callable[[], T]:
     """Calls a function now, and returns one that repeats its result or exception."""
     try:
         value = call()
-    except Exception as error:
+    except (Exception, CancelledError) as error:
         return partial(_raise, error)
     return lambda: value
 

@@ -89,12 +89,17 @@ class Node(SimulatedPool):
         return self._loop.is_paused
 
     def crash(self) -> None:
-        """Ends the process so that only probes find out, as when a container loses its network first.
+        """Ends the process so that only probes find out. Its host resets and refuses connections, so calls to it fail at once.
 
-        Its state, connections and timers are lost, and its tasks are cancelled.
+        Its state, connections and timers are lost, and its tasks are cancelled. For a silent host, use `power_off`.
         """
         self._check_up()
         self._end(self._clock.core.crash)
+
+    def power_off(self) -> None:
+        """Ends the process as a power cut does: like `crash`, but the host is silent until `restart`, so calls to it wait."""
+        self._check_up()
+        self._end(self._clock.core.power_off)
 
     def kill(self) -> None:
         """Ends the process as `SIGKILL` does: like `crash`, but the other members know within milliseconds."""

@@ -21,7 +21,7 @@ from .._events import RawEvent
 from .._handler import TopicHandler
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._subscription import Subscription
-from .._types import Buffer, Delivery, HostPort, JoinResult, Member, Message, Readiness
+from .._types import Buffer, Delivery, HostPort, JoinResult, Member, Message, Readiness, Reply
 from ..errors import ClosedError, JoinError
 from ._blocking import BlockingPool
 from ._clock import POLL, Clock
@@ -218,12 +218,24 @@ class SimulatedPool(aio.Pool):
 
     def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None) -> Task[bytes]:
         """Sends a request to a member. The task's result is the reply of its handler for `topic`."""
-        to = self._callee(member.name if isinstance(member, SimulatedPool) else member)
+        task = self.request_first([member], topic, data, timeout=timeout)
+        return Task(f"request of {self.name}", task._is_done, lambda: task.result().data, task._cancel)
+
+    def request_first(
+        self, members: Iterable[Target], topic: str, data: Buffer, *, timeout: Seconds | None = None
+    ) -> Task[Reply]:
+        """Sends a request to the first of `members` that takes it. The task's result is that member and its reply."""
         wait = seconds(self.config.tcp_timeout if timeout is None else timeout)
-        operation = self._host.request(to, check_topic(topic), data, wait)
+        operation = self._host.request(self._callees(members), check_topic(topic), data, wait)
         return Task(
-            f"request of {self.name}", lambda: operation.is_done(), lambda: operation.result(), operation.cancel
+            f"request of {self.name}",
+            lambda: operation.is_done(),
+            lambda: Reply._from_core(operation.result()),
+            operation.cancel,
         )
+
+    def _callee(self, member: Target) -> Peer:
+        return super()._callee(member.name if isinstance(member, SimulatedPool) else member)
 
     def serve(
         self, topic: str, handler: Callable[[Message], Awaitable[Buffer] | Buffer], *, limit: int = 1024

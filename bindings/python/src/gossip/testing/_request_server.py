@@ -18,27 +18,30 @@ __all__ = ["Topics"]
 class _Responder:
     """Answers one request, like `_core.Responder`."""
 
-    def __init__(self, topics: "Topics", number: int) -> None:
+    def __init__(self, topics: "Topics", number: int, deadline: float) -> None:
+        self._deadline = deadline
         self._topics = topics
         self._number: int | None = number
 
     def reply(self, data: Buffer) -> None:
-        self._answer(data, None)
+        self._answer("respond", data, None)
 
     def fail(self, text: str) -> None:
-        self._answer(None, text)
+        self._answer("respond", None, text)
 
     def decline(self) -> None:
-        self._answer(None, None)
+        self._answer("decline")
 
-    def is_expired(self) -> bool:
-        """A simulated handler begins at the moment at which its request arrives."""
-        return False
+    def refuse(self) -> None:
+        self._answer("respond", None, None)
 
-    def _answer(self, data: Buffer | None, failure: str | None) -> None:
+    def time_left(self) -> float:
+        return 0.0 if self._number is None else max(0.0, self._deadline - self._topics._loop.time())
+
+    def _answer(self, method: str, *args: object) -> None:
         number, self._number = self._number, None
         if number is not None:
-            self._topics.command("respond", number, data, failure)
+            self._topics.command(method, number, *args)
 
 
 class _Source:
@@ -56,6 +59,9 @@ class _Source:
         if self._is_closed and not self.requests:
             return None
         return [self.requests.popleft() for _ in range(min(limit, len(self.requests)))]
+
+    def pending(self) -> int | None:
+        return None if self._is_closed and not self.requests else len(self.requests)
 
     def close(self) -> None:
         if not self._is_closed:
@@ -106,11 +112,11 @@ class Topics:
             server.close()
         return servers
 
-    def deliver(self, topic: str, fields: tuple[Any, ...], number: int) -> None:
+    def deliver(self, topic: str, fields: tuple[Any, ...], number: int, deadline: float) -> None:
         """Passes a request to its handler."""
         if (source := self._sources.get(topic)) is None:
-            return _Responder(self, number).decline()
-        source.requests.append((fields, _Responder(self, number)))
+            return _Responder(self, number, deadline).refuse()
+        source.requests.append((fields, _Responder(self, number, deadline)))
         source.on_readable()
 
     def remove(self, topic: str) -> None:

@@ -45,8 +45,8 @@ impl Exchange {
     pub(super) fn handle_hello(&mut self, now: Time, seq: u32, hello: Box<Hello>) {
         self.deadline = now + self.timeout;
         self.stage = ExchangeStage::LinkOffered { seq, random: hello.random };
-        let encrypted = self.reader.is_encrypted();
-        self.news.push_back(ExchangeNews::Link(LinkNews::Hello { hello, encrypted }));
+        let key = self.reader.key().cloned();
+        self.news.push_back(ExchangeNews::Link(LinkNews::Hello { hello, key }));
     }
 
     pub(super) fn handle_welcome(&mut self, now: Time, greeting: Greeting, seq: u32, payload: &[u8]) {
@@ -63,7 +63,7 @@ impl Exchange {
         // A busy host makes either of the two longer than the path.
         let rtt = now.since(greeting.sent).min(greeting.connecting);
         let Welcome { echo, random, link, highest, name } = welcome;
-        let welcomed = Welcomed { link, highest, name, encrypted: self.reader.is_encrypted(), rtt };
+        let welcomed = Welcomed { link, highest, name, key: self.reader.key().cloned(), rtt };
         self.news.push_back(ExchangeNews::Link(LinkNews::Welcomed(welcomed.into())));
         self.begin_link(now, [echo, random], Some(rtt));
     }
@@ -96,6 +96,12 @@ impl Exchange {
             }
             Err(why) => self.end(Err(why.into())),
         }
+    }
+
+    /// Whether the host must call `handle_bytes` again without new bytes, because one call decompresses only so much.
+    #[cfg(any(feature = "net", feature = "sim"))]
+    pub(crate) fn has_unread_frames(&self) -> bool {
+        matches!(&self.stage, ExchangeStage::Linked(channel) if channel.has_unread_frames())
     }
 
     /// The next news, if it consists of frames.

@@ -7,12 +7,10 @@ use bytes::Bytes;
 
 use crate::base::addr::Target;
 use crate::base::time::Time;
+use crate::pool::parts::links::route::Route;
 use crate::wire::link::{Head, LinkRecord};
 
-/// The limit on the bytes of a pool's waiting messages, and separately on those of its requests, in each direction.
-pub(super) const BYTES_MAX: usize = 64 << 20;
-
-/// What a call or a result counts towards such a limit, besides its data.
+/// What a call or a result counts towards a limit on memory, besides its data.
 pub(super) const OVERHEAD: usize = 256;
 
 pub(crate) struct Call {
@@ -24,17 +22,32 @@ pub(crate) struct Call {
     pub(crate) deadline: Time,
     /// `None` until the call is handed to a connection. From then on, the receiver may have it.
     pub(super) number: Option<u64>,
-    /// The bytes that it counts towards [`BYTES_MAX`].
-    pub(super) charge: usize,
+    /// `None` unless it is a request to a list of members.
+    pub(super) route: Option<Box<Route>>,
+    /// When it moves on to the next member at the latest, unless it has been written by then.
+    pub(super) moves_at: Option<Time>,
 }
 
 impl Call {
     pub(super) fn new(now: Time, to: Target, topic: Option<Bytes>, data: Bytes, timeout: Duration) -> Self {
-        Self { to, topic, data, begun: now, deadline: now + timeout, number: None, charge: 0 }
+        Self {
+            to,
+            topic,
+            data,
+            begun: now,
+            deadline: now + timeout,
+            number: None,
+            route: None,
+            moves_at: None,
+        }
     }
 
     pub(super) fn is_request(&self) -> bool {
         self.topic.is_some()
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.data.len() + OVERHEAD
     }
 
     pub(super) fn record(&self, number: u64) -> LinkRecord {

@@ -1,16 +1,18 @@
 //! The open calls of a pool, and the result that a caller gets when one ends.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 
 use bytes::Bytes;
 
 use crate::base::ids::TaskId;
 use crate::base::time::Time;
 use crate::pool::api::action::{Delivery, Outcome};
-use crate::pool::api::request::RequestError;
+use crate::pool::api::request::{RequestEnd, RequestError};
 use crate::pool::exchange::{ExchangeError, Refusal};
-use crate::pool::parts::links::call::{BYTES_MAX, Call};
+use crate::pool::parts::links::call::Call;
 use crate::pool::parts::links::output::{Env, LinkAction};
+use crate::pool::parts::links::shares::Shares;
 use crate::wire::link::Status;
 
 /// Why a call ends.
@@ -39,31 +41,47 @@ impl Ending {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Calls {
     open: BTreeMap<TaskId, Call>,
     deadlines: BTreeSet<(Time, TaskId)>,
-    /// The charges of messages, and of requests.
-    bytes: [usize; 2],
+    /// The memory of the requests to each address and topic.
+    requests: Shares<(SocketAddr, Bytes)>,
+    message_bytes: usize,
     last_number: u64,
 }
 
 impl Calls {
-    /// Whether the limit on bytes allows another call of this kind. The last one may exceed it.
+    pub(super) fn new(limit: usize) -> Self {
+        Self {
+            open: BTreeMap::new(),
+            deadlines: BTreeSet::new(),
+            requests: Shares::new(limit),
+            message_bytes: 0,
+            last_number: 0,
+        }
+    }
+
+    /// A message always has room: its sender would otherwise hold the same bytes while it waits.
     pub(super) fn has_room_for(&self, call: &Call) -> bool {
-        let [messages, requests] = self.bytes;
-        (if call.is_request() { requests } else { messages }) < BYTES_MAX
+        call.topic.clone().is_none_or(|topic| self.requests.has_room_for(&(call.to.addr, topic)))
     }
 
     pub(super) fn insert(&mut self, task: TaskId, call: Call) {
-        *self.bytes_of(&call) += call.charge;
+        match call.topic.clone() {
+            Some(topic) => self.requests.add((call.to.addr, topic), call.bytes()),
+            None => self.message_bytes += call.bytes(),
+        }
         self.deadlines.insert((call.deadline, task));
         self.open.insert(task, call);
     }
 
     pub(super) fn remove(&mut self, task: TaskId) -> Option<Call> {
         let call = self.open.remove(&task)?;
-        *self.bytes_of(&call) -= call.charge;
+        match call.topic.clone() {
+            Some(topic) => self.requests.subtract((call.to.addr, topic), call.bytes()),
+            None => self.message_bytes -= call.bytes(),
+        }
         self.deadlines.remove(&(call.deadline, task));
         Some(call)
     }
@@ -77,10 +95,6 @@ impl Calls {
         let call = self.open.get_mut(&task)?;
         self.last_number += 1;
         call.number = Some(self.last_number);
-        if !call.is_request() {
-            let [messages, _] = &mut self.bytes;
-            *messages -= std::mem::take(&mut call.charge);
-        }
         Some((self.last_number, call))
     }
 
@@ -89,23 +103,27 @@ impl Calls {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.bytes.iter().sum()
-    }
-
-    fn bytes_of(&mut self, call: &Call) -> &mut usize {
-        let [messages, requests] = &mut self.bytes;
-        if call.is_request() { requests } else { messages }
+        self.requests.total() + self.message_bytes
     }
 }
 
-/// Reports the end of a call to its caller, and counts it.
-pub(super) fn finish(env: &mut Env<'_>, task: TaskId, call: &Call, ending: Ending) {
+/// Reports the end of a call to its caller, and counts it. A request that wasn't taken moves on to its next member.
+pub(super) fn finish(env: &mut Env<'_>, task: TaskId, mut call: Call, ending: Ending) {
     let took = env.context.now().since(call.begun);
     if call.is_request() {
+        let result = request_result(&call, ending);
+        let may_move_on = matches!(result, Err(RequestError::NotTaken(_)));
+        if may_move_on
+            && env.context.now() < call.deadline
+            && let Some(to) = call.route.as_mut().and_then(|route| route.next(env.context))
+        {
+            return env.output.rerouted.push_back((task, Call { to, number: None, moves_at: None, ..call }));
+        }
         env.context.stats.request_duration.time(took);
-        return finish_request(env, task, request_result(call, ending));
+        let chosen = call.route.and_then(|route| route.chosen);
+        return finish_request(env, task, RequestEnd { result, chosen });
     }
-    let outcome = message_outcome(call, ending);
+    let outcome = message_outcome(&call, ending);
     let stats = &mut env.context.stats;
     stats.send_duration.time(took);
     match outcome {
@@ -118,19 +136,19 @@ pub(super) fn finish(env: &mut Env<'_>, task: TaskId, call: &Call, ending: Endin
 }
 
 pub(super) fn refuse_request(env: &mut Env<'_>, task: TaskId, refusal: Refusal) {
-    finish_request(env, task, Err(RequestError::NotTaken(refusal)));
+    finish_request(env, task, RequestEnd { result: Err(RequestError::NotTaken(refusal)), chosen: None });
 }
 
-fn finish_request(env: &mut Env<'_>, task: TaskId, result: Result<Bytes, RequestError>) {
+fn finish_request(env: &mut Env<'_>, task: TaskId, end: RequestEnd) {
     let stats = &mut env.context.stats;
-    match result {
+    match end.result {
         Ok(_) => stats.requests_replied += 1,
         Err(RequestError::Failed(_)) => stats.requests_failed += 1,
         Err(RequestError::NotTaken(_)) => stats.requests_not_taken += 1,
         Err(_) => stats.requests_in_doubt += 1,
     }
     env.context.tasks.remove(task);
-    env.output.actions.push_back(LinkAction::Replied(task, result));
+    env.output.actions.push_back(LinkAction::Replied(task, end));
 }
 
 fn request_result(call: &Call, ending: Ending) -> Result<Bytes, RequestError> {

@@ -1,7 +1,7 @@
 //! The links on which this node is the receiver: their connections, the numbers that they have seen, and the results
 //! that their callers haven't confirmed.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -12,9 +12,13 @@ use crate::pool::api::action::UserMessage;
 use crate::pool::api::stats::Stats;
 use crate::pool::context::Purpose;
 use crate::pool::exchange::link::LinkInput;
-use crate::pool::parts::links::call::OVERHEAD;
-use crate::pool::parts::links::dispatch::{Arrival, Dispatch, LinkResult, Source};
+use crate::pool::parts::links::arrival::{Arrival, LinkResult, Source};
+use crate::pool::parts::links::descriptors::Descriptors;
+use crate::pool::parts::links::dispatch::Dispatch;
+use crate::pool::parts::links::inbox::Inbox;
 use crate::pool::parts::links::output::Env;
+use crate::pool::parts::links::results::{ResultMemory, Results, StoredResult};
+use crate::wire::keyring::Key;
 use crate::wire::link::{Batch, Head, Hello, LinkRecord};
 
 /// How many links without a connection are remembered, and for how long.
@@ -27,8 +31,8 @@ const CLOSING_MAX: usize = 16;
 /// How long a connection with outdated keys or labels waits for the results of its messages.
 const RETIRING_FOR: Duration = Duration::from_millis(500);
 
-/// The limit on stored results, which only callers that never confirm them can reach.
-const RESULTS_MAX: usize = 1 << 20;
+/// Expired replies are freed at most this often, because that visits all results.
+const SWEEP_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A leave waits this long for the confirmation of other results than responses, as it does for a silent member.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(1);
@@ -39,7 +43,7 @@ const PRESENT_FOR: Duration = Duration::from_secs(3);
 /// The instance of a caller, and the address that it has dialled.
 type LinkKey = (u64, SocketAddr);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Inbound {
     links: BTreeMap<u64, ServedLink>,
     ids: BTreeMap<LinkKey, u64>,
@@ -48,13 +52,16 @@ pub(super) struct Inbound {
     /// The links without a connection, by the time since then: those that never had a valid frame, and the others.
     detached: [BTreeSet<(Time, u64)>; 2],
     connections: BTreeMap<ExchangeId, ServedConnection>,
-    /// The connections with outdated keys or labels that are still open, and when they close at the latest.
+    /// The connections that deliver no more calls but still get results, and when they close at the latest.
     retiring: BTreeMap<ExchangeId, Time>,
     /// How many links have a current connection, and the limit on that.
     current: usize,
-    current_max: usize,
-    stored: usize,
-    stored_bytes: usize,
+    descriptors: Descriptors,
+    pub(super) memory: ResultMemory,
+    /// No stored reply expires before this time.
+    expires: Time,
+    /// When expired replies were last freed.
+    swept: Time,
 }
 
 #[derive(Debug)]
@@ -73,63 +80,62 @@ struct ServedLink {
     detached: Time,
     /// When its last valid frame arrived.
     heard: Option<Time>,
-    results: VecDeque<StoredResult>,
-    /// How many results the caller has confirmed on the current connection.
-    confirmed: u64,
-    /// How many of the stored results the current connection has got.
-    handed: usize,
-}
-
-#[derive(Debug)]
-struct StoredResult {
-    record: LinkRecord,
-    /// Whether a leave waits for its confirmation.
-    delays_leave: bool,
-    /// The deadline of the request, if it is the application's response to one.
-    deadline: Option<Time>,
+    results: Results,
 }
 
 #[derive(Debug)]
 struct ServedConnection {
     link: u64,
     peer: SocketAddr,
-    encrypted: bool,
+    /// The key of its calls, if they are encrypted.
+    key: Option<Key>,
+    /// When the pool stopped accepting that key.
+    revoked: Option<Time>,
     is_closing: bool,
     /// A call on it was ignored. The caller repeats that call only if no later one has been delivered.
     has_gap: bool,
 }
 
 impl Inbound {
-    pub(super) fn new(connections_max: usize) -> Self {
-        Self { current_max: connections_max.max(1), ..Self::default() }
-    }
-
-    pub(super) fn stored_bytes(&self) -> usize {
-        self.stored_bytes
+    pub(super) fn new(descriptors: Descriptors, memory: usize) -> Self {
+        Self {
+            links: BTreeMap::new(),
+            ids: BTreeMap::new(),
+            changed: BTreeSet::new(),
+            detached: Default::default(),
+            connections: BTreeMap::new(),
+            retiring: BTreeMap::new(),
+            current: 0,
+            descriptors,
+            memory: ResultMemory::new(memory),
+            expires: Time::FAR,
+            swept: Time::ZERO,
+        }
     }
 
     /// Finds or creates the link of a caller, and welcomes it. Until a valid frame arrives, the connection counts like
     /// any other on which no message has arrived.
-    pub(super) fn on_hello(&mut self, env: &mut Env<'_>, id: ExchangeId, hello: Hello, encrypted: bool) {
+    pub(super) fn on_hello(&mut self, env: &mut Env<'_>, id: ExchangeId, hello: Hello, key: Option<Key>) {
         let generation = env.context.layers.generation();
         let Some(stream) = env.context.inbound(id) else { return };
         if stream.generation != generation {
             return env.context.close(id);
         }
         let peer = stream.peer;
-        let key = (hello.instance, hello.dialled);
-        let link_id = *self.ids.entry(key).or_insert_with(|| {
+        let link_key = (hello.instance, hello.dialled);
+        let link_id = *self.ids.entry(link_key).or_insert_with(|| {
             let [a, b, c, d, e, f, g, h, ..] = env.context.nonces.next();
             u64::from_be_bytes([a, b, c, d, e, f, g, h])
         });
-        let link = self.links.entry(link_id).or_insert_with(|| ServedLink::new(key, hello.from));
+        let link =
+            self.links.entry(link_id).or_insert_with(|| ServedLink::new(link_id, link_key, hello.from));
         for detached in &mut self.detached {
             detached.remove(&(link.detached, link_id));
         }
         link.connections.insert(id);
         self.connections.insert(
             id,
-            ServedConnection { link: link_id, peer, encrypted, is_closing: false, has_gap: false },
+            ServedConnection { link: link_id, peer, key, revoked: None, is_closing: false, has_gap: false },
         );
         env.give(id, LinkInput::Welcome { link: link_id, highest: link.highest });
     }
@@ -138,24 +144,28 @@ impl Inbound {
         &mut self,
         env: &mut Env<'_>,
         id: ExchangeId,
-        batch: Batch,
+        mut batch: Batch,
+        inbox: &mut Inbox,
         dispatch: &mut Dispatch,
     ) {
-        let Some(&ServedConnection { link: link_id, peer, encrypted, .. }) = self.connections.get(&id) else {
+        let Some(&ServedConnection { link: link_id, peer, revoked, .. }) = self.connections.get(&id) else {
             return;
         };
+        let now = env.context.now();
+        if let Some(revoked) = revoked {
+            // Such a connection only waits for its last results. A long record must not keep it open.
+            let is_current = self.links.get(&link_id).is_some_and(|link| link.current == Some(id));
+            if !is_current || now >= revoked + RETIRING_FOR {
+                return self.abort(env, id);
+            }
+            batch.cancelled.clear();
+        }
         if self.links.get(&link_id).is_some_and(|link| link.current != Some(id)) {
-            self.make_current(env, link_id, id);
+            self.make_current(env, link_id, id, dispatch);
         }
         let Some(link) = self.links.get_mut(&link_id) else { return };
-        let now = env.context.now();
         link.heard = Some(now);
-        let count =
-            usize::try_from(batch.confirmed.saturating_sub(link.confirmed)).unwrap_or(0).min(link.handed);
-        link.confirmed += count as u64;
-        link.handed -= count;
-        self.stored -= count;
-        self.stored_bytes -= link.results.drain(..count).map(|result| result.bytes()).sum::<usize>();
+        link.results.confirm(batch.confirmed, &mut self.memory);
         if batch.asks {
             self.changed.insert(link_id);
         }
@@ -169,9 +179,10 @@ impl Inbound {
             }
             connection.has_gap |= !batch.records.is_empty();
         }
-        if connection.has_gap {
-            return;
+        if connection.has_gap || revoked.is_some() {
+            return self.cancel(env, link_id, batch.cancelled, dispatch);
         }
+        let encrypted = connection.key.is_some();
         let member = env.context.swim.roster().get(link.caller.as_bytes());
         let sender = member.filter(|record| record.state.is_live()).map(|record| record.node.name.clone());
         link.is_member = sender.is_some();
@@ -181,6 +192,12 @@ impl Inbound {
             if number <= link.highest {
                 env.context.stats.messages_repeated += u64::from(topic.is_none());
                 continue;
+            }
+            // The caller repeats this message on its next connection, after a pause.
+            if topic.is_none() && inbox.defers(now, data.len()) {
+                connection.has_gap = true;
+                self.retiring.insert(id, now);
+                break;
             }
             link.highest = number;
             let sender = sender.clone();
@@ -195,24 +212,58 @@ impl Inbound {
                 origin: None,
             };
             let source = Source::Link { link: link_id, number };
-            dispatch.on_call(env, Arrival { source, topic, deadline, message }, self.stored_bytes);
+            let call = Arrival { source, topic, deadline, message };
+            match call.topic {
+                Some(_) => dispatch.on_request(env, call, &self.memory.replies),
+                None => inbox.on_message(env, call),
+            }
+        }
+        self.cancel(env, link_id, batch.cancelled, dispatch);
+    }
+
+    /// Drops the requests that a caller has given up, or their replies.
+    fn cancel(&mut self, env: &mut Env<'_>, link_id: u64, mut numbers: Vec<u64>, dispatch: &mut Dispatch) {
+        if numbers.is_empty() {
+            return;
+        }
+        numbers.sort_unstable();
+        for &number in &numbers {
+            dispatch.cancel(env, Source::Link { link: link_id, number });
+        }
+        let is_cancelled = |number| numbers.binary_search(&number).is_ok();
+        env.output.results.retain(|(source, _)| !matches!(*source, Source::Link { link, number } if link == link_id && is_cancelled(number)));
+        if let Some(link) = self.links.get_mut(&link_id) {
+            link.blank(env, &mut self.memory, |number, _| is_cancelled(number));
         }
     }
 
+    /// Frees the replies whose callers have timed out. Returns when there is more to do.
+    fn sweep(&mut self, env: &mut Env<'_>) -> Time {
+        let now = env.context.now();
+        if self.expires.max(self.swept + SWEEP_INTERVAL) <= now {
+            for link in self.links.values_mut() {
+                link.blank(env, &mut self.memory, |_, deadline| deadline <= now);
+            }
+            let results = self.links.values().flat_map(|link| link.results.iter());
+            self.expires = results.filter_map(StoredResult::deadline).min().unwrap_or(Time::FAR);
+            self.swept = now;
+        }
+        self.expires.max(self.swept + SWEEP_INTERVAL)
+    }
+
     /// The first valid frame has arrived on `id`, so the caller has given up its older connections.
-    fn make_current(&mut self, env: &mut Env<'_>, link_id: u64, id: ExchangeId) {
+    fn make_current(&mut self, env: &mut Env<'_>, link_id: u64, id: ExchangeId, dispatch: &Dispatch) {
         let Some(link) = self.links.get(&link_id) else { return };
         let replaced: BTreeSet<_> = link.connections.range(..id).copied().chain(link.current).collect();
         for older in replaced {
             self.abort(env, older);
         }
-        if self.current >= self.current_max {
-            self.make_room(env);
+        if self.current >= self.descriptors.allowed() {
+            self.make_room(env, dispatch);
         }
         let Some(link) = self.links.get_mut(&link_id) else { return };
         link.current = Some(id);
-        link.confirmed = 0;
-        link.handed = 0;
+        link.results.rewind();
         self.current += 1;
         if !link.results.is_empty() {
             self.changed.insert(link_id);
@@ -222,17 +273,19 @@ impl Inbound {
         }
     }
 
-    /// Closes the connection that has been quiet for longest. Its caller resumes on another one if it needs to.
-    fn make_room(&mut self, env: &mut Env<'_>) {
+    /// Closes the connection that has been quiet for longest, if possible one that awaits no reply. Its caller resumes
+    /// on another one if it needs to.
+    fn make_room(&mut self, env: &mut Env<'_>, dispatch: &Dispatch) {
         let quietest = |is_closing: bool| {
             let current = self.connections.iter().filter_map(|(id, connection)| {
                 let link = self.links.get(&connection.link).filter(|link| link.current == Some(*id))?;
-                (connection.is_closing == is_closing).then_some((link.heard, *id))
+                (connection.is_closing == is_closing)
+                    .then(|| (dispatch.has_requests_of(connection.link), link.heard, *id))
             });
-            current.min().map(|(_, id)| id)
+            current.min().map(|(.., id)| id)
         };
         let (open, closing) = (quietest(false), quietest(true));
-        if let Some(closing) = closing.filter(|_| self.current >= self.current_max + CLOSING_MAX) {
+        if let Some(closing) = closing.filter(|_| self.current >= self.descriptors.allowed() + CLOSING_MAX) {
             self.abort(env, closing);
         }
         if let Some(open) = open {
@@ -244,8 +297,13 @@ impl Inbound {
     /// Closes all connections after the records in transit, because their keys or labels are outdated. The callback of
     /// a message may have made that change, and its sender may be unable to reconnect. So a connection first gets the
     /// results of the messages that the application has, but it delivers no further calls.
-    pub(super) fn retire_all(&mut self, env: &mut Env<'_>, dispatch: &Dispatch) {
-        let busy = dispatch.links_with_messages();
+    pub(super) fn retire_all(&mut self, env: &mut Env<'_>, inbox: &Inbox) {
+        for connection in self.connections.values_mut() {
+            if !env.context.layers.own().accepts(connection.key.as_ref()) {
+                connection.revoked.get_or_insert_with(|| env.context.now());
+            }
+        }
+        let busy = links_with_messages(env, inbox);
         for (id, link) in
             self.connections.iter().map(|(id, connection)| (*id, connection.link)).collect::<Vec<_>>()
         {
@@ -258,11 +316,11 @@ impl Inbound {
     }
 
     /// Closes the outdated connections that have nothing left to wait for. Returns when the next one closes in any case.
-    pub(super) fn close_retired(&mut self, env: &mut Env<'_>, dispatch: &Dispatch) -> Time {
+    pub(super) fn close_retired(&mut self, env: &mut Env<'_>, inbox: &Inbox) -> Time {
         if self.retiring.is_empty() {
             return Time::FAR;
         }
-        let busy = dispatch.links_with_messages();
+        let busy = links_with_messages(env, inbox);
         let mut due = Time::FAR;
         for (id, latest) in self.retiring.clone() {
             if env.context.now() < latest
@@ -306,16 +364,14 @@ impl Inbound {
     /// Stores the result of a call until its caller confirms it.
     pub(super) fn store(&mut self, env: &mut Env<'_>, link_id: u64, number: u64, result: LinkResult) {
         let Some(link) = self.links.get_mut(&link_id) else { return };
-        let record = LinkRecord { number, head: Head::Result(result.status), data: result.data };
+        let mut stored = StoredResult::new(number, result);
         // Messages and refusals may go on after a leave has begun, and it would never end.
-        let delays_leave = result.deadline.is_some() || !env.context.swim.has_left();
-        let stored = StoredResult { record, delays_leave, deadline: result.deadline };
-        self.stored += 1;
-        self.stored_bytes += stored.bytes();
-        link.results.push_back(stored);
+        stored.delays_leave = stored.deadline().is_some() || !env.context.swim.has_left();
+        self.expires = self.expires.min(stored.deadline().unwrap_or(Time::FAR));
+        link.results.push(stored, &mut self.memory);
         self.changed.insert(link_id);
-        if self.stored > RESULTS_MAX
-            && let Some((&largest, _)) = self.links.iter().max_by_key(|(_, link)| link.results.len())
+        if self.memory.is_exhausted()
+            && let Some((&largest, _)) = self.links.iter().max_by_key(|(_, link)| link.results.bytes())
         {
             env.context.stats.links_overflowed += 1;
             self.forget(env, largest);
@@ -330,7 +386,7 @@ impl Inbound {
     /// Whether a caller that may be waiting has results to confirm before this node leaves.
     pub(super) fn awaits_confirmations(&self, now: Time) -> bool {
         let awaits = |link: &ServedLink| {
-            link.results.iter().any(|result| result.delays_leave && link.is_waiting(result.deadline, now))
+            link.results.iter().any(|result| result.delays_leave && link.is_waiting(result.deadline(), now))
         };
         self.links.values().any(awaits)
     }
@@ -339,22 +395,26 @@ impl Inbound {
         self.links.get(&link_id).is_some_and(|link| link.is_waiting(deadline, now))
     }
 
-    /// A member has died, left or restarted.
-    pub(super) fn on_member_ended(&mut self, name: &NodeName) {
-        for link in self.links.values_mut().filter(|link| link.caller == *name) {
+    /// A member has died, left or restarted. Returns its links.
+    pub(super) fn on_member_ended(&mut self, name: &NodeName) -> Vec<u64> {
+        let mut ids = Vec::new();
+        for (id, link) in self.links.iter_mut().filter(|(_, link)| link.caller == *name) {
             link.is_member = false;
+            ids.push(*id);
         }
+        ids
     }
 
     /// Writes new results, and forgets links. Returns when there is more to do.
     pub(super) fn flush(&mut self, env: &mut Env<'_>) -> Time {
+        let due = self.sweep(env);
+        self.descriptors.report(self.current);
         while let Some(link_id) = self.changed.pop_first() {
             let Some(link) = self.links.get_mut(&link_id) else { continue };
             let Some(current) = link.current else { continue };
-            let records = link.results.range(link.handed..).map(|result| result.record.clone()).collect();
-            link.handed = link.results.len();
-            let asks = env.context.swim.has_left() && link.handed > 0;
-            env.give(current, LinkInput::Send(Batch { asks, confirmed: 0, records }));
+            let records = link.results.take_new();
+            let asks = env.context.swim.has_left() && !link.results.is_empty();
+            env.give(current, LinkInput::Send(Batch { asks, records, ..Batch::default() }));
         }
         while self.detached.iter().map(BTreeSet::len).sum::<usize>() > DETACHED_MAX
             && let Some(&(_, link_id)) = self.detached.iter().flatten().next()
@@ -368,7 +428,7 @@ impl Inbound {
                 Some(&(since, link_id)) if since + DETACHED_FOR <= env.context.now() => {
                     self.forget(env, link_id)
                 }
-                _ => return oldest.map_or(Time::FAR, |(since, _)| *since + DETACHED_FOR),
+                _ => return oldest.map_or(due, |(since, _)| due.min(*since + DETACHED_FOR)),
             }
         }
     }
@@ -382,18 +442,17 @@ impl Inbound {
         for detached in &mut self.detached {
             detached.remove(&(link.detached, link_id));
         }
-        self.stored -= link.results.len();
-        self.stored_bytes -= link.results.iter().map(StoredResult::bytes).sum::<usize>();
+        link.results.discard(&mut self.memory);
     }
 
     pub(super) fn fill_gauges(&self, stats: &mut Stats) {
         stats.links_inbound = self.links.len() as u64;
-        stats.call_bytes_inbound += self.stored_bytes as u64;
+        stats.call_bytes_inbound += self.memory.bytes() as u64;
     }
 }
 
 impl ServedLink {
-    fn new(key: LinkKey, caller: NodeName) -> Self {
+    fn new(id: u64, key: LinkKey, caller: NodeName) -> Self {
         Self {
             key,
             caller,
@@ -403,9 +462,19 @@ impl ServedLink {
             connections: BTreeSet::new(),
             detached: Time::ZERO,
             heard: None,
-            results: VecDeque::new(),
-            confirmed: 0,
-            handed: 0,
+            results: Results::new(id),
+        }
+    }
+
+    fn blank(
+        &mut self,
+        env: &mut Env<'_>,
+        memory: &mut ResultMemory,
+        is_unwanted: impl Fn(u64, Time) -> bool,
+    ) {
+        let numbers = self.results.blank(memory, is_unwanted);
+        if let Some(current) = self.current.filter(|_| !numbers.is_empty()) {
+            env.give(current, LinkInput::Blank(numbers));
         }
     }
 
@@ -421,8 +490,7 @@ impl ServedLink {
     }
 }
 
-impl StoredResult {
-    fn bytes(&self) -> usize {
-        self.record.data.len() + OVERHEAD
-    }
+/// The links whose messages the application has, or has just finished.
+fn links_with_messages(env: &Env<'_>, inbox: &Inbox) -> BTreeSet<u64> {
+    inbox.links().chain(env.output.results.iter().filter_map(|(source, _)| source.link())).collect()
 }

@@ -6,10 +6,12 @@ use std::time::Duration;
 use crate::base::ids::{ExchangeId, TaskId};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::pool::exchange::Refusal;
 use crate::pool::exchange::link::{LinkInput, Welcomed};
+use crate::pool::exchange::{ExchangeError, Refusal};
 use crate::pool::parts::links::call::Call;
 use crate::pool::parts::links::calls::{Calls, Ending, finish};
+use crate::pool::parts::links::cancellations::Cancellations;
+use crate::pool::parts::links::contact::Contact;
 use crate::pool::parts::links::output::Env;
 use crate::pool::parts::links::silence::Silence;
 use crate::wire::link::{Batch, Head};
@@ -31,7 +33,7 @@ pub(super) struct Link {
     /// The name and the start number of the member that the latest hello was for.
     pub(super) member: (NodeName, u64),
     /// The latest welcome.
-    welcome: Option<Welcomed>,
+    pub(super) welcome: Option<Welcomed>,
     pub(super) connection: Option<Connection>,
     pub(super) attempt: Option<Attempt>,
     /// How many attempts and short-lived connections have ended in a row.
@@ -47,12 +49,15 @@ pub(super) struct Link {
     /// When its last call ended.
     pub(super) idle_since: Time,
     pub(super) silence: Silence,
+    pub(super) contact: Contact,
+    cancellations: Cancellations,
     /// The calls that haven't been written, in the order in which they were made.
     messages: BTreeSet<TaskId>,
     requests: BTreeSet<TaskId>,
+    /// The field `moves_at` of those requests.
+    movable: BTreeSet<(Time, TaskId)>,
     /// The calls that have been written, by number.
     written: BTreeMap<u64, TaskId>,
-    all_messages: Amount,
     written_messages: Amount,
 }
 
@@ -118,26 +123,24 @@ impl Link {
             due: Time::FAR,
             idle_since: Time::ZERO,
             silence: Silence::default(),
+            contact: Contact::default(),
+            cancellations: Cancellations::default(),
+            movable: BTreeSet::new(),
             messages: BTreeSet::new(),
             requests: BTreeSet::new(),
             written: BTreeMap::new(),
-            all_messages: Amount::default(),
             written_messages: Amount::default(),
         }
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.messages.is_empty() && self.requests.is_empty() && self.written.is_empty()
+        let has_calls = !self.messages.is_empty() || !self.requests.is_empty() || self.has_written();
+        !has_calls && !self.cancellations.has_new() && !self.contact.is_checking()
     }
 
     /// Whether the receiver may have calls whose results are outstanding.
     pub(super) fn has_written(&self) -> bool {
         !self.written.is_empty()
-    }
-
-    /// Whether a new message would have to wait until earlier ones are acknowledged.
-    pub(super) fn would_delay(&self, message: &Call) -> bool {
-        !self.all_messages.admits(message)
     }
 
     /// Whether `id` is its connection.
@@ -157,9 +160,9 @@ impl Link {
     pub(super) fn add(&mut self, task: TaskId, call: &Call) {
         if call.is_request() {
             self.requests.insert(task);
+            self.movable.extend(call.moves_at.map(|at| (at, task)));
         } else {
             self.messages.insert(task);
-            self.all_messages.add(call);
         }
     }
 
@@ -171,11 +174,11 @@ impl Link {
             None if call.is_request() => _ = self.requests.remove(&task),
             None => _ = self.messages.remove(&task),
         }
-        if !call.is_request() {
-            self.all_messages.subtract(&call);
-            if call.number.is_some() {
-                self.written_messages.subtract(&call);
-            }
+        if let Some(at) = call.moves_at {
+            self.movable.remove(&(at, task));
+        }
+        if !call.is_request() && call.number.is_some() {
+            self.written_messages.subtract(&call);
         }
         self.idle_since = now;
         Some(call)
@@ -187,7 +190,10 @@ impl Link {
         if let (Some(number), Some(connection)) = (call.number, &self.connection) {
             env.give(connection.id, LinkInput::Cancel(number));
         }
-        finish(env, task, &call, ending);
+        if let (Some(number), true, Ending::Cancelled) = (call.number, call.is_request(), &ending) {
+            self.cancellations.add(env.context.now(), number);
+        }
+        finish(env, task, call, ending);
     }
 
     pub(super) fn end_all(
@@ -200,6 +206,62 @@ impl Link {
         for task in tasks {
             self.end(env, calls, task, ending.clone());
         }
+    }
+
+    /// Ends the requests to a member that is gone.
+    pub(super) fn end_requests(&mut self, env: &mut Env<'_>, calls: &mut Calls, name: &NodeName) {
+        let is_meant = |call: &Call| call.is_request() && call.to.name.as_ref() == Some(name);
+        let mut requests = [self.written(), self.waiting()].concat();
+        requests.retain(|task| calls.get(*task).is_some_and(is_meant));
+        self.end_all(env, calls, requests, &Ending::Broken(ExchangeError::Closed));
+    }
+
+    /// Ends all calls, because no connection can be opened.
+    pub(super) fn give_up(&mut self, env: &mut Env<'_>, calls: &mut Calls, error: ExchangeError) {
+        self.end_all(env, calls, [self.written(), self.waiting()].concat(), &Ending::Broken(error));
+        self.cancellations = Cancellations::default();
+        self.contact = Contact::default();
+    }
+
+    /// Stops waiting for a member that doesn't respond, where that is due. Returns when there is more to do.
+    pub(super) fn expire(&mut self, env: &mut Env<'_>, calls: &mut Calls) -> Time {
+        let now = env.context.now();
+        if self.contact.gone_at() <= now {
+            self.contact.left = None;
+            let name = self.member.0.clone();
+            if !env.context.swim.roster().get(name.as_bytes()).is_some_and(|record| record.state.is_live()) {
+                self.end_requests(env, calls, &name);
+            }
+        }
+        let due = self.pass_on(env, calls);
+        due.min(self.contact.gone_at()).min(self.contact.expire(now)).min(self.cancellations.expire(now))
+    }
+
+    /// Lets the requests that have waited long enough move on to their next member.
+    fn pass_on(&mut self, env: &mut Env<'_>, calls: &mut Calls) -> Time {
+        let now = env.context.now();
+        if self.movable.is_empty() || (self.is_writable() && self.contact.is_fresh(now)) {
+            return Time::FAR;
+        }
+        let rtt = self.welcome.as_ref().map(|welcome| welcome.rtt);
+        let silent_at = self.contact.check(now, rtt, env.context.config.probe_timeout);
+        while let Some(&(moves_at, task)) = self.movable.first() {
+            if now < moves_at.min(silent_at) && !self.silence.is_silent() {
+                return moves_at.min(silent_at);
+            }
+            self.movable.pop_first();
+            let Some(mut call) = self.remove(now, calls, task) else { continue };
+            debug_assert!(call.number.is_none(), "a request in doubt moves on");
+            if let Some(route) = &mut call.route {
+                route.pass_over();
+            }
+            finish(env, task, call, Ending::Refused(Refusal::Unreachable));
+        }
+        Time::FAR
+    }
+
+    pub(super) fn is_writable(&self) -> bool {
+        self.connection.as_ref().is_some_and(|connection| !connection.is_closing) && !self.silence.is_silent()
     }
 
     /// Whether the receiver that has sent `welcome` knows what was written before.
@@ -221,6 +283,8 @@ impl Link {
             bytes: 0,
         });
         self.silence.on_welcome(now, welcome.rtt, self.has_written());
+        self.contact.on_response(now);
+        self.cancellations.rewind();
         self.hangups = 0;
         self.welcome = Some(welcome);
     }
@@ -228,8 +292,11 @@ impl Link {
     /// Removes the connection, which has ended or is being aborted.
     pub(super) fn disconnect(&mut self, now: Time) -> Option<Connection> {
         let connection = self.connection.take()?;
+        if !connection.is_closing {
+            self.cancellations.rewind();
+        }
         // A receiver with too many callers closes young connections. Those callers then take turns by pausing.
-        if now >= connection.since + TURN {
+        if now >= connection.since + TURN || connection.results > 0 {
             self.failures = 0;
         }
         Some(connection)
@@ -256,7 +323,7 @@ impl Link {
             if let Some(&task) = self.written.get(&record.number)
                 && let Some(call) = self.remove(now, calls, task)
             {
-                finish(env, task, &call, Ending::of_result(status, record.data));
+                finish(env, task, call, Ending::of_result(status, record.data));
             }
         }
         self.silence.on_frame(now, self.has_written());
@@ -267,19 +334,24 @@ impl Link {
     pub(super) fn write(&mut self, env: &mut Env<'_>, calls: &mut Calls) -> Time {
         let now = env.context.now();
         let Some(mut connection) = self.connection.take() else { return Time::FAR };
-        let mut batch =
-            Batch { asks: self.silence.must_ask(now), confirmed: connection.results, records: Vec::new() };
+        let asks = self.silence.must_ask(now) || (self.contact.is_checking() && self.silence.ask_now(now));
+        let mut batch = Batch { asks, confirmed: connection.results, ..Batch::default() };
         if !connection.is_closing && !self.silence.is_silent() {
             if let Some(first) = connection.repeat_from.take() {
                 self.repeat(env, calls, first, &mut batch);
             }
-            while let Some(task) = self.next_call(calls) {
+            batch.cancelled = self.cancellations.take_new();
+            while let Some(task) = self.next_call(now, calls) {
                 self.write_call(env, calls, task, connection.since, &mut batch);
             }
             // A new call may have shortened the patience.
             batch.asks |= self.silence.must_ask(now);
         }
-        if batch.asks || !batch.records.is_empty() || connection.frame_due <= now {
+        if batch.asks
+            || !batch.records.is_empty()
+            || !batch.cancelled.is_empty()
+            || connection.frame_due <= now
+        {
             connection.frame_due = Time::FAR;
             let bytes = batch.records.iter().map(|record| record.data.len()).sum();
             connection.bytes = connection.bytes.saturating_add(bytes);
@@ -298,7 +370,11 @@ impl Link {
         };
         connection.is_closing = true;
         connection.frame_due = Time::FAR;
-        env.give(connection.id, LinkInput::Send(Batch { confirmed: connection.results, ..Batch::default() }));
+        let cancelled = self.cancellations.take_new();
+        env.give(
+            connection.id,
+            LinkInput::Send(Batch { confirmed: connection.results, cancelled, ..Batch::default() }),
+        );
         env.give(connection.id, LinkInput::Close { lingers });
         true
     }
@@ -314,9 +390,13 @@ impl Link {
     }
 
     /// The oldest call that may be written. Requests pass messages that wait for the window.
-    fn next_call(&self, calls: &Calls) -> Option<TaskId> {
+    fn next_call(&self, now: Time, calls: &Calls) -> Option<TaskId> {
         let fits = |task: &&TaskId| calls.get(**task).is_some_and(|call| self.written_messages.admits(call));
-        self.messages.first().filter(fits).into_iter().chain(self.requests.first()).min().copied()
+        let is_safe = |task: &&TaskId| {
+            self.contact.is_fresh(now) || calls.get(**task).is_some_and(|call| call.moves_at.is_none())
+        };
+        let message = self.messages.first().filter(fits);
+        message.into_iter().chain(self.requests.first().filter(is_safe)).min().copied()
     }
 
     fn write_call(
@@ -334,6 +414,9 @@ impl Link {
         self.requests.remove(&task);
         let Some((number, call)) = calls.number(task) else { return };
         self.written.insert(number, task);
+        if let Some(at) = call.moves_at {
+            self.movable.remove(&(at, task));
+        }
         if !call.is_request() {
             self.written_messages.add(call);
             env.context.stats.sends_reused += u64::from(call.begun >= since);
@@ -345,6 +428,6 @@ impl Link {
     /// Whether another node has the address of the call's receiver. For messages, only encrypted pools check this.
     fn is_misdirected(&self, call: &Call) -> bool {
         let (Some(welcome), Some(name)) = (&self.welcome, &call.to.name) else { return false };
-        (call.is_request() || welcome.encrypted) && !name.is_empty() && *name != welcome.name
+        (call.is_request() || welcome.key.is_some()) && !name.is_empty() && *name != welcome.name
     }
 }

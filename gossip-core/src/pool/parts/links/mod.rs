@@ -6,20 +6,32 @@
 //!
 //! ```text
 //!    caller                                               receiver
-//!   outbound.rs --calls--> link.rs  ==connection==>  inbound.rs --> dispatch.rs --> application
-//!                                   <====results===
+//!   outbound.rs --calls--> link.rs  ==connection==>  inbound.rs --requests--> dispatch.rs --> application
+//!                                   <====results===             --messages--> inbox.rs ----->
 //! ```
+//!
+//! Trouble stays with the member or topic that causes it. `shares.rs` and `descriptors.rs` divide the resources,
+//! `overload.rs` sheds the requests that would be late, and `route.rs` and `contact.rs` move a request to another member.
 //!
 //! Inputs only change the state. [`Links::flush`] then does what has become possible, so that the calls and results of
 //! one turn of the host share a frame.
 
+mod arrival;
 mod call;
 mod calls;
+mod cancellations;
+mod contact;
+mod descriptors;
 mod dispatch;
 mod inbound;
+mod inbox;
 mod link;
 mod outbound;
 mod output;
+mod overload;
+mod results;
+mod route;
+mod shares;
 mod silence;
 
 use std::net::SocketAddr;
@@ -30,28 +42,57 @@ use bytes::Bytes;
 use crate::base::addr::Target;
 use crate::base::ids::{ExchangeId, TaskId};
 use crate::base::time::Time;
-use crate::pool::api::request::{Callee, OutgoingRequest, Rejection, RequestId};
+use crate::pool::api::request::{Callees, OutgoingRequest, Rejection, RequestId};
 use crate::pool::api::stats::Stats;
 use crate::pool::context::{Context, TaskKind, Timer, target};
 use crate::pool::exchange::link::LinkNews;
 use crate::pool::exchange::{ExchangeError, Refusal, Verdict};
+use crate::pool::parts::links::arrival::{Arrival, Source};
 pub(crate) use crate::pool::parts::links::call::Call;
 use crate::pool::parts::links::calls::Ending;
-use crate::pool::parts::links::dispatch::{Arrival, Dispatch, Source};
+pub(crate) use crate::pool::parts::links::descriptors::DescriptorLedger;
+use crate::pool::parts::links::descriptors::Descriptors;
+use crate::pool::parts::links::dispatch::Dispatch;
 use crate::pool::parts::links::inbound::Inbound;
+use crate::pool::parts::links::inbox::Inbox;
 use crate::pool::parts::links::outbound::Outbound;
 pub(crate) use crate::pool::parts::links::output::LinkAction;
 use crate::pool::parts::links::output::{Env, Output};
-use crate::swim::node::Member;
+use crate::pool::parts::links::route::Route;
+#[cfg(feature = "net")]
+pub(crate) use crate::pool::parts::links::{inbox::READS_WITHIN, overload::time_to_return};
+use crate::swim::node::{Member, State};
 
 /// While a leave waits for results, the machine checks this often whether their callers have gone silent.
 const LEAVE_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The resources of a pool's links.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LinkLimits {
+    /// The limit on the file descriptors of the process.
+    pub(crate) descriptors: usize,
+    /// The outbound and the inbound connections of the process, if it can have other pools.
+    pub(crate) ledgers: Option<&'static [DescriptorLedger; 2]>,
+    /// The bytes from which on the pool is full, separately for sent requests, received requests, replies and messages.
+    pub(crate) memory: usize,
+}
+
+impl LinkLimits {
+    pub(crate) const fn new(descriptors: usize) -> Self {
+        Self { descriptors, ledgers: None, memory: 64 << 20 }
+    }
+}
 
 #[derive(Debug)]
 pub(crate) struct Links {
     outbound: Outbound,
     inbound: Inbound,
     dispatch: Dispatch,
+    inbox: Inbox,
+    /// The messages that were begun before the leave, with or without a link.
+    last_messages: Vec<TaskId>,
+    /// How many file descriptors are in use for messages without a link.
+    taken: usize,
     output: Output,
     /// Something has changed since the last flush.
     is_dirty: bool,
@@ -60,12 +101,16 @@ pub(crate) struct Links {
 }
 
 impl Links {
-    /// `descriptors` is the limit on the file descriptors of the process.
-    pub(crate) fn new(descriptors: usize) -> Self {
+    pub(crate) fn new(limits: LinkLimits) -> Self {
+        let LinkLimits { descriptors, ledgers, memory } = limits;
+        let [outbound, inbound] = ledgers.map_or([None; 2], |ledgers| ledgers.each_ref().map(Some));
         Self {
-            outbound: Outbound::new(descriptors / 2),
-            inbound: Inbound::new(descriptors / 4),
-            dispatch: Dispatch::default(),
+            outbound: Outbound::new(Descriptors::new(descriptors / 2, outbound), memory),
+            inbound: Inbound::new(Descriptors::new(descriptors / 4, inbound), memory),
+            dispatch: Dispatch::new(memory),
+            inbox: Inbox::new(memory),
+            last_messages: Vec::new(),
+            taken: 0,
             output: Output::default(),
             is_dirty: false,
             armed: Time::FAR,
@@ -100,19 +145,17 @@ impl Links {
         timeout: Duration,
     ) -> TaskId {
         let task = context.begin(TaskKind::Call, None);
-        let roster = context.swim.roster();
-        let record = match &request.to {
-            Callee::Named(name) => roster.get(name.as_bytes()).filter(|record| record.state.is_live()),
-            Callee::At(addr) => roster.live_at(*addr),
+        let (to, route) = match request.to {
+            Callees::One(callee) => (route::find(context, &callee).map(|record| target(&record.node)), None),
+            Callees::First(callees) => {
+                let mut route = Route::new(callees);
+                (route.next(context), Some(route))
+            }
         };
-        let to = record.map(|record| target(&record.node));
         let refusal = match to {
             Some(to) if !timeout.is_zero() => {
-                self.begin(
-                    context,
-                    task,
-                    Call::new(context.now(), to, Some(request.topic), request.data, timeout),
-                );
+                let call = Call::new(context.now(), to, Some(request.topic), request.data, timeout);
+                self.begin(context, task, Call { route, ..call });
                 return task;
             }
             Some(_) => Refusal::Expired,
@@ -133,16 +176,38 @@ impl Links {
             source: Source::Own(task),
             topic: call.topic.clone(),
             deadline: call.deadline,
-            message: dispatch::own_message(env.context, call.data.clone()),
+            message: arrival::own_message(env.context, call.data.clone()),
         };
         self.outbound.begin_own(task, call);
-        self.dispatch.on_call(env, arrival, self.inbound.stored_bytes());
+        match arrival.topic {
+            Some(_) => self.dispatch.on_request(env, arrival, &self.inbound.memory.replies),
+            None => self.inbox.on_message(env, arrival),
+        }
+    }
+
+    /// Passes the requests that weren't taken to their next members. It must follow each input.
+    pub(crate) fn reroute(&mut self, context: &mut Context) {
+        while let Some((task, call)) = self.output.rerouted.pop_front() {
+            self.begin(context, task, call);
+        }
     }
 
     /// The caller of `task` has given up.
     pub(crate) fn cancel(&mut self, context: &mut Context, task: TaskId) {
         self.is_dirty = true;
-        self.outbound.end(&mut Env { context, output: &mut self.output }, task, Ending::Cancelled);
+        let env = &mut Env { context, output: &mut self.output };
+        self.outbound.end(env, task, Ending::Cancelled);
+        self.dispatch.cancel(env, Source::Own(task));
+    }
+
+    /// Notes how many file descriptors are in use for messages without a link.
+    pub(crate) fn set_taken(&mut self, taken: usize) {
+        self.is_dirty |= std::mem::replace(&mut self.taken, taken) != taken;
+    }
+
+    /// How many outbound connections the pool may have now.
+    pub(crate) fn connections_allowed(&self) -> usize {
+        self.outbound.descriptors.allowed()
     }
 
     /// The next message whose receiver has turned out to have no links.
@@ -154,7 +219,13 @@ impl Links {
     pub(crate) fn on_member_ended(&mut self, context: &mut Context, member: &Member) {
         let env = &mut Env { context, output: &mut self.output };
         self.is_dirty |= self.outbound.on_member_ended(env, member);
-        self.inbound.on_member_ended(member.name());
+        let links = self.inbound.on_member_ended(member.name());
+        if member.state == State::Dead && !links.is_empty() {
+            self.is_dirty = true;
+            let is_meant = |source: Source| source.link().is_some_and(|link| links.contains(&link));
+            self.dispatch.withdraw_all(env, Refusal::Expired, is_meant);
+        }
+        self.reroute(context);
     }
 
     // The receiver's side
@@ -171,20 +242,44 @@ impl Links {
         response: Result<Bytes, Rejection>,
     ) {
         self.is_dirty = true;
-        self.dispatch.on_response(context, id, response);
+        self.dispatch.on_response(&mut Env { context, output: &mut self.output }, id, response);
+    }
+
+    pub(crate) fn on_withdrawn(&mut self, context: &mut Context, id: RequestId) {
+        self.is_dirty = true;
+        self.dispatch.on_withdrawn(&mut Env { context, output: &mut self.output }, id);
+    }
+
+    /// When the sender of a message that the application has stops waiting. `None` if it didn't come over a link.
+    pub(crate) fn message_deadline(&self, id: ExchangeId) -> Option<Time> {
+        self.inbox.deadline(id)
     }
 
     /// Handles the application's verdict on a message. Returns false if the message didn't come over a link.
     pub(crate) fn on_verdict(&mut self, context: &mut Context, id: ExchangeId, verdict: Verdict) -> bool {
-        let is_ours = self.dispatch.on_verdict(context, id, verdict);
+        let is_ours = self.inbox.on_verdict(&mut Env { context, output: &mut self.output }, id, verdict);
         self.is_dirty |= is_ours;
         is_ours
     }
 
     /// This node has begun to leave.
-    pub(crate) fn on_leave(&mut self) {
+    pub(crate) fn on_leave(&mut self, context: &mut Context) {
         self.is_dirty = true;
         self.inbound.ask_for_confirmations();
+        self.last_messages = context.tasks.of(|kind| matches!(kind, TaskKind::Send | TaskKind::Call));
+        let env = &mut Env { context, output: &mut self.output };
+        self.dispatch.withdraw_all(env, Refusal::Leaving, |source| source.link().is_some());
+    }
+
+    /// Whether a message from before the leave may still arrive.
+    pub(crate) fn is_sending(&mut self, context: &Context) -> bool {
+        while let Some(&task) = self.last_messages.last() {
+            if context.tasks.kind(task) == Some(TaskKind::Send) || self.outbound.is_sending(context, task) {
+                return true;
+            }
+            self.last_messages.pop();
+        }
+        false
     }
 
     /// Whether a caller is still waiting for the response to a request that the application has.
@@ -197,7 +292,7 @@ impl Links {
 
     /// Whether a caller would lose a result if this process ended now.
     pub(crate) fn owes_results(&self, now: Time) -> bool {
-        self.dispatch.has_results() || self.owes_replies(now) || self.inbound.awaits_confirmations(now)
+        !self.output.results.is_empty() || self.owes_replies(now) || self.inbound.awaits_confirmations(now)
     }
 
     // Connections
@@ -206,14 +301,16 @@ impl Links {
         self.is_dirty = true;
         let env = &mut Env { context, output: &mut self.output };
         match news {
-            LinkNews::Hello { hello, encrypted } => self.inbound.on_hello(env, id, *hello, encrypted),
+            LinkNews::Hello { hello, key } => self.inbound.on_hello(env, id, *hello, key),
             LinkNews::Welcomed(welcome) => self.outbound.on_welcome(env, id, *welcome),
             LinkNews::Progress => self.outbound.on_frames(env, id, None),
             LinkNews::Unsupported => self.outbound.on_unsupported(env, id),
             LinkNews::Frames(batch) if self.outbound.has_connection(id) => {
                 self.outbound.on_frames(env, id, Some(batch))
             }
-            LinkNews::Frames(batch) => self.inbound.on_frames(env, id, batch, &mut self.dispatch),
+            LinkNews::Frames(batch) => {
+                self.inbound.on_frames(env, id, batch, &mut self.inbox, &mut self.dispatch)
+            }
         }
     }
 
@@ -227,15 +324,18 @@ impl Links {
     pub(crate) fn on_layers_changed(&mut self, context: &mut Context) {
         self.is_dirty = true;
         let env = &mut Env { context, output: &mut self.output };
+        self.outbound.abort_revoked(env);
         self.outbound.close_all(env);
-        self.inbound.retire_all(env, &self.dispatch);
+        self.inbound.retire_all(env, &self.inbox);
     }
 
-    /// The pool is about to end, so it confirms the results that it has received.
+    /// The pool is about to end, so it confirms the results that it has received, and refuses the queued requests.
     #[cfg(feature = "net")]
     pub(crate) fn on_stop(&mut self, context: &mut Context) {
         self.is_dirty = true;
-        self.outbound.close_all(&mut Env { context, output: &mut self.output });
+        let env = &mut Env { context, output: &mut self.output };
+        self.outbound.close_all(env);
+        self.dispatch.withdraw_all(env, Refusal::Leaving, |_| true);
     }
 
     // Output
@@ -249,11 +349,12 @@ impl Links {
         self.is_dirty
     }
 
-    /// Does what has become due or possible. `taken` file descriptors are in use for messages without a link.
-    pub(crate) fn flush(&mut self, context: &mut Context, taken: usize) {
+    /// Does what has become due or possible.
+    pub(crate) fn flush(&mut self, context: &mut Context) {
         self.is_dirty = false;
         let env = &mut Env { context, output: &mut self.output };
-        while let Some((source, result)) = self.dispatch.poll_result() {
+        let mut due = self.inbox.deliver_waiting(env).min(self.dispatch.review(env));
+        while let Some((source, result)) = env.output.results.pop_front() {
             match source {
                 Source::Own(task) => {
                     self.outbound.end(env, task, Ending::of_result(result.status, result.data))
@@ -261,8 +362,8 @@ impl Links {
                 Source::Link { link, number } => self.inbound.store(env, link, number, result),
             }
         }
-        let mut due = self.outbound.flush(env, taken).min(self.inbound.flush(env));
-        due = due.min(self.inbound.close_retired(env, &self.dispatch));
+        due = due.min(self.outbound.flush(env, self.taken)).min(self.inbound.flush(env));
+        due = due.min(self.inbound.close_retired(env, &self.inbox));
         let now = context.now();
         if context.swim.has_left() && self.owes_results(now) {
             due = due.min(now + LEAVE_INTERVAL);
@@ -282,6 +383,7 @@ impl Links {
         self.outbound.fill_gauges(stats);
         self.inbound.fill_gauges(stats);
         self.dispatch.fill_gauges(stats);
+        self.inbox.fill_gauges(stats);
     }
 }
 

@@ -15,8 +15,9 @@ use crate::pool::api::stats::Stats;
 use crate::pool::context::{Context, Purpose};
 use crate::pool::exchange::link::Welcomed;
 use crate::pool::exchange::{ExchangeError, IDLE_TIMEOUT, Opening, Refusal};
-use crate::pool::parts::links::call::{Call, OVERHEAD};
+use crate::pool::parts::links::call::Call;
 use crate::pool::parts::links::calls::{Calls, Ending, finish};
+use crate::pool::parts::links::descriptors::Descriptors;
 use crate::pool::parts::links::link::{Attempt, Link, TURN};
 use crate::pool::parts::links::output::Env;
 use crate::swim::node::{Member, State};
@@ -34,7 +35,7 @@ const LAST_PAUSE: Duration = Duration::from_secs(1);
 /// A link without written calls gives up if the receiver closes this many connections, which takes about five seconds.
 const HANGUPS_MAX: u32 = 12;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Outbound {
     calls: Calls,
     links: BTreeMap<SocketAddr, Link>,
@@ -44,18 +45,31 @@ pub(super) struct Outbound {
     timers: BTreeSet<(Time, SocketAddr)>,
     /// All connections and attempts, and the limit on their number.
     connections: BTreeMap<ExchangeId, SocketAddr>,
-    connections_max: usize,
+    pub(super) descriptors: Descriptors,
     /// How many of them are closing.
     closing: usize,
     /// The links that wait for a file descriptor, by their places.
     queue: BTreeMap<u64, SocketAddr>,
+    /// Since when links have been waiting there, or when stalled connections were last aborted for them.
+    waiting_since: Option<Time>,
     /// The start numbers of members that have no links, by address.
     unsupported: BTreeMap<SocketAddr, u64>,
 }
 
 impl Outbound {
-    pub(super) fn new(connections_max: usize) -> Self {
-        Self { connections_max, ..Self::default() }
+    pub(super) fn new(descriptors: Descriptors, memory: usize) -> Self {
+        Self {
+            calls: Calls::new(memory),
+            links: BTreeMap::new(),
+            changed: BTreeSet::new(),
+            timers: BTreeSet::new(),
+            connections: BTreeMap::new(),
+            descriptors,
+            closing: 0,
+            queue: BTreeMap::new(),
+            waiting_since: None,
+            unsupported: BTreeMap::new(),
+        }
     }
 
     /// Whether a message to `addr` is sent over a link. After a restart, a member may be listed with its feature bits
@@ -75,17 +89,18 @@ impl Outbound {
         if !self.links.contains_key(&addr) {
             let member = member_at(env.context, addr).unwrap_or_default();
             if self.lacks_links(addr, member.1) {
-                return finish(env, task, &call, Ending::Refused(Refusal::NoLinks));
+                return finish(env, task, call, Ending::Refused(Refusal::NoLinks));
             }
             self.links.insert(addr, Link::new(member));
         }
         let Some(link) = self.links.get_mut(&addr) else { return };
         self.changed.insert(addr);
-        if call.is_request() || link.would_delay(&call) {
-            if !self.calls.has_room_for(&call) {
-                return finish(env, task, &call, Ending::Refused(Refusal::Backlog));
-            }
-            call.charge = call.data.len() + OVERHEAD;
+        if !self.calls.has_room_for(&call) {
+            return finish(env, task, call, Ending::Refused(Refusal::Backlog));
+        }
+        if call.route.as_ref().is_some_and(|route| route.may_pass_over()) {
+            let now = env.context.now();
+            call.moves_at = Some(now + call.deadline.since(now) / 2);
         }
         link.add(task, &call);
         self.calls.insert(task, call);
@@ -100,6 +115,13 @@ impl Outbound {
         self.calls.get(task).is_some()
     }
 
+    /// Whether `task` is a message to another node that may still accept it.
+    pub(super) fn is_sending(&self, context: &Context, task: TaskId) -> bool {
+        let Some(call) = self.calls.get(task).filter(|call| !call.is_request()) else { return false };
+        let link = self.links.get(&call.to.addr);
+        link.is_some_and(|link| link.is_writable() || context.record_at(call.to.addr).is_some())
+    }
+
     /// Ends a call, unless it has ended already.
     pub(super) fn end(&mut self, env: &mut Env<'_>, task: TaskId, ending: Ending) {
         let Some(call) = self.calls.get(task) else { return };
@@ -108,7 +130,7 @@ impl Outbound {
             self.changed.insert(addr);
             link.end(env, &mut self.calls, task, ending);
         } else if let Some(call) = self.calls.remove(task) {
-            finish(env, task, &call, ending);
+            finish(env, task, call, ending);
         }
     }
 
@@ -122,10 +144,9 @@ impl Outbound {
         let Some(link) = self.links.get_mut(&addr) else { return false };
         self.changed.insert(addr);
         if member.state == State::Dead {
-            let is_meant = |call: &Call| call.is_request() && call.to.name.as_ref() == Some(member.name());
-            let mut requests = [link.written(), link.waiting()].concat();
-            requests.retain(|task| self.calls.get(*task).is_some_and(is_meant));
-            link.end_all(env, &mut self.calls, requests, &Ending::Broken(ExchangeError::Closed));
+            link.end_requests(env, &mut self.calls, member.name());
+        } else if member.state == State::Left && link.member.0 == *member.name() {
+            link.contact.left = Some(env.context.now());
         }
         // Its connection may lead nowhere now, and the next call would be in doubt. But a member that has left still
         // sends the results that it owes, and may not accept another connection.
@@ -139,6 +160,19 @@ impl Outbound {
     pub(super) fn close_all(&mut self, env: &mut Env<'_>) {
         for link in self.links.values_mut() {
             self.closing += usize::from(link.close(env));
+        }
+    }
+
+    /// Aborts the connections whose results have a key that the pool no longer accepts.
+    pub(super) fn abort_revoked(&mut self, env: &mut Env<'_>) {
+        let wire = env.context.layers.own();
+        let is_revoked =
+            |link: &Link| link.welcome.as_ref().is_some_and(|welcome| !wire.accepts(welcome.key.as_ref()));
+        let revoked: Vec<_> =
+            self.links.iter().filter(|(_, link)| is_revoked(link)).map(|(addr, _)| *addr).collect();
+        for addr in revoked {
+            self.abort_connection(env, addr);
+            self.changed.insert(addr);
         }
     }
 
@@ -176,9 +210,7 @@ impl Outbound {
         link.end_all(env, &mut self.calls, link.written(), &Ending::Broken(ExchangeError::Closed));
         for task in link.waiting() {
             match link.remove(env.context.now(), &mut self.calls, task) {
-                Some(call) if call.is_request() => {
-                    finish(env, task, &call, Ending::Refused(Refusal::NoLinks))
-                }
+                Some(call) if call.is_request() => finish(env, task, call, Ending::Refused(Refusal::NoLinks)),
                 Some(call) => env.output.fallbacks.push_back((task, call)),
                 None => {}
             }
@@ -191,6 +223,7 @@ impl Outbound {
         let Some(&addr) = self.connections.get(&id) else { return };
         let Some(link) = self.links.get_mut(&addr).filter(|link| link.uses(id)) else { return };
         self.changed.insert(addr);
+        link.contact.on_response(env.context.now());
         match batch {
             Some(batch) => link.on_frames(env, &mut self.calls, batch),
             None => link.silence.on_frame(env.context.now(), link.has_written()),
@@ -211,8 +244,7 @@ impl Outbound {
             let error = error.unwrap_or(ExchangeError::Closed);
             debug!(to = %addr, %error, "a link could not connect");
             if generation == env.context.layers.generation() && is_final(link, &error) {
-                let all = [link.written(), link.waiting()].concat();
-                link.end_all(env, &mut self.calls, all, &Ending::Broken(error));
+                link.give_up(env, &mut self.calls, error);
                 return true;
             }
             link.hangups = link.hangups.saturating_add(u32::from(error.is_hangup()));
@@ -222,7 +254,9 @@ impl Outbound {
         }
         // The first attempt after a lost connection begins at once. Later ones of many callers must not coincide.
         if link.failures > 0 || attempt.is_some() {
-            let mean = (FIRST_PAUSE * (1 << link.failures.min(HANGUPS_MAX))).min(LAST_PAUSE);
+            // A receiver that has welcomed this link is only short of room, and the calls must not time out over that.
+            let longest = if attempt.is_some() { LAST_PAUSE } else { link.silence.patience() / 4 };
+            let mean = (FIRST_PAUSE * (1 << link.failures.min(HANGUPS_MAX))).min(longest);
             link.paused_until = env.context.now() + mean / 2 + env.context.random_wait(mean);
         }
         link.failures = link.failures.saturating_add(1);
@@ -251,8 +285,10 @@ impl Outbound {
         self.changed.extend(self.timers.iter().take_while(|(due, _)| *due <= now).map(|(_, addr)| *addr));
         let was_crowded = self.is_crowded();
         self.advance_changed(env);
+        let stalled_at = self.abort_stalled(env);
         // Links get a part of the descriptors in any case, because nothing would wake them when the others are free.
-        let max = self.connections_max.saturating_sub(taken).max(self.connections_max / 4).max(1);
+        let allowed = self.descriptors.allowed();
+        let max = allowed.saturating_sub(taken).max(allowed / 4).max(1);
         while self.connections.len() < max
             && let Some((_, addr)) = self.queue.pop_first()
         {
@@ -265,8 +301,31 @@ impl Outbound {
             self.make_room(env);
             self.advance_changed(env);
         }
+        self.waiting_since = (!self.queue.is_empty()).then(|| self.waiting_since.unwrap_or(now));
+        self.descriptors.report(self.connections.len() + taken);
         let deadline = self.calls.first_deadline().map_or(Time::FAR, |(deadline, _)| deadline);
+        let deadline = if self.queue.is_empty() { deadline } else { deadline.min(stalled_at) };
         self.timers.first().map_or(deadline, |(due, _)| deadline.min(*due))
+    }
+
+    /// Takes the file descriptors from members that don't respond, if other links have been waiting for one. Returns
+    /// when to look again.
+    fn abort_stalled(&mut self, env: &mut Env<'_>) -> Time {
+        let now = env.context.now();
+        if self.waiting_since.is_none_or(|since| now < since + TURN) {
+            return self.waiting_since.unwrap_or(now) + TURN;
+        }
+        self.waiting_since = Some(now);
+        for addr in self.connections.values().copied().collect::<Vec<_>>() {
+            let Some(link) = self.links.get_mut(&addr) else { continue };
+            if let Some(attempt) = link.attempt.take_if(|attempt| now >= attempt.since + IDLE_ATTEMPT) {
+                self.abort(env, attempt.id);
+            } else if link.silence.is_silent() && link.connection.as_ref().is_some_and(|it| it.is_closing) {
+                self.abort_connection(env, addr);
+            }
+            self.advance(env, addr);
+        }
+        now + TURN
     }
 
     /// Whether more links wait for a file descriptor than are about to return one.
@@ -307,7 +366,12 @@ impl Outbound {
         let now = env.context.now();
         let has_queue = !self.queue.is_empty();
         let Some(link) = self.links.get_mut(&addr) else { return };
-        let mut due = link.write(env, &mut self.calls);
+        let mut due = link.expire(env, &mut self.calls);
+        let was_writable = link.is_writable();
+        due = due.min(link.write(env, &mut self.calls));
+        if was_writable && !link.is_writable() {
+            due = due.min(link.expire(env, &mut self.calls));
+        }
         let needs_connection = link.connection.is_none() || link.silence.is_silent();
         if link.is_idle() && needs_connection {
             match link.attempt.map(|attempt| attempt.since + IDLE_ATTEMPT) {
@@ -426,7 +490,11 @@ mod tests {
             record.relay = features;
             context.swim.preload(Time::ZERO, vec![record]);
 
-            assert_eq!(Outbound::new(8).carries(&context, addr), has_link, "{start} {features}");
+            assert_eq!(
+                Outbound::new(Descriptors::new(8, None), 1).carries(&context, addr),
+                has_link,
+                "{start} {features}"
+            );
         }
     }
 }

@@ -1,13 +1,13 @@
 //! What links have for the host of the machine.
 
 use std::collections::VecDeque;
-
-use bytes::Bytes;
+use std::sync::Arc;
 
 use crate::base::ids::{ExchangeId, TaskId};
-use crate::pool::api::request::{IncomingRequest, RequestError};
+use crate::pool::api::request::{IncomingRequest, RequestEnd, RequestId};
 use crate::pool::context::Context;
 use crate::pool::exchange::link::LinkInput;
+use crate::pool::parts::links::arrival::{LinkResult, Source};
 use crate::pool::parts::links::call::Call;
 
 /// One thing that the host of a machine with links must do. Other hosts never see these.
@@ -17,8 +17,10 @@ pub(crate) enum LinkAction {
     Give(ExchangeId, LinkInput),
     /// Pass this request to the application, and report its response with `Machine::respond`.
     Requested(IncomingRequest),
+    /// If this request is still in the queue of its topic, remove it and report that with `Machine::withdrawn`.
+    Withdraw(Arc<str>, RequestId),
     /// A request of this node has ended, exactly once for each `TaskId`.
-    Replied(TaskId, Result<Bytes, RequestError>),
+    Replied(TaskId, RequestEnd),
 }
 
 #[derive(Debug, Default)]
@@ -26,6 +28,10 @@ pub(super) struct Output {
     pub(super) actions: VecDeque<LinkAction>,
     /// Messages that must be sent without a link.
     pub(super) fallbacks: VecDeque<(TaskId, Call)>,
+    /// Requests that move on to the next member of their list.
+    pub(super) rerouted: VecDeque<(TaskId, Call)>,
+    /// The results of calls that have arrived at this node.
+    pub(super) results: VecDeque<(Source, LinkResult)>,
 }
 
 /// What the parts of links need besides their own state.

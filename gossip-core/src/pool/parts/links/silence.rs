@@ -94,11 +94,24 @@ impl Silence {
         asks
     }
 
-    /// When [`must_ask`](Self::must_ask) has something to do.
-    pub(super) fn due(&self) -> Time {
+    /// Asks ahead of time. Returns false if the caller has asked already.
+    pub(super) fn ask_now(&mut self, now: Time) -> bool {
+        let asks = matches!(self.stage, Stage::Idle | Stage::Waiting(_));
+        if asks {
+            self.stage = Stage::Asked(now);
+        }
+        asks
+    }
+
+    pub(super) fn patience(&self) -> Duration {
         let [shortest, longest] = PATIENCE;
         let wanted = self.timeout.map_or(longest, |(timeout, _)| timeout / 4);
-        let patience = wanted.max(self.rtt * ROUND_TRIPS_MIN).clamp(shortest, longest);
+        wanted.max(self.rtt * ROUND_TRIPS_MIN).clamp(shortest, longest)
+    }
+
+    /// When [`must_ask`](Self::must_ask) has something to do.
+    pub(super) fn due(&self) -> Time {
+        let patience = self.patience();
         match self.stage {
             Stage::Waiting(since) => since + patience / 2,
             Stage::Asked(since) => since + patience / 2 * (1 << self.replacements.min(DOUBLINGS_MAX)),

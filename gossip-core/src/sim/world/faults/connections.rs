@@ -52,7 +52,13 @@ impl World {
     /// Sets the limit on a host's file descriptors, from its next start on. The default is 1,024. Links use up to half
     /// of them for outbound connections, and a quarter for inbound ones.
     pub fn set_descriptors(&mut self, host: HostId, limit: usize) {
-        self.hosts[host.index()].descriptors = limit;
+        self.hosts[host.index()].link_limits.descriptors = limit;
+    }
+
+    /// Sets the limit on the memory of a host's calls, from its next start on. Real nodes have 64 MiB. With less, a
+    /// test reaches the limit with smaller calls.
+    pub fn set_call_memory(&mut self, host: HostId, bytes: usize) {
+        self.hosts[host.index()].link_limits.memory = bytes;
     }
 
     /// Passes each message and frame that a host writes to a connection to `interceptor`, and sends its result instead.

@@ -1,0 +1,142 @@
+//! Passes the reliable messages that have arrived to the application, in order, and lets the others wait.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tracing::debug;
+
+use crate::base::ids::ExchangeId;
+use crate::base::time::Time;
+use crate::pool::api::action::Action;
+use crate::pool::api::stats::Stats;
+use crate::pool::exchange::{Refusal, Verdict};
+use crate::pool::parts::links::arrival::{Arrival, LinkResult, Source};
+use crate::pool::parts::links::output::Env;
+use crate::wire::link::Status;
+
+/// How many messages the application has at a time. Further ones wait.
+const DELIVERED_MAX: usize = 256;
+
+/// An application that reads nothing for this long has stopped reading, so messages no longer wait for room.
+pub(crate) const READS_WITHIN: Duration = Duration::from_secs(5);
+
+/// Messages up to this length have room of their own, so that long ones from other members don't displace them.
+const SHORT: usize = 4096;
+
+#[derive(Debug)]
+pub(super) struct Inbox {
+    /// The messages that the application has.
+    delivered: BTreeMap<ExchangeId, Delivered>,
+    waiting: VecDeque<Arrival>,
+    /// The bytes of both.
+    bytes: usize,
+    limit: usize,
+    /// Since when the application has had messages without finishing one.
+    unread_since: Time,
+}
+
+#[derive(Debug)]
+struct Delivered {
+    source: Source,
+    deadline: Time,
+    bytes: usize,
+}
+
+impl Inbox {
+    pub(super) fn new(limit: usize) -> Self {
+        Self {
+            delivered: BTreeMap::new(),
+            waiting: VecDeque::new(),
+            bytes: 0,
+            limit,
+            unread_since: Time::ZERO,
+        }
+    }
+
+    /// Whether a message of this length must wait at its sender. Each link has a window, so it takes many senders.
+    pub(super) fn defers(&self, now: Time, len: usize) -> bool {
+        let most = if len <= SHORT { 4 * self.limit } else { 2 * self.limit };
+        self.bytes >= most && !self.refuses(now)
+    }
+
+    fn refuses(&self, now: Time) -> bool {
+        self.bytes >= self.limit && now >= self.unread_since + READS_WITHIN
+    }
+
+    pub(super) fn on_message(&mut self, env: &mut Env<'_>, message: Arrival) {
+        env.context.stats.messages_received += 1;
+        if self.delivered.is_empty() {
+            self.unread_since = env.context.now();
+        }
+        if self.refuses(env.context.now()) {
+            return end_message(env, message.source, Err(Refusal::QueueFull));
+        }
+        self.bytes += message.bytes();
+        self.waiting.push_back(message);
+        self.deliver_waiting(env);
+    }
+
+    /// Delivers waiting messages while there is room, and drops those whose senders have given up. Returns when the
+    /// next one expires.
+    pub(super) fn deliver_waiting(&mut self, env: &mut Env<'_>) -> Time {
+        while let Some(first) = self.waiting.front() {
+            let has_expired = first.deadline < env.context.now();
+            if !has_expired && self.delivered.len() >= DELIVERED_MAX {
+                return first.deadline + Duration::from_millis(1);
+            }
+            let bytes = first.bytes();
+            let Some(Arrival { source, deadline, message, .. }) = self.waiting.pop_front() else { break };
+            if has_expired {
+                self.bytes -= bytes;
+                end_message(env, source, Err(Refusal::Expired));
+            } else {
+                let id = ExchangeId(env.context.next_id());
+                self.delivered.insert(id, Delivered { source, deadline, bytes });
+                env.context.act(Action::Deliver { id, message });
+            }
+        }
+        debug_assert_eq!(self.delivered.is_empty(), self.bytes == 0);
+        self.waiting.shrink_to(DELIVERED_MAX / 16);
+        Time::FAR
+    }
+
+    /// Returns false if `id` isn't a message of a link.
+    pub(super) fn on_verdict(&mut self, env: &mut Env<'_>, id: ExchangeId, verdict: Verdict) -> bool {
+        let Some(message) = self.delivered.remove(&id) else { return false };
+        self.bytes -= message.bytes;
+        self.unread_since = env.context.now();
+        end_message(env, message.source, verdict);
+        self.deliver_waiting(env);
+        true
+    }
+
+    pub(super) fn deadline(&self, id: ExchangeId) -> Option<Time> {
+        self.delivered.get(&id).map(|message| message.deadline)
+    }
+
+    /// The links whose messages the application has.
+    pub(super) fn links(&self) -> impl Iterator<Item = u64> {
+        self.delivered.values().filter_map(|message| message.source.link())
+    }
+
+    pub(super) fn fill_gauges(&self, stats: &mut Stats) {
+        stats.messages_open += (self.delivered.len() + self.waiting.len()) as u64;
+        stats.call_bytes_inbound += self.bytes as u64;
+    }
+}
+
+fn end_message(env: &mut Env<'_>, source: Source, verdict: Verdict) {
+    let result = match verdict {
+        Ok(()) => {
+            env.context.stats.messages_taken += 1;
+            LinkResult { status: Status::Done, data: Bytes::new(), request: None }
+        }
+        Err(refusal) => {
+            debug!(%refusal, "a message was not taken");
+            env.context.stats.messages_not_taken += 1;
+            LinkResult::not_taken(refusal)
+        }
+    };
+    env.output.results.push_back((source, result));
+}

@@ -1,0 +1,74 @@
+//! The members that a request to a list may still go to.
+//!
+//! The request moves on only if it certainly wasn't taken. A member that is suspect, or that doesn't respond, moves to
+//! the end of the list. So the request waits for such a member only if no other one has taken it.
+
+use std::collections::VecDeque;
+
+use crate::base::addr::Target;
+use crate::pool::api::request::{Callee, Chosen};
+use crate::pool::context::{Context, target};
+use crate::swim::node::State;
+use crate::swim::roster::Record;
+
+#[derive(Debug)]
+pub(super) struct Route {
+    rest: VecDeque<Candidate>,
+    current: Option<Candidate>,
+    /// The member that was tried last.
+    pub(super) chosen: Option<Chosen>,
+}
+
+#[derive(Debug)]
+struct Candidate {
+    index: usize,
+    callee: Callee,
+    was_passed_over: bool,
+}
+
+impl Route {
+    pub(super) fn new(callees: Vec<Callee>) -> Box<Self> {
+        let candidate = |(index, callee)| Candidate { index, callee, was_passed_over: false };
+        Box::new(Self {
+            rest: callees.into_iter().enumerate().map(candidate).collect(),
+            current: None,
+            chosen: None,
+        })
+    }
+
+    /// Chooses the next member to try.
+    pub(super) fn next(&mut self, context: &Context) -> Option<Target> {
+        loop {
+            let candidate = self.current.insert(self.rest.pop_front()?);
+            let Some(record) = find(context, &candidate.callee) else { continue };
+            let index = candidate.index;
+            if record.state == State::Suspect && self.may_pass_over() {
+                self.pass_over();
+            } else {
+                self.chosen = Some(Chosen { index, member: record.member() });
+                return Some(target(&record.node));
+            }
+        }
+    }
+
+    /// Whether the request should move on instead of waiting for the current member.
+    pub(super) fn may_pass_over(&self) -> bool {
+        !self.rest.is_empty() && self.current.as_ref().is_some_and(|current| !current.was_passed_over)
+    }
+
+    pub(super) fn pass_over(&mut self) {
+        self.rest.extend(self.current.take().map(|current| Candidate { was_passed_over: true, ..current }));
+    }
+}
+
+/// The live member that `callee` means. A node can call itself even after it has left.
+pub(super) fn find<'a>(context: &'a Context, callee: &Callee) -> Option<&'a Record> {
+    let (roster, own) = (context.swim.roster(), context.swim.name());
+    match callee {
+        Callee::Named(name) => {
+            roster.get(name.as_bytes()).filter(|record| record.state.is_live() || name == own)
+        }
+        Callee::At(addr) if *addr == context.swim.addr().socket_addr() => roster.get(own.as_bytes()),
+        Callee::At(addr) => roster.live_at(*addr),
+    }
+}

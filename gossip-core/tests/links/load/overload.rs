@@ -1,0 +1,95 @@
+//! A topic gets more requests than its workers can answer: for a long time, or in one burst.
+
+use std::time::Duration;
+
+use gossip_core::sim::HostId;
+
+use crate::findings::{Check, Findings};
+use crate::load::service::{Handler, Service, TICK, TRANSIT};
+
+/// A caller and a server, whose handler takes between a fifth and a twentieth of the timeout.
+fn start(service: &mut Service) -> ([HostId; 2], Handler, Duration) {
+    let hosts = service.spawn(Duration::ZERO);
+    let (workers, time) = (service.draw(1..=3) as usize, TICK * service.draw(8..=15));
+    let handler = Handler { workers, time, hides_queue: service.draw(0..=2) == 0, ..Handler::QUICK };
+    service.serve(hosts[1], "work", handler);
+    (hosts, handler, time * service.draw(5..=20))
+}
+
+pub fn lasting(mut service: Service, findings: &mut Findings) {
+    let ([ada, bob], handler, timeout) = start(&mut service);
+    let factor = [1.4, 1.4, 2.0, 2.0, 4.0, 10.0][service.draw(0..=5) as usize];
+    let capacity = handler.workers as f64 / handler.time.as_secs_f64();
+    // Handlers that begin at once can't be stopped, so the excess from before the first replies must be worked off.
+    let excess = if handler.hides_queue { handler.time.mul_f64(5.0 * factor) } else { Duration::ZERO };
+    let measured_from = service.world.now() + excess + timeout.mul_f64(1.0 + 1.0 / (factor - 1.0));
+    let end = measured_from + handler.time * 40;
+    let mut due = 0.0;
+    while service.world.now() < end {
+        due += capacity * factor * TICK.as_secs_f64() * f64::from(service.draw(0..=2));
+        while due >= 1.0 {
+            service.request(ada, &[bob], "work", 0, timeout);
+            due -= 1.0;
+        }
+        service.run_for(TICK);
+    }
+    service.run_for(timeout);
+
+    let setup = format!("{factor} times the capacity of {handler:?}, within {timeout:?}");
+    let replies = service
+        .requests
+        .iter()
+        .filter(|it| it.has_reply() && (measured_from..end).contains(&it.ended))
+        .count();
+    let possible = 40 * handler.workers;
+    findings.check(Check::Goodput, replies * 10 >= possible * 9, || {
+        format!("{replies} of {possible} replies at {setup}")
+    });
+    let rest: Vec<_> =
+        service.requests.iter().filter(|it| it.begun >= measured_from && !it.has_reply()).collect();
+    let late =
+        rest.iter().filter(|it| !it.is_not_taken() || it.ended > it.begun + timeout / 2 + TRANSIT).count();
+    let what = || format!("{late} of {} refusals are late at {setup}", rest.len());
+    findings.check(Check::Shedding, late <= rest.len().div_ceil(10), what);
+    service.judge(findings);
+}
+
+/// Sends a burst that fits its timeout. Then it sends another, and cancels that or lets the server leave.
+pub fn burst(mut service: Service, findings: &mut Findings) {
+    let ([ada, bob], handler, timeout) = start(&mut service);
+    let count = handler.workers * (timeout.mul_f64(0.9) - TICK * 3).div_duration_f64(handler.time) as usize;
+    let gap = service.draw(0..=2);
+    for _ in 0..count {
+        service.request(ada, &[bob], "work", 0, timeout);
+        service.run_for(TICK * gap);
+    }
+    service.run_for(timeout);
+    for request in &service.requests {
+        findings
+            .check(Check::Burst, request.has_reply(), || format!("{request:?} of {count} for {handler:?}"));
+    }
+    let is_in_order = service.requests.is_sorted_by_key(|request| request.runs.first());
+    findings.require(Check::Burst, is_in_order, || "the order has changed".to_owned());
+
+    let second: Vec<_> = (0..count).map(|_| service.request(ada, &[bob], "work", 0, timeout * 100)).collect();
+    service.run_for(TRANSIT);
+    if service.draw(0..=1) == 0 {
+        if service.draw(0..=1) == 0 {
+            service.world.reset_connections(ada, bob);
+        }
+        second.into_iter().for_each(|index| service.cancel(index));
+        service.run_for(timeout);
+    } else {
+        let (begun, leave) = (service.world.now(), service.world.leave_within(bob, timeout * 100));
+        service.run_for(timeout);
+        findings.check(Check::Leave, service.world.outcome(bob, leave).is_some(), || {
+            "the leave is open".to_owned()
+        });
+        for request in &service.requests[count..] {
+            let has_begun = request.runs.first().is_some_and(|(_, at)| *at <= begun);
+            let is_right = if has_begun { request.has_reply() } else { request.is_not_taken() };
+            findings.require(Check::Leave, is_right, || format!("{request:?} during a leave"));
+        }
+    }
+    service.judge(findings);
+}
