@@ -6,6 +6,7 @@ mod label_check;
 mod prefix;
 #[cfg(target_os = "linux")]
 mod source;
+mod stalled_dial;
 mod support;
 mod tcp;
 mod udp;

@@ -366,7 +366,7 @@ def test_a_dial_to_a_link_local_address_keeps_its_interface(
         raise ConnectionRefusedError
 
     async def main() -> None:
-        monkeypatch.setattr(socket.socket, "connect", refuse)
+        monkeypatch.setattr(socket.socket, "connect_ex", refuse)
         with pytest.raises(ConnectionRefusedError):
             await aio.dial(("fe80::1%1", 9))
 

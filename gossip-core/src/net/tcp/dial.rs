@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::pin::pin;
 use std::time::Duration;
 use std::vec;
 
@@ -19,6 +20,9 @@ use crate::net::wait::clock::TimeSource;
 
 /// Each address gets an equal share of the remaining time, but at least this much.
 const LEAST_SHARE: Duration = Duration::from_secs(2);
+
+/// A longer stall makes a connection too old for its id. The receiver's `sniff_timeout` is unknown; its default is 3 s.
+const LONGEST_STALL: Duration = Duration::from_secs(1);
 
 /// Connects to `to`, `host:port`, trying each of its addresses in turn, and announces the
 /// listener `id`, if one is given; all within `timeout`. The connection is blocking,
@@ -58,7 +62,8 @@ pub(crate) async fn dial_in_task(
     let mut attempts = Attempts::new(to, addrs, deadline);
     while let Some((addr, share)) = attempts.next(clock.now()) {
         let attempt = async {
-            let mut stream = connect(addr).await?;
+            let mut stream =
+                if id.is_some() { connect_fresh(addr, clock).await? } else { connect(addr).await? };
             set_stream_options(&stream)?;
             if let Some(id) = id {
                 stream.write_all(&id.prefix()).await?;
@@ -74,6 +79,21 @@ pub(crate) async fn dial_in_task(
         }
     }
     Err(attempts.failure(timeout))
+}
+
+/// Connects again if the runtime stalls meanwhile, because the receiver may have stopped waiting for the first bytes.
+async fn connect_fresh(to: SocketAddr, clock: &TimeSource) -> io::Result<tokio::net::TcpStream> {
+    let mut connecting = pin!(connect(to));
+    loop {
+        let before = clock.now();
+        // Short waits tell a slow network from a stall.
+        let outcome = tokio::time::timeout(LONGEST_STALL / 4, &mut connecting).await.ok().transpose()?;
+        if clock.now().since(before) > LONGEST_STALL {
+            connecting.set(connect(to));
+        } else if let Some(stream) = outcome {
+            return Ok(stream);
+        }
+    }
 }
 
 fn endpoint(to: &str) -> Result<Endpoint, NetError> {
