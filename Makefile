@@ -1,4 +1,4 @@
-# make demo · make test · make bench · make install PREFIX=/usr/local DESTDIR=
+# `make help` lists the targets.
 #
 # Each recipe consists of commands that you can also run by hand.
 
@@ -16,18 +16,68 @@ C99     = $(CC) -std=c99 -Wall -Wextra -pedantic -Iinclude
 CXX17   = $(CXX) -std=c++17 -Wall -Wextra -pedantic -Iinclude
 LINK    = -L$(BUILD)/debug -lgossip -Wl,-rpath,$(abspath $(BUILD)/debug)
 
-# Cargo unifies the features of all packages in one command. The tests and the demo always build these packages together,
-# so that the library is compiled only once.
+# The libraries and the examples. The examples depend on tests/support, so the tests use the same build of the core.
 TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 
 .PHONY: demo readme library install check test test-core test-rust test-c test-install test-ffi test-python test-interop \
-        test-demo test-bench test-hosts test-platforms test-extra
+        test-demo test-bench test-hosts test-platforms test-extra test-release advisories help
 .PHONY: wheel dist test-dist version former seeds promises planted soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
 .PHONY: header abi lifeguard test-compat test-scale crowd capacity licences docs lint clean
 
 demo: $(OUT)/demo_node
 	@$(PYPATH) $(PYTHON) tests/demo/demo.py $(OUT)/demo_node tests/demo/demo_node.py \
 		$(BUILD)/debug/demo_node
+
+define HELP
+Common
+  make demo              three local nodes, in C, Python and Rust
+  make test              the quick tests of every feature; needs no root
+  make install           the library for C and C++, in PREFIX=/usr/local; make library only builds it
+  make wheel             the Python package
+  make check             after an edit: make lint, and the tests without a network
+  make clean             removes the build
+
+More tests
+  .ci/run                everything that a change must pass; needs root
+  make test-core         one part of it; also test-c, test-python, test-demo, test-install, test-interop, test-bench
+  make lint              formatters and linters
+  make readme            the programs of the manual
+  make promises          the manual's promises in simulated deployments, with SEEDS=200
+  make seeds             the same, and the simulator's other campaigns
+  make loom              shared state in every order of threads
+  make soak              10,000 nodes in a row, without a leak
+  make test-scale        a simulated pool of MEMBERS=3000
+
+A release
+  make version           sets VERSION
+  make dist              the packages, in target/dist
+  make test-release      expensive and fresh seeds, other versions of Python and memberlist, and the following:
+  make test-platforms    ARM and musl under emulation, and a compile check for macOS
+  make test-compat       programs and nodes of the former RELEASE
+  make test-dist         the packages in clean systems
+  make test-ffi          other languages that call the C interface
+  make test-hosts        a node in Redis, nginx and PostgreSQL
+  make test-extra        the example for tonic, and the release build under valgrind
+  make planted           whether the campaigns find planted bugs
+  make miri              the unsafe code under Miri
+  make fuzz              the fuzzers
+  make advisories        known vulnerabilities of the dependencies
+
+Generated files
+  make header            gossip.h
+  make docs              the manual's tables
+  make licences          THIRD_PARTY.md
+  make abi               the binary interface that later versions are compared with
+  make python-reference  web pages for the Python package
+
+Measurements
+  make bench             comparisons with other libraries; its steps are bench-build and bench-pages
+  make bench-core        the core alone; bench-python for the Python package
+  make faults            real processes on hosts with faults; needs root
+  make capacity          a table from the simulator; also lifeguard and relay-table
+endef
+help:
+	@: $(info $(HELP))
 
 # Everything that the demo runs: the C library and program, the Python module, the Rust program.
 $(OUT)/demo_node: built
@@ -52,18 +102,29 @@ library:
 install: library
 	DESTDIR=$(DESTDIR) cmake --install $(INSTALL_BUILD)
 
-# tests/run.py builds everything once and runs the parts in parallel. tests/parts.py lists them.
+# tests/run.py builds everything once and runs the jobs of tests/parts.py in parallel.
+TESTS = PYTHON=$(PYTHON) CARGO=$(CARGO) $(PYTHON) tests/run.py
 test:
 	@$(TESTS)
 
-test-core test-rust test-c test-install test-ffi test-python test-interop test-demo test-bench:
-	@$(TESTS) $(subst rust,core,$(subst python,python types package,$(@:test-%=%)))
+# Only some jobs: make test-release JOBS="miri planted"
+test-release:
+	@RELEASE=$(RELEASE) $(TESTS) --tier release $(JOBS)
 
-TESTS = PYTHON=$(PYTHON) CARGO=$(CARGO) $(PYTHON) tests/run.py
+# One part of make test and .ci/run.
+test-core test-rust test-c test-install test-python test-interop test-demo test-bench:
+	@$(TESTS) $(subst rust,core,$(@:test-%=%))
+
+test-ffi:
+	@$(TESTS) languages
 
 # A quick check after an edit: the linters, and the tests that need no network and no other language.
-check:
-	@$(TESTS) --quick
+check: lint
+	@$(TESTS) --tier quick gossip_core sim protocol pair layers docs
+
+# Looks up the dependencies in the RustSec database. Needs cargo-deny.
+advisories:
+	$(CARGO) deny --locked --workspace check advisories
 
 # The programs of the README, the guides and the tutorial.
 readme: $(OUT)/demo_node
@@ -127,7 +188,8 @@ version:
 	$(CARGO) update --quiet --offline --workspace
 	$(MAKE) header
 
-# Checks that programs and nodes of a release work with the current library: make test-compat RELEASE=v0.1.0
+# Checks that programs and nodes of a release work with the current library. RELEASE is its tag or commit.
+RELEASE ?= b3f0abe9
 test-compat former: built
 	sh tests/abi/former.sh $(RELEASE)
 	sh tests/interop/former/run.sh $(RELEASE)
@@ -151,11 +213,13 @@ planted:
 SEEDS    ?= 200
 FIRST    ?= 0
 SCENARIO ?= survives_everything_at_once a_host_that_was_away members_that_reach_each_other a_quick_restart little_cpu_time
+# These have targets of their own.
+MEASUREMENTS = crowd::thousands each_part_of_lifeguard relay_table::
 seeds: promises
 	$(CARGO) test --release --locked -p gossip-core --test sim --no-run
 	awk 'BEGIN { for (at = $(FIRST); (left = $(FIRST) + $(SEEDS) - at) > 0; at += 20) print at, left < 20 ? left : 20 }' | \
 		xargs -P "$$(nproc)" -n 2 sh -c 'GOSSIP_SIM_FIRST=$$0 GOSSIP_SIM_SEEDS=$$1 \
-		$(CARGO) test --quiet --release --locked -p gossip-core --test sim -- $(SCENARIO)'
+		$(CARGO) test --quiet --release --locked -p gossip-core --test sim -- --include-ignored $(MEASUREMENTS:%=--skip %) $(SCENARIO)'
 
 # Simulates a pool of thousands, whose members join, crash and restart. 3000 members take some minutes and 1.1 GB, and 10,000
 # take half an hour and 13 GB. The glibc setting returns freed memory to the system.
@@ -248,6 +312,8 @@ lint:
 	$(CARGO) fmt --all --check
 	for crate in fuzz loom; do $(CARGO) fmt --check --manifest-path gossip-core/$$crate/Cargo.toml || exit 1; done
 	$(CARGO) clippy --quiet --locked --workspace --all-targets -- -D warnings
+	@# The programs with `test = false` must be named.
+	$(CARGO) clippy --quiet --locked --workspace --test 'process_*' --test tools --test valgrind --test rust_examples -- -D warnings
 	sh tests/lint.sh
 
 clean:

@@ -37,7 +37,7 @@ def row(name: str, runs: list[Run]) -> list[str]:
 
 def main() -> None:
     """Measures and writes."""
-    lines = Path(sys.argv[1]).read_text().splitlines() if len(sys.argv) > 1 else printed("lifeguard_table::")
+    lines = Path(sys.argv[1]).read_text().splitlines() if len(sys.argv) > 1 else printed("each_part_of_lifeguard")
     runs = [json.loads(line) for line in lines if line.startswith("{")]
     names = dict.fromkeys(run["configuration"] for run in runs)
     pages.fill(pages.RELIABILITY, "make lifeguard", table(COLUMNS, (row(name, runs) for name in names)))

@@ -1,51 +1,32 @@
-"""The parts of `make test`, and the programs that each runs."""
+"""The jobs of each tier. CONTRIBUTING.md says how a test gets its tier."""
 
 from __future__ import annotations
 
-import json
 import os
-import subprocess
-import sys
-import threading
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from pathlib import Path
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
-ROOT = Path(__file__).resolve().parents[1]
-TARGET = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve()
-CARGO = os.environ.get("CARGO", "cargo")
-PYTHON = os.environ.get("PYTHON", sys.executable)
-LIBRARY = TARGET / "debug" / "libgossip.so"
+from jobs import ROOT, TARGET, Job
+from programs import CARGO, PYTHON, WORKSPACE, Program
 
 PARTS = {
-    "lint": "formatters and linters; a part of make check, not of make test",
     "core": "the Rust library: protocol, simulator, port, runtime",
     "c": "the C and C++ interface, its programs and examples, also under valgrind and sanitizers",
-    "install": "the library as programs find it once it is installed",
-    "ffi": "other languages that call the C interface without a binding of ours",
-    "python": "the Python package, the command and the agent",
-    "types": "type checkers on the Python sources",
-    "package": "the Python package as pip installs it",
+    "python": "the Python package, the command and the agent; their types and their installation",
+    "demo": "the demonstration, and the programs of the manual",
+    "install": "the installed library, and the packages",
     "interop": "clusters with Go programs",
-    "hosts": "Redis, nginx and PostgreSQL with a node in them",
-    "demo": "the demonstration, and the examples of the README",
-    "bench": "the tables and pictures of the benchmarks",
+    "ffi": "other languages and servers that call the C interface",
+    "compat": "programs of earlier releases",
+    "bench": "the programs, tables and pictures of the benchmarks",
+    "project": "linters, advisories, other platforms, and this runner",
 }
 
-# The programs that take long by themselves, in seconds.
-LONG = {
-    "c_programs": 60,
-    "valgrind": 120,
-    "cpp_programs": 60,
-    "sanitizers": 60,
-    "doctor": 100,
-    "runtime": 70,
-    "loops": 20,
-    "panics": 20,
-    "sim": 300,
-    "promises": 150,
-    "links": 20,
-}
+# The usual duration in seconds of the Rust programs that take long.
+LONG = {"interop": 200, "tools": 150, "runtime": 70, "c_programs": 60, "sim": 50, "cpp_programs": 40, "gossip_core": 30}
+
+# The programs that simulate, and the most seeds that `make test` gives one of their tests.
+QUICK_SEEDS = {"sim": 1, "promises": 40, "links": 40}
 
 # The programs that run a second time with the code for macOS (`gossip_os::use_linux`), and their filters.
 PORTABLE = {
@@ -58,113 +39,110 @@ PORTABLE = {
     "table": [],
 }
 
-# Everything but what one part alone needs. Cargo chooses the features of a crate by all packages that one command names.
-WORKSPACE = ["--locked", "--workspace", "--exclude", "gossip-header", "--exclude", "gossip-bench-core"]
+
+def make(*words: str) -> list[str]:
+    return ["make", "--no-print-directory", *words]
 
 
-@dataclass(frozen=True)
-class Job:
-    """A program that tests something."""
-
-    part: str
-    name: str
-    command: Sequence[str | Path]
-    folder: Path = ROOT
-    environment: Mapping[str, str] = field(default_factory=dict)
-    # What it takes by itself, roughly: the long ones begin first.
-    seconds: float = 1
-    # Before all others, which build what it reads anew.
-    first: bool = False
+def python(step: str) -> list[str]:
+    return ["sh", "tests/python.sh", step]
 
 
-@dataclass(frozen=True)
-class Program:
-    """A test program that cargo has built."""
-
-    name: str
-    path: Path
-    folder: Path
-
-
-def build_quick() -> list[Program]:
-    """Builds the tests that need no network and no other language."""
-    together = ["-p", "gossip-core", "-p", "gossip-ffi", "-p", "gossip-python", "-p", "gossip-examples"]
-    tests = [f"--test={name}" for name in ("sim", "protocol", "pair", "layers", "docs", "config_keys")]
-    return cargo("test", "--no-run", "--locked", *together, "--lib", *tests)
+def rust(program: Program, suffix: str = "", arguments: Sequence[str] = (), **variables: str) -> Job:
+    parts = {"gossip-ffi": "c", "tests/interop": "interop", "bench/rust": "bench"}
+    part = parts.get(str(program.folder.relative_to(ROOT)), "core")
+    # Tests with real sockets mostly wait, so their number doesn't depend on the cores.
+    threads = {} if program.name in (*QUICK_SEEDS, "gossip_core", "protocol", "pair") else {"RUST_TEST_THREADS": "4"}
+    environment = {"CARGO": CARGO, "GOSSIP_TEST_BUILT": "1", **threads, **variables}
+    seconds = LONG.get(program.name, 1)
+    return Job(part, program.name + suffix, [program.path, *arguments], program.folder, environment, seconds)
 
 
-def quick_jobs(programs: Sequence[Program]) -> Iterator[Job]:
-    """The linters, and beside them those tests; `make test` runs the simulator with more seeds."""
-    yield Job("lint", "lint", ["make", "--no-print-directory", "lint"], environment={"MAKEFLAGS": ""}, seconds=100)
-    for job in rust_jobs(programs):
-        yield replace(job, environment={**job.environment, "GOSSIP_SIM_SEEDS_AT_MOST": "1"})
+def ignored(program: Program, tier: str, suffix: str, **variables: str) -> Iterator[Job]:
+    if names := program.ignored(tier):
+        yield rust(program, suffix, ["--ignored", "--exact", *names], **variables)
 
 
-def build_rust() -> list[Program]:
-    """Builds the library, all programs and all tests."""
-    return cargo("build", *WORKSPACE, "--lib", "--bins", "--tests")
-
-
-def build() -> list[Program]:
-    """Builds those and the Python module, while the tools of the Python tests are installed."""
-    tools = threading.Thread(target=subprocess.run, args=(["sh", "tests/python.sh", "tools"],))
-    tools.start()
-    programs = build_rust()
-    subprocess.run(
-        [PYTHON, "bindings/python/dev_build.py", "--quiet", "--locked"], stdout=subprocess.DEVNULL, check=True
-    )
-    tools.join()
-    return programs
-
-
-def cargo(*words: str) -> list[Program]:
-    """Has cargo build something, and returns the test programs that it made."""
-    command = [CARGO, *words, "--message-format=json-render-diagnostics"]
-    built = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
-    if built.returncode:
-        sys.exit(built.returncode)
-    programs = []
-    for message in map(json.loads, built.stdout.splitlines()):
-        if message["reason"] == "compiler-artifact" and message["profile"]["test"] and message["executable"]:
-            folder = Path(message["manifest_path"]).parent
-            programs.append(Program(message["target"]["name"], Path(message["executable"]), folder))
-    return programs
-
-
-def rust_jobs(programs: Sequence[Program]) -> Iterator[Job]:
-    """The test programs that cargo has built."""
-    parts = {"gossip-ffi": "c", "interop": "interop", "rust": "bench"}
-    # Most tests wait for others: more of them at a time than there are cores.
-    environment = {"RUST_TEST_THREADS": "4", "CARGO": CARGO}
+def quick(programs: Sequence[Program]) -> Iterator[Job]:
+    """The jobs of `make test`."""
     for program in programs:
-        part = parts.get(program.folder.name, "core")
-        job = Job(part, program.name, [program.path], program.folder, environment, LONG.get(program.name, 1))
-        yield job
-        if part == "core" and program.name in PORTABLE:
-            command: list[str | Path] = [program.path, *PORTABLE[program.name]]
-            switched = {**environment, "GOSSIP_TEST_PORTABLE": "1"}
-            yield replace(job, name=f"{job.name}-portable", command=command, environment=switched, seconds=1)
+        seeds = QUICK_SEEDS.get(program.name)
+        yield rust(program, GOSSIP_SIM_SEEDS_AT_MOST=str(seeds)) if seeds else rust(program)
+    yield Job("python", "pytest", python("quick"), seconds=100)
+    yield Job("demo", "readme", make("--old-file=built", "demo", "readme"), seconds=30)
+    yield Job("project", "runner", [PYTHON, "tests/test_runner.py"])
 
 
-def jobs(programs: Sequence[Program]) -> Iterator[Job]:
-    """All that there is to run, once everything is built."""
-    yield from rust_jobs(programs)
-    yield Job("core", "documentation", [CARGO, "test", *WORKSPACE, "--doc"], first=True)
-    documented = ["-p", "gossip-core", "-p", "gossip-os", "-p", "gossip-ffi"]
-    manual = [CARGO, "doc", "--locked", "--no-deps", "--quiet", *documented]
-    yield Job("core", "rustdoc", manual, environment={"RUSTDOCFLAGS": "-D warnings"}, seconds=20)
-    yield Job("core", "without-sockets", [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"])
-    yield Job("core", "crates", ["sh", "tests/crates.sh"], seconds=10)
-    yield Job("core", "loom", ["make", "--no-print-directory", "loom"], environment={"MAKEFLAGS": ""}, seconds=30)
-    # Nothing here runs long enough to be worth optimising.
-    plain = ["--config=profile.dev.opt-level=0", "--config=profile.dev.debug=0"]
-    yield Job("c", "gossip.h", [CARGO, "test", "--locked", *plain, "-p", "gossip-header"], seconds=60)
-    yield Job("install", "install", ["sh", "tests/install/run.sh"], seconds=50)
-    yield Job("ffi", "languages", [PYTHON, "tests/ffi/ffi.py", LIBRARY], seconds=40)
-    for part, job_name, seconds in (("python", "tests", 200), ("types", "types", 60), ("package", "package", 50)):
-        yield Job(part, job_name, ["sh", "tests/python.sh", job_name], seconds=seconds)
-    yield Job("python", "newest", ["sh", "tests/python.sh", "newest"], seconds=100)
-    yield Job("types", "reference", ["sh", "tests/python.sh", "reference"], seconds=10)
-    yield Job("hosts", "hosts", [PYTHON, "tests/hosts/run.py", TARGET / "debug"], seconds=10)
-    yield Job("demo", "demo", ["make", "--no-print-directory", "demo", "readme"], environment={"MAKEFLAGS": ""})
+def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
+    """What .ci/run adds to `make test`, which has run `programs` but not `others`."""
+    for program in others:
+        # Programs under valgrind would miss their deadlines beside the simulator and the compilers.
+        yield replace(rust(program), stage=int(program.name == "valgrind"))
+    for program in (*programs, *others):
+        seeds = {"GOSSIP_SIM_SEEDS_AT_MOST": "1"} if program.name == "sim" else {}
+        yield from ignored(program, "ci", "-slow", **seeds)
+        if program.name in QUICK_SEEDS:
+            yield rust(program, "-seeds")
+        if program.name in PORTABLE:
+            yield replace(rust(program, "-portable", PORTABLE[program.name], GOSSIP_TEST_PORTABLE="1"), seconds=1)
+    yield Job("python", "pytest-slow", python("slow"), seconds=400)
+    yield Job("core", "loom", make("loom"), seconds=30)
     yield Job("bench", "harness", [PYTHON, "bench/test_harness.py"])
+    for job in _builds():
+        yield replace(job, lane="cargo", seconds=100)
+
+    # These mostly wait. The type checkers use the CPU time that is left.
+    released = (ROOT / (os.environ.get("GOSSIP_RELEASED") or "../shared/released")).resolve()
+    if os.environ.get("GOSSIP_RELEASED") or released.exists():
+        script = ["sh", "tests/released.sh", str(released)]
+        yield Job("compat", "released-rust", [*script, "rust"], seconds=300)
+        yield Job("compat", "released", script, stage=1, seconds=300)
+    else:
+        print("GOSSIP_RELEASED names no folder with programs of earlier releases, so there are none to run")
+    without = {"BENCH_WITHOUT": "foca,al8n,euforia,cmux"}
+    short = make("bench", "SHORT=1", "CASE=codec memory idle")
+    yield Job("bench", "benchmarks", short, environment=without, stage=1, lane="bench")
+    yield Job("bench", "faults", make("faults", "SHORT=1"), stage=1, lane="bench")
+    for step in ("types", "reference"):
+        yield Job("python", step, ["nice", *python(step)], stage=1, lane="types")
+
+
+def _builds() -> Iterator[Job]:
+    """The jobs that use cargo's folder, where they would wait for each other's lock."""
+    yield Job("install", "installed", ["sh", "tests/install/run.sh"])
+    yield Job("python", "package", python("package"))
+    yield Job("core", "doctests", [CARGO, "test", "--locked", *WORKSPACE, "--doc"])
+    yield Job("project", "lint", make("lint"))
+    documented = [f"--package=gossip-{name}" for name in ("core", "os", "ffi", "testing")]
+    manual = [CARGO, "doc", "--locked", "--no-deps", "--quiet", *documented]
+    yield Job("core", "rustdoc", manual, environment={"RUSTDOCFLAGS": "-D warnings"})
+    yield Job("core", "without-sockets", [CARGO, "check", "--locked", "-p", "gossip-core", "--no-default-features"])
+    yield Job("c", "gossip.h", [CARGO, "test", "--locked", "--config=profile.dev.opt-level=0", "-p", "gossip-header"])
+
+
+def release(programs: Sequence[Program]) -> Iterator[Job]:
+    """What `make test-release` adds to .ci/run."""
+    for program in programs:
+        yield from ignored(program, "release", "-release")
+        if program.name == "sim":
+            yield from ignored(program, "ci", "-slow-seeds")
+        if program.name == "interop":
+            yield rust(program, "-versions", GOSSIP_ALL_RELEASES="1")
+    yield Job("python", "newest", python("newest"), seconds=100)
+    yield Job("ffi", "languages", [PYTHON, "tests/ffi/ffi.py", TARGET / "debug/libgossip.so"], seconds=40)
+    yield Job("ffi", "hosts", [PYTHON, "tests/hosts/run.py", TARGET / "debug"])
+    yield Job("install", "crates", ["sh", "tests/crates.sh"], lane="cargo")
+    yield Job("install", "ctest", ["sh", "tests/install/run.sh", "programs"], lane="cargo")
+    yield Job("project", "advisories", make("advisories"), needs=["cargo-deny"])
+    # Each of these keeps all cores busy.
+    for job in (
+        Job("core", "fresh-seeds", make("promises", "SEEDS=10000", "FIRST=random")),
+        Job("core", "planted", make("planted")),
+        Job("compat", "former", make("test-compat")),
+        Job("project", "platforms", [PYTHON, "tests/platforms.py"]),
+        Job("core", "extra", make("test-extra")),
+        Job("install", "dist", make("dist", "test-dist"), needs=["debootstrap", "systemd-nspawn"]),
+        Job("c", "miri", make("miri"), needs=["cargo-miri"]),
+        Job("core", "fuzzers", make("fuzz"), needs=["cargo-fuzz"]),
+    ):
+        yield replace(job, stage=1, lane="alone")

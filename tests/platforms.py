@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Builds for other platforms with the oldest supported Rust, runs the tests under qemu, and prints one table.
 
-Nothing can run for macOS, so it is only compiled; `make test` runs its code paths on Linux. The output of each program
+Nothing can run for macOS, so it is only compiled; .ci/run tests its code paths on Linux. The output of each program
 is in target/tests.
 """
 
@@ -24,8 +24,9 @@ sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "packaging"))
 import contents
 import emulator
 import toolchain
-from parts import ROOT, TARGET, Job, cargo
-from run import SKIPPED, Result, run
+from counts import SKIPPED, Count
+from jobs import ROOT, TARGET, Job, Result, forward_signals, run
+from programs import cargo
 from toolchain import MACS, TARGETS, Target
 
 BUILD = TARGET / "platforms"
@@ -177,11 +178,12 @@ def test_linux(name: str, suites: list[str]) -> list[Result]:
 
 def run_limited(job: Job) -> Result:
     """Runs a job with a time limit. Deadlines assume native speed, so a failed job gets a second, serial attempt."""
-    job = replace(job, command=["timeout", "--kill-after=10", "600", *job.command])
-    result = run(job)
+    result = run(job, 600)
     if result.status and "GOSSIP_TEST_EMULATOR" in os.environ:
         print(f"{job.name} failed and is run again; see {result.log}", flush=True)
-        result = run(replace(job, name=f"{job.name}-again", environment={**job.environment, "RUST_TEST_THREADS": "1"}))
+        result = run(
+            replace(job, name=f"{job.name}-again", environment={**job.environment, "RUST_TEST_THREADS": "1"}), 600
+        )
     return result
 
 
@@ -189,12 +191,14 @@ def check_macos() -> Iterator[Result]:
     """Type-checks the libraries for both processors."""
     for triple in MACS:
         command = ["cargo", "check", *PACKAGES, "--target", triple]
-        yield run(Job("build", triple, command, environment=environment(triple)))
+        yield run(Job("build", triple, command, environment=environment(triple)), 3600)
 
 
 def cell(results: list[Result]) -> str:
     failed = sum(result.status != 0 for result in results)
-    return f"{failed} FAILED" if failed else f"{sum(result.passed for result in results)} passed" if results else "-"
+    return (
+        f"{failed} FAILED" if failed else f"{sum(result.count.passed for result in results)} passed" if results else "-"
+    )
 
 
 def main() -> int:
@@ -207,6 +211,7 @@ def main() -> int:
         parser.error(f"unknown platform {min(unknown)}; choose from {', '.join(PLATFORMS)}")
     emulator.enable(TARGETS[name] for name in options.platforms if name in TARGETS)
     os.chdir(ROOT)
+    forward_signals()
     for folder in (BUILD, TARGET / "tests"):
         folder.mkdir(parents=True, exist_ok=True)
     suites = [] if options.build_only else options.suite or list(SUITES)
@@ -214,15 +219,15 @@ def main() -> int:
         toolchain.output("sh", "tests/python.sh", "tools")
 
     table = [["platform", "build", *SUITES, "time"]]
-    failed = False
+    total = Count()
     for name in options.platforms:
         begun = time.monotonic()
         results = list(check_macos()) if name == "macos" else test_linux(name, suites)
         for result in results:
+            total += result.count
             for line in SKIPPED.findall(result.text):
                 print(f"{name}: {line}")
             if result.status:
-                failed = True
                 print(f"\n--- {result.job.name} failed with status {result.status}\n{result.text}", flush=True)
         built = "FAILED" if any(result.status and result.job.part == "build" for result in results) else "ok"
         cells = [cell([result for result in results if result.job.part == suite]) for suite in SUITES]
@@ -230,7 +235,8 @@ def main() -> int:
     print(f"\nRust {toolchain.OLDEST_RUST}")
     for row in table:
         print("".join(f"{text:14}" for text in row).rstrip())
-    return int(failed)
+    print(total)
+    return int(total.failed > 0)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/bin/sh
-# What `make test` does for Python: python.sh tools | tests | newest | types | reference | package
+# The jobs for Python: python.sh quick-tools | tools | quick | slow | newest | types | reference | package
 #
 # What can't be had is said and skipped; with CI=true it is a failure.
 set -eu
@@ -23,18 +23,36 @@ have() {
     [ -x "$venv/bin/$1" ] || { skip "$1 can't be installed"; return 1; }
 }
 
+make_venv() {
+    [ -x "$venv/bin/pip" ] || "$python" -m venv "$venv"
+}
+
+run_pytest() {
+    if [ ! -x "$venv/bin/pytest" ]; then
+        echo "pytest is missing; install Python's module venv, and run: sh tests/python.sh quick-tools" >&2
+        exit 1
+    fi
+    cd bindings/python
+    # Most tests wait, so their number doesn't depend on the cores.
+    "$venv/bin/python" -m pytest -q -n 4 --dist worksteal tests "$@"
+}
+
 case ${1:-} in
+quick-tools)
+    make_venv
+    "$venv/bin/pip" install --quiet --no-compile --constraint "$tools" pytest pytest-xdist rich
+    ;;
 tools)
-    [ -x "$venv/bin/python" ] || "$python" -m venv "$venv" || exit 0
+    make_venv
     "$venv/bin/pip" install --quiet -r "$tools" || grep '^[a-z]' "$tools" | while read -r package; do
         "$venv/bin/pip" install --quiet "$package" || skip "$package can't be installed"
     done
     ;;
-tests)
-    have pytest || exit 0
-    cd bindings/python
-    # Most tests wait: more of them at a time than there are cores.
-    "$venv/bin/python" -m pytest -q -n 4 --dist worksteal tests
+quick)
+    run_pytest --quick="$target/quick-python-tests.txt"
+    ;;
+slow)
+    run_pytest --rest="$target/quick-python-tests.txt"
     ;;
 newest)
     # The tests that depend most on the interpreter, with the newest Python. The compiled part is the same file.
@@ -64,7 +82,7 @@ types)
         "$venv/bin/python" -m mypy --strict src
         MYPYPATH=src "$venv/bin/python" -m mypy --strict tests ../../examples/python/*.py ../../tests/demo/demo_node.py
         (cd ../../bench && MYPYPATH=../bindings/python/src "$venv/bin/python" -m mypy --strict .)
-        (cd ../../tests && MYPYPATH=../packaging "$venv/bin/python" -m mypy --strict run.py platforms.py)
+        (cd ../../tests && MYPYPATH=../packaging "$venv/bin/python" -m mypy --strict ./*.py)
         (cd ../../packaging && "$venv/bin/python" -m mypy --strict .)
         # The stub of the compiled part is what the binary says, name by name and argument by argument.
         PYTHONPATH=src MYPYPATH=src "$venv/bin/python" -m mypy.stubtest gossip._core

@@ -1,150 +1,161 @@
 #!/usr/bin/env python3
-"""Builds everything once, then runs the tests, several programs side by side: run.py [PART ...]
+"""Builds everything once, and runs test programs side by side.
 
-Each part gets one line with its result and time; the whole text of what failed follows. `tests/parts.py` says what the
-parts run. All output is kept in target/tests.
+    run.py                  the quick tier, as `make test` does
+    run.py --tier ci        what .ci/run adds to it
+    run.py python c         these parts of both tiers
+    run.py valgrind sim     these jobs, of any tier
+
+The output of each job is kept in target/tests. With CI=true, a skipped test fails the run.
 """
 
 from __future__ import annotations
 
 import argparse
 import os
-import re
 import subprocess
 import sys
 import threading
-import time
-from collections.abc import Iterable
-from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
-from pathlib import Path
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor, wait
 
-from parts import PARTS, ROOT, TARGET, Job, build, build_quick, build_rust, jobs, quick_jobs
+import parts
+from counts import SKIPPED, Count, count
+from jobs import LOGS, ROOT, Job, Result, forward_signals, run
+from programs import build_all, build_quick
 
-# What the runners of each language say at their end.
-PASSED = re.compile(
-    r"^test result: \w+\. (\d+) passed|^(?:=+ )?(?:\d+ \w+, )*(\d+) passed\b|^Ran (\d+) tests? in", re.MULTILINE
-)
-SKIPPED = re.compile(r"^.*\bSKIPPED\b.*$", re.MULTILINE)
+# The tiers, and the seconds after which one of their jobs counts as hanging, even on a busy machine.
+TIERS = {"quick": 900, "ci": 1800, "release": 6 * 3600}
 
 
-@dataclass
-class Result:
-    """How a job ended."""
+class Runner:
+    """Runs jobs, and prints each result as soon as it is known."""
 
-    job: Job
-    status: int
-    seconds: float
-    processor: float
-    log: Path
+    def __init__(self, total: int, at_a_time: int) -> None:
+        self.results: list[Result] = []
+        self._total = total
+        self._at_a_time = at_a_time
+        self._running: list[str] = []
+        self._lock = threading.Lock()
 
-    @property
-    def text(self) -> str:
-        return self.log.read_text(encoding="utf-8", errors="replace")
+    def run(self, jobs: Sequence[Job], limit: float) -> None:
+        for stage in sorted({job.stage for job in jobs}):
+            with ThreadPoolExecutor(self._at_a_time) as pool:
+                started = [pool.submit(self._run_lane, lane, limit) for lane in lanes(jobs, stage)]
+                while wait(started, timeout=30).not_done:
+                    with self._lock:
+                        print(f"        running: {', '.join(self._running)}", flush=True)
+            for lane in started:
+                lane.result()
 
-    @property
-    def passed(self) -> int:
-        """How many tests passed; a job without a count is one test."""
-        found = [int(next(filter(None, match))) for match in PASSED.findall(self.text) if any(match)]
-        return sum(found) if found else int(self.status == 0)
+    def _run_lane(self, lane: Sequence[Job], limit: float) -> None:
+        for job in lane:
+            with self._lock:
+                self._running.append(job.name)
+            result = run(job, limit)
+            with self._lock:
+                self._running.remove(job.name)
+                self.results.append(result)
+                self._print(result)
+
+    def _print(self, result: Result) -> None:
+        job, tests = result.job, result.count
+        word = "FAILED" if tests.failed else "skips" if tests.skipped else "ok"
+        times = f"{result.seconds:4.0f} s, {result.processor:3.0f} s of CPU"
+        print(f"[{len(self.results):2}/{self._total}] {word:<6} {job.name:<34} {times}  {tests}")
+        if tests.failed:
+            print(f"\n--- {job.name} ended with status {result.status}; this is {result.log}\n{result.text}")
+        elif tests.skipped:
+            for line in sorted(set(SKIPPED.findall(result.text))):
+                print(f"        {line}")
+        sys.stdout.flush()
 
 
-def run(job: Job) -> Result:
-    """Runs a job with its output in a file."""
-    log = TARGET / "tests" / f"{job.part}-{job.name}.log"
-    begun = time.monotonic()
-    with log.open("wb") as out:
-        process = subprocess.Popen(
-            [str(word) for word in job.command],
-            stdin=subprocess.DEVNULL,
-            stdout=out,
-            stderr=subprocess.STDOUT,
-            cwd=job.folder,
-            env={**os.environ, **job.environment},
-        )
-        _, status, usage = os.wait4(process.pid, 0)
-        process.returncode = os.waitstatus_to_exitcode(status)
-    processor = usage.ru_utime + usage.ru_stime
-    return Result(job, process.returncode, time.monotonic() - begun, processor, log)
+def lanes(jobs: Sequence[Job], stage: int) -> list[list[Job]]:
+    """Groups the jobs of a stage. The longest lanes come first, so that none is left alone at the end."""
+    found: dict[str, list[Job]] = {}
+    for job in jobs:
+        if job.stage == stage:
+            found.setdefault(job.lane or job.name, []).append(job)
+    return sorted(found.values(), key=lambda lane: -sum(job.seconds for job in lane))
 
 
-@dataclass
-class Report:
-    """Tells how each part ends, as soon as its last job has."""
+def build(tiers: Sequence[str]) -> dict[str, list[Job]]:
+    """Builds what these tiers need while pip installs their tools, and returns their jobs."""
+    is_quick = set(tiers) == {"quick"}
+    print("building the libraries and their tests; the first time takes some minutes", flush=True)
+    with subprocess.Popen(parts.python("quick-tools" if is_quick else "tools")):
+        programs = build_quick()
+        others = [] if is_quick else [program for program in build_all() if program not in programs]
+    jobs = {
+        "quick": parts.quick(programs),
+        "ci": parts.ci(programs, others),
+        "release": parts.release([*programs, *others]),
+    }
+    return {tier: list(jobs[tier]) for tier in TIERS if tier in tiers}
 
-    left: dict[str, int]
-    begun: float = field(default_factory=time.monotonic)
-    results: list[Result] = field(default_factory=list)
-    lock: threading.Lock = field(default_factory=threading.Lock)
 
-    def add(self, result: Result) -> None:
-        with self.lock:
-            self.results.append(result)
-            self.left[result.job.part] -= 1
-            if not self.left[result.job.part]:
-                self._tell(result.job.part)
+def select(names: Sequence[str], tiers: Sequence[str]) -> dict[str, list[Job]]:
+    """The jobs that the command line asks for, by tier."""
+    if not names:
+        return build(tiers or ["quick"])
+    found = build(tiers or list(TIERS))
+    whole_parts = tiers or ["quick", "ci"]
+    for tier, jobs in found.items():
+        jobs[:] = [job for job in jobs if job.name in names or (job.part in names and tier in whole_parts)]
+    if unknown := set(names) - {name for jobs in found.values() for job in jobs for name in (job.name, job.part)}:
+        sys.exit(f"no job or part {', '.join(sorted(unknown))}; --list --tier TIER names the jobs of a tier")
+    return found
 
-    def _tell(self, part: str) -> None:
-        mine = [result for result in self.results if result.job.part == part]
-        failed = [result for result in mine if result.status]
-        seconds, word = time.monotonic() - self.begun, "FAILED" if failed else "ok"
-        passed = sum(result.passed for result in mine)
-        print(f"{part:<12} {word:<6} {passed:>5} passed   at {seconds:4.0f} s", flush=True)
-        for line in sorted({line.strip() for result in mine for line in SKIPPED.findall(result.text)}):
-            print(f"    {line}")
-        for result in failed:
-            words = " ".join(map(str, result.job.command))
-            print(f"\n--- {result.job.name} ended with {result.status}: {words}\n{result.text}", flush=True)
+
+def has_failed(result: Result) -> bool:
+    """In CI a skip is a failure, unless the processor lacks an instruction: no installation can mend that."""
+    excused = sum("this processor has no" in line for line in SKIPPED.findall(result.text))
+    return result.count.failed > 0 or (os.environ.get("CI") == "true" and result.count.skipped > excused)
+
+
+def arguments() -> argparse.Namespace:
+    listed = "parts:\n" + "\n".join(f"  {part:<9} {what}" for part, what in parts.PARTS.items())
+    parser = argparse.ArgumentParser(
+        description=__doc__, epilog=listed, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("names", nargs="*", metavar="NAME", help="a part or a job")
+    parser.add_argument("--tier", action="append", default=[], choices=TIERS, help="can be given several times")
+    parser.add_argument("--list", action="store_true", help="build, and list the jobs without running them")
+    parser.add_argument("--jobs", type=int, default=2 * (os.cpu_count() or 1) + 2, help="programs at a time")
+    parser.add_argument("--timeout", type=float, help="seconds after which a job is killed")
+    parser.add_argument("--add", action="store_true", help="add the counts of the previous run to the last line")
+    return parser.parse_args()
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument(
-        "parts", nargs="*", metavar="PART", help="; ".join(f"{part}: {what}" for part, what in PARTS.items())
-    )
-    parser.add_argument("--without", action="append", default=[], choices=PARTS, metavar="PART", help="skip a part")
-    parser.add_argument("--jobs", type=int, default=2 * (os.cpu_count() or 1), help="programs at a time")
-    parser.add_argument("--times", action="store_true", help="tell the time of each program at the end")
-    parser.add_argument("--build-only", action="store_true", help="build the Rust programs, but run no test")
-    parser.add_argument(
-        "--quick", action="store_true", help="the linters, and the tests without network and other languages"
-    )
-    options = parser.parse_args()
-    if wrong := set(options.parts) - set(PARTS):
-        parser.error(f"no part {', '.join(sorted(wrong))}; there are {', '.join(PARTS)}")
-    (TARGET / "tests").mkdir(parents=True, exist_ok=True)
+    options = arguments()
+    os.chdir(ROOT)
+    # The jobs can't reach the job server of a make that has started this program.
+    os.environ.pop("MAKEFLAGS", None)
+    forward_signals()
+    LOGS.mkdir(parents=True, exist_ok=True)
+    saved = LOGS / "count.txt"
+    previous = count(saved.read_text(), 0) if options.add and saved.exists() else Count()
+    saved.unlink(missing_ok=True)
 
-    if options.build_only:
-        build_rust()
+    selected = select(options.names, options.tier)
+    if options.list:
+        print("\n".join(f"{tier:<8} {job.part:<8} {job.name}" for tier, jobs in selected.items() for job in jobs))
         return 0
-    begun = time.monotonic()
-    found = quick_jobs(build_quick()) if options.quick else jobs(build())
-    wanted = [job for job in found if job.part in (options.parts or PARTS) and job.part not in options.without]
-    if not wanted:
-        parser.error("nothing to run: with --quick there are lint and core, without it all but lint")
-    print(f"built in {time.monotonic() - begun:.0f} s", flush=True)
-    report = Report({part: sum(job.part == part for job in wanted) for part in PARTS})
-    # The long ones first, so that none is left alone at the end.
-    with ThreadPoolExecutor(options.jobs) as pool:
-        for job in sorted(wanted, key=lambda job: (not job.first, -job.seconds)):
-            result = pool.submit(run, job)
-            result.add_done_callback(lambda done: report.add(done.result()))
-            if job.first:
-                result.result()
-    if options.times:
-        tell_times(report.results)
-    failed = sum(1 for result in report.results if result.status)
-    print(f"tests: {sum(result.passed for result in report.results)} passed, {failed} failed")
-    return int(failed > 0 or len(report.results) < len(wanted))
+    runner = Runner(sum(map(len, selected.values())), options.jobs)
+    for tier, jobs in selected.items():
+        runner.run(jobs, options.timeout or TIERS[tier])
 
-
-def tell_times(results: Iterable[Result]) -> None:
-    """One line a program, first those that use the most processor time."""
-    for result in sorted(results, key=lambda result: -result.processor):
-        times = f"{result.seconds:6.1f} s, {result.processor:6.1f} s of processor time"
-        print(f"{times}  {result.job.part}-{result.job.name}")
+    failed = [result.job.name for result in runner.results if has_failed(result)]
+    if failed:
+        tiers = " ".join(f"--tier {tier}" for tier, jobs in selected.items() if jobs)
+        print(f"to repeat the jobs that failed: python3 tests/run.py {tiers} {' '.join(failed)}")
+    total = sum((result.count for result in runner.results), previous)
+    saved.write_text(f"{total}\n")
+    print(total)
+    return int(bool(failed))
 
 
 if __name__ == "__main__":
-    os.chdir(ROOT)
     sys.exit(main())

@@ -1,5 +1,6 @@
 #!/bin/sh
 # Builds the library by CMake, from what cargo's debug profile already has, and has ctest install and use it.
+# With the argument `programs`, ctest runs the programs of tests/c and tests/cpp instead.
 #
 # Without CMake that is said and skipped; with CI=true it is a failure.
 set -eu
@@ -17,6 +18,7 @@ cmake -S . -B "$target/cmake" -DGOSSIP_TARGET_DIR="$target" -DGOSSIP_PROFILE=dev
     "-DGOSSIP_CARGO_FLAGS=-p;gossip-python;-p;gossip-examples" -DGOSSIP_PYTHON="$(command -v "${PYTHON:-python3}")" >/dev/null
 cmake --build "$target/cmake"
 cd "$target/cmake"
-ctest --output-on-failure
+[ "${1:-}" != programs ] || exec ctest --output-on-failure --parallel 4 --label-regex programs
+ctest --output-on-failure --label-exclude programs
 # ctest shows nothing of a test that passed.
-grep -E 'SKIPPED|^Ran [0-9]+ test' Testing/Temporary/LastTest.log || true
+grep -E 'SKIPPED|^Ran [0-9]+ test|^OK' Testing/Temporary/LastTest.log || true

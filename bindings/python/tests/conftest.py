@@ -4,6 +4,7 @@ import signal
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +12,12 @@ import pytest
 
 sys.path.insert(0, str(Path(__file__).parent))
 
+if (package := find_spec("gossip")) is None or not any(Path(package.origin or "").parent.glob("_core*.so")):
+    # Any other exception would come with a traceback.
+    sys.exit(f"gossip._core is not built; first run: python3 {Path(__file__).parents[1] / 'dev_build.py'}")
+
 import gossip
+import tiers
 from cli import agent
 from leaks import frozen_heap, no_leaks
 from loops import run, silent
@@ -26,6 +32,10 @@ MakeNode = Callable[..., gossip.Gossip]
 signal.signal(signal.SIGINT, signal.default_int_handler)
 # The same for a terminal that is closed, and `nohup`. What has a handler here has none in the programs that tests start.
 signal.signal(signal.SIGHUP, lambda *_: None)
+
+
+def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
+    pluginmanager.register(tiers)
 
 
 @pytest.fixture

@@ -10,6 +10,7 @@ from typing import Any
 
 import gossip
 import pytest
+from tiers import defer
 
 TESTS = Path(__file__).parent
 PACKAGE = TESTS.parent
@@ -29,7 +30,8 @@ FAST = {
 
 
 def need(name: str) -> Any:
-    """A package that is tested with; without it the test is skipped, and fails with CI=true."""
+    """Imports an optional package, which makes the test one of .ci/run. Without the package, it is skipped."""
+    defer()
     try:
         return importlib.import_module(name)
     except ImportError as error:

@@ -116,7 +116,8 @@ fn a_connection_that_is_reset_undecided_has_no_owner() {
 fn health_checks_have_no_owner() {
     let owners = owners();
 
-    for number in 1..=20 {
+    // The port has one place, so the second check shows that the first has freed it.
+    for number in 1..=2 {
         drop(owners.connect_alone(b""));
         until("the check is counted", || owners.host.port.stats().connections_ended_early == number);
     }

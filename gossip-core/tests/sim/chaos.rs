@@ -249,6 +249,7 @@ pub(crate) fn pick(world: &mut World, nodes: &[HostId]) -> HostId {
 }
 
 #[test]
+#[ignore = "slow"]
 fn after_any_faults_all_views_agree_again() {
     for_each_seed(4, |world| {
         let nodes = world.spawn(60, &PoolConfig::lan(1));
@@ -258,6 +259,7 @@ fn after_any_faults_all_views_agree_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn encryption_and_slow_applications_change_nothing() {
     for_each_seed(3, |world| {
         let key = Key::new(&[7; 32]).unwrap();

@@ -16,6 +16,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);
 
 #[test]
+#[ignore = "slow"]
 fn a_crashed_node_is_found_by_all() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 200, &PoolConfig::lan(1));
@@ -34,6 +35,7 @@ fn a_crashed_node_is_found_by_all() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn many_nodes_crashing_at_once_are_all_found() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 60, &PoolConfig::lan(1));
@@ -77,6 +79,7 @@ fn the_dead_are_forgotten_in_the_end() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_quiet_cluster_of_200_stays_quiet() {
     for_each_seed(1, |world| {
         let nodes = cluster(world, 200, &PoolConfig::lan(1));

@@ -26,6 +26,7 @@ fn keyring(byte: u8, length: usize) -> Keyring {
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_hundred_nodes_join_through_one() {
     for_each_seed(2, |world| {
         let nodes = world.spawn(200, &PoolConfig::lan(1));
@@ -45,6 +46,7 @@ fn two_hundred_nodes_join_through_one() {
 
 /// The seed takes part in some 128 push/pulls at a time, and refuses the others at first.
 #[test]
+#[ignore = "slow"]
 fn a_crowd_joins_through_one_member_whose_application_is_slow() {
     for_each_seed(3, |world| {
         let slow = Some(Habit::Grants { least: SECOND / 20, most: SECOND / 5 });
@@ -66,6 +68,7 @@ fn a_crowd_joins_through_one_member_whose_application_is_slow() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_is_among_its_own_seeds_still_retries_a_busy_one() {
     for_each_seed(1, |world| {
         let slow = Some(Habit::Grants { least: SECOND / 20, most: SECOND / 5 });
@@ -108,6 +111,7 @@ fn nodes_that_join_at_once_know_each_other_soon() {
 
 /// The first of them find no updates for a while, long before the last have come.
 #[test]
+#[ignore = "slow"]
 fn nodes_that_join_within_a_second_know_each_other_soon() {
     let took = Mutex::new(Vec::new());
     for_each_seed(7, |world| {
@@ -244,6 +248,7 @@ fn a_join_reports_reached_and_failed_seeds() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_state_larger_than_a_slice_is_merged_completely() {
     for_each_seed(1, |world| {
         let nodes = cluster(world, 300, &PoolConfig::lan(1));

@@ -35,6 +35,7 @@ fn a_network_that_loses_a_twentieth_raises_no_false_alarm() {
 /// is sent eight times by each of forty nodes, and often lost, leaves out. So some
 /// suspicions do run out, each on one observer, and are refuted again.
 #[test]
+#[ignore = "slow"]
 fn in_a_network_that_loses_a_fifth_false_alarms_are_few_and_crashes_found() {
     for_each_seed(2, |world| {
         let nodes = cluster(world, 40, &PoolConfig::lan(1));
@@ -53,6 +54,7 @@ fn in_a_network_that_loses_a_fifth_false_alarms_are_few_and_crashes_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn without_stream_pings_suspects_refute_in_time() {
     for_each_seed(2, |world| {
         let bursts = Bursts { begin: 0.01, end: 0.2, loss: 0.9 };

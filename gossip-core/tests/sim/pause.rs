@@ -25,6 +25,7 @@ fn assert_undisturbed(world: &World, observers: &[HostId], subjects: &[HostId]) 
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_paused_node_harms_no_member_when_it_resumes() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 100, &PoolConfig::lan(1));

@@ -131,6 +131,7 @@ fn a_lost_member_costs_a_large_pool_no_more_than_a_small_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_survivors_of_a_thousand_try_each_address_in_every_interval_at_a_bounded_rate() {
     for_each_seed(1, |world| {
         let nodes = world.spawn_crowd(1002, &PoolConfig::lan(1));

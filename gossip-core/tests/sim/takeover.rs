@@ -230,6 +230,7 @@ fn an_old_announcement_does_not_bring_back_a_node_that_moved_and_then_left() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn made_up_claims_cause_a_bounded_number_of_pings() {
     for_each_seed(1, |world| {
         let nodes = cluster(world, 120, &PoolConfig::lan(1));

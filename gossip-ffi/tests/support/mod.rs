@@ -55,7 +55,7 @@ pub(crate) fn run(command: &mut Command) -> String {
 
 /// Cargo, without the variables that `cargo test` sets for a test. The build script of ring reads them, so with them
 /// the whole library would be built again, and once more by the next command.
-pub(crate) fn cargo() -> Command {
+fn cargo() -> Command {
     let mut cargo = Command::new(env!("CARGO"));
     for (name, _) in std::env::vars_os() {
         let prefixes = ["CARGO_MANIFEST_", "CARGO_PKG_", "OUT_DIR"];
@@ -66,6 +66,15 @@ pub(crate) fn cargo() -> Command {
     cargo
 }
 
+/// Builds the library of `package` for the profile whose folder is `dir`, unless `tests/run.py` has done so.
+pub(crate) fn build(package: &str, dir: &Path) {
+    if std::env::var_os("GOSSIP_TEST_BUILT").is_none() {
+        let mut build = cargo();
+        build.args(["build", "--quiet", "--locked", "--lib", "-p", package, "-p", "gossip-testing"]);
+        run(build.args(dir.ends_with("release").then_some("--release")).current_dir(root()));
+    }
+}
+
 /// The folder that holds the library, freshly built, under the names it is linked and loaded by.
 pub(crate) fn library_dir() -> &'static Path {
     static DIR: OnceLock<PathBuf> = OnceLock::new();
@@ -73,14 +82,7 @@ pub(crate) fn library_dir() -> &'static Path {
         // The test stands in target/PROFILE/deps.
         let test = std::env::current_exe().expect("the test knows where it is");
         let dir = test.parent().and_then(Path::parent).expect("it stands in a target folder").to_owned();
-        let mut build = cargo();
-        // Together, so that cargo takes the library that it has built (TOGETHER in the Makefile).
-        build.args(["build", "--quiet", "--locked", "--lib", "-p", "gossip-ffi", "-p", "gossip-python"]);
-        build.args(["-p", "gossip-examples"]).current_dir(root());
-        if dir.ends_with("release") {
-            build.arg("--release");
-        }
-        assert!(build.status().expect("cargo runs").success(), "the library does not build");
+        build("gossip-ffi", &dir);
         assert!(dir.join("libgossip.so").exists(), "{} holds no libgossip.so", dir.display());
         let soname = format!("libgossip.so.{}.{}", version("MAJOR"), version("MINOR"));
         // An existing link stays, because other test programs may be loading the library through it.

@@ -95,14 +95,7 @@ fn a_panic_in_any_function_is_a_status_and_the_end_of_its_node_alone() {
     let (source, binary) = (folder.join("panics.c"), folder.join("panics"));
     fs::write(&source, program).expect("the folder takes a file");
     let dir = library_dir();
-    let mut build = crate::support::cargo();
-    // Together, as the library itself.
-    build.args(["build", "--quiet", "--locked", "--lib", "-p", "gossip-panics", "-p", "gossip-ffi"]);
-    build.args(["-p", "gossip-python", "-p", "gossip-examples"]).current_dir(root());
-    if dir.ends_with("release") {
-        build.arg("--release");
-    }
-    run(&mut build);
+    crate::support::build("gossip-panics", dir);
     let mut cc = Command::new("cc");
     cc.args(["-std=c11", "-g", "-Wall", "-Wextra", "-Werror", "-I"]).arg(include_dir());
     cc.arg("-I").arg(root().join("tests/c")).arg(&source).arg("-o").arg(&binary);

@@ -204,11 +204,12 @@ def test_grpcio_sees_the_certificate_of_its_client(node: gossip.Gossip, certific
 
 
 def test_grpcio_client(monkeypatch: pytest.MonkeyPatch) -> None:
+    grpc = need("grpc")
     monkeypatch.setenv("no_grpc_proxy", "127.0.0.1")
     with gossip.Gossip(config("ada")) as ada, grpcio_server(ada.listen_prefix(b"PRI * HTTP/2.0"), None):
         names = scope(
             pool=ada.register_pool(pool_config()),
-            grpc=need("grpc"),
+            grpc=grpc,
             EchoStub=lambda channel: SimpleNamespace(Say=channel.unary_unary(METHOD)),
             request=b"hello",
         )

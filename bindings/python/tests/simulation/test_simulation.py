@@ -327,14 +327,14 @@ def test_configurations_are_those_of_real_pools() -> None:
 
 
 def test_a_hundred_nodes_are_quick() -> None:
-    """A fifth of the ten minutes of which the manual speaks; its limit is generous, as debug builds run it too."""
-    began = time.monotonic()
+    """A fifth of the ten minutes of which the manual speaks; a debug build needs about 2 s of CPU time."""
+    began = time.process_time()
     with Simulation() as sim:
         joined(sim, 100)
         sim.advance(120)
         assert sim.report().false_alarms == 0 and sim.agreed()
 
-    assert time.monotonic() - began < 240
+    assert time.process_time() - began < 20
 
 
 def test_a_journal_is_values_that_can_be_kept() -> None:

@@ -304,6 +304,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn pieces_give_the_same_output_as_the_whole() {
         let mut encoder = Encoder::default();
         let mut lzw = Vec::new();

@@ -61,6 +61,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn nothing_that_shrinks_by_a_tenth_is_overlooked() {
         let rng = &mut fastrand::Rng::with_seed(1);
         let mut all: Vec<Vec<u8>> = messages().collect();

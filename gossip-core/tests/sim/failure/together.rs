@@ -46,6 +46,7 @@ fn deaths_among(world: &World, nodes: &[HostId]) -> usize {
 }
 
 #[test]
+#[ignore = "slow"]
 fn killed_processes_are_all_found_within_15_seconds() {
     for (count, surviving) in POOLS.into_iter().chain([(3, 1), (21, 1), (50, 1)]) {
         for_each_seed(5, |world| {
@@ -178,6 +179,7 @@ fn a_partition_of_three_seconds_causes_no_death() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_failure_in_a_large_pool_causes_few_pings() {
     for_each_seed(2, |world| {
         let nodes = world.spawn_crowd(500, &PoolConfig { enable_compression: false, ..PoolConfig::lan(1) });

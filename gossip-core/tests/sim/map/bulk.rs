@@ -105,6 +105,7 @@ fn a_new_member_gets_a_large_map_once_and_its_deletions_too() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_silent_member_delays_no_long_value_for_the_others() {
     // In the larger pool, members forward the values. Each of them is the silent one in turn.
     for (count, silent) in [(5, 4)].into_iter().chain((1..20).step_by(3).map(|silent| (20, silent))) {

@@ -27,6 +27,7 @@ fn churn(world: &mut World, nodes: &[HostId], seconds: usize) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn deletions_never_fill_the_map_and_those_that_an_absent_member_has_missed_outlast_the_others() {
     for has_left in [false, true] {
         for_each_seed(1, |world| {

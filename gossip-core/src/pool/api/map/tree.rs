@@ -251,6 +251,7 @@ mod tests {
     use crate::pool::api::map_entry::EntryFields;
 
     #[test]
+    #[ignore = "slow"]
     fn it_behaves_like_a_sorted_set_and_its_clones_never_change() {
         // Ids that are prefixes of others, that differ late, that have equal heads, and that have extreme bytes.
         let shapes: [fn(usize) -> Vec<u8>; 4] = [

@@ -35,6 +35,7 @@ fn damaged(rng: &mut Rng, bytes: &[u8]) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_table_stays_consistent_whatever_peers_send() {
     let peer = Node::at(([10, 0, 0, 2], 7946).into(), "n1".into());
     for seed in 0..50 {

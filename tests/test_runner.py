@@ -1,0 +1,74 @@
+"""The runner counts tests correctly, and ends a job that hangs."""
+
+import os
+import tempfile
+import unittest
+from pathlib import Path
+from unittest.mock import patch
+
+from counts import Count, count
+from jobs import Job, Result, run
+from programs import tier_of
+from run import has_failed, lanes
+
+
+class Counting(unittest.TestCase):
+    def test_a_rust_test_that_lacks_two_tools_is_one_skip_and_no_pass(self) -> None:
+        output = "running 4 tests\nSKIPPED a::b: needs cc\nSKIPPED a::b: needs nm\nSKIPPED a::c: needs cc\n"
+        self.assertEqual(count(output + "test result: ok. 3 passed; 0 failed; 1 ignored\n", 0), Count(1, 0, 2))
+
+    def test_the_summary_of_a_child_is_not_counted(self) -> None:
+        child = "failures:\n a\ntest result: FAILED. 0 passed; 1 failed\n"
+        output = f"running 5 tests\nfailures:\n{child}failures:\n a\n b\ntest result: FAILED. 3 passed; 2 failed\n"
+        self.assertEqual(count(output, 101), Count(3, 2, 0))
+
+    def test_a_crash_is_a_failure_and_the_tests_after_it_have_not_passed(self) -> None:
+        self.assertEqual(count("running 9 tests\ntest a ... ok\n", -11), Count(1, 1, 0))
+
+    def test_pytest(self) -> None:
+        output = "7 passed\n2 failed, 30 passed, 4 skipped, 9 deselected, 5 deferred, 1 error in 3.1s\n"
+        self.assertEqual(count(output, 1), Count(30, 3, 4))
+
+    def test_unittest(self) -> None:
+        self.assertEqual(count("Ran 9 tests in 1s\n\nFAILED (failures=1, errors=2, skipped=4)\n", 1), Count(2, 3, 4))
+
+    def test_ctest(self) -> None:
+        self.assertEqual(count("80% tests passed, 2 tests failed out of 10\n\nTotal\n", 8), Count(8, 2, 0))
+
+    def test_a_script_is_one_test(self) -> None:
+        self.assertEqual(count("", 0), Count(1, 0, 0))
+        self.assertEqual(count("", 2), Count(0, 1, 0))
+        self.assertEqual(count("SKIPPED: no cmake\n", 0), Count(0, 0, 1))
+
+
+class Running(unittest.TestCase):
+    def result(self, job: Job, limit: float = 300) -> Result:
+        return run(job, limit, Path(self.enterContext(tempfile.TemporaryDirectory())))
+
+    def test_a_job_that_hangs_ends_with_its_name(self) -> None:
+        result = self.result(Job("core", "sleeper", ["sh", "-c", "trap '' TERM; sleep 600; true"]), 0.1)
+        self.assertEqual(result.count, Count(0, 1, 0))
+        self.assertIn("sleeper did not end within 0.1 s", result.text)
+
+    def test_a_job_that_cannot_start_fails(self) -> None:
+        self.assertTrue(has_failed(self.result(Job("core", "absent", ["/absent"]))))
+
+    def test_a_missing_tool_is_a_skip_that_fails_only_in_ci(self) -> None:
+        result = self.result(Job("core", "needy", ["true"], needs=["/absent"]))
+        self.assertEqual(result.count, Count(0, 0, 1))
+        for value, fails in (("", False), ("true", True)):
+            with patch.dict(os.environ, CI=value):
+                self.assertEqual(has_failed(result), fails)
+
+    def test_the_longest_lane_starts_first_and_keeps_its_order(self) -> None:
+        alone, later = Job("c", "alone", [], seconds=4), Job("c", "later", [], stage=1)
+        lane = [Job("c", "first", [], seconds=2, lane="x"), Job("c", "second", [], seconds=3, lane="x")]
+        self.assertEqual(lanes([alone, later, *lane], 0), [lane, [alone]])
+
+    def test_an_ignored_test_runs_in_ci_unless_it_names_a_target(self) -> None:
+        reasons = ["", "slow", "needs root to make namespaces", "make test-release", "takes minutes: make crowd"]
+        self.assertEqual([tier_of(reason) for reason in reasons], ["ci", "ci", "ci", "release", None])
+
+
+if __name__ == "__main__":
+    unittest.main()
