@@ -14,7 +14,14 @@ use gossip_core::sim::World;
 use crate::findings::Findings;
 
 pub fn play(seed: u64, findings: &mut Findings) {
-    let trials = [isolation::trial, overload::lasting, overload::burst, failover::trial, messages::trial];
+    let trials = [
+        isolation::trial,
+        overload::lasting,
+        overload::burst,
+        overload::parallel,
+        failover::trial,
+        messages::trial,
+    ];
     let trial = trials[(seed % trials.len() as u64) as usize];
     trial(service::Service::new(World::new(seed).quiet()), findings);
 }

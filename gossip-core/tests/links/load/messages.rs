@@ -3,12 +3,13 @@
 use gossip_core::Outcome;
 
 use crate::findings::{Check, Findings};
-use crate::load::service::{LARGE, MEMORY, Service, TICK, number_of, numbered};
+use crate::load::service::{Handler, LARGE, MEMORY, Service, TICK, number_of, numbered};
 use crate::plan::SECOND;
 
 pub fn trial(mut service: Service, findings: &mut Findings) {
     let callback = TICK * service.draw(1..=30);
-    let [receiver, senders @ ..] = service.spawn::<4>(callback);
+    let [receiver, modest, senders @ ..] = service.spawn::<5>(callback);
+    service.serve(receiver, "healthy", Handler::QUICK);
     let (count, len) = (service.draw(10..=30) as usize, LARGE * service.draw(2..=5) as usize);
     let mut tasks = Vec::new();
     for sender in senders {
@@ -18,6 +19,11 @@ pub fn trial(mut service: Service, findings: &mut Findings) {
         );
     }
     let leave = service.world.leave_within(senders[0], SECOND * 30);
+    service.run_for(TICK * 2);
+    service.send(modest, receiver, numbered(0, LARGE), SECOND * 30);
+    service.request(modest, &[receiver], "healthy", 0, TICK * 8);
+    service.run_for(TICK * 8);
+    findings.require(Check::Modest, service.requests[0].has_reply(), || format!("{:?}", service.requests));
 
     while senders.iter().any(|&sender| service.world.tasks_in_progress(sender) > 0) {
         service.run_for(TICK * 2);

@@ -93,3 +93,23 @@ pub fn burst(mut service: Service, findings: &mut Findings) {
     }
     service.judge(findings);
 }
+
+/// Handlers that run in parallel become slow. They have no queue, so they can still answer a burst.
+pub fn parallel(mut service: Service, findings: &mut Findings) {
+    let [ada, bob] = service.spawn(Duration::ZERO);
+    service.serve(bob, "work", Handler::QUICK);
+    let (slow, gap) = (TICK * service.draw(10..=80), TICK * service.draw(2..=10));
+
+    for (time, count, gap) in [(TICK, 3, gap), (slow, 60, gap), (slow, 100, Duration::ZERO)] {
+        service.set_time(time);
+        for _ in 0..count {
+            service.request(ada, &[bob], "work", 0, TICK * 100);
+            service.run_for(gap);
+        }
+    }
+    service.run_for(TICK * 100);
+
+    for request in &service.requests {
+        findings.check(Check::Burst, request.has_reply(), || format!("{request:?} takes {slow:?}"));
+    }
+}

@@ -103,6 +103,11 @@ impl Service {
         self.servers.push(Server { host, topic, handler, begun: VecDeque::new(), running: VecDeque::new() });
     }
 
+    /// Changes how long the handlers of all topics take.
+    pub fn set_time(&mut self, time: Duration) {
+        self.servers.iter_mut().for_each(|server| server.handler.time = time);
+    }
+
     /// Makes a request of `len` bytes to the first of `to` that takes it, and returns its index.
     pub fn request(
         &mut self,

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use gossip_core::sim::link::{Latency, Quality};
-use gossip_core::sim::{RequestError, World, for_each_seed};
-use gossip_core::{Outcome, PoolConfig};
+use gossip_core::sim::{Rejection, RequestError, World, for_each_seed};
+use gossip_core::{Outcome, PoolConfig, Refusal};
 
 use super::{MIB, MINUTE, assert_echoes, echo, encrypted, quiet, replace_key, request, result, two};
 use crate::plan::{MILLISECOND, SECOND};
@@ -110,5 +110,24 @@ fn silent_members_give_up_their_file_descriptors() {
         let task = request(world, from, to, "hello", SECOND * 4);
 
         assert_eq!(result(world, from, to, task), Ok("hello".into()));
+    });
+}
+
+#[test]
+fn a_request_that_one_member_declines_does_not_wait_for_a_silent_one() {
+    for_each_seed(1, |world| {
+        let (from, silent) = two(world, &quiet(), Duration::ZERO);
+        world.serve(from, "echo", 1).unwrap();
+        assert_echoes(world, from, silent, SECOND);
+        world.power_off(silent);
+        world.run_for(SECOND);
+        let members = [silent, from].map(|host| world.target(host));
+        let task = world.request_first(from, members, "echo", "", MINUTE).unwrap();
+        world.run_for(SECOND);
+
+        let id = world.take_requests(from)[0].id;
+        world.respond(from, id, Err(Rejection::NotTaken(Refusal::Declined)));
+
+        assert!(matches!(world.request_result(from, task), Some(Err(RequestError::NotTaken(_)))));
     });
 }

@@ -112,6 +112,9 @@ pub(super) fn finish(env: &mut Env<'_>, task: TaskId, mut call: Call, ending: En
     let took = env.context.now().since(call.begun);
     if call.is_request() {
         let result = request_result(&call, ending);
+        if let (Some(route), Err(RequestError::NotTaken(refusal))) = (&mut call.route, &result) {
+            route.was_shed |= matches!(refusal, Refusal::TopicFull | Refusal::QueueFull | Refusal::Declined);
+        }
         let may_move_on = matches!(result, Err(RequestError::NotTaken(_)));
         if may_move_on
             && env.context.now() < call.deadline

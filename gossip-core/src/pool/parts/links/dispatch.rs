@@ -154,7 +154,7 @@ impl Dispatch {
             match self.topics.get(&request.topic) {
                 Some(service) if request.stage == Stage::Early => {
                     request.stage = Stage::Reviewed;
-                    request.due = service.load.latest_start(now, request.place, request.deadline);
+                    request.due = service.load.latest_start(now, request.place);
                     self.reviews.insert((request.due, id));
                 }
                 _ => self.withdraw(env, id, Refusal::TopicFull),
@@ -197,9 +197,11 @@ impl Dispatch {
 
     /// The host has removed a request from its queue.
     pub(super) fn on_withdrawn(&mut self, env: &mut Env<'_>, id: RequestId) {
-        let Some(Stage::Withdrawn(refusal)) = self.requests.get(&id).map(|request| request.stage) else {
-            return;
-        };
+        let Some(request) = self.requests.get(&id) else { return };
+        let Stage::Withdrawn(refusal) = request.stage else { return };
+        if let Some(service) = self.topics.get_mut(&request.topic).filter(|_| refusal == Refusal::TopicFull) {
+            service.load.on_overflow(env.context.now(), request.place);
+        }
         debug!(%refusal, "a queued request was withdrawn");
         self.end(env, id, Err(Rejection::NotTaken(refusal)));
     }
@@ -227,7 +229,7 @@ impl Dispatch {
         self.reviews.remove(&(due, id));
         self.memory.subtract((source.link(), Arc::clone(&topic)), bytes);
         if let Some(service) = self.topics.get_mut(&topic) {
-            service.load.on_end();
+            service.load.on_end(env.context.now());
             service.bytes -= bytes;
             if service.limit == 0 && service.load.unfinished() == 0 {
                 self.topics.remove(&topic);

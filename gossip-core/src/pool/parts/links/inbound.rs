@@ -194,7 +194,7 @@ impl Inbound {
                 continue;
             }
             // The caller repeats this message on its next connection, after a pause.
-            if topic.is_none() && inbox.defers(now, data.len()) {
+            if topic.is_none() && inbox.defers(now, link_id, data.len()) {
                 connection.has_gap = true;
                 self.retiring.insert(id, now);
                 break;

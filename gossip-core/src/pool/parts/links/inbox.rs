@@ -13,6 +13,7 @@ use crate::pool::api::stats::Stats;
 use crate::pool::exchange::{Refusal, Verdict};
 use crate::pool::parts::links::arrival::{Arrival, LinkResult, Source};
 use crate::pool::parts::links::output::Env;
+use crate::pool::parts::links::shares::Shares;
 use crate::wire::link::Status;
 
 /// How many messages the application has at a time. Further ones wait.
@@ -21,17 +22,13 @@ const DELIVERED_MAX: usize = 256;
 /// An application that reads nothing for this long has stopped reading, so messages no longer wait for room.
 pub(crate) const READS_WITHIN: Duration = Duration::from_secs(5);
 
-/// Messages up to this length have room of their own, so that long ones from other members don't displace them.
-const SHORT: usize = 4096;
-
 #[derive(Debug)]
 pub(super) struct Inbox {
     /// The messages that the application has.
     delivered: BTreeMap<ExchangeId, Delivered>,
     waiting: VecDeque<Arrival>,
-    /// The bytes of both.
-    bytes: usize,
-    limit: usize,
+    /// The bytes of both, for each link.
+    memory: Shares<Option<u64>>,
     /// Since when the application has had messages without finishing one.
     unread_since: Time,
 }
@@ -48,20 +45,19 @@ impl Inbox {
         Self {
             delivered: BTreeMap::new(),
             waiting: VecDeque::new(),
-            bytes: 0,
-            limit,
+            memory: Shares::new(limit),
             unread_since: Time::ZERO,
         }
     }
 
     /// Whether a message of this length must wait at its sender. Each link has a window, so it takes many senders.
-    pub(super) fn defers(&self, now: Time, len: usize) -> bool {
-        let most = if len <= SHORT { 4 * self.limit } else { 2 * self.limit };
-        self.bytes >= most && !self.refuses(now)
+    pub(super) fn defers(&self, now: Time, link: u64, len: usize) -> bool {
+        let most = self.memory.limit() * if self.memory.is_modest(&Some(link), len) { 8 } else { 2 };
+        self.memory.total() >= most && !self.refuses(now)
     }
 
     fn refuses(&self, now: Time) -> bool {
-        self.bytes >= self.limit && now >= self.unread_since + READS_WITHIN
+        self.memory.total() >= self.memory.limit() && now >= self.unread_since + READS_WITHIN
     }
 
     pub(super) fn on_message(&mut self, env: &mut Env<'_>, message: Arrival) {
@@ -72,7 +68,7 @@ impl Inbox {
         if self.refuses(env.context.now()) {
             return end_message(env, message.source, Err(Refusal::QueueFull));
         }
-        self.bytes += message.bytes();
+        self.memory.add(message.source.link(), message.bytes());
         self.waiting.push_back(message);
         self.deliver_waiting(env);
     }
@@ -88,7 +84,7 @@ impl Inbox {
             let bytes = first.bytes();
             let Some(Arrival { source, deadline, message, .. }) = self.waiting.pop_front() else { break };
             if has_expired {
-                self.bytes -= bytes;
+                self.memory.subtract(source.link(), bytes);
                 end_message(env, source, Err(Refusal::Expired));
             } else {
                 let id = ExchangeId(env.context.next_id());
@@ -96,7 +92,7 @@ impl Inbox {
                 env.context.act(Action::Deliver { id, message });
             }
         }
-        debug_assert_eq!(self.delivered.is_empty(), self.bytes == 0);
+        debug_assert_eq!(self.delivered.is_empty(), self.memory.total() == 0);
         self.waiting.shrink_to(DELIVERED_MAX / 16);
         Time::FAR
     }
@@ -104,7 +100,7 @@ impl Inbox {
     /// Returns false if `id` isn't a message of a link.
     pub(super) fn on_verdict(&mut self, env: &mut Env<'_>, id: ExchangeId, verdict: Verdict) -> bool {
         let Some(message) = self.delivered.remove(&id) else { return false };
-        self.bytes -= message.bytes;
+        self.memory.subtract(message.source.link(), message.bytes);
         self.unread_since = env.context.now();
         end_message(env, message.source, verdict);
         self.deliver_waiting(env);
@@ -122,7 +118,7 @@ impl Inbox {
 
     pub(super) fn fill_gauges(&self, stats: &mut Stats) {
         stats.messages_open += (self.delivered.len() + self.waiting.len()) as u64;
-        stats.call_bytes_inbound += self.bytes as u64;
+        stats.call_bytes_inbound += self.memory.total() as u64;
     }
 }
 

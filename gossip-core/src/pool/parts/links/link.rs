@@ -245,7 +245,7 @@ impl Link {
         }
         let rtt = self.welcome.as_ref().map(|welcome| welcome.rtt);
         let silent_at = self.contact.check(now, rtt, env.context.config.probe_timeout);
-        while let Some(&(moves_at, task)) = self.movable.first() {
+        while let Some(&(moves_at, task)) = self.movable.first().filter(|(at, _)| *at < Time::FAR) {
             if now < moves_at.min(silent_at) && !self.silence.is_silent() {
                 return moves_at.min(silent_at);
             }

@@ -98,10 +98,8 @@ impl Outbound {
         if !self.calls.has_room_for(&call) {
             return finish(env, task, call, Ending::Refused(Refusal::Backlog));
         }
-        if call.route.as_ref().is_some_and(|route| route.may_pass_over()) {
-            let now = env.context.now();
-            call.moves_at = Some(now + call.deadline.since(now) / 2);
-        }
+        call.moves_at =
+            call.route.as_ref().and_then(|route| route.moves_at(env.context.now(), call.deadline));
         link.add(task, &call);
         self.calls.insert(task, call);
     }

@@ -1,11 +1,12 @@
 //! The members that a request to a list may still go to.
 //!
 //! The request moves on only if it certainly wasn't taken. A member that is suspect, or that doesn't respond, moves to
-//! the end of the list. So the request waits for such a member only if no other one has taken it.
+//! the end of the list. So the request waits for such a member only if no other one serves the topic.
 
 use std::collections::VecDeque;
 
 use crate::base::addr::Target;
+use crate::base::time::Time;
 use crate::pool::api::request::{Callee, Chosen};
 use crate::pool::context::{Context, target};
 use crate::swim::node::State;
@@ -15,6 +16,9 @@ use crate::swim::roster::Record;
 pub(super) struct Route {
     rest: VecDeque<Candidate>,
     current: Option<Candidate>,
+    len: usize,
+    /// A member that serves the topic has refused. The caller should learn that now, not at its timeout.
+    pub(super) was_shed: bool,
     /// The member that was tried last.
     pub(super) chosen: Option<Chosen>,
 }
@@ -30,6 +34,8 @@ impl Route {
     pub(super) fn new(callees: Vec<Callee>) -> Box<Self> {
         let candidate = |(index, callee)| Candidate { index, callee, was_passed_over: false };
         Box::new(Self {
+            len: callees.len(),
+            was_shed: false,
             rest: callees.into_iter().enumerate().map(candidate).collect(),
             current: None,
             chosen: None,
@@ -51,12 +57,20 @@ impl Route {
         }
     }
 
-    /// Whether the request should move on instead of waiting for the current member.
-    pub(super) fn may_pass_over(&self) -> bool {
+    /// When the request stops waiting for a response from the current member. `None` if it is written without one.
+    pub(super) fn moves_at(&self, now: Time, deadline: Time) -> Option<Time> {
+        let may_move = self.may_pass_over() || self.was_shed;
+        (self.len > 1).then(|| if may_move { now + deadline.since(now) / 2 } else { Time::FAR })
+    }
+
+    fn may_pass_over(&self) -> bool {
         !self.rest.is_empty() && self.current.as_ref().is_some_and(|current| !current.was_passed_over)
     }
 
     pub(super) fn pass_over(&mut self) {
+        if !self.may_pass_over() {
+            return;
+        }
         self.rest.extend(self.current.take().map(|current| Candidate { was_passed_over: true, ..current }));
     }
 }

@@ -26,6 +26,11 @@ impl<K: Ord> Shares<K> {
         self.total < self.limit || self.held.get(holder).is_none_or(|held| *held < share)
     }
 
+    /// Whether `holder` would have no more than the smallest share after adding `bytes`.
+    pub(super) fn is_modest(&self, holder: &K, bytes: usize) -> bool {
+        self.held.get(holder).unwrap_or(&0) + bytes <= self.limit / SHARES_MAX
+    }
+
     pub(super) fn add(&mut self, holder: K, bytes: usize) {
         *self.held.entry(holder).or_default() += bytes;
         self.total += bytes;
