@@ -120,6 +120,15 @@ impl Record {
         (self.state == State::Dead).then(|| death.unwrap_or_default())
     }
 
+    /// When its latest suspicion began; [`Time::ZERO`] if there was none.
+    pub(crate) fn last_suspected(&self) -> Time {
+        self.history.as_ref().map_or(Time::ZERO, |history| history.suspected)
+    }
+
+    pub(crate) fn last_acked(&self) -> Time {
+        self.acked
+    }
+
     pub(super) fn history_mut(&mut self) -> &mut SuspicionHistory {
         self.history.get_or_insert_default()
     }
@@ -192,6 +201,11 @@ impl Roster {
             Some(position) => self.list.get_mut(position),
             None => self.gone.iter_mut().rfind(|record| record.node.name.as_bytes() == name),
         }
+    }
+
+    /// The last known record of each name, including members that were removed.
+    pub(crate) fn iter_with_gone(&self) -> impl Iterator<Item = &Record> {
+        self.iter().chain(self.gone.iter().filter(|gone| self.get(gone.node.name.as_bytes()).is_none()))
     }
 
     /// Keeps the records of members that were removed.

@@ -324,3 +324,27 @@ fn a_silent_member_does_not_make_a_short_leave_fail_if_another_has_the_broadcast
         assert!(matches!(world.outcome(nodes[0], leave), Some(Outcome::Left)));
     });
 }
+
+#[test]
+fn a_node_that_leaves_during_its_join_is_never_declared_dead() {
+    for step in 0..25 {
+        for_each_seed(2, |world| {
+            let nodes = cluster(world, 4, &PoolConfig::lan(1));
+            world.set_quality(Quality::wan().with_loss(0.0));
+            let job = world.spawn(1, &PoolConfig::lan(1))[0];
+            world.join(job, nodes[0]);
+            world.run_for(Duration::from_millis(15) * step);
+
+            leave_together(world, &[job], SECOND);
+            world.run_for(10 * SECOND);
+
+            for node in nodes {
+                let events = world.app(node).news_of(&world.name(job));
+                assert!(
+                    matches!(events[..], [] | [News::Joined, News::Left(State::Left)]),
+                    "step {step}: {events:?}"
+                );
+            }
+        });
+    }
+}

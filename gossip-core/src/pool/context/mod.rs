@@ -2,6 +2,7 @@
 //! queue of actions for the host.
 
 mod changes;
+mod heirs;
 mod in_progress;
 mod layers;
 mod pace;
@@ -38,6 +39,7 @@ use crate::wire::layers::Wire;
 use crate::wire::limits::{CHECKSUM_OVERHEAD, COMPOUND_OVERHEAD, COMPOUND_PART_OVERHEAD, META_MAX};
 use crate::wire::message::{Alive, Message, NodeRecord, Ping, Ticket};
 use crate::wire::nonce::Nonces;
+pub(crate) use heirs::{Heirs, Standing};
 use in_progress::Tasks;
 pub(crate) use in_progress::{Purpose, Stream, TaskKind, Topic};
 use layers::Layers;

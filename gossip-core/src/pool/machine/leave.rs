@@ -4,6 +4,7 @@
 //! request broadcasts from a node that has left nor show its own entries.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use tracing::info;
@@ -12,7 +13,7 @@ use crate::base::ids::TaskId;
 use crate::base::time::Time;
 use crate::pool::api::action::Outcome;
 use crate::pool::api::error::CommandError;
-use crate::pool::context::{TaskKind, Timer};
+use crate::pool::context::{Purpose, TaskKind, Timer};
 use crate::pool::machine::Machine;
 
 /// The last quarter of a timeout, up to this long, is kept for the announcement. A program usually ends when `leave`
@@ -23,6 +24,11 @@ const ANNOUNCING_MAX: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub(super) struct Leaves {
     deadlines: BTreeMap<TaskId, Time>,
+    /// The joins that the leave has cancelled, and their seeds, which may list this node before it lists them.
+    joins: Vec<TaskId>,
+    seeds: Vec<SocketAddr>,
+    /// Until then, a node without members waits for the responses of those seeds.
+    seeds_until: Time,
 }
 
 impl Machine {
@@ -34,6 +40,12 @@ impl Machine {
     /// twice is not an error.
     pub fn leave(&mut self, now: Time, timeout: Option<Duration>) -> Result<TaskId, CommandError> {
         let now = self.at(now);
+        if !self.context.swim.has_left() {
+            self.leaves.joins =
+                self.context.tasks.of(|kind| matches!(kind, TaskKind::Join | TaskKind::Rejoin));
+            self.leaves.seeds = self.seeds_in_progress().collect();
+            self.leaves.seeds_until = now + self.context.config.probe_timeout.min(ANNOUNCING_MAX);
+        }
         self.cancel_all(|kind| {
             matches!(kind, TaskKind::Join | TaskKind::Rejoin | TaskKind::Update | TaskKind::Migration)
         });
@@ -67,10 +79,10 @@ impl Machine {
         let is_delivered = self.has_delivered() && !is_sending;
         let is_confirmed = !self.is_handing_over() && !self.broadcast.is_confirming(&self.context);
         // If the caller has given up, no timeout is left that would notify the members.
-        if (is_confirmed && !is_sending) || self.leaves.deadlines.is_empty() {
+        if (is_confirmed && !is_sending && !self.awaits_seed()) || self.leaves.deadlines.is_empty() {
             self.announce_leave();
         }
-        if !is_delivered || self.leaves.deadlines.is_empty() {
+        if !is_delivered || self.awaits_seed() || self.leaves.deadlines.is_empty() {
             return;
         }
         if self.broadcast.is_handing_over(&self.context) {
@@ -81,11 +93,24 @@ impl Machine {
                 return;
             }
             // A node that has left doesn't reconnect, so waiting wouldn't help.
-            let has_failed = self.broadcast.is_unwitnessed(&self.context);
+            let has_failed = self.broadcast.is_at_risk(&self.context);
             for id in std::mem::take(&mut self.leaves.deadlines).into_keys() {
                 self.context.finish(id, if has_failed { Outcome::TimedOut } else { Outcome::Left });
             }
         }
+    }
+
+    fn seeds_in_progress(&self) -> impl Iterator<Item = SocketAddr> {
+        let joins = self.context.streams.values().filter(|stream| stream.purpose == Purpose::Join);
+        joins.map(|stream| stream.peer).filter(|peer| *peer != self.context.swim.addr().socket_addr())
+    }
+
+    /// A notice that overtakes the join is ignored, and no member would repeat it to the seed.
+    fn awaits_seed(&self) -> bool {
+        self.context.now() < self.leaves.seeds_until
+            && !self.context.swim.has_announced_leave()
+            && !self.context.swim.has_peers()
+            && self.seeds_in_progress().next().is_some()
     }
 
     /// Whether nothing would be lost if the program ended now.
@@ -101,6 +126,10 @@ impl Machine {
         if !self.context.swim.has_announced_leave() {
             let waiter = self.leaves.deadlines.keys().next().copied();
             self.context.swim.leave(self.context.now(), waiter);
+            for join in std::mem::take(&mut self.leaves.joins) {
+                self.push_pull.close_join(&mut self.context, join);
+            }
+            self.context.swim.notify_unlisted(std::mem::take(&mut self.leaves.seeds));
         }
     }
 
@@ -117,11 +146,11 @@ impl Machine {
         let is_gossiped = self.context.tasks.kind(id) == Some(TaskKind::Leave { gossiped: true })
             || swim.is_goodbye_heard()
             || !swim.has_peers();
-        let is_unwitnessed = self.broadcast.is_unwitnessed(&self.context);
+        let is_at_risk = self.broadcast.is_at_risk(&self.context);
         let requests = self.links.as_ref().is_some_and(|links| links.owes_replies(self.context.now()));
-        let is_delivered = self.has_delivered() && !is_unwitnessed && !requests && !messages;
+        let is_delivered = self.has_delivered() && !is_at_risk && !requests && !messages;
         if !is_delivered {
-            let broadcasts = self.broadcast.is_delivering(&self.context) || is_unwitnessed;
+            let broadcasts = self.broadcast.is_delivering(&self.context) || is_at_risk;
             let map = self.is_handing_over();
             info!(
                 broadcasts,

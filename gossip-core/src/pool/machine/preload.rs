@@ -11,6 +11,12 @@ use crate::swim::node::Node;
 use crate::swim::roster::Record;
 
 impl Machine {
+    /// The start number of the process that this node last knew under a name, so that a check can tell processes apart.
+    #[doc(hidden)]
+    pub fn start_number(&self, name: &[u8]) -> Option<u64> {
+        Some(self.context.swim.roster().last_known(name)?.last_start()).filter(|start| *start != 0)
+    }
+
     /// This node's own record, for `preload_members` of other machines.
     pub(crate) fn introduction(&self) -> Option<Known> {
         self.context.swim.local().map(Known::from)

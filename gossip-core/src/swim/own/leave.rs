@@ -9,6 +9,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -112,6 +113,16 @@ impl Swim {
 
         self.notify_more(now, AT_ONCE);
         self.timers.set(now + self.leave_pause(), SwimTimer::Leave);
+    }
+
+    /// Sends the leave message once to those of these nodes that aren't members.
+    pub(crate) fn notify_unlisted(&mut self, addresses: Vec<SocketAddr>) {
+        for addr in addresses {
+            if self.roster.live_at(addr).is_none() {
+                let seq = self.fresh_seq();
+                self.post(addr, false, Body::Goodbye { seq, node: "".into() });
+            }
+        }
     }
 
     /// Whether every member that answers has acknowledged the leave.

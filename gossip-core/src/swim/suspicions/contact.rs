@@ -174,6 +174,9 @@ impl Swim {
 
     /// A suspicion has expired. The member is dead only if its refutation could have reached this node.
     pub(in crate::swim) fn suspicion_due(&mut self, now: Time, name: &NodeName) {
+        if self.is_checking_leave(name) {
+            return self.postpone(name, now + self.tuning.probe_timeout);
+        }
         if let Some(until) = self.suspicions.contact.lost_until {
             return if now < until { self.postpone(name, until) } else { self.declare_all_dead(now) };
         }

@@ -98,6 +98,11 @@ impl Swim {
         }
     }
 
+    /// Whether a report that this member has left is being checked.
+    pub(super) fn is_checking_leave(&self, name: &NodeName) -> bool {
+        self.suspicions.reports.get(name).is_some_and(|report| report.dead.node == report.dead.from)
+    }
+
     /// Pings the member again, or accepts the report.
     pub(crate) fn report_due(&mut self, now: Time, name: &NodeName) {
         let Some(mut report) = self.suspicions.reports.remove(name) else { return };
@@ -173,6 +178,8 @@ impl Swim {
             Some(State::Suspect | State::Dead) if self.is_name_at_other_address(record) => {
                 debug!(member = %String::from_utf8_lossy(&node), "suspicion of a second node of that name ignored");
             }
+            // A suspect is still a member, so this node lists it if it responds.
+            Some(State::Suspect) if self.has_to_answer(now, &alive_from(record)) => {}
             Some(State::Suspect | State::Dead) => self.suspect(now, &node, incarnation),
             None => self.counters.facts_invalid += 1,
         }

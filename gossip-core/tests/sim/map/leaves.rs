@@ -208,3 +208,91 @@ fn a_reader_with_the_only_copy_hands_it_to_a_member_that_is_still_loading() {
         world.run_until(SECOND, |world| map(world, new).len() == 10_000);
     });
 }
+
+/// Writes to the map, or broadcasts. A leave has the same rule for both.
+const PRODUCERS: [fn(&mut World, HostId); 2] = [
+    |world, node| fill(world, node, &format!("{node:?}"), 1),
+    |world, node| world.broadcast(node, b"news").unwrap(),
+];
+
+/// Each process exits as soon as its leave returns. Returns how many leaves have failed.
+fn stop_together(world: &mut World, nodes: &[HostId]) -> usize {
+    let mut leaves: Vec<_> =
+        nodes.iter().map(|&node| (node, leave_within(world, node, SECOND * 10))).collect();
+    let mut failed = 0;
+    while !leaves.is_empty() {
+        world.run_for(SECOND / 1000);
+        leaves.retain(|&(node, task)| {
+            let Some(outcome) = world.outcome(node, task) else { return true };
+            failed += usize::from(!matches!(outcome, Outcome::Left));
+            world.crash(node);
+            false
+        });
+    }
+    failed
+}
+
+#[test]
+fn a_pool_stops_quickly_despite_packet_loss_and_a_member_that_has_just_frozen() {
+    for produce in PRODUCERS {
+        for_each_seed(5, |world| {
+            let nodes = pool(world, 8, &config());
+            nodes.iter().for_each(|&node| produce(world, node));
+            world.run_for(SECOND * 6);
+            world.set_quality(Quality::lan().with_loss(0.02));
+            world.pause(nodes[0]);
+            let begun = world.now();
+
+            assert_eq!(stop_together(world, &nodes[1..]), 0);
+            assert!(world.now().since(begun) < SECOND * 3);
+        });
+    }
+}
+
+#[test]
+fn the_last_leave_fails_only_while_a_lost_member_may_return_without_the_data() {
+    for produce in PRODUCERS {
+        for (seconds, failures) in [(60, 1), (240, 0)] {
+            for_each_seed(2, |world| {
+                let [last, other, lost] = pool(world, 3, &config())[..] else { unreachable!() };
+                let _outage = world.isolate(lost);
+                produce(world, last);
+                world.run_for(SECOND * seconds);
+
+                assert_eq!(stop_together(world, &[other]), 0);
+                assert_eq!(stop_together(world, &[last]), failures, "after {seconds} s");
+            });
+        }
+    }
+}
+
+#[test]
+fn the_confirmation_of_a_member_that_leaves_too_does_not_count() {
+    for produce in PRODUCERS {
+        for_each_seed(5, |world| {
+            let [author, other, stays] = pool(world, 3, &config())[..] else { unreachable!() };
+            let _outage = world.isolate(stays);
+            produce(world, author);
+            world.run_for(SECOND);
+
+            assert_eq!(stop_together(world, &[author, other]), 1);
+        });
+    }
+}
+
+#[test]
+fn the_last_holder_of_the_map_cannot_leave_it_to_a_member_without_room() {
+    for last in 0..2 {
+        for_each_seed(2, |world| {
+            let nodes = pool(world, 2, &config());
+            fill(world, nodes[0], "key", 500);
+            world.run_for(SECOND * 5);
+            let small = world.spawn(1, &PoolConfig { map_size: 10_000, ..config() })[0];
+            world.join(small, nodes[0]);
+            world.run_for(SECOND * 60);
+
+            assert_eq!(stop_together(world, &[nodes[1 - last]]), 0);
+            assert_eq!(stop_together(world, &[nodes[last]]), 1);
+        });
+    }
+}

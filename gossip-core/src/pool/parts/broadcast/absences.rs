@@ -11,7 +11,6 @@ use super::{Broadcast, LOST_PAUSE, start_of, stored_for};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::Context;
-use crate::swim::diagnosis::evidence::Death;
 use crate::swim::node::{Member, State};
 
 /// As many as the lost members to which a pool reconnects, and as long by default.
@@ -23,23 +22,18 @@ impl Broadcast {
     pub(crate) fn on_absent(&mut self, context: &mut Context, member: &Member) {
         let members = &mut self.absences.members;
         let Some(record) = context.swim.roster().last_known(member.name().as_bytes()) else { return };
-        let has_crashed = record.death() == Some(Death::Crash);
-        let new = Absence { since: context.now(), start: record.last_start(), has_crashed, lost: None };
-        let absence = members.entry(member.name().clone()).or_insert(new);
-        absence.has_crashed = has_crashed;
-        let since = absence.since;
+        let new = Absence { since: context.now(), start: record.last_start(), lost: None };
+        let since = members.entry(member.name().clone()).or_insert(new).since;
         if member.state == State::Left {
             members.remove(member.name());
         } else if members.len() > ABSENT_MAX {
             members.pop_first();
         }
-        if has_crashed || member.state == State::Left {
-            self.witness.take_if(|(addr, _)| *addr == member.addr());
-        }
         if members.is_empty() && !context.swim.has_peers() {
             self.absences.contact = None;
         }
         if !member.state.is_live() {
+            self.heirs.on_member(&context.swim, context.now(), member);
             self.on_not_stayed(context, member.name(), since);
         }
     }
@@ -50,15 +44,12 @@ impl Broadcast {
             return;
         }
         self.on_contact(context);
-        let replaced = has_restarted.then_some(Absence {
-            since: context.now(),
-            start: 0,
-            has_crashed: false,
-            lost: None,
-        });
+        self.heirs.on_member(&context.swim, context.now(), member);
+        let replaced = has_restarted.then_some(Absence { since: context.now(), start: 0, lost: None });
         let absence = self.absences.members.remove(member.name()).or(replaced);
         if let Some(absence) = absence {
             self.on_return(context, member.name(), absence);
+            self.resume_delivery(context, member);
         }
         self.on_not_stayed(
             context,

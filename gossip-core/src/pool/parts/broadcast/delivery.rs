@@ -2,7 +2,7 @@
 //!
 //! It sends each member a digest that asks for a receipt. The receipt lists the messages that the member lacks, and they
 //! are sent again. A member without receipts requests what the digest lists, and confirms it with its own digests. A
-//! member that stays silent is left to the others, as soon as any member has the last message.
+//! member that stays silent is left to the others, as soon as one that stays has the last message.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -18,7 +18,7 @@ use super::outbox::RelayPacket;
 use super::progress::{Addressed, FinalDelivery};
 use super::receiving::{ENTRIES_MAX, SECTION_PART, room_for_entries};
 use crate::pool::context::Context;
-use crate::swim::node::Node;
+use crate::swim::node::{Member, Node};
 
 /// Members that are asked at a time. Each that is done makes room for one more.
 const AT_ONCE: usize = 128;
@@ -42,6 +42,7 @@ impl Broadcast {
         let rounds = time.map_or(u128::MAX, |time| time.as_millis() / 2 / self.patience().as_millis());
         let silent_max = u32::try_from(rounds).unwrap_or(u32::MAX).clamp(SILENT_ROUNDS[0], SILENT_ROUNDS[1]);
         self.delivery = Some(Box::new(FinalDelivery { silent_max, ..FinalDelivery::default() }));
+        self.heirs.on_leave(context.now());
         self.advance_delivery(context);
         self.advance_hand_over(context);
         self.schedule(context);
@@ -60,6 +61,18 @@ impl Broadcast {
     /// A member that datagrams don't seem to reach.
     pub(crate) fn poll_unreached(&mut self) -> Option<Arc<Node>> {
         self.delivery.as_mut()?.unreached.pop()
+    }
+
+    /// A member has returned. If this node is leaving, it may have been left out as dead.
+    pub(super) fn resume_delivery(&mut self, context: &mut Context, member: &Member) {
+        if self.heirs.is_unconfirmed()
+            && context.record_at(member.addr()).is_some_and(|record| record.relays())
+            && let Some(delivery) = &mut self.delivery
+        {
+            delivery.unasked.push(Arc::clone(&member.node));
+            delivery.due = delivery.due.max(context.now());
+            self.schedule(context);
+        }
     }
 
     /// Runs a round if one is due.
@@ -86,15 +99,15 @@ impl Broadcast {
     }
 
     fn run_round(&mut self, context: &mut Context, delivery: &mut FinalDelivery) {
-        let Some(last) = self.store.last_of(self.instance) else {
+        if self.store.last_of(self.instance).is_none() {
             *delivery = FinalDelivery { has_begun: true, ..FinalDelivery::default() };
             return;
-        };
+        }
         if !std::mem::replace(&mut delivery.has_begun, true) {
             let members = context.swim.roster().iter().filter(|record| record.relays());
             delivery.unasked = members.map(|record| Arc::clone(&record.node)).collect();
         }
-        let has_holder = self.held_up_to >= last;
+        let has_holder = !self.heirs.is_unconfirmed() && !self.is_at_risk(context);
         let silent_max = delivery.silent_max;
         delivery.asked.retain(|addr, member| {
             context.record_at(*addr).is_some() && !(has_holder && member.silent_rounds >= silent_max)
@@ -167,7 +180,7 @@ impl Broadcast {
         let instance = self.instance;
         let own = || entries.iter().filter(|entry| entry.instance == instance);
         if own().any(|entry| entry.ids().last() == Some(self.own_id(self.sequence))) {
-            (self.held_up_to, self.witness) = (self.sequence, Some((from, self.sequence)));
+            self.on_confirmed(context, from);
         }
         let Some(member) = self.delivery.as_ref().and_then(|delivery| delivery.asked.get(&from)) else {
             return;
@@ -222,7 +235,7 @@ impl Broadcast {
             if self.store.last_of(self.instance).is_some_and(|last| sequence < last) {
                 self.ask_for_receipt(context, member);
             } else {
-                (self.held_up_to, self.witness) = (self.sequence, Some((addr, self.sequence)));
+                self.on_confirmed(context, addr);
                 delivery.asked.remove(&addr);
                 self.ask_more(context, &mut delivery);
             }

@@ -40,7 +40,7 @@ use crate::pool::api::action::Notice;
 use crate::pool::api::config::{BroadcastMode, PoolConfig};
 use crate::pool::api::error::{CommandError, fits};
 use crate::pool::api::stats::Stats;
-use crate::pool::context::{Context, HashRange, Pace, Packer, Share, Timer};
+use crate::pool::context::{Context, HashRange, Heirs, Pace, Packer, Share, Timer};
 use crate::swim::broadcast::{BroadcastQueue, Room, Subject};
 use crate::swim::node::{Node, State};
 use crate::swim::scale::push_pull_period;
@@ -93,10 +93,7 @@ pub(crate) struct Broadcast {
     sequence: u64,
     /// When the latest message of this node was sent.
     last_sent: Time,
-    /// The highest sequence number of this node that another member is known to have.
-    held_up_to: u64,
-    /// The member that last showed that it knows this node's latest sequence number, and that number.
-    witness: Option<(SocketAddr, u64)>,
+    heirs: Heirs,
     /// Set while this node has left.
     delivery: Option<Box<FinalDelivery>>,
     hand_over: Option<TableHandOver>,
@@ -130,8 +127,10 @@ impl Broadcast {
             instance,
             sequence: 0,
             last_sent: now,
-            held_up_to: 0,
-            witness: None,
+            // A live member without comparisons can't confirm a number whose message is no longer stored.
+            heirs: Heirs::new(config.probe_interval, |member| {
+                member.compares_broadcasts() || member.relays() && !member.state.is_live()
+            }),
             delivery: None,
             hand_over: None,
         }
@@ -345,6 +344,7 @@ impl Broadcast {
 
     fn begin_message(&mut self, context: &mut Context, name: &[u8], payload: &[u8]) {
         self.sequence += 1;
+        self.heirs.on_produced();
         self.last_sent = context.now();
         let id = Id { instance: self.instance, sequence: self.sequence };
         self.table.insert_own(context.now(), id);

@@ -50,13 +50,13 @@ impl Repair {
     }
 }
 
-/// A hand-over that no staying member has confirmed yet.
+/// The attempts of a leaving node to pass its table on.
 #[derive(Debug)]
 pub(super) struct TableHandOver {
     /// When to try the next member.
     pub(super) due: Time,
-    /// The end of the attempts, if a member is known to have this node's own numbers.
-    pub(super) until: Time,
+    /// The end of the attempts, unless broadcasts are at risk. `None` once a member that stays has the table.
+    pub(super) offer_end: Option<Time>,
     /// Comparisons with a higher id have the last number.
     pub(super) begun: ExchangeId,
 }
@@ -79,7 +79,6 @@ pub(super) struct Absences {
 pub(super) struct Absence {
     pub(super) since: Time,
     pub(super) start: u64,
-    pub(super) has_crashed: bool,
     /// When this node first gave up a broadcast of that process while it was declared dead.
     pub(super) lost: Option<Time>,
 }

@@ -56,7 +56,7 @@ impl Broadcast {
         self.repair.tcp_acks = 0;
         self.on_contact(context);
         if checksum == self.table.checksum() {
-            self.witness = Some((from, self.sequence));
+            self.on_number_known(context, from);
         } else if context.now().since(self.table.changed()) >= SETTLING
             || context.now() >= self.repair.next_changing
         {
@@ -123,7 +123,7 @@ impl Broadcast {
     }
 
     /// A random live member that takes part in comparisons.
-    pub(super) fn any_comparing(&mut self, context: &Context) -> Option<Arc<Node>> {
+    fn any_comparing(&mut self, context: &Context) -> Option<Arc<Node>> {
         let members = || context.swim.roster().iter().filter(|record| record.compares_broadcasts());
         let others =
             || members().filter(|record| record.state.is_live() && record.node.name != *context.swim.name());

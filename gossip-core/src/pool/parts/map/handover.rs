@@ -1,18 +1,19 @@
 //! A leaving node may be the only one that has some entries, so it compares until a member has confirmed them.
 //!
-//! If members have all its writes, it only offers its copy, in case a member is still loading. It then waits for no
-//! member that doesn't respond.
+//! [`Heirs`] decides whether the leave depends on that. If not, the node only offers its copy, in case a member is
+//! still loading. It then waits for no member that doesn't respond.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::comparison::{Compared, Comparison};
+use super::comparison::{Compared, Comparison, ComparisonStage};
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
-use crate::pool::context::{Context, TaskKind, Timer};
+use crate::pool::context::{Context, Heirs, Standing, TaskKind, Timer};
 use crate::swim::node::{Node, State};
+use crate::swim::roster::Record;
 
 /// The pause before the members that haven't confirmed are tried again, and the wait for a first response.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -21,42 +22,52 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// `tcp_timeout` goes on to the other members, for up to this long. By then its heir has spread the entries.
 const SPREADING: Duration = Duration::from_secs(1);
 
-/// A member that was declared dead within this time may only be behind an outage.
-const OUTAGE: Duration = Duration::from_secs(180);
-const LOST_MAX: usize = 8;
-
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Handover {
+    pub(super) heirs: Heirs,
+    /// The last write of any entry, and of a shared one.
     written: Option<Time>,
-    /// The last write of a shared entry, unless a member is known to have had it.
-    unconfirmed: Option<Time>,
-    /// Members that were declared dead since a member last had all that this node has.
-    lost: BTreeMap<NodeName, Arc<Node>>,
+    shared_written: Time,
     /// The remaining fields only matter during a leave.
     pub(super) is_running: bool,
-    begun: Time,
     pub(super) due: Time,
     /// The members that this round hasn't tried yet.
     round: Vec<Arc<Node>>,
-    /// Members that have confirmed, or never will.
-    settled: BTreeSet<NodeName>,
+    /// Members that have had their offer.
+    offered: BTreeSet<NodeName>,
     is_confirmed: bool,
-    /// When the hand-over ends, unless it still needs the confirmation of a member that is responding.
+    /// When the hand-over ends, unless entries are at risk or a member is responding.
     end: Time,
 }
 
 impl Handover {
+    pub(super) fn new(probe_interval: Duration) -> Self {
+        Self {
+            heirs: Heirs::new(probe_interval, Record::has_map),
+            written: None,
+            shared_written: Time::ZERO,
+            is_running: false,
+            due: Time::ZERO,
+            round: Vec::new(),
+            offered: BTreeSet::new(),
+            is_confirmed: false,
+            end: Time::ZERO,
+        }
+    }
+
     pub(super) fn on_write(&mut self, now: Time, is_own: bool) {
         self.written = Some(now);
         if !is_own {
-            self.unconfirmed = Some(now);
+            self.shared_written = now;
+            self.heirs.on_produced();
         }
     }
 
     /// A member has all that this node had before `time`.
-    pub(super) fn on_confirmed(&mut self, time: Time) {
-        self.unconfirmed.take_if(|written| *written < time);
-        self.lost.clear();
+    pub(super) fn on_confirmed(&mut self, member: &NodeName, time: Time) {
+        if self.shared_written < time {
+            self.heirs.on_confirmed(member, time);
+        }
     }
 
     fn spreading(&self, context: &Context) -> Duration {
@@ -64,19 +75,11 @@ impl Handover {
         if is_recent { SPREADING } else { Duration::ZERO }
     }
 
-    pub(super) fn on_failure(&mut self, node: &Arc<Node>) {
-        if self.lost.len() == LOST_MAX {
-            self.lost.pop_first();
-        }
-        self.lost.insert(node.name.clone(), Arc::clone(node));
-    }
-
     pub(super) fn begin(&mut self, context: &Context, holds_anything: bool) {
-        let offer_end = after(context, context.config.probe_timeout.max(self.spreading(context)));
-        self.end = self.unconfirmed.map_or(offer_end, |_| Time::FAR);
+        self.end = after(context, context.config.probe_timeout.max(self.spreading(context)));
         (self.is_running, self.is_confirmed, self.due) = (holds_anything, false, Time::ZERO);
-        (self.round, self.settled) = Default::default();
-        self.begun = context.now();
+        (self.round, self.offered) = Default::default();
+        self.heirs.on_leave(context.now());
     }
 
     pub(super) fn end(&self, now: Time) -> Option<Time> {
@@ -85,7 +88,7 @@ impl Handover {
 
     /// Whether several members are tried at a time: one has confirmed, many may be leaving, or there is little time.
     pub(super) fn hurries(&self) -> bool {
-        !self.settled.is_empty() || self.unconfirmed.is_none()
+        !self.offered.is_empty() || !self.heirs.is_unconfirmed()
     }
 
     /// When the other members are tried too, because one hasn't responded. Silent ones must not delay the leave in turn.
@@ -97,7 +100,7 @@ impl Handover {
     /// The next member to try.
     pub(super) fn next(&mut self, context: &Context, rng: &mut Rng) -> Option<Arc<Node>> {
         if self.round.is_empty() && !self.is_confirmed {
-            self.round = self.heirs(context).cloned().collect();
+            self.round = self.candidates(context).cloned().collect();
             rng.shuffle(&mut self.round);
             // Lost members are tried last.
             self.round.sort_by_key(|heir| is_live(context, &heir.name));
@@ -107,37 +110,34 @@ impl Handover {
             self.due = context.now() + PAUSE;
         }
         let state = |heir: &Node| context.swim.roster().get(heir.name.as_bytes()).map(|record| record.state);
-        heir.filter(|heir| !self.settled.contains(&heir.name) && state(heir) != Some(State::Left))
+        heir.filter(|heir| state(heir) != Some(State::Left))
     }
 
-    /// The members that may still confirm.
-    fn heirs<'a>(&'a self, context: &'a Context) -> impl Iterator<Item = &'a Arc<Node>> {
-        let roster = context.swim.roster();
-        let live = roster.iter().filter(|record| record.state.is_live() && record.has_map());
-        let lost = self.lost.values().filter(move |node| {
-            let record = roster.last_known(node.name.as_bytes()).filter(|record| record.state == State::Dead);
-            record.is_some_and(|record| {
-                // If the others leave too, the whole cluster stops. But this one was a member when the leave began.
-                let is_awaited = !self.hurries() || record.since >= self.begun;
-                is_awaited && context.now().since(record.since) < OUTAGE
-            })
-        });
-        let all = live.map(|record| &record.node).chain(lost);
-        all.filter(|node| node.name != *context.swim.name() && !self.settled.contains(&node.name))
+    /// The members to try: each live heir once, or all heirs for as long as entries are at risk.
+    fn candidates<'a>(&'a self, context: &'a Context) -> impl Iterator<Item = &'a Arc<Node>> {
+        let (swim, now) = (&context.swim, context.now());
+        let is_at_risk = self.heirs.is_at_risk(swim, now);
+        let live =
+            self.heirs.live(swim).filter(move |heir| is_at_risk || !self.offered.contains(&heir.node.name));
+        live.chain(self.heirs.absent(swim, now).filter(move |_| is_at_risk)).map(|heir| &heir.node)
     }
 
-    pub(super) fn on_compared(&mut self, context: &Context, ended: &Comparison) {
+    /// A node that `is_full` itself doesn't have a better copy than a full member.
+    pub(super) fn on_compared(&mut self, context: &Context, ended: &Comparison, is_full: bool) {
+        let maps_differ = ended.stage != ComparisonStage::Sums || ended.responses > 1;
         match ended.result {
             _ if self.is_confirmed => {}
             Compared::Busy | Compared::Failed if ended.responses > 0 => {
                 self.end = self.end.max(context.now() + PAUSE + context.config.probe_timeout);
                 return;
             }
-            Compared::Busy | Compared::Failed | Compared::Full if self.unconfirmed.is_some() => return,
-            Compared::Busy | Compared::Failed | Compared::Full | Compared::Absent => {}
+            Compared::Absent => self.heirs.note(&ended.peer, Standing::Leaving),
+            Compared::Full if maps_differ && !is_full => self.heirs.note(&ended.peer, Standing::HasNoRoom),
+            Compared::Busy | Compared::Failed | Compared::Full if self.heirs.is_unconfirmed() => return,
+            Compared::Busy | Compared::Failed | Compared::Full => {}
             _ => (self.is_confirmed, self.end) = (true, after(context, self.spreading(context))),
         }
-        self.settled.insert(ended.peer.clone());
+        self.offered.insert(ended.peer.clone());
     }
 
     /// Whether there is nothing left to wait for.
@@ -151,8 +151,9 @@ impl Handover {
                 is_late
                     || self.round.is_empty() && !running.any(|comparison| is_live(context, &comparison.peer))
             }
+            _ if self.heirs.is_at_risk(&context.swim, context.now()) => false,
             (false, true) => running.all(|comparison| comparison.responses == 0),
-            (false, false) => self.heirs(context).next().is_none(),
+            (false, false) => self.candidates(context).next().is_none(),
         }
     }
 }

@@ -24,6 +24,7 @@ impl SharedMap {
         if name == context.swim.name() {
             return;
         }
+        self.handover.heirs.on_member(&context.swim, now, member);
         if member.state.is_live() {
             // It may bring the map of the other side of a partition.
             self.checksums.begin_gossip(now);
@@ -31,9 +32,6 @@ impl SharedMap {
             self.on_newcomer(context, member);
         } else if !has_crashed && record.is_none_or(Record::has_map) {
             self.table.note_absent_member();
-            if member.state == State::Dead {
-                self.handover.on_failure(&member.node);
-            }
         }
     }
 

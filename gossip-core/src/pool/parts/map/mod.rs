@@ -124,7 +124,7 @@ impl SharedMap {
             kept: KeptConnections::default(),
             comparisons: BTreeMap::new(),
             served: BTreeSet::new(),
-            handover: Handover::default(),
+            handover: Handover::new(context.config.probe_interval),
             overflow: None,
             newest: None,
             members_version: 0,

@@ -116,8 +116,10 @@ impl SharedMap {
     }
 
     fn on_checksum(&mut self, context: &mut Context, from: SocketAddr, checksum: u64) {
-        if checksum == self.table.checksum {
-            self.handover.on_confirmed(context.now());
+        if checksum == self.table.checksum
+            && let Some(member) = context.record_at(from)
+        {
+            self.handover.on_confirmed(&member.node.name, context.now());
         }
         // Only a comparison shows whether the sender has the whole map.
         let must_ask =

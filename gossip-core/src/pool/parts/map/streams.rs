@@ -246,7 +246,7 @@ impl SharedMap {
                     self.joining.loaded = MapLoaded::Yes;
                 }
                 self.checksums.adapt(ended.has_news);
-                self.handover.on_confirmed(ended.begun);
+                self.handover.on_confirmed(&ended.peer, ended.begun);
                 let outdated = context.swim.roster().get(ended.peer.as_bytes()).filter(|it| !it.has_map());
                 self.effects.extend(outdated.map(|record| MapEffect::PushPull(Arc::clone(&record.node))));
             }
@@ -260,7 +260,7 @@ impl SharedMap {
             overflow.pause(context.now());
         }
         if self.handover.is_running {
-            self.handover.on_compared(context, &ended);
+            self.handover.on_compared(context, &ended, self.overflow.is_some());
         }
         if let Some(load) = &mut self.load {
             load.on_compared(context, ended, &mut self.rng);
