@@ -2,11 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::time::Duration;
 
-use crate::table::Promise;
+use crate::table::{Kind, Promise};
 
-/// A broken promise, and the name of its cause if that is known.
-pub type Fault = (Promise, Option<&'static str>);
+/// A broken promise. One of timeliness that is never kept also counts as [`Kind::Eventually`].
+pub type Fault = (Promise, Kind);
+
+/// The part of the seeds that may break promises of timeliness.
+const LATE_ONE_IN: u64 = 500;
 
 /// The result of one seed.
 #[derive(Default)]
@@ -18,8 +22,10 @@ pub struct Findings {
     pub events: u64,
     /// How often each check could have failed.
     pub armed: BTreeMap<Promise, u64>,
-    /// The first violation of each kind.
+    /// The first violation of each promise.
     pub broken: BTreeMap<Fault, String>,
+    /// The longest time by which a promise has missed its limit.
+    pub worst_delay: Option<(Duration, Promise)>,
 }
 
 #[derive(Default)]
@@ -31,6 +37,8 @@ pub struct Summary {
     /// How often each check could have failed, and in how many seeds.
     armed: BTreeMap<Promise, (u64, u64)>,
     broken: BTreeMap<Fault, Vec<Violation>>,
+    /// With its seed.
+    worst_delay: Option<((Duration, Promise), u64)>,
 }
 
 struct Violation {
@@ -42,6 +50,7 @@ struct Violation {
 impl Summary {
     pub fn add(&mut self, findings: Findings) {
         self.seeds += 1;
+        self.worst_delay = self.worst_delay.max(findings.worst_delay.map(|delay| (delay, findings.seed)));
         self.events += findings.events;
         self.longest = self.longest.max((findings.events, findings.seed));
         for (promise, count) in findings.armed {
@@ -60,21 +69,25 @@ impl Summary {
         Promise::ALL.iter().copied().filter(|promise| !self.armed.contains_key(promise)).collect()
     }
 
-    /// The number of seeds that have failed for a known cause, or with `None` for an unknown one.
-    pub fn failed_by(&self, cause: Option<&str>) -> usize {
-        self.failed(|other| other == cause)
+    /// The seeds that have broken a promise of these kinds.
+    pub fn failed(&self, kinds: &[Kind]) -> BTreeSet<u64> {
+        let faults = self.broken.iter().filter(|((_, kind), _)| kinds.contains(kind));
+        faults.flat_map(|(_, all)| all).map(|violation| violation.seed).collect()
     }
 
-    fn failed(&self, is_meant: impl Fn(Option<&str>) -> bool) -> usize {
-        let faults = self.broken.iter().filter(|((_, cause), _)| is_meant(*cause));
-        faults.flat_map(|(_, all)| all).map(|violation| violation.seed).collect::<BTreeSet<_>>().len()
+    pub fn is_within_budget(&self) -> bool {
+        // Among a few hundred seeds, two late ones are still chance.
+        let late_max = (self.seeds / LATE_ONE_IN).max((self.seeds / 200).min(2));
+        self.failed(&[Kind::Safety, Kind::Eventually]).is_empty()
+            && self.failed(&[Kind::Timeliness]).len() as u64 <= late_max
     }
 
-    /// The broken promises without a known cause, with their shortest runs.
-    pub fn unknown_failures(&self) -> String {
+    /// The broken promises, with their shortest runs.
+    pub fn failures(&self) -> String {
         let mut text = String::new();
-        for ((promise, _), violations) in self.broken.iter().filter(|((_, cause), _)| cause.is_none()) {
-            text += &format!("BROKEN {promise:?} in {} seeds: {}\n", violations.len(), promise.text());
+        for ((promise, kind), violations) in &self.broken {
+            text +=
+                &format!("BROKEN {promise:?} ({kind:?}) in {} seeds: {}\n", violations.len(), promise.text());
             for violation in violations.iter().take(4) {
                 text += &format!("    seed {}, {}\n", violation.seed, violation.what);
             }
@@ -91,23 +104,40 @@ impl fmt::Display for Summary {
             let (times, seeds) = self.armed.get(promise).copied().unwrap_or_default();
             writeln!(f, "{:<30}armed {times:>9} times in {seeds:>6} seeds", format!("{promise:?}"))?;
         }
-        for ((promise, cause), violations) in &self.broken {
-            if let Some(cause) = cause {
-                let (count, seed) = (violations.len(), violations[0].seed);
-                writeln!(f, "known: {cause}: {promise:?} in {count} seeds, such as {seed}")?;
-            }
-        }
-        write!(f, "{}", self.unknown_failures())?;
+        write!(f, "{}", self.failures())?;
         writeln!(
             f,
             "replay with: GOSSIP_SEED=N cargo test -p gossip-core --test promises deployments -- --nocapture"
         )?;
-        let unknown = self.failed_by(None);
-        write!(
-            f,
-            "{} of {} seeds failed, {unknown} of them for an unknown cause",
-            self.failed(|_| true),
-            self.seeds
-        )
+        let failed = self.failed(&Kind::ALL);
+        writeln!(f, "{} of {} seeds failed: {failed:?}", failed.len(), self.seeds)?;
+        match self.worst_delay {
+            Some(((delay, promise), seed)) => {
+                write!(f, "worst delay: {delay:.1?} beyond the limit of {promise:?}, in seed {seed}")?
+            }
+            None => write!(f, "worst delay: none")?,
+        }
+        for kind in Kind::ALL {
+            let name = format!("{kind:?}").to_lowercase();
+            write!(f, "\n{name}: {} of {} seeds failed", self.failed(&[kind]).len(), self.seeds)?;
+        }
+        Ok(())
+    }
+}
+
+#[test]
+fn only_timeliness_has_a_budget() {
+    let passes = |kind: Kind, failed: u64, seeds: u64| {
+        let mut summary = Summary::default();
+        for seed in 0..seeds {
+            let broken = (seed < failed).then(|| ((Promise::WritesSpread, kind), String::new()));
+            summary.add(Findings { seed, broken: broken.into_iter().collect(), ..Findings::default() });
+        }
+        summary.is_within_budget()
+    };
+
+    assert_eq!(Kind::ALL.map(|kind| passes(kind, 1, 10_000)), [false, false, true]);
+    for (budget, seeds) in [(0, 1), (2, 400), (20, 10_000)] {
+        assert!(passes(Kind::Timeliness, budget, seeds) && !passes(Kind::Timeliness, budget + 1, seeds));
     }
 }

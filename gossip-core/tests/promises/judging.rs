@@ -5,10 +5,10 @@ use std::time::Duration;
 use gossip_core::Time;
 use gossip_core::sim::HostId;
 
-use crate::known;
+use crate::findings::Fault;
 use crate::process::Pid;
-use crate::run::Run;
-use crate::table::Promise;
+use crate::run::{Overdue, Run};
+use crate::table::{Kind, Promise};
 
 /// A promise that must be kept within some time.
 pub struct Deadline {
@@ -25,29 +25,75 @@ impl Run {
         *self.findings.armed.entry(promise).or_default() += 1;
     }
 
-    /// Records a violation. The first of the `concerned` processes is the one that can observe it.
-    pub fn breach(&mut self, promise: Promise, concerned: &[Pid], describe: impl FnOnce(&Self) -> String) {
-        let cause = known::cause_of(self, promise, concerned);
-        if !self.findings.broken.contains_key(&(promise, cause)) {
+    /// Records a violation.
+    pub fn breach(&mut self, promise: Promise, describe: impl FnOnce(&Self) -> String) {
+        self.record((promise, promise.kind()), describe);
+    }
+
+    fn record(&mut self, fault: Fault, describe: impl FnOnce(&Self) -> String) {
+        if !self.findings.broken.contains_key(&fault) {
             let what = describe(self);
-            self.log(format_args!("BROKEN {promise:?}: {what} (cause: {})", cause.unwrap_or("unknown")));
-            self.findings.broken.insert((promise, cause), format!("at {:?}: {what}", self.now()));
+            self.log(format_args!("BROKEN {fault:?}: {what}"));
+            self.findings.broken.insert(fault, format!("at {:?}: {what}", self.now()));
         }
     }
 
-    /// Records that a check could have failed now, and whether it has. It couldn't if a known cause would excuse it.
-    pub fn check(
+    /// Records that a check could have failed now, and whether it has.
+    pub fn check(&mut self, promise: Promise, is_kept: bool, describe: impl FnOnce(&Self) -> String) {
+        self.arm(promise);
+        if !is_kept {
+            self.breach(promise, describe);
+        }
+    }
+
+    /// Checks how long a call of `pid` took.
+    pub fn check_duration(&mut self, promise: Promise, pid: Pid, took: Duration, limit: Duration) {
+        self.check(promise, took <= limit, |run| {
+            format!("the call of {} took {took:?}, not {limit:?}", run.processes[pid])
+        });
+        if took > limit {
+            self.note_delay(promise, took - limit);
+        }
+    }
+
+    fn note_delay(&mut self, promise: Promise, delay: Duration) {
+        self.findings.worst_delay = self.findings.worst_delay.max(Some((delay, promise)));
+    }
+
+    /// Checks a promise whose time is up. Trouble may excuse a delay, but the promise must still be kept by the end of the
+    /// run. `is_kept` returns `None` if it no longer applies.
+    pub fn check_due(
         &mut self,
         promise: Promise,
-        concerned: &[Pid],
-        is_kept: bool,
-        describe: impl FnOnce(&Self) -> String,
+        is_excused: bool,
+        is_kept: impl Fn(&Self) -> Option<bool> + 'static,
+        describe: impl Fn(&Self) -> String + 'static,
     ) {
-        if known::cause_of(self, promise, concerned).is_none() {
-            self.arm(promise);
+        let Some(is_kept_now) = is_kept(self) else { return };
+        if !is_excused {
+            self.check(promise, is_kept_now, &describe);
         }
-        if !is_kept {
-            self.breach(promise, concerned, describe);
+        if !is_kept_now {
+            let (is_kept, describe) = (Box::new(is_kept), Box::new(describe));
+            self.overdue.push(Overdue { promise, due: self.now(), is_excused, is_kept, describe });
+        }
+    }
+
+    /// Runs once a second, so a delay is measured up to a second too long.
+    pub fn look_at_overdue(&mut self) {
+        for overdue in std::mem::take(&mut self.overdue) {
+            if (overdue.is_kept)(self) == Some(false) {
+                self.overdue.push(overdue);
+            } else if !overdue.is_excused {
+                self.note_delay(overdue.promise, self.now().since(overdue.due));
+            }
+        }
+    }
+
+    /// The network has been calm for long enough, so the overdue promises will never be kept.
+    pub fn give_up_overdue(&mut self) {
+        for Overdue { promise, due, describe, .. } in std::mem::take(&mut self.overdue) {
+            self.record((promise, Kind::Eventually), |run| format!("{}, ever since {due:?}", describe(run)));
         }
     }
 
@@ -56,7 +102,7 @@ impl Run {
         &mut self,
         deadline: Deadline,
         is_kept: impl Fn(&Self) -> Option<bool> + 'static,
-        describe: impl FnOnce(&Self) -> String + 'static,
+        describe: impl Fn(&Self) -> String + 'static,
     ) {
         self.expect_after(Duration::ZERO, deadline, is_kept, describe);
     }
@@ -66,17 +112,18 @@ impl Run {
         waited: Duration,
         deadline: Deadline,
         is_kept: impl Fn(&Self) -> Option<bool> + 'static,
-        describe: impl FnOnce(&Self) -> String + 'static,
+        describe: impl Fn(&Self) -> String + 'static,
     ) {
         self.after((deadline.begun + deadline.limit + waited).since(self.now()), move |run| {
             let Some(is_kept_now) = is_kept(run) else { return };
-            let Some(delay) = run.delay(&deadline.concerned, deadline.begun) else { return };
-            if !is_kept_now && delay > waited {
-                return run.expect_after(delay, deadline, is_kept, describe);
+            match run.delay(&deadline.concerned, deadline.begun) {
+                Some(delay) if !is_kept_now && delay > waited => {
+                    run.expect_after(delay, deadline, is_kept, describe)
+                }
+                delay => run.check_due(deadline.promise, delay.is_none(), is_kept, move |run| {
+                    format!("{} after {:?}", describe(run), deadline.limit + waited)
+                }),
             }
-            run.check(deadline.promise, &deadline.concerned, is_kept_now, |run| {
-                format!("{} after {:?}", describe(run), deadline.limit + waited)
-            });
         });
     }
 

@@ -4,11 +4,11 @@
 //!
 //! Each seed picks a `mix` of settings, `traffic`, `episodes` and `troubles`, and leaves the others out altogether, so
 //! that rare combinations become common. A `run` plays the mix: its `programs` make the calls, and the `checks` look at
-//! each promise at the moment when it applies. Failures whose cause is `known` are counted, but don't fail the test.
+//! each promise at the moment when it applies. Only promises of timeliness may fail, in one seed of 500.
 //! `scenarios` are scripted runs under the same checks.
 //!
 //! `GOSSIP_SIM_SEEDS` and `GOSSIP_SIM_FIRST` select the seeds. `GOSSIP_SEED` replays one, and prints all that happens.
-//! `GOSSIP_SIM_STOP_AFTER` ends the campaign once so many seeds have failed for an unknown cause.
+//! `GOSSIP_SIM_STOP_AFTER` ends the campaign once so many seeds have failed, and `GOSSIP_SIM_SKIP` lists seeds to omit.
 
 #![allow(unreachable_pub, reason = "a test program exports nothing")]
 
@@ -16,7 +16,6 @@ mod checks;
 mod episodes;
 mod findings;
 mod judging;
-mod known;
 mod manual;
 mod mix;
 mod network;
@@ -36,6 +35,7 @@ use std::{env, thread};
 use gossip_core::sim::seed::seeds;
 
 use crate::findings::Summary;
+use crate::table::Kind;
 
 /// Enough seeds for every check to be armed.
 const SEEDS: u64 = 400;
@@ -47,7 +47,7 @@ fn deployments_keep_the_promises() {
     let summary = campaign(seeds.clone());
     println!("{summary}");
 
-    assert_eq!(summary.failed_by(None), 0, "promises are broken");
+    assert!(summary.is_within_budget(), "promises are broken");
     if seeds.end - seeds.start >= SEEDS {
         assert_eq!(summary.never_armed(), [], "these checks could not have failed in any seed");
     }
@@ -57,13 +57,18 @@ fn deployments_keep_the_promises() {
 fn campaign(seeds: Range<u64>) -> Summary {
     let is_replay = seeds.end - seeds.start == 1;
     let enough = env::var("GOSSIP_SIM_STOP_AFTER").map_or(usize::MAX, |text| text.trim().parse().unwrap());
+    let skipped = env::var("GOSSIP_SIM_SKIP").unwrap_or_default();
+    let skipped: Vec<u64> = skipped.split_whitespace().map(|seed| seed.parse().unwrap()).collect();
     let next = AtomicU64::new(seeds.start);
     let summary = Mutex::new(Summary::default());
     let work = || {
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);
-            if seed >= seeds.end || summary.lock().unwrap().failed_by(None) >= enough {
+            if seed >= seeds.end || summary.lock().unwrap().failed(&Kind::ALL).len() >= enough {
                 return;
+            }
+            if skipped.contains(&seed) {
+                continue;
             }
             let findings = run::play(seed, is_replay, episodes::plan);
             summary.lock().unwrap().add(findings);

@@ -128,6 +128,13 @@ impl Network {
         })
     }
 
+    /// Whether two hosts could have no conversation from `since` until `now`, because of one cut or several.
+    pub fn is_broken_throughout(&self, hosts: &[HostId], since: Time, now: Time) -> bool {
+        // The periods are in the order of their beginnings.
+        let cuts = self.cuts().filter(|period| period.scope.separates(hosts));
+        cuts.fold(since, |end, period| if period.begin <= end { end.max(period.end) } else { end }) > now
+    }
+
     /// The total length of the cuts between two of the hosts that reach into the time since `since`.
     pub fn length_of_cuts(&self, hosts: &[HostId], since: Time, now: Time) -> Duration {
         let cuts = self.cuts().filter(|period| period.end >= since && period.scope.separates(hosts));

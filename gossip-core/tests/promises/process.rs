@@ -36,6 +36,8 @@ pub struct Process {
     pub lost: BTreeSet<HostId>,
     /// The processes that it has declared dead: when, and under which incarnation.
     pub declared_dead: BTreeMap<Pid, (Time, u32)>,
+    /// The incarnation under which it last declared each host dead.
+    pub last_incarnations: BTreeMap<HostId, u32>,
     /// When it last declared any member dead.
     pub last_death: Option<Time>,
     /// When it was last notified that others had declared it dead, and its incarnation afterwards.
@@ -97,6 +99,7 @@ impl Process {
             met: BTreeSet::new(),
             lost: BTreeSet::new(),
             declared_dead: BTreeMap::new(),
+            last_incarnations: BTreeMap::new(),
             last_death: None,
             learnt_of_death: None,
             deaths: BTreeSet::new(),

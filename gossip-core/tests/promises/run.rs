@@ -42,6 +42,7 @@ pub struct Run {
     agenda: BTreeMap<(Time, u64), Job>,
     jobs_planned: u64,
     calls: Vec<Call>,
+    pub overdue: Vec<Overdue>,
     pub findings: Findings,
     is_replay: bool,
 }
@@ -57,6 +58,17 @@ pub struct Host {
 
 type Job = Box<dyn FnOnce(&mut Run)>;
 type Continuation = Box<dyn FnOnce(&mut Run, Returned)>;
+type Query<T> = Box<dyn Fn(&Run) -> T>;
+
+/// A promise that wasn't kept at its deadline.
+pub struct Overdue {
+    pub promise: Promise,
+    pub due: Time,
+    /// Trouble in the network has excused the delay.
+    pub is_excused: bool,
+    pub is_kept: Query<Option<bool>>,
+    pub describe: Query<String>,
+}
 
 /// A call that hasn't returned yet.
 struct Call {
@@ -88,7 +100,7 @@ pub fn play(seed: u64, is_replay: bool, script: fn(&mut Run)) -> Findings {
         run.finish_agenda();
         checks::ending::wait_for_agreement(&mut run);
     });
-    run.check(Promise::SimulatorInvariants, &[], result.is_ok(), |_| result.unwrap_err().what);
+    run.check(Promise::SimulatorInvariants, result.is_ok(), |_| result.unwrap_err().what);
     run.findings.events = run.world.report().events;
     run.findings
 }
@@ -114,6 +126,7 @@ impl Run {
             agenda: BTreeMap::new(),
             jobs_planned: 0,
             calls: Vec::new(),
+            overdue: Vec::new(),
             findings: Findings { seed, ..Findings::default() },
             is_replay,
         }
@@ -187,6 +200,7 @@ impl Run {
             job(self);
         }
         checks::losses::look_at_missing(self);
+        self.look_at_overdue();
     }
 
     fn take_events(&mut self) {
@@ -220,7 +234,7 @@ impl Run {
             self.log(format_args!("{caller}: after {took:?}, a call returns {returned:?}"));
             let call = self.calls.remove(index);
             if took >= TIMEOUT {
-                self.check(Promise::CallsKeepTimeouts, &[call.caller], is_in_time, |_| {
+                self.check(Promise::CallsKeepTimeouts, is_in_time, |_| {
                     format!("{returned:?} after {took:?}")
                 });
             }

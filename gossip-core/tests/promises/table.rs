@@ -1,7 +1,21 @@
 //! The promises of the manual that the campaign checks.
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    /// It holds under every fault.
+    Safety,
+    /// It holds once the network is calm.
+    Eventually,
+    /// A time limit, or the absence of a needless alarm. A few seeds may break it.
+    Timeliness,
+}
+
+impl Kind {
+    pub const ALL: [Self; 3] = [Self::Safety, Self::Eventually, Self::Timeliness];
+}
+
 macro_rules! promises {
-    ($($name:ident: $page:literal, $text:literal, $when:literal;)+) => {
+    ($($name:ident: $kind:ident, $page:literal, $text:literal, $when:literal;)+) => {
         /// A promise that the campaign checks in every seed. Search `checks/` for its name.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Promise {
@@ -10,6 +24,12 @@ macro_rules! promises {
 
         impl Promise {
             pub const ALL: &[Self] = &[$(Self::$name,)+];
+
+            pub fn kind(self) -> Kind {
+                match self {
+                    $(Self::$name => Kind::$kind,)+
+                }
+            }
 
             pub fn text(self) -> &'static str {
                 match self {
@@ -20,68 +40,69 @@ macro_rules! promises {
     };
 }
 
-// name: page, promise, when it is checked
+// name: kind, page, promise, when it is checked
 promises! {
-    AllListANewMember: "joining.md", "after a few round trips, a new node and all members list each other", "after that time";
-    OneSeedIsEnough: "joining.md", "one seed that responds is enough", "when join returns";
-    AddedSeedsAreReported: "joining.md", "one event lists the result for each added seed", "after one attempt";
-    JoinListsEverySeed: "joining.md", "join lists each seed as reached or as failed", "when join returns";
-    SilentSeedDelaysLittle: "joining.md", "a silent seed delays a join by two seconds at most", "when join returns";
-    JoinBringsMembers: "joining.md", "the members that the seeds listed have been checked", "when join returns";
-    JoinBringsState: "joining.md", "the program has the seeds' state", "when join returns";
-    CallsKeepTimeouts: "joining.md", "join, leave and send_reliable end at their timeout", "when a call returns";
-    OnlyRespondersAreListed: "joining.md", "a node that doesn't respond is never listed", "at the event joined";
-    LeaveNotifiesAll: "joining.md", "the others list a node as left, even if many leave together", "when leave returns";
-    LeaveIsQuick: "joining.md", "leave takes milliseconds, or about a second if a member doesn't respond", "when leave returns";
-    LeaveDeliversBroadcasts: "joining.md", "leave first delivers what was broadcast", "when leave returns";
-    CallsFailAfterLeave: "joining.md", "after leave, broadcasts, updates and writes fail", "when leave returns";
-    RestartIsNoticed: "joining.md", "a restarted node is a member at once, and all get an event", "after a few round trips";
-    MoveIsNoticed: "joining.md", "a node at a new address is listed after a check of 2 s", "after that time";
-    NoFalseConflict: "joining.md", "a conflict means that two nodes have the same name", "at the event conflict";
-    ForgetEndsAttempts: "joining.md", "no member tries the address of a forgotten one", "10 s after forget";
-    KillIsKnownAtOnce: "joining.md", "all declare a killed process dead within 100 ms on a LAN", "after that time";
-    DeclaredDeadIsNotified: "joining.md", "a node that was declared dead gets an event when it returns", "2 s after the event joined";
-    OneFailureIsFound: "concepts.md", "in a pool of ten, all know of one failure within 10 s", "after that time";
-    FailuresAreNoticed: "concepts.md", "any number of failed members are found in 15, 20 or 40 s", "after that time";
-    PartsReunite: "joining.md", "the parts are one again about 30 s after the repair", "after that time";
-    LostMemberIsFound: "joining.md", "a member that was down for t seconds is back after about t + 1", "after that time";
-    MembersAgree: "joining.md", "seeds and lost members are tried until the parts are one", "at the end of the run";
-    IsolatedWhenAlone: "joining.md", "isolated comes when the last other member is gone", "at the events left and isolated";
-    HealedFollows: "joining.md", "healed comes within 10 s of a member's return", "after that time";
+    AllListANewMember: Timeliness, "joining.md", "after a few round trips, a new node and all members list each other", "after that time";
+    OneSeedIsEnough: Timeliness, "joining.md", "one seed that responds is enough", "when join returns";
+    AddedSeedsAreReported: Safety, "joining.md", "one event lists the result for each added seed", "after one attempt";
+    JoinListsEverySeed: Safety, "joining.md", "join lists each seed as reached or as failed", "when join returns";
+    SilentSeedDelaysLittle: Timeliness, "joining.md", "a silent seed delays a join by two seconds at most", "when join returns";
+    JoinBringsMembers: Safety, "joining.md", "the members that the seeds listed have been checked", "when join returns";
+    JoinBringsState: Safety, "joining.md", "the program has the seeds' state", "when join returns";
+    CallsKeepTimeouts: Safety, "joining.md", "join, leave and send_reliable end at their timeout", "when a call returns";
+    OnlyRespondersAreListed: Safety, "joining.md", "a node that doesn't respond is never listed", "at the event joined";
+    LeaveNotifiesAll: Safety, "joining.md", "the others list a node as left, even if many leave together", "when leave returns";
+    LeaveSucceeds: Safety, "joining.md", "leave succeeds if a member that stays responds, or if all leave", "when leave returns";
+    LeaveIsQuick: Timeliness, "joining.md", "leave takes milliseconds, or about a second if a member doesn't respond", "when leave returns";
+    LeaveDeliversBroadcasts: Safety, "joining.md", "leave first delivers what was broadcast", "when leave returns";
+    CallsFailAfterLeave: Safety, "joining.md", "after leave, broadcasts, updates and writes fail", "when leave returns";
+    RestartIsNoticed: Timeliness, "joining.md", "a restarted node is a member at once, and all get an event", "after a few round trips";
+    MoveIsNoticed: Timeliness, "joining.md", "a node at a new address is listed after a check of 2 s", "after that time";
+    NoFalseConflict: Safety, "joining.md", "a conflict means that two nodes have the same name", "at the event conflict";
+    ForgetEndsAttempts: Eventually, "joining.md", "no member tries the address of a forgotten one", "10 s after forget";
+    KillIsKnownAtOnce: Timeliness, "joining.md", "all declare a killed process dead within 100 ms on a LAN", "after that time";
+    DeclaredDeadIsNotified: Eventually, "joining.md", "a node that was declared dead gets an event when it returns", "2 s after the event joined";
+    OneFailureIsFound: Timeliness, "concepts.md", "in a pool of ten, all know of one failure within 10 s", "after that time";
+    FailuresAreNoticed: Timeliness, "concepts.md", "any number of failed members are found in 15, 20 or 40 s", "after that time";
+    PartsReunite: Timeliness, "joining.md", "the parts are one again about 30 s after the repair", "after that time";
+    LostMemberIsFound: Timeliness, "joining.md", "a member that was down for t seconds is back after about t + 1", "after that time";
+    MembersAgree: Eventually, "joining.md", "seeds and lost members are tried until the parts are one", "at the end of the run";
+    IsolatedWhenAlone: Eventually, "joining.md", "isolated comes when the last other member is gone", "at the events left and isolated";
+    HealedFollows: Eventually, "joining.md", "healed comes within 10 s of a member's return", "after that time";
 
-    AcknowledgedHasArrived: "messages.md", "an acknowledged message has been accepted", "when the call returns";
-    RefusedNeverArrives: "messages.md", "after not taken or no connection, nothing is delivered", "at return and delivery";
-    ReliableArrivesOnce: "messages.md", "a reliable message is delivered once, to one process", "at each delivery";
-    ReliableSucceeds: "messages.md", "a reliable message to a reachable node isn't lost", "when the call returns";
-    MessageFieldsAreTrue: "messages.md", "from, sender, origin, reliable and encrypted are right", "at each delivery";
-    BroadcastReachesAll: "messages.md", "every live member gets a broadcast, despite losses and crashes", "every second";
-    LossesAreReported: "messages.md", "a member that misses a broadcast for good gets an event", "every second";
-    NoNeedlessLossEvent: "messages.md", "a member that has missed nothing for good gets no event", "at that event";
-    BroadcastArrivesOnce: "messages.md", "every other member receives a broadcast once", "at each delivery";
-    NothingFromBeforeTheJoin: "messages.md", "a member gets no broadcasts from before its join", "at each delivery";
-    NewestNamedWins: "messages.md", "an older named broadcast never follows a newer one", "at each delivery";
-    WaitingBroadcastEnds: "messages.md", "a broadcast waits for room until its timeout, and fails unsent", "at the timeout";
-    RoomFollowsRefusal: "messages.md", "broadcast room says when to try again", "5 s after a refusal";
+    AcknowledgedHasArrived: Safety, "messages.md", "an acknowledged message has been accepted", "when the call returns";
+    RefusedNeverArrives: Safety, "messages.md", "after not taken or no connection, nothing is delivered", "at return and delivery";
+    ReliableArrivesOnce: Safety, "messages.md", "a reliable message is delivered once, to one process", "at each delivery";
+    ReliableSucceeds: Timeliness, "messages.md", "a reliable message to a reachable node isn't lost", "when the call returns";
+    MessageFieldsAreTrue: Safety, "messages.md", "from, sender, origin, reliable and encrypted are right", "at each delivery";
+    BroadcastReachesAll: Eventually, "messages.md", "every live member gets a broadcast, despite losses and crashes", "every second";
+    LossesAreReported: Eventually, "messages.md", "a member that misses a broadcast for good gets an event", "every second";
+    NoNeedlessLossEvent: Timeliness, "messages.md", "a member that has missed nothing for good gets no event", "at that event";
+    BroadcastArrivesOnce: Safety, "messages.md", "every other member receives a broadcast once", "at each delivery";
+    NothingFromBeforeTheJoin: Timeliness, "messages.md", "a member gets no broadcasts from before its join", "at each delivery";
+    NewestNamedWins: Safety, "messages.md", "an older named broadcast never follows a newer one", "at each delivery";
+    WaitingBroadcastEnds: Safety, "messages.md", "a broadcast waits for room until its timeout, and fails unsent", "at the timeout";
+    RoomFollowsRefusal: Eventually, "messages.md", "broadcast room says when to try again", "5 s after a refusal";
 
-    WriterSeesItsWrite: "map.md", "a program sees its own writes at once", "after each write";
-    WritesSpread: "map.md", "others see a write in milliseconds, or a second after a loss", "after that time";
-    WritesAreNotUndone: "map.md", "a write replaces what its writer had, and the later one wins", "at each event";
-    DeletedStaysDeleted: "map.md", "deleted entries stay deleted", "at each event";
-    EntriesExpire: "map.md", "a time to live doesn't depend on the clocks", "when it has passed";
-    JoinBringsTheMap: "map.md", "a node has what each responding seed had or was loading", "when join succeeds";
-    FirstEventHasTheMap: "map.md", "with seeds, the first event means the same", "at the first event";
-    CompleteNeedsEvidence: "map.md", "a node that has reached no seed has no complete map", "when its join has failed";
-    FirstEventComes: "map.md", "the first event comes within the time of one attempt", "after that time";
-    LeaveHandsOverTheMap: "map.md", "a successful leave has lost no write", "when leave returns";
-    OwnEntriesPrecedeTheLeave: "map.md", "own entries reach the members before the leave", "at the event left";
-    MapsMergeAfterPartition: "map.md", "the sides have the same map soon after they meet", "about a second after the event joined";
-    MapHasRoom: "map.md", "keys that come and go don't fill the map", "at each write";
-    MapsAgree: "map.md", "every member holds the same map", "at the end of the run";
-    EntriesSurvive: "map.md", "an entry survives while a member runs; own entries return", "at the end of the run";
-    OwnEntriesEndWithTheirProcess: "map.md", "own entries disappear when their member goes or restarts", "at the end of the run";
+    WriterSeesItsWrite: Safety, "map.md", "a program sees its own writes at once", "after each write";
+    WritesSpread: Timeliness, "map.md", "others see a write in milliseconds, or a second after a loss", "after that time";
+    WritesAreNotUndone: Safety, "map.md", "a write replaces what its writer had, and the later one wins", "at each event";
+    DeletedStaysDeleted: Safety, "map.md", "deleted entries stay deleted", "at each event";
+    EntriesExpire: Safety, "map.md", "a time to live doesn't depend on the clocks", "when it has passed";
+    JoinBringsTheMap: Safety, "map.md", "a node has what each responding seed had or was loading", "when join succeeds";
+    FirstEventHasTheMap: Safety, "map.md", "with seeds, the first event means the same", "at the first event";
+    CompleteNeedsEvidence: Safety, "map.md", "a node that has reached no seed has no complete map", "when its join has failed";
+    FirstEventComes: Timeliness, "map.md", "the first event comes within the time of one attempt", "after that time";
+    LeaveHandsOverTheMap: Safety, "map.md", "a successful leave has lost no write", "when leave returns";
+    OwnEntriesPrecedeTheLeave: Safety, "map.md", "own entries reach the members before the leave", "at the event left";
+    MapsMergeAfterPartition: Timeliness, "map.md", "the sides have the same map soon after they meet", "about a second after the event joined";
+    MapHasRoom: Safety, "map.md", "keys that come and go don't fill the map", "at each write";
+    MapsAgree: Eventually, "map.md", "every member holds the same map", "at the end of the run";
+    EntriesSurvive: Safety, "map.md", "an entry survives while a member runs; own entries return", "at the end of the run";
+    OwnEntriesEndWithTheirProcess: Safety, "map.md", "own entries disappear when their member goes or restarts", "at the end of the run";
 
-    HealthyMembersStay: "events.md", "left means that a member has failed or left", "at the event left";
-    DeclaredDeadIsTrue: "events.md", "declared dead means that a member had done so", "at that event";
-    RestartedIsTrue: "events.md", "restarted means that the member was restarted", "at that event";
-    SimulatorInvariants: "events.md", "events come in order, and add up to the member list and the map", "by the simulator, always";
+    HealthyMembersStay: Safety, "events.md", "left means that a member has failed or left", "at the event left";
+    DeclaredDeadIsTrue: Safety, "events.md", "declared dead means that a member had done so", "at that event";
+    RestartedIsTrue: Safety, "events.md", "restarted means that the member was restarted", "at that event";
+    SimulatorInvariants: Safety, "events.md", "events come in order, and add up to the member list and the map", "by the simulator, always";
 }

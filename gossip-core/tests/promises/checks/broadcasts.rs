@@ -35,8 +35,12 @@ pub struct Broadcast {
     pub bytes_before: usize,
     /// The processes that have it, including its author, and since when.
     pub holders: BTreeMap<Pid, Time>,
-    /// The processes that were notified of its loss, and when.
-    pub reported: BTreeMap<Pid, Time>,
+    /// The processes that were notified of its loss.
+    pub reported: BTreeSet<Pid>,
+    /// Those of them that its number could reach, so that they can pass it on, and since when.
+    pub informed: BTreeMap<Pid, Time>,
+    /// When its loss last justified an event of each process.
+    pub justified: BTreeMap<Pid, Time>,
     /// The members that were there when its author left successfully, and when that was.
     pub heirs: BTreeMap<Pid, Time>,
 }
@@ -75,7 +79,9 @@ fn record(run: &mut Run, author: Pid, name: &'static str, size: usize) {
         at: run.now(),
         bytes_before,
         holders: BTreeMap::from([(author, run.now())]),
-        reported: BTreeMap::new(),
+        reported: BTreeSet::new(),
+        informed: BTreeMap::new(),
+        justified: BTreeMap::new(),
         heirs: BTreeMap::new(),
     });
 }
@@ -100,7 +106,7 @@ pub fn on_waiting(run: &mut Run, author: Pid, id: BroadcastId, timeout: Duration
             }
         }
         let has_ended = result.as_ref().is_some_and(|result| result.is_ok() || holders.len() == 1);
-        run.check(Promise::WaitingBroadcastEnds, &[author], has_ended, |_| {
+        run.check(Promise::WaitingBroadcastEnds, has_ended, |_| {
             format!("b{number} has the result {result:?}")
         });
     });
@@ -112,7 +118,7 @@ pub fn on_refused(run: &mut Run, pid: Pid, error: &CommandError) {
     run.after(secs(5), move |run| {
         let process = &run.processes[pid];
         if process.can_act() && run.world.machine(process.host).broadcasts_waiting() == 0 {
-            run.check(Promise::RoomFollowsRefusal, &[pid], !run.broadcasts.refused.contains(&pid), |run| {
+            run.check(Promise::RoomFollowsRefusal, !run.broadcasts.refused.contains(&pid), |run| {
                 format!("{} has an empty queue, but got no event", run.processes[pid])
             });
         }
@@ -127,7 +133,7 @@ pub fn on_message(run: &mut Run, pid: Pid, number: usize, message: &UserMessage)
     let Broadcast { author, name, .. } = run.broadcasts.sent[number];
     let now = run.now();
     let is_new = run.broadcasts.sent[number].holders.insert(pid, now).is_none();
-    run.check(Promise::BroadcastArrivesOnce, &[pid, author], is_new, |run| {
+    run.check(Promise::BroadcastArrivesOnce, is_new, |run| {
         format!("{} gets b{number} again", run.processes[pid])
     });
     if run.broadcasts.missing.remove(&(number, pid)) {
@@ -140,10 +146,10 @@ pub fn on_message(run: &mut Run, pid: Pid, number: usize, message: &UserMessage)
             .origin
             .as_ref()
             .is_some_and(|origin| origin.node == run.processes[author].name && origin.name == name);
-    run.check(Promise::MessageFieldsAreTrue, &[pid, author], is_right, |_| format!("{message:?}"));
+    run.check(Promise::MessageFieldsAreTrue, is_right, |_| format!("{message:?}"));
 
     if is_from_before_the_join(run, pid, number) {
-        run.breach(Promise::NothingFromBeforeTheJoin, &[pid, author], |run| {
+        run.breach(Promise::NothingFromBeforeTheJoin, |run| {
             let age = run.processes[pid].member_since.since(run.broadcasts.sent[number].at);
             format!("{} gets b{number}, which was sent {age:?} before it joined", run.processes[pid])
         });
@@ -153,7 +159,7 @@ pub fn on_message(run: &mut Run, pid: Pid, number: usize, message: &UserMessage)
         let newest = run.broadcasts.newest.entry((pid, run.processes[author].host, name)).or_insert(number);
         let before = std::mem::replace(newest, number.max(*newest));
         if before != number {
-            run.check(Promise::NewestNamedWins, &[pid, author], before < number, |run| {
+            run.check(Promise::NewestNamedWins, before < number, |run| {
                 format!("{} gets b{number} after b{before}", run.processes[pid])
             });
         }

@@ -15,8 +15,8 @@ pub fn wait_for_agreement(run: &mut Run) {
     while member_difference(run, &groups).is_some() && run.now() < deadline {
         run.pass(secs(1));
     }
-    if let Some((concerned, what)) = member_difference(run, &groups) {
-        return run.check(Promise::MembersAgree, &concerned, false, |_| what);
+    if let Some(what) = member_difference(run, &groups) {
+        return run.check(Promise::MembersAgree, false, |_| what);
     }
     if groups.iter().any(|group| group.len() > 1) {
         run.arm(Promise::MembersAgree);
@@ -24,10 +24,11 @@ pub fn wait_for_agreement(run: &mut Run) {
     if run.mix.has_map {
         check_maps(run, &groups);
     }
-    let deadline = run.now() + run.limits.stored + run.limits.repair * 3;
-    while !run.broadcasts.missing.is_empty() && run.now() < deadline {
+    let deadline = deadline.max(run.now() + run.limits.stored + run.limits.repair * 3);
+    while !(run.broadcasts.missing.is_empty() && run.overdue.is_empty()) && run.now() < deadline {
         run.pass(secs(1));
     }
+    run.give_up_overdue();
 }
 
 /// The sets of processes that must find each other: through seeds, or because they have been members together.
@@ -52,7 +53,7 @@ fn groups(run: &Run) -> Vec<Vec<Pid>> {
     groups
 }
 
-fn member_difference(run: &Run, groups: &[Vec<Pid>]) -> Option<([Pid; 2], String)> {
+fn member_difference(run: &Run, groups: &[Vec<Pid>]) -> Option<String> {
     for group in groups {
         for &pid in group {
             let process = &run.processes[pid];
@@ -64,14 +65,14 @@ fn member_difference(run: &Run, groups: &[Vec<Pid>]) -> Option<([Pid; 2], String
                     belief.state.is_live() && belief.addr() == truth.addr() && belief.meta() == truth.meta()
                 });
                 if !is_right {
-                    return Some(([pid, subject], format!("{process} lists {other} as {belief:?}")));
+                    return Some(format!("{process} lists {other} as {belief:?}"));
                 }
             }
             for (host, listing) in &process.listed {
                 let running = run.running_at(listing.addr).map(|other| &run.processes[other]);
                 if !running.is_some_and(|other| other.is_staying() && other.started <= listing.since) {
                     let name = run.world.name(*host);
-                    return Some(([pid, run.named(&name)], format!("{process} lists {name}, which is gone")));
+                    return Some(format!("{process} lists {name}, which is gone"));
                 }
             }
         }
@@ -84,8 +85,8 @@ fn check_maps(run: &mut Run, groups: &[Vec<Pid>]) {
     while map_difference(run, groups).is_some() && run.now() < deadline {
         run.pass(secs(1));
     }
-    if let Some((concerned, what)) = map_difference(run, groups) {
-        run.check(Promise::MapsAgree, &concerned, false, |_| what);
+    if let Some(what) = map_difference(run, groups) {
+        run.check(Promise::MapsAgree, false, |_| what);
     } else if !run.writes.all.is_empty() && groups.iter().any(|group| group.len() > 1) {
         run.arm(Promise::MapsAgree);
     }
@@ -98,7 +99,7 @@ fn check_maps(run: &mut Run, groups: &[Vec<Pid>]) {
             let write = &run.writes.all[id];
             if let Some(owner) = write.slot.1.filter(|&owner| !run.processes[owner].is_staying()) {
                 let is_gone = run.read(pid, &write.slot) != Some(id);
-                run.check(Promise::OwnEntriesEndWithTheirProcess, &[pid, owner], is_gone, |run| {
+                run.check(Promise::OwnEntriesEndWithTheirProcess, is_gone, |run| {
                     format!("{} has w{id} of {}", run.processes[pid], run.processes[owner])
                 });
             }
@@ -111,14 +112,14 @@ fn check_maps(run: &mut Run, groups: &[Vec<Pid>]) {
     }
 }
 
-fn map_difference(run: &Run, groups: &[Vec<Pid>]) -> Option<([Pid; 2], String)> {
+fn map_difference(run: &Run, groups: &[Vec<Pid>]) -> Option<String> {
     for group in groups {
         let first = run.read_all(group[0]);
         for &other in &group[1..] {
             let second = run.read_all(other);
             if first != second {
                 let (one, two) = (&run.processes[group[0]], &run.processes[other]);
-                return Some(([group[0], other], format!("{one} has {first:?}, {two} has {second:?}")));
+                return Some(format!("{one} has {first:?}, {two} has {second:?}"));
             }
         }
     }

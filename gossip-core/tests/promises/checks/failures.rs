@@ -52,7 +52,8 @@ fn check_known_at_once(run: &mut Run, pid: Pid, members: Vec<Pid>, since: Time) 
     }
     // joining.md#crashes: or a packet is lost
     // The loss may have hit the only watch that is left.
-    let due = killed + millis(100) + run.network.delay_by_losses(&[run.processes[pid].host], killed);
+    let delay = run.network.delay_by_losses(&[run.processes[pid].host], killed);
+    let due = killed + millis(100) + delay.min(run.network.datagram_delay);
     if due > run.now() {
         return run.after(due.since(run.now()), move |run| check_known_at_once(run, pid, members, since));
     }
@@ -81,7 +82,11 @@ fn can_probe(run: &Run, survivor: Pid, pid: Pid) -> bool {
 }
 
 fn check_unlisted(run: &mut Run, promise: Promise, survivor: Pid, pid: Pid) {
-    run.check(promise, &[survivor, pid], !run.processes[survivor].lists(&run.processes[pid]), |run| {
+    let is_kept = move |run: &Run| {
+        let process = &run.processes[survivor];
+        (process.is_staying() && !is_replaced(run, pid)).then(|| !process.lists(&run.processes[pid]))
+    };
+    run.check_due(promise, false, is_kept, move |run| {
         let time = run.now().since(run.processes[pid].ended.unwrap());
         format!("{} still lists {} after {time:?}", run.processes[survivor], run.processes[pid])
     });
@@ -131,7 +136,7 @@ fn end_of_patience(run: &Run, survivor: Pid, pid: Pid) -> Option<Time> {
     // concepts.md#when-many-members-fail-at-once: to a node | 40 s
     let listed = run.processes.iter().filter(|other| process.lists(other));
     let last_response = listed.filter_map(|other| other.ended).fold(process.last_response, Time::max);
-    // limits.md#joining: If new members reach a node to which no host had responded, the time to find the failed members begins again
+    // Silence proves nothing while no host responds, so the time begins again when a new member arrives.
     let arrival = process.listed.values().map(|listing| listing.since).max().unwrap_or_default();
     Some((last_response + run.limits.detection(40)).max(arrival + run.limits.detection(20)))
 }
@@ -148,12 +153,14 @@ pub fn on_forget(run: &mut Run, caller: Pid, pid: Pid) {
         }
         for member in members {
             let process = &run.processes[member];
-            if process.has_stayed_since(called) && run.is_perfect(&[member, caller], called) {
+            // limits.md#leaving: a member ignores `forget` from a node that knows only an older incarnation
+            let incarnations = [process, &run.processes[caller]].map(|it| it.last_incarnations.get(&host));
+            let knows_more = matches!(incarnations, [Some(own), Some(callers)] if own > callers);
+            if !knows_more && process.has_stayed_since(called) && run.is_perfect(&[member, caller], called) {
                 let others = process.lost.iter().filter(|&&lost| lost != host).count() as u64;
                 let is_tried = run.world.machine(process.host).stats().members_lost > others;
                 run.check(
                     Promise::ForgetEndsAttempts,
-                    &[member, pid, caller],
                     !is_tried && !process.lists(&run.processes[pid]),
                     |run| format!("{} still looks for {}", run.processes[member], run.processes[pid]),
                 );

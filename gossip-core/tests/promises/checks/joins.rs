@@ -7,6 +7,7 @@ use gossip_core::Time;
 use crate::checks::loading;
 use crate::judging::Deadline;
 use crate::manual::secs;
+use crate::mix::Joining;
 use crate::process::Pid;
 use crate::run::{Returned, Run};
 use crate::table::Promise;
@@ -69,7 +70,7 @@ pub fn on_seeds_added(run: &mut Run, pid: Pid) {
                 [result] => result.reached.len() + result.failed.len() == addresses.len(),
                 _ => false,
             };
-            run.check(Promise::AddedSeedsAreReported, &[pid], is_complete, |run| {
+            run.check(Promise::AddedSeedsAreReported, is_complete, |run| {
                 format!("{} gets {:?}", run.processes[pid], run.world.seeds_tried(run.processes[pid].host))
             });
         }
@@ -89,7 +90,7 @@ pub fn on_return(run: &mut Run, join: Join, returned: &Returned) {
                 .addresses
                 .iter()
                 .all(|addr| reached.contains(addr) != failed.contains(addr) || *addr == own);
-            run.check(Promise::JoinListsEverySeed, &[joiner], is_complete, |_| {
+            run.check(Promise::JoinListsEverySeed, is_complete, |_| {
                 format!("{returned:?} for {:?}", join.addresses)
             });
             reached.as_slice()
@@ -115,7 +116,7 @@ pub fn on_return(run: &mut Run, join: Join, returned: &Returned) {
     let has_lost_source = loading::has_lost_source(run, joiner, &join.seeds, join.begun)
         || late_seeds.iter().any(|&seed| run.mix.has_map && !run.processes[seed].is_staying());
     if has_seed && !(reached.is_empty() && has_lost_source) {
-        run.check(Promise::OneSeedIsEnough, &[joiner], !reached_seeds.is_empty(), |run| {
+        run.check(Promise::OneSeedIsEnough, !reached_seeds.is_empty(), |run| {
             format!("the join of {} returns {returned:?}", run.processes[joiner])
         });
     }
@@ -133,7 +134,7 @@ fn check_states(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
         if run.processes[seed].is_running() {
             let states = &run.world.app(run.processes[join.joiner].host).states;
             let has_state = states.iter().any(|state| *state == seed.to_string());
-            run.check(Promise::JoinBringsState, &[join.joiner, seed], has_state, |run| {
+            run.check(Promise::JoinBringsState, has_state, |run| {
                 format!("{} lacks the state of {}", run.processes[join.joiner], run.processes[seed])
             });
         }
@@ -164,9 +165,7 @@ fn check_duration(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
     }
     let took = run.now().since(join.begun);
     if took >= secs(2) {
-        run.check(Promise::SilentSeedDelaysLittle, &concerned, took <= limit, |run| {
-            format!("the join of {} took {took:?}", run.processes[join.joiner])
-        });
+        run.check_duration(Promise::SilentSeedDelaysLittle, join.joiner, took, limit);
     }
 }
 
@@ -179,7 +178,7 @@ fn check_members(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
             && run.have_stayed(&concerned, join.begun)
             && run.is_perfect(&concerned, join.begun)
         {
-            run.check(Promise::JoinBringsMembers, &concerned, is_listed, |run| {
+            run.check(Promise::JoinBringsMembers, is_listed, |run| {
                 format!("{} has joined, but lacks {}", run.processes[join.joiner], run.processes[member])
             });
         }
@@ -233,7 +232,11 @@ fn expect_mutual_listing(run: &mut Run, join: &Join) {
                 let (joiner_process, other) = (&run.processes[joiner], &run.processes[member]);
                 let is_listed = other.knows_since(joiner_process).is_some()
                     && joiner_process.listed.contains_key(&other.host);
-                run.have_stayed(&[member, joiner, seed], begun).then_some(is_listed)
+                // Unlike the setting, a call of `join` doesn't try an unreachable seed again.
+                let is_given_up = run.mix.joining == Joining::Call
+                    && !joiner_process.met.contains(&seed)
+                    && run.is_cut(&[joiner, seed], begun);
+                (run.have_stayed(&[member, joiner, seed], begun) && !is_given_up).then_some(is_listed)
             },
             move |run| {
                 let is_known = run.processes[member].knows_since(&run.processes[joiner]).is_some();

@@ -76,6 +76,15 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
             limit += last_silence(run, leave).since(leave.begun).min(run.limits.about_a_second);
         }
     }
+    // limits.md#leaving: a node without members waits for the seeds that it is joining
+    if is_healthy
+        && leave.members.is_empty()
+        && run.seed_addresses().iter().any(|&addr| {
+            run.running_at(addr).is_none_or(|seed| !run.is_perfect(&[leave.leaver, seed], leave.begun))
+        })
+    {
+        limit += run.limits.about_a_second;
+    }
     // messages.md#what-is-promised: up to 64 KiB more in each following `gossip_interval`
     limit += run.limits.gossip_interval * (leave.queued * 1400).div_ceil(64 << 10) as u32;
     limit += run.network.delay_by_losses(&[process.host], leave.begun - run.limits.about_a_second);
@@ -83,13 +92,10 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
         return;
     }
     let took = run.now().since(leave.begun);
-    let is_quick = matches!(returned, Returned::Left) && took <= limit;
-    run.check(Promise::LeaveIsQuick, &[leave.leaver], is_quick, |run| {
-        format!(
-            "the leave of {} returns {returned:?} after {took:?}, not {limit:?}",
-            run.processes[leave.leaver]
-        )
+    run.check(Promise::LeaveSucceeds, matches!(returned, Returned::Left), |run| {
+        format!("the leave of {} returns {returned:?} after {took:?}", run.processes[leave.leaver])
     });
+    run.check_duration(Promise::LeaveIsQuick, leave.leaver, took, limit);
 }
 
 /// The last time at which a member stopped responding to the leaver.
@@ -112,7 +118,7 @@ fn check_notified(run: &mut Run, leave: &Leave) {
         let is_reachable = run.network.is_brief(&hosts, leave.begun - run.limits.recovery, millis(500));
         if run.processes[member].has_stayed_since(leave.begun) && is_reachable {
             let state = run.world.state(run.processes[member].host, run.processes[leave.leaver].host);
-            run.check(Promise::LeaveNotifiesAll, &pair, state == Some(State::Left), |run| {
+            run.check(Promise::LeaveNotifiesAll, state == Some(State::Left), |run| {
                 format!(
                     "{} has left, but {} lists it as {state:?}",
                     run.processes[leave.leaver], run.processes[member]
@@ -133,7 +139,7 @@ fn check_calls_fail(run: &mut Run, leaver: Pid) {
     }
     let all_fail = results.iter().all(|result| *result == Err(CommandError::HasLeft));
     let is_gone = run.world.state(host, host) == Some(State::Left);
-    run.check(Promise::CallsFailAfterLeave, &[leaver], all_fail && is_gone, |_| format!("{results:?}"));
+    run.check(Promise::CallsFailAfterLeave, all_fail && is_gone, |_| format!("{results:?}"));
 }
 
 /// `pid` is notified that `leaver` has left.

@@ -64,11 +64,15 @@ fn check_evidence(run: &mut Run, pid: Pid) {
     let is_first_join = process.member_since == process.started;
     let is_alone = process.first_met.is_none() && is_first_join;
     // A seed that has left still responds with its map.
-    let has_left =
-        |other: &Process| other.left.is_some() && other.ended.is_none_or(|ended| ended > process.started);
-    if run.mix.has_map && has_other_seed && is_alone && !run.processes.iter().any(has_left) {
+    let states = &run.world.app(process.host).states;
+    let has_responded = |(seed, other): (Pid, &Process)| {
+        other.left.is_some()
+            && other.ended.is_none_or(|ended| ended > process.started)
+            && states.iter().any(|state| *state == seed.to_string())
+    };
+    if run.mix.has_map && has_other_seed && is_alone && !run.processes.iter().enumerate().any(has_responded) {
         let is_complete = run.world.machine(process.host).map().unwrap().is_complete();
-        run.check(Promise::CompleteNeedsEvidence, &[pid], !is_complete, |run| {
+        run.check(Promise::CompleteNeedsEvidence, !is_complete, |run| {
             format!("{} has reached no seed, but its map is complete", run.processes[pid])
         });
     }
@@ -92,11 +96,14 @@ pub fn expect_first_event(run: &mut Run, pid: Pid) {
     }
     let started = run.now();
     run.after(run.limits.attempt, move |run| {
-        if run.processes[pid].has_stayed_since(started) && !run.processes[pid].was_paused_since(started) {
-            run.check(Promise::FirstEventComes, &[pid], run.writes.copies[&pid].has_first_event, |run| {
-                format!("{} has had no event", run.processes[pid])
-            });
-        }
+        run.check_due(
+            Promise::FirstEventComes,
+            run.processes[pid].was_paused_since(started),
+            move |run| {
+                run.processes[pid].has_stayed_since(started).then(|| run.writes.copies[&pid].has_first_event)
+            },
+            move |run| format!("{} has had no event", run.processes[pid]),
+        );
     });
 }
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use gossip_core::Time;
+use gossip_core::sim::HostId;
 
 use crate::checks::broadcasts::Broadcast;
 use crate::checks::leaves::Leave;
@@ -23,7 +24,7 @@ fn is_stored(run: &Run, broadcast: &Broadcast, time: Time) -> bool {
 
 /// The processes that have a broadcast or know of it, and since when.
 fn knowers(broadcast: &Broadcast) -> impl Iterator<Item = (&Pid, &Time)> {
-    broadcast.holders.iter().chain(&broadcast.reported).chain(&broadcast.heirs)
+    broadcast.holders.iter().chain(&broadcast.informed).chain(&broadcast.heirs)
 }
 
 /// The event *broadcasts lost*.
@@ -33,18 +34,26 @@ pub fn on_event(run: &mut Run, pid: Pid) {
     for (number, _) in run.broadcasts.missing.clone().into_iter().filter(|&(_, owed)| owed == pid) {
         let broadcast = &run.broadcasts.sent[number];
         // A program that reloads its data while it is still cut off doesn't get what the broadcast has changed.
-        let is_apart = |one: Pid, other: Pid| {
-            one != other && run.network.is_cut_throughout(&run.hosts_of(&[one, other]), broadcast.at, now)
-        };
-        // A member that reaches both sides passes the number on.
-        let is_out_of_reach = knowers(broadcast).all(|(&knower, _)| {
-            let mut members = run.processes[pid].met.iter();
-            is_apart(pid, knower) && members.all(|&member| is_apart(pid, member) || is_apart(member, knower))
+        let is_reported =
+            is_in_reach(run, broadcast, pid, |hosts| run.network.is_cut_throughout(hosts, broadcast.at, now));
+        // Behind a cut in one direction, the event may be about another broadcast.
+        let is_informed = is_in_reach(run, broadcast, pid, |hosts| {
+            run.network.is_broken_throughout(hosts, broadcast.at, now)
         });
-        if !is_out_of_reach {
-            run.broadcasts.sent[number].reported.insert(pid, now);
-        }
+        let broadcast = &mut run.broadcasts.sent[number];
+        broadcast.reported.extend(is_reported.then_some(pid));
+        broadcast.informed.extend(is_informed.then_some((pid, now)));
     }
+}
+
+/// Whether the number of a broadcast had a way to `pid`.
+fn is_in_reach(run: &Run, broadcast: &Broadcast, pid: Pid, is_cut: impl Fn(&[HostId]) -> bool) -> bool {
+    let is_linked = |one: Pid, other: Pid| one == other || !is_cut(&run.hosts_of(&[one, other]));
+    // A member that reaches both sides passes the number on.
+    knowers(broadcast).any(|(&knower, _)| {
+        let mut members = run.processes[pid].met.iter();
+        is_linked(pid, knower) || members.any(|&member| is_linked(pid, member) && is_linked(member, knower))
+    })
 }
 
 fn check_need(run: &mut Run, pid: Pid) {
@@ -66,8 +75,21 @@ fn check_need(run: &mut Run, pid: Pid) {
         run.now().since(isolated) + run.limits.detection(40) >= run.limits.stored
             && process.met.iter().any(is_replaced)
     });
-    let is_needed = cannot_know || run.broadcasts.sent.iter().any(is_lost);
-    run.check(Promise::NoNeedlessLossEvent, &[pid], is_needed, |run| {
+    // limits.md#messages: the event can repeat when the sender returns
+    // Otherwise each lost broadcast justifies one event, and only until news of it must have arrived.
+    let calm = run.last_change.max(run.network.end_of_troubles()).max(process.last_listing);
+    let is_news = |broadcast: &Broadcast| {
+        let returned = process.listed.get(&run.processes[broadcast.author].host).map(|listing| listing.since);
+        run.now() <= calm.max(broadcast.at) + run.limits.stored + run.limits.repair * 3
+            && broadcast.justified.get(&pid).is_none_or(|&used| returned >= Some(used))
+    };
+    let cause = run.broadcasts.sent.iter().position(|broadcast| is_lost(broadcast) && is_news(broadcast));
+    if let Some(number) = cause.filter(|_| !cannot_know) {
+        let now = run.now();
+        run.broadcasts.sent[number].justified.insert(pid, now);
+    }
+    let is_needed = cannot_know || cause.is_some();
+    run.check(Promise::NoNeedlessLossEvent, is_needed, |run| {
         format!("{} is notified of lost broadcasts, but has lost none", run.processes[pid])
     });
 }
@@ -91,8 +113,8 @@ pub fn on_left(run: &mut Run, leave: &Leave) {
             let broadcast = &run.broadcasts.sent[number];
             let is_missing = run.broadcasts.missing.contains(&(number, member));
             let was_missing = is_missing || broadcast.holders.get(&member) >= Some(&leave.begun);
-            if was_missing && is_stored(run, broadcast, now) && !broadcast.reported.contains_key(&member) {
-                run.check(Promise::LeaveDeliversBroadcasts, &[member, leave.leaver], !is_missing, |run| {
+            if was_missing && is_stored(run, broadcast, now) && !broadcast.reported.contains(&member) {
+                run.check(Promise::LeaveDeliversBroadcasts, !is_missing, |run| {
                     format!(
                         "{} has left, but {} lacks b{number}",
                         run.processes[leave.leaver], run.processes[member]
@@ -142,7 +164,7 @@ fn is_settled(run: &mut Run, number: usize, pid: Pid) -> bool {
     let holder = holder.filter(|&(since, holder)| {
         !is_outdated && is_stored(run, broadcast, since + delay(run, [pid, holder], since))
     });
-    if holder.is_none() && broadcast.reported.contains_key(&pid) {
+    if holder.is_none() && broadcast.reported.contains(&pid) {
         run.arm(Promise::LossesAreReported);
         return true;
     }
@@ -158,7 +180,7 @@ fn is_settled(run: &mut Run, number: usize, pid: Pid) -> bool {
         return false;
     }
     let promise = if holder.is_some() { Promise::BroadcastReachesAll } else { Promise::LossesAreReported };
-    run.check(promise, &[pid, author, other], false, |run| {
+    run.check(promise, false, |run| {
         format!(
             "{} lacks b{number}, although it has reached {} since {since:?}",
             run.processes[pid], run.processes[other]

@@ -1,6 +1,7 @@
 //! What programs can rely on in the shared map.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use gossip_core::{MapEntry, Put};
 
@@ -13,7 +14,7 @@ use crate::run::Run;
 use crate::table::Promise;
 
 /// More writes of one process than this in a second count as bulk writes.
-pub const BULK: usize = 16;
+const BULK: usize = 16;
 
 /// Writes an entry, or deletes a shared one.
 pub fn write(run: &mut Run, pid: Pid, key: String, put: Option<Put>) {
@@ -43,16 +44,14 @@ fn change(run: &mut Run, pid: Pid, slot: Slot, put: Option<Put>) {
     };
     // No run has more live entries than fill a tenth of its map.
     if result.is_err() {
-        return run.breach(Promise::MapHasRoom, &[pid], |_| format!("w{id} ({put:?}) fails: {result:?}"));
+        return run.breach(Promise::MapHasRoom, |_| format!("w{id} ({put:?}) fails: {result:?}"));
     }
     if run.mix.churn.is_some() {
         run.arm(Promise::MapHasRoom);
     }
     run.processes[pid].has_published = true;
     let shown = run.read(pid, &slot);
-    run.check(Promise::WriterSeesItsWrite, &[pid], shown == put.map(|_| id), |_| {
-        format!("w{id} reads as {shown:?}")
-    });
+    run.check(Promise::WriterSeesItsWrite, shown == put.map(|_| id), |_| format!("w{id} reads as {shown:?}"));
 
     let at = run.now();
     let expires = put.and_then(|put| put.ttl).map(|ttl| at + ttl);
@@ -101,10 +100,6 @@ fn expect_spreading(run: &mut Run, id: WriteId) {
             if is_relayed {
                 way.extend(&run.processes[writer].met);
             }
-            // concepts.md#when-to-use-something-else: Every member must be able to reach every other member
-            if run.is_cut(&way, at) {
-                continue;
-            }
             // A datagram to a member that has just left or moved is lost.
             let has_changed = is_relayed && run.last_change + run.limits.address_check > at;
             let is_steady = !has_changed && run.have_stayed(&way, at) && run.is_perfect(&way, at);
@@ -112,6 +107,10 @@ fn expect_spreading(run: &mut Run, id: WriteId) {
             let mut limit = run.limits.round_trips;
             if is_bulk || !is_steady {
                 limit += run.limits.about_a_second;
+            }
+            // limits.md#the-map: a write is late if the members that pass it on can't be reached
+            if run.is_cut(&way, at) {
+                limit += run.limits.repair;
             }
             run.expect(
                 Deadline {
@@ -138,13 +137,11 @@ fn check_expired(run: &mut Run, pid: Pid, id: WriteId) {
     if is_shown && run.now() < latest && run.may_be_late(id) {
         return run.after(latest.since(run.now()), move |run| check_expired(run, pid, id));
     }
-    run.check(Promise::EntriesExpire, &[pid], !is_shown, |run| {
-        format!("{} still has w{id}", run.processes[pid])
-    });
+    run.check(Promise::EntriesExpire, !is_shown, |run| format!("{} still has w{id}", run.processes[pid]));
 }
 
 pub fn check_has(run: &mut Run, promise: Promise, pid: Pid, id: WriteId) {
-    run.check(promise, &[pid, run.writes.all[id].writer], run.has(pid, id), |run| {
+    run.check(promise, run.has(pid, id), |run| {
         let shown = run.read(pid, &run.writes.all[id].slot);
         format!("{} lacks w{id}, and reads {shown:?}", run.processes[pid])
     });
@@ -160,9 +157,7 @@ pub fn on_written(run: &mut Run, pid: Pid, entry: &MapEntry) {
     // A tombstone expires with the entry that it has replaced.
     let has_expired = run.writes.all[id].expires.is_some_and(|expires| expires <= now);
     if was_deleted && !(has_expired && run.may_be_late(id)) {
-        run.breach(Promise::DeletedStaysDeleted, &[pid], |run| {
-            format!("w{id} returns to {}", run.processes[pid])
-        });
+        run.breach(Promise::DeletedStaysDeleted, |run| format!("w{id} returns to {}", run.processes[pid]));
     }
     if has_expired {
         run.after(run.limits.round_trips, move |run| check_expired(run, pid, id));
@@ -179,7 +174,7 @@ pub fn on_written(run: &mut Run, pid: Pid, entry: &MapEntry) {
             is_current && seen.contains(other) && run.must_win(*other, id)
         });
         let undone = undone.copied();
-        run.check(Promise::WritesAreNotUndone, &[pid, write.writer], undone.is_none(), |run| {
+        run.check(Promise::WritesAreNotUndone, undone.is_none(), |run| {
             format!("at {}, w{id} replaces w{}", run.processes[pid], undone.unwrap())
         });
     }
@@ -197,7 +192,7 @@ pub fn on_removed(run: &mut Run, pid: Pid, entry: &MapEntry) {
             || other_write.expires.is_some_and(|expires| expires <= run.now() + millis(5));
         is_gone && !run.must_win(id, other)
     });
-    run.check(Promise::WritesAreNotUndone, &[pid, write.writer], has_cause, |run| {
+    run.check(Promise::WritesAreNotUndone, has_cause, |run| {
         format!("w{id} disappears at {}", run.processes[pid])
     });
     run.writes.copies.entry(pid).or_default().deleted.insert(id);
@@ -227,7 +222,7 @@ pub fn on_left(run: &mut Run, leave: &Leave) {
         let write = &run.writes.all[id];
         if write.slot.1.is_none() && write.at <= leave.begun && write.writer == leave.leaver {
             let is_kept = others.iter().any(|&other| run.has(other, id));
-            run.check(Promise::LeaveHandsOverTheMap, &[leave.leaver], is_kept, |run| {
+            run.check(Promise::LeaveHandsOverTheMap, is_kept, |run| {
                 format!("{} has left, and no other process has w{id}", run.processes[leave.leaver])
             });
         }
@@ -254,7 +249,7 @@ pub fn on_notice_of_leave(run: &mut Run, pid: Pid, leaver: Pid) {
         }
     }
     for (id, was_seen) in results {
-        run.check(Promise::OwnEntriesPrecedeTheLeave, &[pid, leaver], was_seen, |run| {
+        run.check(Promise::OwnEntriesPrecedeTheLeave, was_seen, |run| {
             format!(
                 "{} is notified that {} has left, but never had w{id}",
                 run.processes[pid], run.processes[leaver]
@@ -280,15 +275,18 @@ pub fn on_reunion(run: &mut Run, pid: Pid, other: Pid) {
         // A comparison that the cut has stalled has to end first.
         let stalled = run.network.end_of_cuts(&hosts).map_or(found, |end| end + run.limits.recovery);
         let delay = stalled.since(found) + run.network.delay_by_losses(&hosts, found);
-        if run.is_cut(&pair, found) {
-            return;
-        }
+        let delay = if run.is_cut(&pair, found) { Duration::ZERO } else { delay };
         run.after(delay, move |run| {
             let is_calm = !run.is_cut(&pair, found) && !run.network.lacks_datagrams(&hosts, found);
-            if is_calm && run.processes[pid].is_with(&run.processes[other], found + millis(500)) {
-                for id in writes {
-                    check_has(run, Promise::MapsMergeAfterPartition, pid, id);
-                }
+            for id in writes {
+                let is_kept = move |run: &Run| {
+                    run.processes[pid]
+                        .is_with(&run.processes[other], found + millis(500))
+                        .then(|| run.has(pid, id))
+                };
+                run.check_due(Promise::MapsMergeAfterPartition, !is_calm, is_kept, move |run| {
+                    format!("{} lacks w{id}", run.processes[pid])
+                });
             }
         });
     });

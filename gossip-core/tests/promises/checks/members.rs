@@ -68,7 +68,7 @@ fn check_that_it_responded(run: &mut Run, pid: Pid, member: &Member) {
             && process.ended.is_none_or(|ended| ended >= earliest)
     });
     if !has_run {
-        run.breach(Promise::OnlyRespondersAreListed, &[pid, subject], |run| {
+        run.breach(Promise::OnlyRespondersAreListed, |run| {
             format!(
                 "{} lists {} at {}, which ended long ago",
                 run.processes[pid],
@@ -106,7 +106,7 @@ fn expect_declared_dead(run: &mut Run, pid: Pid, subject: Pid, (declared, incarn
             let has_learnt = process
                 .learnt_of_death
                 .is_some_and(|(learnt, refuted)| learnt >= declared - secs(2) || refuted > incarnation);
-            run.check(Promise::DeclaredDeadIsNotified, &pair, has_learnt, |run| {
+            run.check(Promise::DeclaredDeadIsNotified, has_learnt, |run| {
                 format!(
                     "{} had declared {} dead, which got no event",
                     run.processes[pid], run.processes[subject]
@@ -129,7 +129,7 @@ pub fn on_declared_dead(run: &mut Run, pid: Pid) {
     if !is_true {
         run.processes[pid].deaths_notified -= 1;
     }
-    run.check(Promise::DeclaredDeadIsTrue, &[pid], is_true || is_mistaken, |run| {
+    run.check(Promise::DeclaredDeadIsTrue, is_true || is_mistaken, |run| {
         format!("no member has declared {} dead since its last event", run.processes[pid])
     });
 }
@@ -142,7 +142,7 @@ fn expect_healed(run: &mut Run, pid: Pid, subject: Pid) {
         let has_member = process.knows_since(&run.processes[subject]).is_some_and(|known| known <= since);
         if process.has_stayed_since(since) && !process.was_paused_since(since) && has_member {
             let is_healed = process.last_healed.is_some_and(|healed| healed >= since);
-            run.check(Promise::HealedFollows, &[pid, subject], is_healed, |run| {
+            run.check(Promise::HealedFollows, is_healed, |run| {
                 format!(
                     "{} has had {} back for 10 s, but no event",
                     run.processes[pid], run.processes[subject]
@@ -169,10 +169,15 @@ pub fn on_left(run: &mut Run, pid: Pid, member: &Member) {
     let since = now - run.limits.aftermath;
     let had_a_way = !run.network.lacks_datagrams(&hosts, since)
         || run.network.delay_by_losses(&hosts, since).is_zero() && !run.network.is_cut(&hosts, since);
-    if is_about_this_process && run.processes[pid].is_staying() && could_refute && had_a_way {
+    if is_about_this_process
+        && run.processes[pid].is_staying()
+        && could_refute
+        && had_a_way
+        && !is_unrefutable(run, pid, subject, member)
+    {
         // News about an earlier process of the name may still be on its way just after a restart.
         let is_healthy = other.has_stayed_since(now - run.limits.address_check);
-        run.check(Promise::HealthyMembersStay, &[pid, subject], !is_healthy, |run| {
+        run.check(Promise::HealthyMembersStay, !is_healthy, |run| {
             format!("{} lists {} as {}", run.processes[pid], run.processes[subject], member.state)
         });
     }
@@ -182,6 +187,7 @@ pub fn on_left(run: &mut Run, pid: Pid, member: &Member) {
     if is_about_this_process
         && member.state == State::Dead
         && run.processes[subject].has_stayed_since(now - secs(2))
+        && !knows_only_predecessor(run, pid, subject)
     {
         run.processes[pid].declared_dead.insert(subject, (now, member.incarnation));
     }
@@ -198,6 +204,7 @@ pub fn on_left(run: &mut Run, pid: Pid, member: &Member) {
     let is_one_of_several = run.processes[pid].last_death == Some(now);
     if member.state == State::Dead {
         run.processes[pid].lost.insert(host);
+        run.processes[pid].last_incarnations.insert(host, member.incarnation);
         run.processes[pid].last_death = Some(now);
     }
     if member.state == State::Dead && run.processes[pid].listed.is_empty() {
@@ -209,6 +216,30 @@ pub fn on_left(run: &mut Run, pid: Pid, member: &Member) {
     }
 }
 
+/// Whether another member has reported `subject` as gone, and the check of that report couldn't reach it.
+fn is_unrefutable(run: &Run, pid: Pid, subject: Pid, member: &Member) -> bool {
+    let (hosts, now) = (run.hosts_of(&[pid, subject]), run.now());
+    // The four pings of the check are spread over `probe_timeout`. The first may be on its way when a cut begins.
+    let pause = run.limits.address_check / 16;
+    if member.state == State::Left {
+        // limits.md#leaving: without UDP, a restarted node can be listed as left
+        run.network.lacks_datagrams(&hosts, now - pause)
+            && run.predecessor(subject).is_some_and(|old| run.processes[old].left.is_some())
+    } else {
+        // limits.md#failure-detection: a short outage at the moment of a report
+        run.processes[subject].deaths.contains(&member.incarnation)
+            && run.network.is_broken_throughout(&hosts, now - pause * 3, now - pause)
+    }
+}
+
+/// Events name a member, not a process. After two restarts, one may be about the process before `subject`.
+fn knows_only_predecessor(run: &Run, pid: Pid, subject: Pid) -> bool {
+    let name = run.processes[subject].name.as_bytes();
+    let [known, actual] =
+        [pid, subject].map(|it| run.world.machine(run.processes[it].host).start_number(name));
+    known.is_some() && known != actual
+}
+
 fn expect_isolated(run: &mut Run, pid: Pid) {
     let since = run.now();
     run.after(secs(1), move |run| {
@@ -216,7 +247,7 @@ fn expect_isolated(run: &mut Run, pid: Pid) {
         // A member that moves is dead at its former address, and is listed at the new one in the same moment.
         let is_alone = process.listed.is_empty() && process.last_listing < since;
         if process.has_stayed_since(since) && !process.was_paused_since(since) && is_alone {
-            run.check(Promise::IsolatedWhenAlone, &[pid], process.is_isolated, |run| {
+            run.check(Promise::IsolatedWhenAlone, process.is_isolated, |run| {
                 format!("{} has lost its last member, but got no event", run.processes[pid])
             });
         }
@@ -229,7 +260,7 @@ pub fn on_restarted(run: &mut Run, pid: Pid, member: &Member) {
     *count += 1;
     // limits.md#joining: The event *restarted* can occur twice
     let is_true = *count <= 2 && run.predecessor(subject).is_some();
-    run.check(Promise::RestartedIsTrue, &[pid, subject], is_true, |run| {
+    run.check(Promise::RestartedIsTrue, is_true, |run| {
         format!("{} is notified that {} was restarted", run.processes[pid], run.processes[subject])
     });
     list(run, pid, subject, member);
@@ -237,7 +268,7 @@ pub fn on_restarted(run: &mut Run, pid: Pid, member: &Member) {
 
 /// No run has two processes of one name at the same time.
 pub fn on_conflict(run: &mut Run, pid: Pid, existing: &Member) {
-    run.breach(Promise::NoFalseConflict, &[pid, run.named(existing.name())], |run| {
+    run.breach(Promise::NoFalseConflict, |run| {
         format!("{} is notified of a conflict over {}", run.processes[pid], existing.name())
     });
 }
@@ -245,7 +276,7 @@ pub fn on_conflict(run: &mut Run, pid: Pid, existing: &Member) {
 pub fn on_isolated(run: &mut Run, pid: Pid) {
     run.processes[pid].is_isolated = true;
     run.processes[pid].last_isolated = Some(run.now());
-    run.check(Promise::IsolatedWhenAlone, &[pid], run.processes[pid].listed.is_empty(), |run| {
+    run.check(Promise::IsolatedWhenAlone, run.processes[pid].listed.is_empty(), |run| {
         format!("{} is isolated, but lists other members", run.processes[pid])
     });
 }

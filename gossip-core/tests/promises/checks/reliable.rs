@@ -8,10 +8,10 @@ use crate::run::{Returned, Run, TIMEOUT};
 use crate::table::Promise;
 
 pub struct Reliable {
-    pub sender: Pid,
+    sender: Pid,
     receiver: Pid,
-    pub sent: Time,
-    pub delivered_to: Option<Pid>,
+    sent: Time,
+    delivered_to: Option<Pid>,
     /// The call has returned an error which says that the message won't be delivered.
     is_refused: bool,
 }
@@ -26,11 +26,11 @@ pub fn begin(run: &mut Run, sender: Pid, receiver: Pid) -> usize {
 
 pub fn on_message(run: &mut Run, pid: Pid, number: usize, message: &UserMessage) {
     let earlier = run.reliable[number].delivered_to.replace(pid);
-    run.check(Promise::ReliableArrivesOnce, &[pid], earlier.is_none(), |run| {
+    run.check(Promise::ReliableArrivesOnce, earlier.is_none(), |run| {
         format!("r{number} reached {} and {}", run.processes[earlier.unwrap()], run.processes[pid])
     });
     if run.reliable[number].is_refused {
-        run.breach(Promise::RefusedNeverArrives, &[pid], |_| {
+        run.breach(Promise::RefusedNeverArrives, |_| {
             format!("r{number} arrives after its call has said that it won't")
         });
     }
@@ -40,7 +40,7 @@ pub fn on_message(run: &mut Run, pid: Pid, number: usize, message: &UserMessage)
         && message.origin.is_none()
         && message.from.ip() == sender.addr.ip()
         && message.sender.as_ref().is_none_or(|name| *name == sender.name);
-    run.check(Promise::MessageFieldsAreTrue, &[pid], is_right, |_| format!("{message:?}"));
+    run.check(Promise::MessageFieldsAreTrue, is_right, |_| format!("{message:?}"));
 }
 
 pub fn on_return(run: &mut Run, number: usize, returned: &Returned) {
@@ -48,7 +48,7 @@ pub fn on_return(run: &mut Run, number: usize, returned: &Returned) {
     let pair = [sender, receiver];
     match returned {
         Returned::Acknowledged => {
-            run.check(Promise::AcknowledgedHasArrived, &pair, delivered_to.is_some(), |_| {
+            run.check(Promise::AcknowledgedHasArrived, delivered_to.is_some(), |_| {
                 format!("r{number} hasn't")
             });
         }
@@ -56,7 +56,7 @@ pub fn on_return(run: &mut Run, number: usize, returned: &Returned) {
             ExchangeError::NotTaken(_) | ExchangeError::Connect(_) | ExchangeError::ConnectTimeout,
         ) => {
             run.reliable[number].is_refused = true;
-            run.check(Promise::RefusedNeverArrives, &pair, delivered_to.is_none(), |_| {
+            run.check(Promise::RefusedNeverArrives, delivered_to.is_none(), |_| {
                 format!("r{number} has arrived, but the call returns {returned:?}")
             });
         }
@@ -73,7 +73,7 @@ pub fn on_return(run: &mut Run, number: usize, returned: &Returned) {
             && earlier.sent + TIMEOUT + secs(10) > sent
     });
     if process.is_running() && !may_have_connection && !run.is_cut(&pair, sent) {
-        run.check(Promise::ReliableSucceeds, &pair, matches!(returned, Returned::Acknowledged), |_| {
+        run.check(Promise::ReliableSucceeds, matches!(returned, Returned::Acknowledged), |_| {
             format!("r{number} returns {returned:?}")
         });
     }

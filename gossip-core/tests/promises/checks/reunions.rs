@@ -39,11 +39,22 @@ fn expect_listing(run: &mut Run, deadline: Deadline) {
     let Deadline { promise, concerned, begun, limit } = deadline;
     let delay = run.network.delay_by_losses(&run.hosts_of(&concerned), begun);
     run.after(delay, move |run| {
-        let (process, other) = (&run.processes[concerned[0]], &run.processes[concerned[1]]);
-        if run.have_stayed(&concerned, begun) && !run.is_cut(&concerned, begun + secs(1)) {
-            let what = format!("{process} doesn't list {other} after {:?}", limit + delay);
-            run.check(promise, &concerned, process.lists(other), |_| what);
-        }
+        let (pid, other) = (concerned[0], concerned[1]);
+        run.check_due(
+            promise,
+            run.is_cut(&concerned, begun + secs(1)),
+            move |run| {
+                run.have_stayed(&concerned, begun).then(|| run.processes[pid].lists(&run.processes[other]))
+            },
+            move |run| {
+                format!(
+                    "{} doesn't list {} after {:?}",
+                    run.processes[pid],
+                    run.processes[other],
+                    limit + delay
+                )
+            },
+        );
     });
 }
 

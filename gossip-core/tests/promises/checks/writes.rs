@@ -100,6 +100,18 @@ impl Run {
             || older
                 .expires
                 .is_some_and(|expires| expires + self.limits.round_trips < newer.at && !self.may_be_late(old))
+                && !self.may_outrank(older, newer)
+    }
+
+    /// Whether an expired entry has left a tombstone that the writer of `newer` didn't know, with a later stamp. It leaves
+    /// one if it has replaced another entry, and otherwise only for a second.
+    fn may_outrank(&self, older: &Write, newer: &Write) -> bool {
+        // limits.md#the-map: an earlier write from a fast clock can win, even after it has expired
+        let is_close =
+            older.expires.zip(newer.expires).is_some_and(|(old, new)| new.since(old) < millis(1100));
+        (self.writes.by_slot[&newer.slot].len() > 2 || is_close)
+            && older.clock > newer.clock
+            && older.holders.get(&newer.writer).is_none_or(|&received| received > newer.at)
     }
 
     /// Whether a process shows a write, or the effect of another one that may have won over it.

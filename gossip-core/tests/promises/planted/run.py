@@ -1,12 +1,14 @@
-"""Tests the simulated campaigns: plants one bug at a time in a copy of the sources, and expects seeds to fail.
+"""Tests the simulated campaigns: plants bugs in a copy of the sources, and expects seeds to fail for each.
 
 Each patch in this folder replaces one line. The line is found by its text, so a patch survives other changes to its file.
+The copy is built once, with both versions of each line, and `GOSSIP_PLANTED` switches one bug on.
 The campaign in `tests/links` must find the bugs whose names begin with `links-`, and that in `tests/promises` the others.
 """
 
 from __future__ import annotations
 
 import argparse
+import functools
 import json
 import os
 import re
@@ -24,9 +26,14 @@ COPIED = [
     "gossip-core/tests/links",
     "gossip-core/README.md",
     "gossip-os",
+    "tests/support",
 ]
-PAGE = ROOT / "bench/reliability.md"
-MARK = "<!-- written by make planted PUBLISH=1 -->"
+SWITCH = """
+fn is_planted(name: &str) -> bool {
+    static BUG: std::sync::OnceLock<String> = std::sync::OnceLock::new();
+    BUG.get_or_init(|| std::env::var("GOSSIP_PLANTED").unwrap_or_default()) == name
+}
+"""
 
 # Fewer could be luck, which any change to the random numbers would remove.
 CATCHES = 3
@@ -51,13 +58,30 @@ class Bug:
         """The test program that must find it."""
         return "links" if self.name.startswith("links-") else "promises"
 
-    def planted(self) -> str:
-        """The text of its file with the bug."""
-        lines = (ROOT / self.path).read_text().split("\n")
+    def switched(self) -> str:
+        """Code that behaves like the new line if the bug is on, and otherwise like the old one."""
+        is_on = f'crate::is_planted("{self.name}")'
+
+        def both(pattern: str) -> tuple[re.Match[str], re.Match[str]] | None:
+            old, new = (re.fullmatch(pattern, line.strip()) for line in (self.old, self.new))
+            return (old, new) if old and new else None
+
+        if arms := both(r"(.+?)(?: if (.+))? (=> .+[,}])"):
+            old, new = arms
+            guard = f"if !{is_on} && ({old[2]})" if old[2] else ""
+            return f"{new[1]} if {is_on} && ({new[2] or 'true'}) {new[3]} {old[1]} {guard} {old[3]}"
+        if values := both(r"((?:\} else )?if )(.+)( \{)") or both(r"(let .+? = )(.+)(;)"):
+            old, new = values
+            return f"{old[1]}(if {is_on} {{ {new[2]} }} else {{ {old[2]} }}){old[3]}"
+        return f"if {is_on} {{ {self.new} }} else {{ {self.old} }}"
+
+    def plant(self, text: str) -> str:
+        """Adds the bug to the text of its file."""
+        lines = text.split("\n")
         places = [index for index, line in enumerate(lines) if line.strip() == self.old.strip()]
         if len(places) != 1:
             sys.exit(f"{self.name}.patch: {self.path} has its line {len(places)} times, not once; update the patch")
-        lines[places[0]] = self.new
+        lines[places[0]] = self.switched()
         return "\n".join(lines)
 
 
@@ -66,6 +90,8 @@ class Result:
     seeds: int
     caught: int
     promises: list[str]
+    has_passed: bool
+    failed_seeds: str
 
 
 def write(path: str, content: bytes) -> None:
@@ -76,12 +102,16 @@ def write(path: str, content: bytes) -> None:
         target.write_bytes(content)
 
 
-def copy_sources() -> None:
+def copy_sources(bugs: list[Bug]) -> None:
     """Copies the core without its runtime and its other tests, which the campaign doesn't need."""
+    changed = {"gossip-core/src/lib.rs": (ROOT / "gossip-core/src/lib.rs").read_text() + SWITCH}
+    for bug in bugs:
+        changed[bug.path] = bug.plant(changed.get(bug.path) or (ROOT / bug.path).read_text())
     for name in COPIED:
         for source in [ROOT / name, *(ROOT / name).rglob("*")]:
             if source.is_file():
-                write(str(source.relative_to(ROOT)), source.read_bytes())
+                path = str(source.relative_to(ROOT))
+                write(path, changed[path].encode() if path in changed else source.read_bytes())
         for old in (COPY / name).rglob("*.rs"):
             if not (ROOT / old.relative_to(COPY)).exists():
                 old.unlink()
@@ -92,11 +122,17 @@ def copy_sources() -> None:
     write("Cargo.lock", (ROOT / "Cargo.lock").read_bytes())
 
 
+@functools.cache
 def build(name: str) -> str:
     """Returns the path of the campaign's program."""
     cargo = os.environ.get("CARGO", "cargo")
     command = [cargo, "test", "--quiet", "--no-run", "--test", name, "--no-default-features", "--features", "sim"]
-    settings = {"CARGO_TARGET_DIR": str(COPY / "target"), "CARGO_PROFILE_DEV_DEBUG": "false", "CARGO_INCREMENTAL": "1"}
+    settings = {
+        "CARGO_TARGET_DIR": str(COPY / "target"),
+        "CARGO_PROFILE_DEV_DEBUG": "false",
+        "CARGO_PROFILE_DEV_OPT_LEVEL": "1",
+        "CARGO_INCREMENTAL": "1",
+    }
     done = subprocess.run(
         [*command, "--message-format", "json-render-diagnostics"],
         cwd=COPY,
@@ -111,22 +147,23 @@ def build(name: str) -> str:
     return str(next(program for program in programs if program))
 
 
-def campaign(program: str, first: int, seeds: int) -> Result:
-    settings = {"GOSSIP_SIM_FIRST": first, "GOSSIP_SIM_SEEDS": seeds, "GOSSIP_SIM_STOP_AFTER": CATCHES}
+def campaign(program: str, bug: str, first: int, seeds: int, skipped: str = "") -> Result:
+    settings = {
+        "GOSSIP_PLANTED": bug,
+        "GOSSIP_SIM_FIRST": first,
+        "GOSSIP_SIM_SEEDS": seeds,
+        "GOSSIP_SIM_SKIP": skipped,
+        "GOSSIP_SIM_STOP_AFTER": CATCHES,
+    }
     environment = os.environ | {name: str(value) for name, value in settings.items()}
     environment.pop("GOSSIP_SEED", None)
     command = [build(program), "deployments", "--nocapture"]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
-    counts = re.search(r"(\d+) of (\d+) seeds failed(?:, (\d+) of them for an unknown cause)?", done.stdout)
+    counts = re.search(r"(\d+) of (\d+) seeds failed(?:: \{(.*)\})?", done.stdout)
     if counts is None:
         sys.exit(f"the campaign has ended without a result:\n{done.stdout}{done.stderr}")
-    caught = int(counts[3] or counts[1])
-    return Result(int(counts[2]), caught, re.findall(r"^BROKEN (\w+)", done.stdout, re.MULTILINE))
-
-
-def publish(table: list[str]) -> None:
-    before, rest = PAGE.read_text().split(MARK)
-    PAGE.write_text(before + MARK + "\n\n" + "\n".join(table) + "\n\n" + rest[rest.index("<!-- end -->") :])
+    promises = list(dict.fromkeys(re.findall(r"^BROKEN (\w+)", done.stdout, re.MULTILINE)))
+    return Result(int(counts[2]), int(counts[1]), promises, done.returncode == 0, (counts[3] or "").replace(",", ""))
 
 
 def main() -> None:
@@ -134,35 +171,29 @@ def main() -> None:
     parser.add_argument("names", nargs="*", help="parts of the names of patches; by default all")
     parser.add_argument("--first", type=int, default=0, help="the first seed")
     parser.add_argument("--seeds", type=int, default=400, help="the most seeds for each bug; by default those of CI")
-    parser.add_argument("--publish", action="store_true", help=f"write the table into {PAGE.name}")
     arguments = parser.parse_args()
     bugs = [Bug.read(patch) for patch in sorted(HERE.glob("*.patch"))]
     bugs = [bug for bug in bugs if not arguments.names or any(name in bug.name for name in arguments.names)]
     if not bugs:
         parser.error("no patch has such a name")
-    if arguments.publish and arguments.names:
-        parser.error("only the table of all bugs can be published")
-    texts = [bug.planted() for bug in bugs]
 
-    copy_sources()
+    copy_sources(bugs)
+    # A seed that is late without any bug catches nothing.
+    late = {}
     for program in sorted({bug.program for bug in bugs}):
-        if campaign(program, arguments.first, arguments.seeds).caught:
+        result = campaign(program, "", arguments.first, arguments.seeds)
+        late[program] = result.failed_seeds
+        if not result.has_passed:
             sys.exit(f"these seeds of {program} fail without any planted bug, so their failures would prove nothing")
-    table = [f"| bug | seeds until {CATCHES} have failed | broken promises |", "| --- | ---: | --- |"]
-    print("\n".join(table), flush=True)
+    print(f"| bug | seeds until {CATCHES} have failed | broken promises |\n| --- | ---: | --- |", flush=True)
     survivors = []
-    for bug, text in zip(bugs, texts, strict=True):
-        copy_sources()
-        write(bug.path, text.encode())
-        result = campaign(bug.program, arguments.first, arguments.seeds)
+    for bug in bugs:
+        result = campaign(bug.program, bug.name, arguments.first, arguments.seeds, late[bug.program])
         seeds = str(result.seeds)
         if result.caught < CATCHES:
             survivors.append(bug.name)
             seeds = f"only {result.caught} of {result.seeds}"
-        table.append(f"| {bug.title} | {seeds} | {', '.join(result.promises)} |")
-        print(table[-1], flush=True)
-    if arguments.publish:
-        publish(table)
+        print(f"| {bug.title} | {seeds} | {', '.join(result.promises)} |", flush=True)
     if survivors:
         sys.exit(f"not caught by {CATCHES} seeds: {', '.join(survivors)}")
 

@@ -20,6 +20,11 @@ scenarios![
     the_only_seed_fails_during_a_join,
     a_named_broadcast_outlives_its_sender_in_a_large_pool,
     the_only_seed_has_left_and_returns_much_later,
+    a_sender_is_cut_off_after_a_member_has_missed_its_broadcast,
+    the_only_other_member_restarts_during_a_pause => NoNeedlessLossEvent,
+    the_only_older_member_is_suspended_during_a_join => NoNeedlessLossEvent,
+    a_member_leaves_and_restarts_during_a_long_outage => NoNeedlessLossEvent,
+    a_sender_leaves_just_after_the_outage_of_its_only_member: 40,
 ];
 
 fn udp_is_blocked_during_broadcasts(run: &mut Run) {
@@ -118,7 +123,7 @@ fn a_named_broadcast_outlives_its_sender_in_a_large_pool(run: &mut Run) {
     run.pass(secs(75));
 }
 
-pub fn a_sender_is_cut_off_after_a_member_has_missed_its_broadcast(run: &mut Run) {
+fn a_sender_is_cut_off_after_a_member_has_missed_its_broadcast(run: &mut Run) {
     let [informed, other, sender] = settle(run, Mix::plain());
     run.outage(informed, secs(70));
     traffic::broadcast_steadily(run, sender, secs(2), 2);
@@ -126,14 +131,14 @@ pub fn a_sender_is_cut_off_after_a_member_has_missed_its_broadcast(run: &mut Run
     run.cut_one_way(&[sender], &[informed, other], secs(130));
 }
 
-pub fn the_only_other_member_restarts_during_a_pause(run: &mut Run) {
+fn the_only_other_member_restarts_during_a_pause(run: &mut Run) {
     let [restarted, sleeper] = settle(run, Mix::plain());
     run.pause(sleeper, secs(70));
     run.pass(secs(10));
     restart(run, restarted, Ending::Kill, secs(1), false);
 }
 
-pub fn the_only_older_member_is_suspended_during_a_join(run: &mut Run) {
+fn the_only_older_member_is_suspended_during_a_join(run: &mut Run) {
     let [sender, sleeper] = settle(run, Mix::plain());
     traffic::broadcast_steadily(run, sender, secs(1), 1);
     run.pass(secs(5));
@@ -142,7 +147,7 @@ pub fn the_only_older_member_is_suspended_during_a_join(run: &mut Run) {
     start_another(run);
 }
 
-pub fn a_member_leaves_and_restarts_during_a_long_outage(run: &mut Run) {
+fn a_member_leaves_and_restarts_during_a_long_outage(run: &mut Run) {
     let [restarted, away] = settle(run, Mix::plain());
     run.outage(away, secs(90));
     run.leave(restarted, move |run| {
@@ -151,7 +156,7 @@ pub fn a_member_leaves_and_restarts_during_a_long_outage(run: &mut Run) {
     });
 }
 
-pub fn a_sender_leaves_just_after_the_outage_of_its_only_member(run: &mut Run) {
+fn a_sender_leaves_just_after_the_outage_of_its_only_member(run: &mut Run) {
     let [sender, member] = settle(run, Mix { far_hosts: 1.0, has_map: true, ..Mix::plain() });
     let outage = secs(4) + run.rng.up_to(secs(1));
     run.outage(member, outage);

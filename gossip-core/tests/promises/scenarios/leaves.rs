@@ -28,6 +28,12 @@ scenarios![
     a_node_leaves_while_it_checks_an_outdated_claim,
     a_node_leaves_after_a_moving_member_has_failed: 12,
     the_first_notice_of_a_leave_to_a_moving_member_is_lost: 12,
+    a_node_leaves_before_its_seed_has_responded: 40,
+    the_only_seed_leaves_and_restarts_without_udp: 40,
+    the_last_member_leaves_during_an_outage: 40,
+    all_leave_while_packets_are_lost: 40,
+    a_node_joins_during_a_leave_and_is_suspended => LeaveIsQuick,
+    a_node_leaves_while_its_acknowledgement_is_lost => LeaveIsQuick,
 ];
 
 fn the_members_that_could_confirm_a_suspicion_leave(run: &mut Run) {
@@ -164,7 +170,7 @@ fn the_last_member_moves_and_leaves(run: &mut Run) {
     run.leave(moved, |_| {});
 }
 
-pub fn a_node_leaves_before_its_seed_has_responded(run: &mut Run) {
+fn a_node_leaves_before_its_seed_has_responded(run: &mut Run) {
     let [sender, other] = settle(run, Mix { joining: Joining::Call, ..Mix::plain() });
     traffic::broadcast_steadily(run, sender, millis(1), 200);
     run.pass(millis(1));
@@ -176,7 +182,7 @@ pub fn a_node_leaves_before_its_seed_has_responded(run: &mut Run) {
     run.leave(other, |_| {});
 }
 
-pub fn the_only_seed_leaves_and_restarts_without_udp(run: &mut Run) {
+fn the_only_seed_leaves_and_restarts_without_udp(run: &mut Run) {
     let [seed, ..] = settle::<3>(run, Mix { seed_list: SeedList::Addresses(1), ..Mix::plain() });
     run.limit_datagrams(None, 0, secs(60));
     run.world.update(run.processes[seed].host, "new");
@@ -202,7 +208,7 @@ fn a_node_leaves_after_a_moving_member_has_failed(run: &mut Run) {
     run.leave(leaver, |_| {});
 }
 
-pub fn the_last_member_leaves_during_an_outage(run: &mut Run) {
+fn the_last_member_leaves_during_an_outage(run: &mut Run) {
     let [leaver, member] = settle(run, Mix { joining: Joining::Call, ..Mix::plain() });
     let outage = secs(4) + run.rng.up_to(secs(2));
     run.outage(member, outage);
@@ -212,7 +218,7 @@ pub fn the_last_member_leaves_during_an_outage(run: &mut Run) {
     run.world.join(run.processes[member].host, run.processes[leaver].host);
 }
 
-pub fn all_leave_while_packets_are_lost(run: &mut Run) {
+fn all_leave_while_packets_are_lost(run: &mut Run) {
     let members = settle::<4>(run, Mix { has_map: true, ..Mix::plain() });
     run.steady_loss = Some(run.light_loss(0.1));
     for pid in members {
@@ -223,7 +229,7 @@ pub fn all_leave_while_packets_are_lost(run: &mut Run) {
     }
 }
 
-pub fn a_node_joins_during_a_leave_and_is_suspended(run: &mut Run) {
+fn a_node_joins_during_a_leave_and_is_suspended(run: &mut Run) {
     let [_, leaver, slow] = settle(run, Mix { has_map: true, ..Mix::plain() });
     run.pause(slow, millis(700));
     write_and_leave(run, leaver);
@@ -232,7 +238,7 @@ pub fn a_node_joins_during_a_leave_and_is_suspended(run: &mut Run) {
     run.pause(new, secs(20));
 }
 
-pub fn a_node_leaves_while_its_acknowledgement_is_lost(run: &mut Run) {
+fn a_node_leaves_while_its_acknowledgement_is_lost(run: &mut Run) {
     let [_, sender, leaver] = settle(run, Mix::plain());
     traffic::send_reliable(run, sender, leaver);
     run.pass(millis(100));

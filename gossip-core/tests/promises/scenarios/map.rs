@@ -14,7 +14,7 @@ use crate::run::Run;
 
 scenarios![
     most_members_fail_just_before_a_write,
-    most_members_fail_just_before_a_long_write,
+    most_members_fail_just_before_a_long_write => WritesSpread,
     a_member_that_passes_writes_on_leaves_during_an_outage: 12,
     all_seeds_are_down,
     a_reader_outlives_its_peer,
@@ -30,6 +30,9 @@ scenarios![
     all_leave_while_one_member_is_suspended,
     a_writer_leaves_while_most_members_are_silent,
     a_node_returns_while_it_checks_the_move_of_a_seed: 12,
+    a_node_joins_a_seed_whose_load_was_cut_short => OneSeedIsEnough,
+    nodes_keep_arriving_while_a_load_waits_for_members_behind_a_cut => FirstEventComes,
+    one_of_several_joining_nodes_fails => SilentSeedDelaysLittle,
 ];
 
 fn with_map() -> Mix {
@@ -50,7 +53,7 @@ fn most_members_fail_just_before_a_write(run: &mut Run) {
     write_after_most_members_have_failed(run, with_map());
 }
 
-pub fn most_members_fail_just_before_a_long_write(run: &mut Run) {
+fn most_members_fail_just_before_a_long_write(run: &mut Run) {
     write_after_most_members_have_failed(run, Mix { has_large_values: true, ..with_map() });
 }
 
@@ -96,7 +99,7 @@ fn a_node_joins_during_numbered_writes(run: &mut Run) {
     episodes::begin(run, Episode::NumberedKeys);
 }
 
-pub fn an_expired_entry_from_a_fast_clock_meets_a_later_write(run: &mut Run) {
+fn an_expired_entry_from_a_fast_clock_meets_a_later_write(run: &mut Run) {
     let [fast, other] = settle(run, with_map());
     advance_clock(run, fast);
     run.outage(other, secs(4));
@@ -215,7 +218,7 @@ fn a_node_returns_while_it_checks_the_move_of_a_seed(run: &mut Run) {
     run.rejoin(away);
 }
 
-pub fn a_node_joins_a_seed_whose_load_was_cut_short(run: &mut Run) {
+fn a_node_joins_a_seed_whose_load_was_cut_short(run: &mut Run) {
     let [source] = settle(run, joining_on_a_wan());
     let seed = start_another(run);
     while !run.processes[seed].lists(&run.processes[source]) {
@@ -229,7 +232,7 @@ pub fn a_node_joins_a_seed_whose_load_was_cut_short(run: &mut Run) {
     start_another(run);
 }
 
-pub fn nodes_keep_arriving_while_a_load_waits_for_members_behind_a_cut(run: &mut Run) {
+fn nodes_keep_arriving_while_a_load_waits_for_members_behind_a_cut(run: &mut Run) {
     let mix = Mix { joining: Joining::Setting, seed_list: SeedList::Addresses(3), ..joining_on_a_wan() };
     run.mix = Mix { size: 7, has_silent_seed: true, ..mix };
     run.start_pool(millis(2));
@@ -256,7 +259,7 @@ pub fn nodes_keep_arriving_while_a_load_waits_for_members_behind_a_cut(run: &mut
     }
 }
 
-pub fn one_of_several_joining_nodes_fails(run: &mut Run) {
+fn one_of_several_joining_nodes_fails(run: &mut Run) {
     let mix = Mix { joining: Joining::Call, seed_list: SeedList::Addresses(3), ..with_map() };
     let [silent, ..] = settle::<4>(run, mix);
     run.stop(silent, Ending::Silence);

@@ -38,6 +38,13 @@ scenarios![
     a_member_learns_late_of_a_move,
     a_suspect_pings_a_member,
     a_member_without_udp_is_reported_dead: 12,
+    a_member_forgets_an_outdated_incarnation,
+    most_members_are_killed_just_after_two_have_joined => KillIsKnownAtOnce,
+    two_nodes_move_while_most_seeds_are_cut_off => AllListANewMember | RestartIsNoticed | MoveIsNoticed,
+    a_member_learns_of_a_restart_after_the_next_one,
+    two_nodes_join_just_before_a_suspicion => OneFailureIsFound,
+    a_node_joins_while_its_seed_suspects_a_healthy_member: 40,
+    a_cut_begins_when_a_death_is_reported,
 ];
 
 fn a_container_restarts_twice(run: &mut Run) {
@@ -264,7 +271,7 @@ fn a_suspect_pings_a_member(run: &mut Run) {
     assert_eq!(run.world.state(member, suspect), Some(State::Alive));
 }
 
-pub fn a_member_forgets_an_outdated_incarnation(run: &mut Run) {
+fn a_member_forgets_an_outdated_incarnation(run: &mut Run) {
     let [caller, member, failed] = settle(run, Mix::plain());
     run.partition(&[caller], &[member, failed], secs(60));
     run.world.update(run.processes[failed].host, "new");
@@ -283,7 +290,7 @@ fn a_member_without_udp_is_reported_dead(run: &mut Run) {
     run.cut_one_way(&[member, reported], &reporters, secs(30));
 }
 
-pub fn most_members_are_killed_just_after_two_have_joined(run: &mut Run) {
+fn most_members_are_killed_just_after_two_have_joined(run: &mut Run) {
     let [_, silent, one, other] = settle(run, Mix { joining: Joining::Call, ..Mix::plain() });
     run.stop(silent, Ending::Silence);
     let new = [start_another(run), start_another(run)];
@@ -293,7 +300,7 @@ pub fn most_members_are_killed_just_after_two_have_joined(run: &mut Run) {
     }
 }
 
-pub fn two_nodes_move_while_most_seeds_are_cut_off(run: &mut Run) {
+fn two_nodes_move_while_most_seeds_are_cut_off(run: &mut Run) {
     let [rest @ .., one, other] = settle::<12>(run, Mix { seed_list: SeedList::Name, ..Mix::plain() });
     run.partition(&rest, &[one, other], secs(5));
     run.stop(other, Ending::Crash);
@@ -302,7 +309,7 @@ pub fn two_nodes_move_while_most_seeds_are_cut_off(run: &mut Run) {
     run.start(run.processes[other].host, true);
 }
 
-pub fn a_member_learns_of_a_restart_after_the_next_one(run: &mut Run) {
+fn a_member_learns_of_a_restart_after_the_next_one(run: &mut Run) {
     let [late, witness, near, first] = settle(run, Mix::plain());
     run.partition(&[late], &[witness, near, first], secs(3));
     let second = restart(run, first, Ending::Crash, millis(100), false);
@@ -311,7 +318,7 @@ pub fn a_member_learns_of_a_restart_after_the_next_one(run: &mut Run) {
     restart(run, second, Ending::Crash, millis(100), false);
 }
 
-pub fn two_nodes_join_just_before_a_suspicion(run: &mut Run) {
+fn two_nodes_join_just_before_a_suspicion(run: &mut Run) {
     let [failed, ..] = settle::<3>(run, Mix { seed_list: SeedList::Name, ..Mix::plain() });
     run.stop(failed, Ending::Silence);
     let delay = run.rng.up_to(secs(2));
@@ -320,7 +327,7 @@ pub fn two_nodes_join_just_before_a_suspicion(run: &mut Run) {
     start_another(run);
 }
 
-pub fn a_node_joins_while_its_seed_suspects_a_healthy_member(run: &mut Run) {
+fn a_node_joins_while_its_seed_suspects_a_healthy_member(run: &mut Run) {
     let [seed, member, others @ ..] =
         settle::<10>(run, Mix { joining: Joining::Call, seed_list: SeedList::Addresses(1), ..Mix::plain() });
     run.partition(&[member], &others, secs(5));
@@ -333,7 +340,7 @@ pub fn a_node_joins_while_its_seed_suspects_a_healthy_member(run: &mut Run) {
     start_another(run);
 }
 
-pub fn a_cut_begins_when_a_death_is_reported(run: &mut Run) {
+fn a_cut_begins_when_a_death_is_reported(run: &mut Run) {
     let [member, reported, reporters @ ..] = settle::<4>(run, Mix::plain());
     run.partition(&[reported], &reporters, secs(30));
     // The member must not pass the refutation on.

@@ -5,61 +5,69 @@ use std::time::Duration;
 use gossip_core::sim::seed::seeds;
 
 use crate::findings::Summary;
-use crate::known::{self, KnownFailure};
 use crate::manual::{millis, secs};
 use crate::mix::Mix;
 use crate::process::{Ending, Pid};
 use crate::run::{self, Run};
+use crate::table::{Kind, Promise};
 
 pub type Scenario = fn(&mut Run);
 
 /// The seeds for each scenario.
 const SEEDS: u64 = 6;
 
-/// The rarest known failure occurs in one of about forty seeds of its scenario.
-const SEEDS_FOR_A_FAILURE: u64 = 400;
-
-/// A test for each scenario. One whose failure depends on chance names its number of seeds.
+/// A test for each scenario. One whose failure depends on chance names its number of seeds. One that shows a
+/// delay or a needless alarm of `docs/limits.md` names the promises of timeliness that it may break.
 macro_rules! scenarios {
-    ($($name:ident $(: $seeds:literal)?,)+) => {
+    ($($name:ident $(: $seeds:literal)? $(=> $($late:ident)|+)?,)+) => {
         mod keep_the_promises {
             $(#[test]
             fn $name() {
-                crate::scenarios::play(super::$name, crate::scenarios::SEEDS$(.max($seeds))?);
+                let late = &[$($(crate::table::Promise::$late),+)?];
+                crate::scenarios::play(super::$name, crate::scenarios::SEEDS$(.max($seeds))?, late);
             })+
         }
     };
 }
 
-pub mod broadcasts;
-pub mod leaves;
-pub mod map;
-pub mod members;
+mod broadcasts;
+mod leaves;
+mod map;
+mod members;
 
 #[test]
-fn known_failures_still_occur() {
-    let occurs = |known: &&KnownFailure| {
-        (0..SEEDS_FOR_A_FAILURE).any(|seed| {
-            run::play(seed, false, known.scenario).broken.keys().any(|(_, cause)| *cause == Some(known.cause))
-        })
-    };
-    let mended: Vec<_> = known::failures().filter(|known| !occurs(known)).map(|known| known.cause).collect();
+fn a_promise_that_is_never_kept_does_not_pass_as_late() {
+    let findings = run::play(0, false, |run| {
+        settle::<2>(run, Mix::plain());
+        let kept = run.now() + secs(3);
+        run.check_due(
+            Promise::RestartIsNoticed,
+            false,
+            move |run| Some(run.now() >= kept),
+            |_| "late".into(),
+        );
+        run.check_due(Promise::WritesSpread, true, |_| Some(false), |_| "never".into());
+    });
 
-    assert!(
-        mended.is_empty(),
-        "the scenarios of these causes pass, so remove them from `known`: {mended:#?}"
+    let faults: Vec<_> = findings.broken.into_keys().collect();
+    assert_eq!(
+        faults,
+        [(Promise::RestartIsNoticed, Kind::Timeliness), (Promise::WritesSpread, Kind::Eventually)]
     );
+    assert_eq!(findings.worst_delay, Some((secs(3), Promise::RestartIsNoticed)));
 }
 
-fn play(scenario: Scenario, count: u64) {
+fn play(scenario: Scenario, count: u64, late: &[Promise]) {
     let seeds = seeds(count);
     let is_replay = seeds.end - seeds.start == 1;
     let mut summary = Summary::default();
     for seed in seeds {
-        summary.add(run::play(seed, is_replay, scenario));
+        let mut findings = run::play(seed, is_replay, scenario);
+        findings.broken.retain(|(promise, kind), _| *kind != Kind::Timeliness || !late.contains(promise));
+        summary.add(findings);
     }
 
-    assert!(summary.failed_by(None) == 0, "{}", summary.unknown_failures());
+    assert!(summary.failed(&Kind::ALL).is_empty(), "{}", summary.failures());
 }
 
 /// Starts a pool, lets it settle, and returns its processes in the order of their hosts.
