@@ -5,6 +5,7 @@ import re
 import shlex
 import signal
 import subprocess
+import sys
 from pathlib import Path
 
 from cli import COMMAND, environment, get, run, run_here
@@ -44,3 +45,38 @@ def test_the_demo_runs_without_a_place_for_its_socket(tmp_path: Path) -> None:
 
     assert done.returncode == 0, done.stderr
     assert "GOSSIP_AGENT" not in done.stderr
+
+
+# Presses Ctrl-C before the demo's first write, and keeps the agent from ending until that write has failed.
+INTERRUPTED = """
+import os, runpy, signal, threading
+from gossip import Gossip
+from gossip_agent.cli.demo import Cluster
+
+has_left, has_played = threading.Event(), threading.Event()
+leave, play = Gossip.leave, Cluster.play
+
+def leave_slowly(*arguments):
+    leave(*arguments)
+    has_left.set()
+    has_played.wait()
+
+def play_late(*arguments):
+    os.kill(os.getpid(), signal.SIGINT)
+    has_left.wait()
+    try:
+        return play(*arguments)
+    finally:
+        has_played.set()
+
+Gossip.leave, Cluster.play = leave_slowly, play_late
+runpy.run_module("gossip", run_name="__main__")
+"""
+
+
+def test_a_write_that_fails_after_ctrl_c_is_not_reported(tmp_path: Path) -> None:
+    command = [sys.executable, "-c", INTERRUPTED, "demo"]
+
+    done = subprocess.run(command, env=environment(tmp_path), capture_output=True, text=True, timeout=DEADLINE)
+
+    assert done.returncode == 0 and "failed" not in done.stderr, done.stderr

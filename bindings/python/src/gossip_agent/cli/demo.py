@@ -19,7 +19,7 @@ from ..config.settings import Settings
 from ..daemon.agent import Agent
 from ..output.lines import Lines
 from ..output.terminal import has_colour, paint
-from ..state import Event, View, endpoint
+from ..state import Event, endpoint
 from ..status import FAILED, USAGE, Failure
 from .demo_member import NAMES, ROLES, MemberProcess, pool_of, register
 
@@ -71,10 +71,9 @@ async def _play(arguments: argparse.Namespace, lines: Lines, control: str) -> in
         started.cancel()
         return await running
     say = _Narrator(arguments.json)
-    cluster = Cluster(agent.view, arguments.nodes, say, 0.0 if arguments.once else 2.5, control)
+    cluster = Cluster(agent, arguments.nodes, say, 0.0 if arguments.once else 2.5, control)
     scene = asyncio.create_task(asyncio.to_thread(cluster.play, arguments.once))
     await asyncio.wait([running, scene], return_when=asyncio.FIRST_COMPLETED)
-    cluster.ending = True
     agent.stop()
     status = await running
     seen = await scene
@@ -97,17 +96,22 @@ class _Narrator:
 class Cluster:
     """The other members, and what they do."""
 
-    def __init__(self, view: View, size: int, say: Callable[[str], None], pause: float, control: str) -> None:
-        self.ending = False
+    def __init__(self, agent: Agent, size: int, say: Callable[[str], None], pause: float, control: str) -> None:
+        self._agent = agent
         self._control = control
-        self._first = view.node
+        self._first = agent.view.node
         self._heard: set[str] = set()
-        view.listeners.append(self._hear)
+        agent.view.listeners.append(self._hear)
         self._size = size
         self._say = say
         self._pause = pause
         self._members: dict[int, MemberProcess] = {}
         self._ports: dict[int, int] = {}
+
+    @property
+    def ending(self) -> bool:
+        """True from the moment of Ctrl-C. The first node's calls begin to fail long before the agent has ended."""
+        return self._agent.is_stopping
 
     def play(self, once: bool) -> bool:
         """Repeats the demo. Returns false if an expected change did not happen in time."""
