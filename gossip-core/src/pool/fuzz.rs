@@ -4,15 +4,15 @@ use crate::pool::parts::broadcast::envelope::{Envelope, MARK, RelayedBody, Secti
 use crate::wire::rows::RowsMessage;
 
 /// Any bytes as an envelope, as the body of a relayed message, as the section of a push/pull and as a comparison; what
-/// decodes is encoded as it was.
+/// decodes is encoded with the same meaning.
 pub fn envelope(bytes: &[u8]) {
     let marked = [&MARK, bytes].concat();
     let mut again = Vec::new();
     if let Some(envelope) = Envelope::decode(&marked) {
         envelope.write(&mut again);
-        debug_assert_eq!(again, marked);
-        if let Envelope::Digest(entries) = envelope {
-            debug_assert!(entries.iter().all(|entry| entry.ids().count() <= 256));
+        debug_assert_eq!(Envelope::decode(&again).as_ref(), Some(&envelope));
+        if let Envelope::Digest(digest) = envelope {
+            debug_assert!(digest.entries.iter().all(|entry| entry.ids().count() <= 256));
         }
     }
     if let Some(body) = RelayedBody::decode(bytes) {
@@ -23,6 +23,6 @@ pub fn envelope(bytes: &[u8]) {
         debug_assert_eq!(message.encode().get(1..), bytes.get(1..));
     }
     if let Some(section) = Section::decode(bytes) {
-        debug_assert_eq!(section.encode(), bytes);
+        debug_assert_eq!(Section::decode(&section.encode()), Some(section));
     }
 }

@@ -29,6 +29,7 @@ COPIED = [
     "tests/support",
 ]
 SWITCH = """
+#[allow(unused_qualifications)]
 fn is_planted(name: &str) -> bool {
     static BUG: std::sync::OnceLock<String> = std::sync::OnceLock::new();
     BUG.get_or_init(|| std::env::var("GOSSIP_PLANTED").unwrap_or_default()) == name

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::envelope::{Id, RelayedBody};
+use super::digest::Id;
+use super::envelope::RelayedBody;
 use super::message_store::within;
 use super::receiving::{Transport, on_invalid};
 use super::repair::SETTLING;

@@ -12,11 +12,12 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::Broadcast;
-use super::envelope::{DigestEntry, Envelope, Id};
+use super::digest::{Digest, DigestEntry, ENTRIES_MAX, Id};
+use super::envelope::Envelope;
 use super::message_store::within;
 use super::outbox::RelayPacket;
 use super::progress::{Addressed, FinalDelivery};
-use super::receiving::{ENTRIES_MAX, SECTION_PART, room_for_entries};
+use super::receiving::{SECTION_PART, room_for_entries};
 use crate::pool::context::Context;
 use crate::swim::node::{Member, Node};
 
@@ -141,44 +142,47 @@ impl Broadcast {
     fn ask_for_receipt(&mut self, context: &mut Context, member: &Addressed) {
         let mut fits = within(room_for_entries(context, RECEIPT_ENTRIES));
         let unconfirmed = DigestEntry::listing(self.store.ids_after(self.own_id(member.confirmed)));
-        let mut entries: Vec<_> =
+        let entries =
             unconfirmed.take(ENTRIES_MAX - RECEIPT_ENTRIES).take_while(|entry| fits(entry.len())).collect();
-        entries.push(DigestEntry::naming(self.instance));
-        let packet = RelayPacket::of(&Envelope::Digest(entries));
+        let digest = Digest { asks_about: Some(self.instance), ..Digest::of(entries) };
+        let packet = RelayPacket::of(&Envelope::Digest(digest));
         self.push(context, member.node.addr.socket_addr(), member.node.understands(5), packet);
     }
 
     /// Responds to the digest of a leaving node. That node may already have announced its leave.
-    pub(super) fn send_receipt(&mut self, context: &mut Context, to: SocketAddr, entries: &[DigestEntry]) {
-        let Some(last) = entries.iter().flat_map(DigestEntry::ids).last() else { return };
+    pub(super) fn send_receipt(&mut self, context: &mut Context, to: SocketAddr, digest: &Digest) {
+        let Some(last) = digest.ids().last() else { return };
         if context.swim.has_announced_leave() {
             return;
         }
-        let lacking = entries.iter().flat_map(DigestEntry::ids).filter(|id| self.table.lacks(*id));
-        let mut receipt = vec![self.membership(context), DigestEntry::before(last)];
-        receipt.extend(DigestEntry::listing(lacking));
+        let lacking = digest.ids().filter(|id| self.table.lacks(*id));
+        let receipt = Digest {
+            member_age: Some(self.member_age(context)),
+            join_marks: vec![last],
+            ..Digest::of(DigestEntry::listing(lacking).collect())
+        };
         // An entry that isn't aligned as this library aligns them may have become two.
-        let mut fits = within(room_for_entries(context, 0));
-        if receipt.iter().all(|entry| fits(entry.len())) {
+        let mut fits = within(room_for_entries(context, RECEIPT_ENTRIES));
+        if receipt.entries.iter().all(|entry| fits(entry.len())) {
             self.push(context, to, true, RelayPacket::of(&Envelope::Receipt(receipt)));
         }
     }
 
-    pub(super) fn on_receipt(&mut self, context: &mut Context, from: SocketAddr, entries: &[DigestEntry]) {
+    pub(super) fn on_receipt(&mut self, context: &mut Context, from: SocketAddr, digest: &Digest) {
         let Some(member) = self.delivery.as_mut().and_then(|delivery| delivery.asked.get_mut(&from)) else {
             return;
         };
-        let last = entries.iter().find_map(DigestEntry::last_before);
+        let last = digest.join_marks.first();
         let Some(last) = last.filter(|last| last.instance == self.instance) else { return };
         member.silent_rounds = 0;
-        let first_sent = self.answer(context, from, entries);
+        let first_sent = self.answer(context, from, digest);
         self.confirm(context, from, first_sent.map_or(last.sequence, |id| id.sequence - 1));
     }
 
-    /// The member at `from` stores the messages in `entries`.
-    pub(super) fn on_listed(&mut self, context: &mut Context, from: SocketAddr, entries: &[DigestEntry]) {
+    /// The member at `from` stores the messages in `digest`.
+    pub(super) fn on_listed(&mut self, context: &mut Context, from: SocketAddr, digest: &Digest) {
         let instance = self.instance;
-        let own = || entries.iter().filter(|entry| entry.instance == instance);
+        let own = || digest.entries.iter().filter(|entry| entry.instance == instance);
         if own().any(|entry| entry.ids().last() == Some(self.own_id(self.sequence))) {
             self.on_confirmed(context, from);
         }
@@ -194,12 +198,7 @@ impl Broadcast {
 
     /// A push/pull has shown what the member at `from` stores and when it joined. If datagrams don't reach it, the next
     /// push/pull brings it more messages.
-    pub(super) fn on_stream_response(
-        &mut self,
-        context: &mut Context,
-        from: SocketAddr,
-        entries: &[DigestEntry],
-    ) {
+    pub(super) fn on_stream_response(&mut self, context: &mut Context, from: SocketAddr, digest: &Digest) {
         let Some(delivery) = &mut self.delivery else { return };
         let Some(member) = delivery.asked.get_mut(&from) else { return };
         // The response to a push/pull from before the leave may be late, which makes the join look later than it was.
@@ -210,7 +209,7 @@ impl Broadcast {
         if !context.swim.has_announced_leave() {
             member.silent_rounds = ROUNDS_BEFORE_STREAM - 1;
         }
-        let age = DigestEntry::membership(entries).unwrap_or(Duration::MAX);
+        let age = digest.member_age.unwrap_or(Duration::MAX);
         let before = self.store.before(context.now(), age, self.store.ids_after(self.own_id(0)));
         if let Some(&sequence) = before.get(&self.instance) {
             self.confirm(context, from, sequence);

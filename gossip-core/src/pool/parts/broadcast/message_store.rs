@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::base::time::Time;
-use crate::pool::parts::broadcast::envelope::{DigestEntry, Id};
+use crate::pool::parts::broadcast::digest::{DigestEntry, Id};
 use crate::wire::rows::Numbers;
 
 /// Bytes that are stored, with `MESSAGE_COST` for each message.

@@ -8,11 +8,12 @@
 //! what datagrams can't, and shows what is lost. A node that leaves first completes the [`delivery`] of its own
 //! messages and the [`hand_over`] of its table.
 //!
-//! [`envelope`] has the bytes, which `gossip-core/WIRE.md` describes.
+//! [`envelope`] and [`digest`] have the bytes. `gossip-core/WIRE.md` describes them, and explains the rules of repair.
 
 mod absences;
 mod comparison;
 mod delivery;
+mod digest;
 pub(crate) mod envelope;
 mod hand_over;
 pub(crate) mod message_store;
@@ -46,7 +47,8 @@ use crate::swim::node::{Node, State};
 use crate::swim::scale::push_pull_period;
 use crate::wire::limits::{COMPOUND_OVERHEAD, COMPOUND_PART_OVERHEAD};
 use crate::wire::message::MessageType;
-use envelope::{Envelope, Id, MESSAGE_OVERHEAD, RelayedBody, TEXT_MAX};
+use digest::Id;
+use envelope::{Envelope, MESSAGE_OVERHEAD, RelayedBody, TEXT_MAX};
 use message_store::{MessageStore, StoredMessage};
 use outbox::{Outbox, RelayPacket};
 use pending::{Pending, PendingBroadcast};

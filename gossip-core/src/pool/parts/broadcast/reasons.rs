@@ -1,13 +1,14 @@
-//! Explains gaps by datagram, for members that don't take part in comparisons.
+//! Explains gaps by datagram, for members that don't take part in comparisons. Only older nodes need this.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use super::envelope::{DigestEntry, Envelope, Id};
+use super::digest::{Digest, DigestEntry, ENTRIES_MAX, Id};
+use super::envelope::Envelope;
 use super::message_store::within;
 use super::outbox::RelayPacket;
 use super::progress::MISSING_MAX;
-use super::receiving::{ENTRIES_MAX, room_for_entries};
+use super::receiving::room_for_entries;
 use super::{Broadcast, start_of};
 use crate::pool::context::Context;
 
@@ -27,14 +28,12 @@ impl Broadcast {
         }
     }
 
-    pub(super) fn on_gap_reasons(&mut self, entries: &[DigestEntry]) {
-        for entry in entries.iter().filter(|entry| entry.instance != self.instance) {
-            if let Some(last) = entry.last_before() {
-                self.table.skip_up_to(last, self.member_since);
-            }
-            for id in entry.ids() {
-                self.table.close(id.instance, id.sequence, id.sequence);
-            }
+    pub(super) fn on_gap_reasons(&mut self, digest: &Digest) {
+        for &last in digest.join_marks.iter().filter(|last| last.instance != self.instance) {
+            self.table.skip_up_to(last, self.member_since);
+        }
+        for id in digest.ids().filter(|id| id.instance != self.instance) {
+            self.table.close(id.instance, id.sequence, id.sequence);
         }
     }
 
@@ -44,28 +43,28 @@ impl Broadcast {
         context: &mut Context,
         to: SocketAddr,
         instance: u64,
-        request: &[DigestEntry],
+        request: &Digest,
     ) {
-        let (now, mut entries) = (context.now(), Vec::new());
+        let (now, mut reasons) = (context.now(), Digest::default());
         let own = self.table.row(instance).filter(|_| instance == self.instance);
-        if let Some((row, age)) = own.zip(DigestEntry::membership(request)) {
+        if let Some((row, age)) = own.zip(request.member_age) {
             let stored = self.store.before(now, age, self.store.ids_after(Id { instance, sequence: 0 }));
             // If the last dropped message followed the join, the member has to report at least that one.
             let dropped = row.dropped.saturating_sub(u64::from(now.since(row.dropped_existed) <= age));
-            entries.push(DigestEntry::before(Id {
+            reasons.join_marks.push(Id {
                 instance,
                 sequence: stored.get(&instance).map_or(dropped, |last| dropped.max(*last)),
-            }));
+            });
         }
-        let requested = request.iter().flat_map(DigestEntry::ids).take(MISSING_MAX);
+        let requested = request.ids().take(MISSING_MAX);
         let replaced =
             requested.filter(|id| !self.replaced(id.instance, &(id.sequence..=id.sequence)).is_empty());
         let mut fits = within(room_for_entries(context, 1));
-        entries.extend(
+        reasons.entries.extend(
             DigestEntry::listing(replaced).take(ENTRIES_MAX - 1).take_while(|entry| fits(entry.len())),
         );
-        if !entries.is_empty() {
-            self.push(context, to, true, RelayPacket::of(&Envelope::GapReasons(entries)));
+        if reasons != Digest::default() {
+            self.push(context, to, true, RelayPacket::of(&Envelope::GapReasons(reasons)));
         }
     }
 }

@@ -6,7 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use tracing::debug;
 
-use super::envelope::{DigestEntry, ENTRY_OVERHEAD, Envelope, Id, MARK, RelayedBody, Section};
+use super::digest::{Digest, ENTRIES_MAX, ENTRY_OVERHEAD, Id};
+use super::envelope::{Envelope, MARK, RelayedBody, Section};
 use super::message_store::{MESSAGES_MAX, StoredMessage, within};
 use super::outbox::RelayPacket;
 use super::progress::MISSING_MAX;
@@ -22,9 +23,6 @@ use crate::swim::roster::Record;
 use crate::wire::limits::COMPOUND_PART_OVERHEAD;
 use crate::wire::message::{MessageType, feature};
 use crate::wire::push_pull::RemoteState;
-
-/// The most entries that are read from a digest or request in a datagram. This library sends fewer.
-pub(super) const ENTRIES_MAX: usize = 128;
 
 /// Bytes of messages that answer one request.
 const ANSWER_MAX: usize = 32 << 10;
@@ -75,20 +73,20 @@ impl Broadcast {
                 let transport = Transport { from, at, existed: at, in_stream: None, range };
                 return self.on_relayed(context, transport, body);
             }
-            Some(Envelope::Digest(entries)) if DigestEntry::asked(&entries).is_some() => {
-                self.send_receipt(context, from, entries.get(..ENTRIES_MAX).unwrap_or(&entries));
+            Some(Envelope::Digest(digest)) if digest.asks_about.is_some() => {
+                self.send_receipt(context, from, &digest);
             }
-            Some(Envelope::Receipt(entries)) => {
-                self.on_receipt(context, from, entries.get(..ENTRIES_MAX).unwrap_or(&entries));
+            Some(Envelope::Receipt(digest)) => {
+                self.on_receipt(context, from, &digest);
             }
-            Some(Envelope::Digest(entries)) if is_known => {
-                self.on_digest(context, from, entries.get(..ENTRIES_MAX).unwrap_or(&entries));
+            Some(Envelope::Digest(digest)) if is_known => {
+                self.on_digest(context, from, &digest);
             }
-            Some(Envelope::Request(entries)) if is_known => {
-                self.on_request(context, from, entries.get(..ENTRIES_MAX).unwrap_or(&entries));
+            Some(Envelope::Request(digest)) if is_known => {
+                self.on_request(context, from, &digest);
             }
-            Some(Envelope::GapReasons(entries)) if is_known => {
-                self.on_gap_reasons(entries.get(..ENTRIES_MAX).unwrap_or(&entries));
+            Some(Envelope::GapReasons(digest)) if is_known => {
+                self.on_gap_reasons(&digest);
             }
             // From non-members, these are ignored.
             Some(Envelope::Digest(_) | Envelope::Request(_) | Envelope::GapReasons(_)) => {}
@@ -206,19 +204,19 @@ impl Broadcast {
     }
 
     /// Reads a digest. Missing messages will be requested from the member at `from`, unless this node has left.
-    fn on_digest(&mut self, context: &mut Context, from: SocketAddr, entries: &[DigestEntry]) {
-        self.on_listed(context, from, entries);
+    fn on_digest(&mut self, context: &mut Context, from: SocketAddr, digest: &Digest) {
+        self.on_listed(context, from, digest);
         if context.swim.has_announced_leave() {
             return;
         }
         let now = context.now();
         // A member that reads a request late takes the join for later than it was. Then this node asks again.
-        let age = DigestEntry::membership(entries).unwrap_or_else(|| now.since(self.member_since));
-        for last in entries.iter().filter_map(DigestEntry::last_before) {
+        let age = digest.member_age.unwrap_or_else(|| now.since(self.member_since));
+        for &last in &digest.join_marks {
             self.skip_if_before_join(context, last, age);
         }
         let own = self.instance;
-        for entry in entries.iter().filter(|entry| entry.instance != own) {
+        for entry in digest.entries.iter().filter(|entry| entry.instance != own) {
             let Some(last) = entry.ids().last() else { continue };
             self.table.raise(now, last, None);
             if let Some(first) = entry.ids().find(|id| self.table.lacks(*id)) {
@@ -228,7 +226,7 @@ impl Broadcast {
         }
     }
 
-    fn on_request(&mut self, context: &mut Context, from: SocketAddr, entries: &[DigestEntry]) {
+    fn on_request(&mut self, context: &mut Context, from: SocketAddr, digest: &Digest) {
         // A member puts one request into a datagram.
         let asked = Some((from, context.now()));
         if std::mem::replace(&mut self.asked, asked) == asked {
@@ -237,33 +235,26 @@ impl Broadcast {
         if let Some(member) = self.delivery.as_mut().and_then(|delivery| delivery.asked.get_mut(&from)) {
             member.silent_rounds = 0;
         }
-        self.answer(context, from, entries);
-        if let Some(instance) = DigestEntry::asked(entries) {
-            self.explain_gaps(context, from, instance, entries);
+        self.answer(context, from, digest);
+        if let Some(instance) = digest.asks_about {
+            self.explain_gaps(context, from, instance, digest);
         }
     }
 
     /// Sends the messages that the member at `from` lacks, and says which it may not have, because they were sent
     /// before it joined. Returns the first message that it sent.
-    pub(super) fn answer(
-        &mut self,
-        context: &mut Context,
-        from: SocketAddr,
-        entries: &[DigestEntry],
-    ) -> Option<Id> {
+    pub(super) fn answer(&mut self, context: &mut Context, from: SocketAddr, digest: &Digest) -> Option<Id> {
         let (node, _) = context.peer_at(from)?;
         let crc = node.understands(5);
         let node = node.clone();
-        let ids = || entries.iter().flat_map(DigestEntry::ids).take(MISSING_MAX);
-        let age = DigestEntry::membership(entries).unwrap_or(Duration::MAX);
+        let ids = || digest.ids().take(MISSING_MAX);
+        let age = digest.member_age.unwrap_or(Duration::MAX);
         let before = self.store.before(context.now(), age, ids());
         if !before.is_empty() {
             let last = before.iter().map(|(&instance, &sequence)| Id { instance, sequence });
             let youngest = last.clone().filter_map(|id| self.store.age(context.now(), id)).min();
-            let entries =
-                youngest.map(DigestEntry::member_for).into_iter().chain(last.map(DigestEntry::before));
-            let digest = Envelope::Digest(entries.collect());
-            self.push(context, from, crc, RelayPacket::of(&digest));
+            let marks = Digest { member_age: youngest, join_marks: last.collect(), ..Digest::default() };
+            self.push(context, from, crc, RelayPacket::of(&Envelope::Digest(marks)));
         }
         let mut fits = within(ANSWER_MAX);
         let mut first = None;
@@ -311,7 +302,7 @@ impl Broadcast {
         if !entries.is_empty() {
             packer.add(|out| {
                 out.push(MessageType::User as u8);
-                Envelope::Digest(entries).write(out);
+                Envelope::Digest(Digest::of(entries)).write(out);
             });
         }
     }
@@ -329,7 +320,7 @@ impl Broadcast {
         let mut section = self.section(context, None);
         section.bodies = self.bodies_for_stream(to.addr);
         if !section.bodies.is_empty() {
-            section.entries.extend((start != 0).then(|| DigestEntry::naming(start)));
+            section.digest.receiver = (start != 0).then_some(start);
         }
         section.encode()
     }
@@ -343,29 +334,30 @@ impl Broadcast {
             return Bytes::new();
         }
         let section = Section::decode(&remote.relay);
-        let entries = section.as_ref().map(|section| &*section.entries);
-        let mut answer = self.section(context, entries);
+        let mut answer = self.section(context, section.as_ref().map(|section| &section.digest));
         let receiver = remote.sender().filter(|peer| peer.start != 0 && !answer.bodies.is_empty());
-        answer.entries.extend(receiver.map(|peer| DigestEntry::naming(peer.start)));
+        answer.digest.receiver = receiver.map(|peer| peer.start);
         answer.encode()
     }
 
     /// The relay part of a push/pull. An answer has the messages that are not in `remote`.
-    fn section(&mut self, context: &mut Context, remote: Option<&[DigestEntry]>) -> Section {
+    fn section(&mut self, context: &mut Context, remote: Option<&Digest>) -> Section {
         // An isolated node sends no pings, so it may still store messages that were replaced long ago.
         self.expire(context);
-        let mut entries = self.store.list_all(SECTION_PART);
-        entries.push(self.membership(context));
-        entries.extend(Some(self.table.checksum()).filter(|sum| *sum != 0).map(DigestEntry::summing));
+        let digest = Digest {
+            member_age: Some(self.member_age(context)),
+            checksum: Some(self.table.checksum()).filter(|sum| *sum != 0),
+            ..Digest::of(self.store.list_all(SECTION_PART))
+        };
         let bodies = remote.map_or_else(Vec::new, |remote| {
-            let since = DigestEntry::membership(remote).map_or(Time::ZERO, |age| context.now() - age);
-            self.store.bodies(SECTION_PART, since, remote)
+            let since = remote.member_age.map_or(Time::ZERO, |age| context.now() - age);
+            self.store.bodies(SECTION_PART, since, &remote.entries)
         });
-        Section { name: context.swim.name().clone(), entries, bodies }
+        Section { name: context.swim.name().clone(), digest, bodies }
     }
 
-    pub(super) fn membership(&self, context: &Context) -> DigestEntry {
-        DigestEntry::member_for(context.now().since(self.member_since))
+    pub(super) fn member_age(&self, context: &Context) -> Duration {
+        context.now().since(self.member_since)
     }
 
     /// Reads the relay part of a push/pull, after its members are merged. Returns the messages for the application.
@@ -398,12 +390,12 @@ impl Broadcast {
         // A seed's digest doesn't say which messages preceded the join. Its comparison does.
         let compares = record.compares_broadcasts();
         let at = context.now();
-        let has_same_rows = DigestEntry::checksum(&section.entries) == self.table.checksum();
+        let has_same_rows = section.digest.checksum.unwrap_or(0) == self.table.checksum();
         if !has_same_rows && (joined || at.since(self.table.changed()) >= self.pace.period()) {
             self.compare_all(context, from);
         }
         let names_receiver = state.sender().is_some_and(|peer| peer.start != 0);
-        if names_receiver && !section.entries.contains(&DigestEntry::naming(context.swim.start())) {
+        if names_receiver && section.digest.receiver != Some(context.swim.start()) {
             context.stats.relay_dropped += section.bodies.drain(..).count() as u64;
         }
         if !section.bodies.is_empty() {
@@ -414,9 +406,9 @@ impl Broadcast {
         let bodies = section.bodies.iter();
         let messages = bodies.filter_map(|body| self.on_relayed(context, transport, body)).collect();
         if !joined || !compares {
-            self.on_digest(context, from, &section.entries);
+            self.on_digest(context, from, &section.digest);
         }
-        self.on_stream_response(context, from, &section.entries);
+        self.on_stream_response(context, from, &section.digest);
         messages
     }
 }

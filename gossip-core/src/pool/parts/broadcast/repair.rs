@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::base::limit::warn_limited;
 use crate::pool::context::Context;
-use crate::pool::parts::broadcast::envelope::Id;
+use crate::pool::parts::broadcast::digest::Id;
 use crate::pool::parts::broadcast::{Broadcast, stored_for, takes_part};
 use crate::swim::node::Node;
 

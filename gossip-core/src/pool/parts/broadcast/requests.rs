@@ -7,11 +7,12 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use super::Broadcast;
-use super::envelope::{DigestEntry, Envelope, Id};
+use super::digest::{Digest, DigestEntry, ENTRIES_MAX, Id};
+use super::envelope::Envelope;
 use super::message_store::within;
 use super::outbox::RelayPacket;
 use super::progress::{MISSING_MAX, Wanted};
-use super::receiving::{ENTRIES_MAX, room_for_entries};
+use super::receiving::room_for_entries;
 use crate::pool::context::Context;
 
 /// Requests without any answer, after which a digest has to list the messages again.
@@ -62,13 +63,16 @@ impl Broadcast {
         context: &mut Context,
         to: SocketAddr,
         ids: impl Iterator<Item = Id>,
-        asking: Option<u64>,
+        asks_about: Option<u64>,
     ) {
         let Some(crc) = context.peer_at(to).map(|(node, _)| node.understands(5)) else { return };
         let mut fits = within(room_for_entries(context, 2));
-        let mut entries = vec![self.membership(context)];
-        entries.extend(DigestEntry::listing(ids).take(ENTRIES_MAX - 2).take_while(|entry| fits(entry.len())));
-        entries.extend(asking.map(DigestEntry::naming));
-        self.push(context, to, crc, RelayPacket::of(&Envelope::Request(entries)));
+        let entries = DigestEntry::listing(ids).take(ENTRIES_MAX - 2).take_while(|entry| fits(entry.len()));
+        let request = Digest {
+            member_age: Some(self.member_age(context)),
+            asks_about,
+            ..Digest::of(entries.collect())
+        };
+        self.push(context, to, crc, RelayPacket::of(&Envelope::Request(request)));
     }
 }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::envelope::Id;
+use super::digest::Id;
 use crate::base::time::Time;
 use crate::wire::rows::Numbers;
 
@@ -105,6 +105,7 @@ impl SenderTable {
         } else if self.close(id.instance, id.sequence, id.sequence) == 0 {
             return Sighting::Repeated;
         }
+        debug_assert!(!self.lacks(id), "a message is new only once");
         Sighting::New
     }
 
@@ -137,6 +138,7 @@ impl SenderTable {
         if row.highest > before.highest {
             self.changed = now;
         }
+        debug_assert!(row.dropped <= row.highest);
         Some(before.highest)
     }
 
@@ -170,16 +172,30 @@ impl SenderTable {
     }
 
     fn retain(&mut self, mut keep: impl FnMut(u64, &mut SenderRow) -> bool) {
+        debug_assert_eq!(self.checksum, self.sum_of_rows(), "the checksum follows every change of a row");
+        debug_assert!(self.gaps.iter().all(|(first, (last, _))| self.is_valid_gap(*first, *last)));
         self.rows.retain(|instance, row| keep(*instance, row));
         self.gaps.retain(|first, _| self.rows.contains_key(&first.instance));
-        let summands = self.rows.iter().map(|(instance, row)| row.summand(*instance));
-        self.checksum = summands.fold(0, u64::wrapping_add);
+        self.checksum = self.sum_of_rows();
     }
 
-    fn open_gap(&mut self, now: Time, instance: u64, first: u64, last: u64) {
+    fn sum_of_rows(&self) -> u64 {
+        self.rows.iter().map(|(instance, row)| row.summand(*instance)).fold(0, u64::wrapping_add)
+    }
+
+    fn open_gap(&mut self, found: Time, instance: u64, first: u64, last: u64) {
         if first <= last {
-            self.gaps.insert(Id { instance, sequence: first }, (last, now));
+            let first = Id { instance, sequence: first };
+            let replaced = self.gaps.insert(first, (last, found));
+            debug_assert!(replaced.is_none() && self.is_valid_gap(first, last), "{first:?} to {last}");
         }
+    }
+
+    /// A gap lies above `dropped` and not above `highest`, and overlaps no other gap. Otherwise a message could be
+    /// delivered twice, or after its loss was reported.
+    fn is_valid_gap(&self, first: Id, last: u64) -> bool {
+        self.row(first.instance).is_some_and(|row| row.dropped < first.sequence && last <= row.highest)
+            && self.gaps_within(first.instance, first.sequence, last).count() == 1
     }
 
     /// Whether a message would be new.
@@ -221,10 +237,10 @@ impl SenderTable {
             let Some((end, found)) = self.gaps.remove(&id(*gap.start())) else { return closed };
             closed += end.min(last) - first.max(*gap.start()) + 1;
             if *gap.start() < first {
-                self.gaps.insert(id(*gap.start()), (first - 1, found));
+                self.open_gap(found, instance, *gap.start(), first - 1);
             }
             if end > last {
-                self.gaps.insert(id(last + 1), (end, found));
+                self.open_gap(found, instance, last + 1, end);
             }
         }
     }
