@@ -2,7 +2,7 @@
 
 use gossip_core::{CommandError, Put, State, Time};
 
-use crate::checks::{losses, map};
+use crate::checks::{losses, map, reliable};
 use crate::manual::millis;
 use crate::process::Pid;
 use crate::run::{Returned, Run, TIMEOUT};
@@ -88,6 +88,8 @@ fn check_duration(run: &mut Run, leave: &Leave, returned: &Returned) {
     // messages.md#what-is-promised: up to 64 KiB more in each following `gossip_interval`
     limit += run.limits.gossip_interval * (leave.queued * 1400).div_ceil(64 << 10) as u32;
     limit += run.network.delay_by_losses(&[process.host], leave.begun - run.limits.about_a_second);
+    // messages.md#send-to-one-member: `leave` waits for the messages that you began before it
+    limit += reliable::held_up_until(run, leave.leaver, leave.begun).since(leave.begun);
     if limit >= TIMEOUT {
         return;
     }

@@ -11,6 +11,7 @@ pub struct Reliable {
     sender: Pid,
     receiver: Pid,
     sent: Time,
+    returned: Option<Time>,
     delivered_to: Option<Pid>,
     /// The call has returned an error which says that the message won't be delivered.
     is_refused: bool,
@@ -20,8 +21,25 @@ pub struct Reliable {
 pub fn begin(run: &mut Run, sender: Pid, receiver: Pid) -> usize {
     let number = run.reliable.len();
     run.step(|run| format!("{} sends r{number} to {}", run.processes[sender], run.processes[receiver]));
-    run.reliable.push(Reliable { sender, receiver, sent: run.now(), delivered_to: None, is_refused: false });
+    run.reliable.push(Reliable {
+        sender,
+        receiver,
+        sent: run.now(),
+        returned: None,
+        delivered_to: None,
+        is_refused: false,
+    });
     number
+}
+
+/// Until when a message that `sender` began by `time` was held up by the network, or by a receiver that had ended.
+pub fn held_up_until(run: &Run, sender: Pid, time: Time) -> Time {
+    let earlier = run.reliable.iter().filter(|message| message.sender == sender && message.sent <= time);
+    let held_up = earlier.filter(|message| {
+        !run.processes[message.receiver].is_running()
+            || !run.is_perfect(&[sender, message.receiver], message.sent)
+    });
+    held_up.map(|message| message.returned.unwrap_or_else(|| run.now())).fold(time, Time::max)
 }
 
 pub fn on_message(run: &mut Run, pid: Pid, number: usize, message: &UserMessage) {
@@ -45,6 +63,7 @@ pub fn on_message(run: &mut Run, pid: Pid, number: usize, message: &UserMessage)
 
 pub fn on_return(run: &mut Run, number: usize, returned: &Returned) {
     let Reliable { sender, receiver, sent, delivered_to, .. } = run.reliable[number];
+    run.reliable[number].returned = Some(run.now());
     let pair = [sender, receiver];
     match returned {
         Returned::Acknowledged => {
