@@ -109,6 +109,7 @@ pub use pool::api::readiness::Readiness;
 pub use pool::api::rendezvous::owners;
 pub use pool::api::request::{Chosen, DEFAULT_SERVE_LIMIT, MAX_REQUEST_LEN, MAX_TOPIC_LEN, RequestEnd};
 pub use pool::api::settings::KEYS as POOL_KEYS;
+pub use pool::api::topics::{CallCounts, CalledMember, ServedTopic, TopicReport, TopicStats, TopicTrouble};
 pub use pool::config::{BroadcastMode, PoolConfig};
 pub use pool::diagnosis::{Check, CheckKind, CheckResult, Diagnosis, Finding};
 pub use pool::error::CommandError;

@@ -99,6 +99,12 @@ pub enum gossip_finding_t {
     /// This node has no watch (an idle TCP connection that reveals a crash), so only probes find
     /// crashes.
     GOSSIP_FINDING_NO_WATCH = 24,
+    /// A topic of the peer is stuck, failing, late or overloaded.
+    GOSSIP_FINDING_TOPIC_TROUBLE = 25,
+    /// Requests or reliable messages from this node to the peer keep failing.
+    GOSSIP_FINDING_CALLS_FAIL = 26,
+    /// The peer's own calls to some members keep failing.
+    GOSSIP_FINDING_ITS_CALLS_FAIL = 27,
 }
 
 impl From<Diagnosis> for gossip_diagnosis_t {
@@ -180,8 +186,9 @@ pub extern "C" fn gossip_diagnosis_check_count(diagnosis: Option<&gossip_diagnos
 }
 
 /// Returns the check at `index`: its name (`lookup`, `send`, `tcp_out`, `talk`, `tcp_in`, `udp`,
-/// `udp_full`, `udp_in`, `helpers`, `version`, `listed` or `watch`), its `gossip_check_t`, its duration (-1
-/// if it has none), and a description. Each out-parameter may be NULL.
+/// `udp_full`, `udp_in`, `helpers`, `version`, `listed`, `watch`, `topics`, `calls` or `its_calls`),
+/// its `gossip_check_t`, its duration (-1 if it has none), and a description.
+/// Each out-parameter may be NULL.
 ///
 /// Memory: the strings live as long as `diagnosis`. Threads: any. Blocks: no.
 /// Status: NULL_ARG; NOT_FOUND if `index` is out of range.
@@ -221,7 +228,7 @@ mod tests {
 
     #[test]
     fn the_numbers_are_those_of_the_core() {
-        assert_eq!(Finding::ALL.len() - 1, gossip_finding_t::GOSSIP_FINDING_NO_WATCH as usize);
+        assert_eq!(Finding::ALL.len() - 1, gossip_finding_t::GOSSIP_FINDING_ITS_CALLS_FAIL as usize);
         let pairs = [
             (Finding::CutOff, gossip_finding_t::GOSSIP_FINDING_CUT_OFF),
             (Finding::UdpBlocked, gossip_finding_t::GOSSIP_FINDING_UDP_BLOCKED),

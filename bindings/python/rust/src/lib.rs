@@ -33,6 +33,7 @@ mod server;
 mod sim;
 mod stats;
 mod tables;
+mod topics;
 mod wait;
 
 use pyo3::prelude::pymodule;
@@ -84,6 +85,8 @@ mod _core {
     use crate::sim::{pool::SimulatedPool, simulation::Simulation};
     #[pymodule_export]
     use crate::tables::{check_config, check_pool, config_keys, pool_keys};
+    #[pymodule_export]
+    use crate::topics::topics;
 
     #[pymodule_export]
     use crate::wait::panic;

@@ -19,7 +19,11 @@ pub(crate) fn pool<'py>(py: Python<'py>, stats: &PoolStats) -> PyResult<Bound<'p
         messages_dropped notices_abandoned broadcasts_refused questions_defaulted stalls);
     put!(fields, stats.machine,
         packets_received bytes_received packets_sent bytes_sent messages_received push_pulls
-        push_pulls_refused merges_refused streams_failed sources_refused overflows broadcasts_queued);
+        push_pulls_refused merges_refused streams_failed sources_refused overflows broadcasts_queued
+        sends_acknowledged sends_not_taken sends_failed requests_replied requests_failed
+        requests_not_taken requests_in_doubt served_replied served_late served_failed served_not_taken
+        requests_open links_outbound links_inbound links_resumed links_overflowed call_bytes_outbound
+        call_bytes_inbound);
     fields.set_item("counters", rows(py, stats.rows())?)?;
     put!(fields, stats.machine.swim,
         alives suspicions deaths refutations conflicts facts_invalid not_allowed probes

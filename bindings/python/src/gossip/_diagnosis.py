@@ -116,6 +116,8 @@ class Explanation:
     """The name of this node."""
     text: str
     """A readable summary that ends with a conclusion."""
+    calls_fail: bool = False
+    """Whether this node's calls to the member keep failing. For this node: any of its calls, or one of its topics."""
 
     def __str__(self) -> str:
         return self.text
@@ -161,6 +163,12 @@ class CheckKind(StrEnum):
     """The peer lists this node as a member."""
     WATCH = "watch"
     """Why this node has no watch. The check is left out if it has one."""
+    TOPICS = "topics"
+    """The topics that the peer serves, in the last minute. The check is left out if it serves none."""
+    CALLS = "calls"
+    """This node's requests and reliable messages to the peer in the last minute, if there were any."""
+    ITS_CALLS = "its_calls"
+    """The members to which the peer's own calls keep failing, if there are any."""
 
 
 class CheckResult(StrEnum):
@@ -249,6 +257,12 @@ class Finding(StrEnum):
     """This host no longer has its advertised address."""
     NO_WATCH = "no_watch"
     """This node has no watch, so only probes find crashes."""
+    TOPIC_TROUBLE = "topic_trouble"
+    """A topic of the peer is stuck, failing, late or overloaded."""
+    CALLS_FAIL = "calls_fail"
+    """Requests or reliable messages from this node to the peer keep failing."""
+    ITS_CALLS_FAIL = "its_calls_fail"
+    """The peer's own calls to some members keep failing."""
 
     @property
     def meaning(self) -> str:

@@ -403,6 +403,42 @@ class PoolStats:
     """The current health score. 0 is healthy."""
     counters: Mapping[str, int]
     """Every counter and gauge of the core by name, including those without an attribute here."""
+    sends_acknowledged: int = 0
+    """Reliable messages that their receivers have accepted."""
+    sends_not_taken: int = 0
+    """Reliable messages that were refused."""
+    sends_failed: int = 0
+    """Reliable messages that are not known to have arrived, for another reason."""
+    requests_replied: int = 0
+    """Requests of this node that got a reply."""
+    requests_failed: int = 0
+    """Requests of this node whose handler failed."""
+    requests_not_taken: int = 0
+    """Requests of this node that were not taken."""
+    requests_in_doubt: int = 0
+    """Requests of this node that timed out, lost their link or were cancelled."""
+    served_replied: int = 0
+    """Received requests that got a reply in time."""
+    served_late: int = 0
+    """Received requests that got a reply after their callers had given up."""
+    served_failed: int = 0
+    """Received requests whose handler failed."""
+    served_not_taken: int = 0
+    """Received requests that were not taken."""
+    requests_open: int = 0
+    """Received requests that are queued or being handled now."""
+    links_outbound: int = 0
+    """The current number of links on which this node is the caller."""
+    links_inbound: int = 0
+    """The current number of links on which this node is the receiver."""
+    links_resumed: int = 0
+    """Connections that replaced another one while calls were outstanding."""
+    links_overflowed: int = 0
+    """Inbound links that were forgotten early, because of a limit."""
+    call_bytes_outbound: int = 0
+    """Bytes that this node's open calls hold now."""
+    call_bytes_inbound: int = 0
+    """Bytes that received calls and their unconfirmed results hold now."""
 
 
 @final

@@ -107,6 +107,12 @@ named! {
         Listed = 10 => "listed",
         /// Why this node has no watch. The check is left out if it has one.
         Watch = 11 => "watch",
+        /// The topics that the peer serves, in the last minute. The check is left out if it serves none.
+        Topics = 12 => "topics",
+        /// This node's requests and reliable messages to the peer in the last minute, if there were any.
+        Calls = 13 => "calls",
+        /// The members to which the peer's own calls keep failing, if there are any.
+        ItsCalls = 14 => "its_calls",
     }
 }
 
@@ -186,6 +192,13 @@ findings! {
     24 NoWatch "no_watch"
         "this node has no watch, so crashes are found only by probes, after seconds: look for a proxy or a NAT on the \
          gossip port, or turn crash_detection off"
+    25 TopicTrouble "topic_trouble"
+        "a topic of the peer is stuck, failing, late or overloaded: look at its handler and at the peer's log"
+    26 CallsFail "calls_fail"
+        "calls from this node to the peer keep failing: read their errors, and check that the peer serves the topic \
+         and reads its messages"
+    27 ItsCallsFail "its_calls_fail"
+        "the peer's own calls keep failing: run the doctor for the members that the check its_calls names"
 }
 
 impl fmt::Display for Diagnosis {

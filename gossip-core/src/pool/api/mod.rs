@@ -17,3 +17,5 @@ pub mod rendezvous;
 pub mod request;
 pub mod settings;
 pub mod stats;
+pub(crate) mod topic_format;
+pub mod topics;

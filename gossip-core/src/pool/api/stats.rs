@@ -2,6 +2,7 @@
 
 use crate::base::histogram::{Bytes, Histogram, Items, Seconds};
 use crate::base::rows::{duration_rows, rows};
+use crate::pool::api::topics::TopicStats;
 use crate::pool::exchange::ExchangeError;
 use crate::swim::counters::Counters;
 use crate::swim::node::State;
@@ -69,14 +70,20 @@ pub struct Stats {
     pub requests_in_doubt: u64,
     /// The duration of this node's requests to live members, whatever their result.
     pub request_duration: Histogram<Seconds>,
-    /// Received requests to which the application has replied.
+    /// Received requests to which the application has replied in time.
     pub served_replied: u64,
+    /// Received requests to which it has replied after their callers had given up.
+    pub served_late: u64,
     /// Received requests that the application has failed or dropped.
     pub served_failed: u64,
     /// Received requests that were refused.
     pub served_not_taken: u64,
     /// Received requests to which the application has not responded yet (gauge).
     pub requests_open: u64,
+    /// The requests of this node, by topic.
+    pub topics_called: Vec<TopicStats>,
+    /// The received requests, for each topic that this node has served.
+    pub topics_served: Vec<TopicStats>,
     /// Connections that replaced another one while calls were outstanding.
     pub links_resumed: u64,
     /// Inbound links that were forgotten early, because there were too many links or unconfirmed results.
@@ -289,7 +296,7 @@ impl Stats {
             streams_crowded_out sends_acknowledged sends_closed sends_not_taken sends_failed sends_reused sends_retried
             messages_taken messages_not_taken messages_repeated streams_resting messages_open steps_taken steps_refused
             requests_replied requests_failed requests_not_taken requests_in_doubt served_replied served_failed
-            served_not_taken requests_open links_resumed links_overflowed links_outbound links_inbound
+            served_late served_not_taken requests_open links_resumed links_overflowed links_outbound links_inbound
             call_bytes_outbound call_bytes_inbound
             push_pulls local_state_bytes sources_refused push_pulls_refused merges_incompatible
             merges_refused merges_abandoned asks_expired replies_late verdicts_overflowed
@@ -301,7 +308,8 @@ impl Stats {
             map_recent_deletion_bytes map_old_deletion_bytes map_departed_bytes map_forgotten
             merges_waiting exchanges_inbound exchanges_outbound commands_open relays_open relay_deaf relay_kept
             relay_kept_bytes relay_outbox_bytes relay_wanted relay_origins health;
-            refused streams_failed_by send_duration request_duration push_pull_duration remote_state_size swim broadcast_queue members);
+            refused streams_failed_by send_duration request_duration push_pull_duration remote_state_size swim broadcast_queue members
+            topics_called topics_served);
         rows.extend(self.swim.rows());
         rows.extend(duration_rows("push_pull_duration", &self.push_pull_duration));
         rows.extend(duration_rows("send_duration", &self.send_duration));

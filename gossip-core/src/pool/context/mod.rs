@@ -1,6 +1,7 @@
 //! The state that all parts of a machine share: the membership protocol, the layers, the work in progress, and the
 //! queue of actions for the host.
 
+mod calls;
 mod changes;
 mod heirs;
 mod in_progress;
@@ -39,6 +40,8 @@ use crate::wire::layers::Wire;
 use crate::wire::limits::{CHECKSUM_OVERHEAD, COMPOUND_OVERHEAD, COMPOUND_PART_OVERHEAD, META_MAX};
 use crate::wire::message::{Alive, Message, NodeRecord, Ping, Ticket};
 use crate::wire::nonce::Nonces;
+pub(crate) use calls::{CallResult, Unfinished};
+use calls::{SentCalls, ServedTopics};
 pub(crate) use heirs::{Heirs, Standing};
 use in_progress::Tasks;
 pub(crate) use in_progress::{Purpose, Stream, TaskKind, Topic};
@@ -74,6 +77,9 @@ pub(crate) struct Context {
     pub(crate) timers: Deadlines,
     /// The counters; the gauges are filled in when they are read.
     pub(crate) stats: Stats,
+    /// How the calls of this node have ended, and the requests to it.
+    pub(crate) sent: SentCalls,
+    pub(crate) served: ServedTopics,
     /// Limits the rate of warnings. `swim` has its own limiter.
     pub(crate) limiter: Limiter,
     pub(crate) nonces: Nonces,
@@ -122,6 +128,8 @@ impl Context {
             tcp_pings_disabled: BTreeSet::new(),
             timers: Deadlines::default(),
             stats: Stats::default(),
+            sent: SentCalls::default(),
+            served: ServedTopics::default(),
             limiter: Limiter::default(),
             nonces,
             actions: VecDeque::new(),

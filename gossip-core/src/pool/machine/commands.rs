@@ -272,7 +272,9 @@ impl Machine {
     /// Why the member of that name is in its state.
     pub fn explain(&self, now: Time, name: &NodeName) -> Result<Explanation, CommandError> {
         let explanation = self.context.swim.explain(now, name.as_bytes());
-        explanation.ok_or_else(|| CommandError::UnknownMember(name.clone()))
+        let mut explanation = explanation.ok_or_else(|| CommandError::UnknownMember(name.clone()))?;
+        self.explain_calls(now, &mut explanation);
+        Ok(explanation)
     }
 
     /// Makes all members stop trying to reconnect to a member that will not return. The member is pinged first, and

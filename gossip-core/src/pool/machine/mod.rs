@@ -14,6 +14,7 @@ mod outbound;
 mod preload;
 mod queries;
 mod readiness;
+mod topics;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -290,6 +291,7 @@ impl Machine {
         }
         if let (Some(links), Effect::Left(member) | Effect::Restarted(member)) = (&mut self.links, &effect) {
             links.on_member_ended(context, member);
+            context.sent.forget(member.name());
         }
         match effect {
             Effect::Joined(member) => {

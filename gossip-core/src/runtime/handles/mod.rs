@@ -18,3 +18,4 @@ mod queued_calls;
 mod readiness;
 pub(crate) mod recipient;
 pub(crate) mod requests;
+mod topics;

@@ -5,7 +5,9 @@
 use std::fmt::{Display, Write};
 
 use crate::base::histogram::{Histogram, Scale, Seconds};
+use crate::base::printable::is_unfit;
 use crate::pool::api::config::PoolConfig;
+use crate::pool::api::topics::TopicStats;
 
 /// Milliseconds in a second: the unit of timers in Go's metrics library.
 const MILLIS: f64 = 1000.0;
@@ -21,11 +23,12 @@ pub(crate) struct Lines {
     common: String,
 }
 
-/// The labels that all lines of a pool have, rendered.
-pub(super) fn common(pool: &PoolConfig) -> String {
+/// The labels that all lines of a pool have, rendered. The metric's `own` labels replace configured ones of the same
+/// name, which only `topic` can have.
+pub(super) fn common(pool: &PoolConfig, own: &[&str]) -> String {
     let mut labels = String::new();
     label(&mut labels, "pool", &pool.id.to_string());
-    for (name, value) in &pool.metric_labels {
+    for (name, value) in pool.metric_labels.iter().filter(|(name, _)| !own.contains(&name.as_str())) {
         label(&mut labels, name, value);
     }
     labels
@@ -66,6 +69,16 @@ impl Lines {
         }
     }
 
+    /// Calls `write` for each topic. The lines that it writes get the label `topic`.
+    pub(crate) fn by_topic(&mut self, topics: &[TopicStats], write: impl Fn(&mut Self, &TopicStats)) {
+        let len = self.common.len();
+        for stats in topics {
+            label(&mut self.common, "topic", &printable(&stats.topic));
+            write(self, stats);
+            self.common.truncate(len);
+        }
+    }
+
     pub(crate) fn histogram<S: Scale>(&mut self, histogram: &Histogram<S>) {
         for (upper, count) in histogram.cumulative() {
             self.line("_bucket", Some(("le", &upper.to_string())), count);
@@ -96,6 +109,20 @@ impl Lines {
             false => writeln!(self.text, "{name}{suffix}{{{labels}}} {value}"),
         };
     }
+}
+
+/// Writes control characters as `\u{1b}`, because the format has an escape only for the line feed. They would end a
+/// string of C, or control a terminal. Different topics stay different.
+fn printable(topic: &str) -> String {
+    let mut text = String::new();
+    for letter in topic.replace("\\u{", "\\u{5c}u{").chars() {
+        if is_unfit(letter) && letter != '\n' {
+            text.extend(letter.escape_unicode());
+        } else {
+            text.push(letter);
+        }
+    }
+    text
 }
 
 /// Appends a label to others.

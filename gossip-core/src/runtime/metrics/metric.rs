@@ -88,6 +88,23 @@ macro_rules! metric {
     (port $kind:ident $name:ident $($field:ident).+, $help:literal) => {
         metric!(@ $kind $name [] $help, Port(|port, lines| lines.value(port.$($field).+)))
     };
+    ($topics:ident by topic Counter $name:ident { $($text:ident: $field:ident,)+ }, $help:literal) => {
+        metric!(@ Counter $name ["pool", "topic", "outcome"] $help, Pool(|pool, lines| {
+            lines.by_topic(&pool.machine.$topics, |lines, topic| {
+                lines.each("outcome", [$((stringify!($text), topic.counts.$field)),+]);
+            });
+        }))
+    };
+    ($topics:ident by topic Histogram $name:ident $field:ident, $help:literal) => {
+        metric!(@ Histogram $name ["pool", "topic"] $help, Pool(|pool, lines| {
+            lines.by_topic(&pool.machine.$topics, |lines, topic| lines.histogram(&topic.$field));
+        }))
+    };
+    ($topics:ident by topic Gauge $name:ident $field:ident, $help:literal) => {
+        metric!(@ Gauge $name ["pool", "topic"] $help, Pool(|pool, lines| {
+            lines.by_topic(&pool.machine.$topics, |lines, topic| lines.value(topic.$field));
+        }))
+    };
     (receiver $kind:ident $name:ident $field:ident, $help:literal) => {
         metric!(@ $kind $name [] $help, Port(|port, lines| {
             port.queues.packets.iter().for_each(|queue| lines.value(queue.$field));

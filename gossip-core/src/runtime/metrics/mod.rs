@@ -29,17 +29,17 @@ pub(crate) async fn text(port: Option<&Port>, pools: &[Arc<PoolInner>]) -> Strin
         let answer = async { asked?.answer().await }.await;
         // If the driver has ended, use its last counters.
         let driver_stats = answer.unwrap_or_else(|_| pool.last_stats.lock().clone());
-        pools.push((lines::common(pool.config.config()), pool.stats(driver_stats)));
+        pools.push((pool.config.config(), pool.stats(driver_stats)));
     }
     render(port.as_ref(), &pools)
 }
 
 /// The metrics of a simulated pool.
 pub fn pool_text(config: &PoolConfig, stats: PoolStats) -> String {
-    render(None, &[(lines::common(config), stats)])
+    render(None, &[(config, stats)])
 }
 
-fn render(port: Option<&PortReport>, pools: &[(String, PoolStats)]) -> String {
+fn render(port: Option<&PortReport>, pools: &[(&PoolConfig, PoolStats)]) -> String {
     let mut lines = Lines::default();
     for metric in table::all() {
         lines.begin([metric.name, metric.kind.word(), metric.help]);
@@ -48,8 +48,8 @@ fn render(port: Option<&PortReport>, pools: &[(String, PoolStats)]) -> String {
                 lines.set_common("");
                 read(port, &mut lines);
             }),
-            Read::Pool(read) => pools.iter().for_each(|(labels, pool)| {
-                lines.set_common(labels);
+            Read::Pool(read) => pools.iter().for_each(|(config, pool)| {
+                lines.set_common(&lines::common(config, metric.labels));
                 read(pool, &mut lines);
             }),
         }

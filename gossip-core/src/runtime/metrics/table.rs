@@ -63,8 +63,19 @@ const POOL: &[Metric] = &[
     metric!(pool Histogram gossip_pool_request_duration_seconds machine.request_duration, "Time from the call until the result, for requests to live members."),
     metric!(pool Counter gossip_pool_requests_received_total by outcome {
         replied: machine.served_replied, failed: machine.served_failed, not_taken: machine.served_not_taken,
-    }, "Requests received, by result: replied, failed, or not taken."),
+        late: machine.served_late,
+    }, "Requests received, by result: replied in time, failed, not taken, or replied late."),
     metric!(pool Gauge gossip_pool_requests_unfinished machine.requests_open, "Received requests that the program has not responded to."),
+    metric!(topics_called by topic Counter gossip_pool_topic_calls_total {
+        replied: replied, failed: failed, not_taken: not_taken, in_doubt: late,
+    }, "Requests made for each topic, by result: replied, failed, not taken, or in doubt."),
+    metric!(topics_called by topic Histogram gossip_pool_topic_call_duration_seconds duration, "Time from the call until the result, for each topic."),
+    metric!(topics_called by topic Gauge gossip_pool_topic_calls_unfinished unfinished, "Requests made for each topic that have no result yet."),
+    metric!(topics_served by topic Counter gossip_pool_topic_served_total {
+        replied: replied, failed: failed, not_taken: not_taken, late: late,
+    }, "Requests received for each served topic, by result: replied in time, failed, not taken, or replied late."),
+    metric!(topics_served by topic Histogram gossip_pool_topic_served_duration_seconds duration, "Time from the arrival of a request until its handler replied or failed, including the time in the queue."),
+    metric!(topics_served by topic Gauge gossip_pool_topic_served_unfinished unfinished, "Requests of each served topic that are queued or being handled."),
     metric!(pool Gauge gossip_pool_outbound_links machine.links_outbound, "Links on which this node sends reliable messages and requests."),
     metric!(pool Gauge gossip_pool_inbound_links machine.links_inbound, "Links on which this node receives them, with or without a connection."),
     metric!(pool Gauge gossip_pool_outbound_call_bytes machine.call_bytes_outbound, "Bytes of this node's open requests, and of its messages that wait for earlier ones."),

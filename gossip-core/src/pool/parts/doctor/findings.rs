@@ -10,6 +10,7 @@ use crate::base::ids::ExchangeId;
 use crate::base::time::{Span, Time};
 use crate::pool::api::diagnosis::{Check, CheckKind, CheckResult, Diagnosis, Finding};
 use crate::pool::exchange::{Broken, ExchangeError};
+use crate::pool::parts::doctor::calls::CallFacts;
 use crate::swim::diagnosis::explanation::PathState;
 use crate::swim::node::{Member, Node, State, Versions};
 use crate::wire::error::Refused;
@@ -49,6 +50,7 @@ pub(super) struct Facts {
     pub(super) listed: Option<Listed>,
     /// Why this node has no watch.
     pub(super) watch: Option<Check>,
+    pub(super) calls: CallFacts,
 }
 
 /// This node in the state of the peer.
@@ -137,6 +139,7 @@ impl Facts {
             self.check_listed(),
         ];
         checks.extend(self.watch.clone());
+        checks.extend(self.calls.checks().into_iter().map(|(check, _)| check));
         Diagnosis { findings: self.findings(talk, target.name.is_some()), target, member, took, checks }
     }
 
@@ -228,6 +231,8 @@ impl Facts {
         if self.listed.is_some_and(|listed| !listed.is_member()) {
             findings.push(Finding::NotListed);
         }
+        let failed_calls = self.calls.checks().into_iter().filter(|(check, _)| check.result == Failed);
+        findings.extend(failed_calls.map(|(_, finding)| finding));
         if findings.is_empty() {
             // Any other finding is more urgent, and may be the cause.
             let lacks_watch = self.watch.as_ref().is_some_and(|check| check.result == Failed);

@@ -14,11 +14,13 @@
 //! A run changes the membership on neither side. An ack or a helper's ping may carry gossip, and gossip from another
 //! cluster would merge the two. So helpers are asked only about members, and gossip from a non-member is ignored
 //! ([`Doctor::ignores`]). A push/pull with an empty member list shows whether the peer lists this node, and changes
-//! nothing there. A run costs at most six pings, three indirect pings and three connections.
+//! nothing there. A run costs at most six pings, three indirect pings and three connections. One of them may be a
+//! link, over which a member that runs this library is asked for its topics.
 
+mod calls;
 mod findings;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,10 +30,12 @@ use bytes::Bytes;
 use crate::base::addr::Target;
 use crate::base::evict::make_room;
 use crate::base::ids::{ExchangeId, TaskId};
+use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::action::Outcome;
 use crate::pool::api::diagnosis::Check;
 use crate::pool::api::error::CommandError;
+use crate::pool::api::topics::TopicReport;
 use crate::pool::context::{Context, Purpose, TaskKind, Timer};
 use crate::pool::exchange::own_state::OwnState;
 use crate::pool::exchange::{Broken, ExchangeError, Opening};
@@ -41,6 +45,7 @@ use crate::swim::roster::Record;
 use crate::wire::error::Refused;
 use crate::wire::layers::Wire;
 use crate::wire::push_pull::RemoteState;
+use calls::Report;
 use findings::{Ask, Facts, Helper, Listed, Pinged, Try};
 
 /// Pings of each size.
@@ -64,6 +69,8 @@ pub(crate) struct Doctor {
     non_member: Option<NonMember>,
     /// When these addresses last opened a connection to this pool.
     connections: BTreeMap<IpAddr, Time>,
+    /// The open requests for topics. That of a cancelled run stays here until its timeout.
+    requests: BTreeSet<TaskId>,
 }
 
 /// The address of a non-member that is being examined, or was recently.
@@ -263,6 +270,39 @@ impl Doctor {
         }
     }
 
+    /// Calls `request` once in a run, if the peer is a live member that runs this library and has answered over TCP.
+    pub(crate) fn ask_for_topics(
+        &mut self,
+        context: &mut Context,
+        request: impl FnOnce(&mut Context, NodeName, Duration) -> TaskId,
+    ) {
+        if let Some(run) = &mut self.run
+            && matches!(run.facts.calls.report, Report::NotAsked)
+            && run.facts.tries.iter().any(|tried| tried.ask == Ask::Members)
+            && let Some(record) = context.swim.roster().live_at(run.target.addr)
+            && record.runs_this_library()
+        {
+            let task = request(context, record.node.name.clone(), run.ends.since(context.now()));
+            run.facts.calls.report = Report::Awaited(task);
+            self.requests.insert(task);
+        }
+    }
+
+    /// A request of this node has ended, with or without a `reply`. Returns false if it isn't the doctor's.
+    pub(crate) fn on_result(&mut self, context: &mut Context, task: TaskId, reply: Option<&Bytes>) -> bool {
+        if !self.requests.remove(&task) {
+            return false;
+        }
+        if let Some(run) = &mut self.run
+            && matches!(run.facts.calls.report, Report::Awaited(awaited) if awaited == task)
+        {
+            let report = reply.and_then(|reply| TopicReport::decode(reply));
+            run.facts.calls.report = report.map_or(Report::Missing, Report::Arrived);
+            self.end_if_over(context);
+        }
+        true
+    }
+
     pub(crate) fn cancel(&mut self, context: &mut Context) {
         if let Some(run) = self.run.take() {
             run.stop(context);
@@ -283,6 +323,7 @@ impl Doctor {
         if facts.heard_now {
             facts.heard = Some(Duration::ZERO);
         }
+        facts.calls.own = member.as_ref().and_then(|member| context.sent.to_member(now, member.name()));
         facts.is_isolated = is_isolated(context, target.addr);
         facts.accepted = self.connections.get(&target.addr.ip()).map(|at| now.since(*at));
         let diagnosis = facts.diagnose(target, member, now.since(begun));
@@ -353,7 +394,8 @@ impl DoctorRun {
 
     fn is_over(&self, now: Time) -> bool {
         let facts = &self.facts;
-        let has_talked = facts.tries.iter().all(|tried| tried.end.is_some());
+        let has_talked = facts.tries.iter().all(|tried| tried.end.is_some())
+            && !matches!(facts.calls.report, Report::Awaited(_));
         let is_answered = self.rounds == ROUNDS
             && facts.pings.iter().all(|ping| ping.rtt.is_some())
             && facts.helpers.iter().all(|helper| helper.answered.is_some());

@@ -1,0 +1,122 @@
+//! The calls that this node has made.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::base::histogram::{Histogram, Seconds};
+use crate::base::limit::{Limiter, Quota, warn_limited};
+use crate::base::name::NodeName;
+use crate::base::printable::Line;
+use crate::base::time::Time;
+use crate::pool::api::topics::{CallCounts, CalledMember, TopicStats};
+use crate::pool::context::calls::recent::{CallResult, Recent};
+use crate::pool::context::calls::topic_table::TopicTable;
+use crate::pool::context::calls::warnings::{LOG, Warnings};
+
+/// How many members a report lists.
+const FAILING_MAX: usize = 16;
+
+#[derive(Debug, Default)]
+pub(crate) struct SentCalls {
+    topics: TopicTable<TopicRow>,
+    /// Only live members have a row.
+    members: BTreeMap<NodeName, Box<MemberRow>>,
+    warnings: Quota,
+}
+
+#[derive(Debug, Default)]
+struct TopicRow {
+    counts: CallCounts,
+    duration: Histogram<Seconds>,
+    unfinished: u64,
+}
+
+#[derive(Debug)]
+struct MemberRow {
+    recent: Recent,
+    /// The topic of the last unsuccessful call. The buffer is reused.
+    topic: String,
+    limiter: Limiter,
+}
+
+impl SentCalls {
+    /// The program has begun a request.
+    pub(crate) fn on_begin(&mut self, topic: &str) {
+        self.topics.add(topic, TopicRow::default);
+        if let Some(row) = self.topics.get_mut(topic) {
+            row.unfinished += 1;
+        }
+    }
+
+    /// That request has its result.
+    pub(crate) fn on_end(&mut self, topic: &str, result: CallResult, took: Duration) {
+        let Some(row) = self.topics.get_mut(topic) else { return };
+        row.unfinished = row.unfinished.saturating_sub(1);
+        result.count_in(&mut row.counts);
+        row.duration.time(took);
+    }
+
+    /// A call to a live member has ended. The topic of a message is empty.
+    pub(crate) fn on_result_of(&mut self, now: Time, member: &NodeName, topic: &str, result: CallResult) {
+        let row = self.members.entry(member.clone()).or_insert_with(|| {
+            Box::new(MemberRow {
+                recent: Recent::new(now),
+                topic: String::new(),
+                limiter: Limiter::default(),
+            })
+        });
+        row.recent.add(now, result, Duration::ZERO);
+        if result == CallResult::Replied {
+            return;
+        }
+        topic.clone_into(&mut row.topic);
+        let calls = row.recent.counts(now);
+        if calls.keep_failing() {
+            let mut warnings = Warnings { own: &mut row.limiter, all: &mut self.warnings };
+            warn_limited!(
+                target: LOG,
+                warnings, now, "calls to a member keep failing",
+                hint: "run gossip topics or the doctor for this member, and read its log",
+                member = %Line(member), topic = %Line(topic), %calls
+            );
+        }
+    }
+
+    /// A member has died, left or restarted. Its next process starts with a clean record.
+    pub(crate) fn forget(&mut self, member: &NodeName) {
+        self.members.remove(member);
+    }
+
+    /// The calls to a member in the last minute, if there were any.
+    pub(crate) fn to_member(&self, now: Time, member: &NodeName) -> Option<CalledMember> {
+        let row = self.members.get(member)?;
+        let counts = row.recent.counts(now);
+        (counts.total() > 0).then(|| CalledMember {
+            member: member.clone(),
+            counts,
+            topic: row.topic.clone(),
+        })
+    }
+
+    /// The members to which calls keep failing, the worst first.
+    pub(crate) fn failing(&self, now: Time) -> Vec<CalledMember> {
+        let called = self.members.keys().filter_map(|member| self.to_member(now, member));
+        let mut failing: Vec<_> = called.filter(|called| called.counts.keep_failing()).collect();
+        failing.sort_by_key(|called| Reverse(called.counts.unsuccessful()));
+        failing.truncate(FAILING_MAX);
+        failing
+    }
+
+    pub(crate) fn stats(&self) -> Vec<TopicStats> {
+        let rows = self.topics.iter();
+        rows.map(|(topic, &TopicRow { counts, duration, unfinished })| TopicStats {
+            topic: Arc::clone(topic),
+            counts,
+            duration,
+            unfinished,
+        })
+        .collect()
+    }
+}

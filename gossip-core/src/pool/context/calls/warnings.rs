@@ -1,0 +1,23 @@
+//! Limits the rate of warnings about topics and members.
+
+use crate::base::limit::{Limiter, Quota};
+use crate::base::time::Time;
+
+/// Programs filter by log target, so it does not follow the module path.
+pub(super) const LOG: &str = "gossip_core::calls";
+
+/// How many warnings about topics, and how many about members, a pool logs in a minute.
+const WARNINGS_MAX: usize = 8;
+
+/// Limits the warnings about one topic or member, so that it doesn't hide the others, and those about all of them.
+pub(super) struct Warnings<'a> {
+    pub(super) own: &'a mut Limiter,
+    pub(super) all: &'a mut Quota,
+}
+
+impl Warnings<'_> {
+    /// As [`Limiter::pass`].
+    pub(super) fn pass(&mut self, now: Time, reason: &'static str) -> Option<u64> {
+        self.own.pass(now, reason).filter(|_| self.all.take(now, WARNINGS_MAX, Limiter::PERIOD))
+    }
+}

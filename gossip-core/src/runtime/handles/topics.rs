@@ -1,0 +1,48 @@
+//! Asks members how their topics are doing.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::base::name::NodeName;
+use crate::pool::api::request::{Callee, OutgoingRequest, RequestError};
+use crate::pool::api::topics::TopicReport;
+use crate::runtime::call::Call;
+use crate::runtime::driver::input::Command;
+use crate::runtime::error::Error;
+use crate::runtime::handles::pool::{AsyncPool, Pool};
+
+interruptible!(
+    /// Asks the live member of this name, which may be this node, how its topics and its calls have done in the last
+    /// minute. The member's library answers, even if its program hangs.
+    ///
+    /// The errors are those of [`request`](Self::request). Go nodes and older versions don't take the request.
+    pub async fn topics(&self, member: impl Into<NodeName>, timeout: Duration) -> Result<TopicReport, Error> {
+        let request = OutgoingRequest::for_report(Callee::Named(member.into()));
+        read(
+            self.0.request(|reply| Command::Request { request, timeout, reply: reply.into() }).await?,
+            timeout,
+        )
+    }
+);
+
+impl Pool {
+    /// Begins [`topics`](Self::topics) and returns at once. `done` is called as by [`call`](Self::call).
+    pub fn call_topics(
+        &self,
+        member: impl Into<NodeName>,
+        timeout: Duration,
+        done: impl FnOnce(Result<TopicReport, Error>) + Send + 'static,
+    ) -> Result<Call, Error> {
+        let request = OutgoingRequest::for_report(Callee::Named(member.into()));
+        self.shared().call(
+            |reply| Command::Request { request, timeout, reply },
+            move |result| done(result.and_then(|result| read(result, timeout))),
+        )
+    }
+}
+
+fn read(result: Result<Bytes, RequestError>, timeout: Duration) -> Result<TopicReport, Error> {
+    let reply = result.map_err(|error| Error::of_request(error, timeout))?;
+    TopicReport::decode(&reply).ok_or_else(|| Error::RequestFailed("its report is malformed".to_owned()))
+}
