@@ -1,9 +1,10 @@
 """The private names of `gossip` that the agent needs. Both packages come in one wheel, so their versions match."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
 
-from gossip import MapEntry, Member, Pool
-from gossip._address import split
+from gossip import MapEntry, Member, Pool, _core
+from gossip._address import name_of, split
 from gossip._config import CONFIG_KEYS, POOL_KEYS, Key
 
 __all__ = [
@@ -16,6 +17,7 @@ __all__ = [
     "recent_deletion_bytes",
     "set_key_file",
     "split",
+    "topic_reports",
 ]
 
 
@@ -37,6 +39,11 @@ def recent_deletion_bytes(pool: Pool, keys: list[str]) -> int:
 def set_key_file(pool: Pool, path: str | None) -> None:
     """Makes a running pool save later changes of its keys in another file, or in none."""
     pool.keyring._pool.set_key_file(path)
+
+
+def topic_reports(pool: Pool, members: Iterable[Member], timeout: float) -> list[dict[str, Any] | BaseException]:
+    """Asks the members for their topics, all at the same time. Returns a report or an error for each."""
+    return _core.topics(pool._core, [name_of(member.name) for member in members], timeout)
 
 
 class MapSnapshot:

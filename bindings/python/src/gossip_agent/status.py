@@ -1,6 +1,6 @@
 """Exit statuses."""
 
-__all__ = ["DONE", "FAILED", "REFUSED", "STATUSES", "UNREACHABLE", "USAGE", "Failure"]
+__all__ = ["DONE", "FAILED", "HANDLER_FAILED", "IN_DOUBT", "NOT_TAKEN", "REFUSED", "STATUSES", "UNREACHABLE", "USAGE", "Failure"]
 
 DONE = 0
 FAILED = 1
@@ -11,6 +11,8 @@ UNREACHABLE = 3
 """No agent answered."""
 REFUSED = 4
 """The agent answered that this is not allowed."""
+HANDLER_FAILED, NOT_TAKEN, IN_DOUBT = 5, 6, 7
+"""The results of a request without a reply."""
 
 STATUSES = """\
 exit statuses:
@@ -19,6 +21,9 @@ exit statuses:
   2    invalid option, file or environment variable
   3    no agent responded, or it has stopped
   4    the agent denied access
+  5    request: the handler failed
+  6    request: not taken, so it is safe to repeat
+  7    request: in doubt; the handler may have run
   130  Ctrl-C
 """
 

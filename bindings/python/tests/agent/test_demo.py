@@ -21,13 +21,14 @@ def test_the_suggested_commands_reach_the_demo(tmp_path: Path) -> None:
             assert demo.stderr
             dashboard = re.search(r"http://(.+):(\d+)/", demo.stderr.readline())
             assert dashboard and "another terminal" in demo.stderr.readline()
-            (_, variable), *commands = (shlex.split(demo.stderr.readline()) for _ in range(4))
+            (_, variable), *commands = (shlex.split(demo.stderr.readline()) for _ in range(6))
             control = variable.removeprefix("GOSSIP_AGENT=")
 
             done = {words[1]: run_here(tmp_path, *words[1:], GOSSIP_AGENT=control) for words in commands}
 
             assert [result.stderr for result in done.values() if result.returncode] == []
             assert "flags/dark-mode" in done["map"].stdout and "services/web" in done["map"].stdout
+            assert done["request"].stdout == "hello you, this is ben" and "greet" in done["topics"].stdout
             for page in ("/doctor", "/map.json?pool=1"):
                 assert json.loads(get((dashboard[1], int(dashboard[2])), page)[2])["control"] == control
             assert not list(tmp_path.glob("*.sock")), "commands for a real agent would find the demo"

@@ -20,6 +20,8 @@ __all__ = ["Agent", "Unsupported", "find"]
 
 DEFAULT = "127.0.0.1:7946"
 TIMEOUT = 20.0
+TOPICS_TIMEOUT = 60.0
+"""The agent may have to ask thousands of members."""
 SOCKET = ".sock"
 QUIET = 15.0
 """Seconds of silence after which a stream counts as broken. The agent sends an event every second."""
@@ -89,6 +91,11 @@ class Agent:
     def members(self) -> dict[str, Any]:
         """A snapshot of the agent's state."""
         return self._object(self.get("/members.json"), "pools")
+
+    def topics(self, pool: int) -> dict[str, Any]:
+        """The topics of a pool's members, which the agent asks now."""
+        response = self._request("GET", f"/topics.json?pool={pool}", timeout=TOPICS_TIMEOUT)
+        return self._object(self._read(response), "topics")
 
     def entries(self, **query: str | int | None) -> dict[str, Any]:
         """A page of the shared map."""

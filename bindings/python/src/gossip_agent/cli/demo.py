@@ -21,14 +21,16 @@ from ..output.lines import Lines
 from ..output.terminal import has_colour, paint
 from ..state import Event, endpoint
 from ..status import FAILED, USAGE, Failure
-from .demo_member import NAMES, ROLES, MemberProcess, pool_of, register
+from .demo_member import NAMES, ROLES, TOPIC, MemberProcess, Service, pool_of, register
 
 __all__ = ["run"]
 
 PATIENCE = 20.0
+SLOW_PAUSES = 6
+"""For how many pauses a member is slow, so that there is time to look at it."""
 WATCHES = 4
 """The number of members to which a node keeps a watch."""
-COMMANDS = ("gossip members", "gossip map", f"gossip explain {NAMES[1]}")
+COMMANDS = ("gossip members", "gossip map", "gossip topics", f"gossip request {NAMES[1]} {TOPIC} you", f"gossip explain {NAMES[1]}")
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -130,6 +132,7 @@ class Cluster:
         entries["flags/dark-mode"] = b"on"
         entries["limits/requests-per-second"] = b"500"
         register(self._first.pool(1), 0, self._first.address)
+        Service(self._first.pool(1))
         if not all(self._start(number) for number in range(1, self._size)):
             return self.ending
         if self._control != "off":
@@ -147,16 +150,18 @@ class Cluster:
         return True
 
     def _round(self, round: int) -> bool:
-        """One member sends a message, crashes, returns, writes to the map, changes its metadata and leaves."""
+        """One member broadcasts, slows down, crashes, returns, writes to the map, changes its metadata and leaves."""
         number = 1 + round % (self._size - 1)
         name, pool = NAMES[number], self._first.pool(1)
         self._rest(f"{name} sends a message to all members")
         text = f"hello from {name}, round {round + 1}"
         self._members[number].tell("broadcast", text)
         self._wait(partial(self._heard.__contains__, text), 2.0)
+        self._rest(f"{name} becomes slow, and answers its requests too late: see gossip topics")
+        self._members[number].tell("slow", "")
         # A crash is noticed at once only through a watch, which opens a moment after the join.
         self._wait(lambda: pool.stats().counters["watches"] >= min(self._size - 1, WATCHES), 5.0)
-        self._rest(f"{name} crashes: kill -9 {self._members[number].pid}")
+        self._rest(f"{name} crashes: kill -9 {self._members[number].pid}", SLOW_PAUSES)
         killed = time.monotonic()
         self._members.pop(number).kill()
         if not self._seen(number, False):
@@ -189,8 +194,8 @@ class Cluster:
             self._ports[number] = self._first.pool(1).member(NAMES[number]).port
         return has_joined
 
-    def _rest(self, next_text: str) -> None:
-        deadline = time.monotonic() + self._pause
+    def _rest(self, next_text: str, pauses: int = 1) -> None:
+        deadline = time.monotonic() + self._pause * pauses
         while time.monotonic() < deadline and not self.ending:
             time.sleep(0.1)
         if not self.ending:

@@ -1,10 +1,12 @@
 """The manual page, generated from the argument parser."""
 
 import argparse
+import re
 import shutil
 import signal
 import subprocess
 import sys
+import textwrap
 from collections.abc import Iterator
 
 from gossip import __version__
@@ -13,7 +15,7 @@ from ..config.settings import ENVIRONMENT
 from ..status import DONE, STATUSES
 from .completion import subcommands
 
-__all__ = ["page", "run"]
+__all__ = ["page", "plain_page", "run"]
 
 FILES = {
     "/run/gossip, $XDG_RUNTIME_DIR/gossip": "control sockets of running agents",
@@ -46,6 +48,7 @@ HTTP = {
     "GET /events": "the same snapshot, then every event, as server-sent events",
     "GET /metrics, /healthz, /readyz": "the metrics and the probes",
     "GET /explain?pool=ID&to=NAME": "time and text of an explanation",
+    "GET /topics.json?pool=ID": "asks all members, and returns the rows of gossip topics in the field topics",
     "GET /map.json?pool=ID": "entries of the map; select them with prefix, start and limit (at most 1000)",
     "GET /map.jsonl?pool=ID": "a line with their count, then the whole entries; takes prefix and limit. With "
     "complete=true it fails if the agent lacks part of the map",
@@ -55,6 +58,8 @@ HTTP = {
     "whether it is complete. For example: curl --unix-socket /run/gossip/agent-7946.sock "
     """http://localhost/control/send -d '{"pool": 1, "to": "b", "data": "aGVsbG8=", "reliable": true}'""",
     "POST /control/send": "to, data, reliable (then the response has delivery: acknowledged or closed)",
+    "POST /control/request": "to, topic, data, timeout (default 10 s, at most 300). The response has result: replied "
+    "with reply_base64; failed or not_taken with error and reason; or in_doubt with error. At most 16 run at a time",
     "POST /control/broadcast, /control/meta": "data",
     "POST /control/ping, /control/explain, /control/forget": "to",
     "POST /control/doctor": "to, timeout (default 5 s, at most 15)",
@@ -67,12 +72,16 @@ HTTP = {
     "timeout and without_lost; rotate_held (--never-send) also with by_hand (--shut-out)",
     "POST /control/leave": "no fields",
     "Limits": "The server accepts one HTTP/1.1 request per connection: up to 8 KiB of headers and 72 KiB of body "
-    "(2 MiB for writes to the map), within 5 s. It allows 128 connections, 32 per address, and 64 followers of "
+    "(2 MiB for calls and for writes to the map), within 5 s. It allows 128 connections, 32 per address, and 64 followers of "
     "/events. It disconnects a client that reads nothing for 10 s or falls 512 events behind; gossip watch then "
     "reconnects, and prints or counts the missed events.",
     "Browsers": "Other web sites can link to the dashboard, but cannot send it requests through your browser. This "
     "protection is complete only on loopback and over TLS, where browsers name the site that made a request.",
 }
+
+INDENTS = {".SH": 0, ".SS": 2, ".B": 4, "": 8}
+"""The macros whose text the plain page shows, and their columns."""
+ESCAPES = {r"\e": "\\", r"\-": "-", r"\(aq": "'", r"\(ga": "`", r"\&": "", r"\fB": "", r"\fI": "", r"\fR": ""}
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -89,7 +98,7 @@ def run(arguments: argparse.Namespace) -> int:
             return DONE
         if interrupts:
             raise KeyboardInterrupt
-    print(page(arguments.parser), end="")
+    print(plain_page(arguments.parser) if sys.stdout.isatty() else page(arguments.parser), end="")
     return DONE
 
 
@@ -98,10 +107,25 @@ def page(parser: argparse.ArgumentParser) -> str:
     return "\n".join(_lines(parser)) + "\n"
 
 
+def plain_page(parser: argparse.ArgumentParser) -> str:
+    """The page as plain text, for a terminal without the program `man`."""
+    width = min(max(shutil.get_terminal_size().columns, 40), 120)
+    lines = []
+    for line in _lines(parser):
+        macro, _, text = line.partition(" ") if line.startswith(".") else ("", "", line)
+        if macro in (".SH", ".SS"):
+            lines.append("")
+        if macro in INDENTS:
+            text = re.sub("|".join(map(re.escape, ESCAPES)), lambda found: ESCAPES[found[0]], text)
+            wrapped = textwrap.wrap(text, width - INDENTS[macro], break_on_hyphens=False)
+            lines += (" " * INDENTS[macro] + part for part in wrapped)
+    return "\n".join(lines).lstrip() + "\n"
+
+
 def _lines(parser: argparse.ArgumentParser) -> Iterator[str]:
     yield f'.TH GOSSIP 1 "" "gossip {__version__}" "User Commands"'
     yield from (".SH NAME", r"gossip \- run a gossip node, or inspect and control a running one")
-    yield from (".SH SYNOPSIS", r".B gossip", r".I COMMAND", "[options]")
+    yield from (".SH SYNOPSIS", r"\fBgossip\fR \fICOMMAND\fR [options]")
     yield from (".SH DESCRIPTION", _text((parser.description or "").strip()))
     yield ".SH COMMANDS"
     for name, (_, command) in subcommands(parser).items():

@@ -36,7 +36,7 @@ def parse(argv: Sequence[str] | None) -> argparse.Namespace:
     arguments, rest = build().parse_known_args(sys.argv[1:] if argv is None else argv)
     second = Parser(prog="gossip", add_help=False)
     # In `send NAME --reliable TEXT`, Python 3.11 stops looking for TEXT at the option.
-    if arguments.run is handlers.send and arguments.message is None:
+    if "to" in arguments and "message" in arguments and arguments.message is None:
         _add_message(second)
     # In `join A --pool 1 B`, the list of addresses ends at the option.
     if arguments.run is handlers.join:
@@ -60,6 +60,7 @@ def build() -> argparse.ArgumentParser:
     _add_members(commands)
     _add_map(commands)
     _add_messages(commands)
+    _add_requests(commands)
     _add_doctor(commands)
     _add_keys(commands)
     _add_demo(commands)
@@ -240,6 +241,37 @@ def _add_messages(commands: Any) -> None:
         _add_json(command)
 
 
+def _add_requests(commands: Any) -> None:
+    topics = _command(
+        commands,
+        "topics",
+        _lazily(".topics"),
+        "show how the topics of all members are doing",
+        "The agent asks each member now. The figures cover the last minute, and troubled topics come first.\n"
+        "A member that does not answer is shown as unknown.",
+    )
+    _add_target(topics)
+    _add_json(topics, "print one JSON object per row")
+    request = _command(
+        commands,
+        "request",
+        _lazily(".request"),
+        "call a topic of a member, and print the reply",
+        "It requires the control socket or the token. In a pipe, it prints the exact bytes of the reply.",
+    )
+    request.add_argument("to", metavar="MEMBER", help="the member's name or address")
+    request.add_argument("topic", metavar="TOPIC", help="a topic that the member serves")
+    request.add_argument(
+        "message",
+        metavar="DATA",
+        nargs="?",
+        help="up to 1 MiB, or - for standard input (default: standard input, unless it is a terminal)",
+    )
+    request.add_argument("--timeout", type=float, metavar="SECONDS", help="time limit, at most 300 (default: 10)")
+    _add_target(request)
+    _add_json(request)
+
+
 def _add_doctor(commands: Any) -> None:
     doctor = _command(
         commands,
@@ -315,7 +347,7 @@ def _add_keys(commands: Any) -> None:
 
 def _add_demo(commands: Any) -> None:
     demo = _command(
-        commands, "demo", _lazily(".demo"), "run a demo cluster on this machine", "Nodes join, crash and leave."
+        commands, "demo", _lazily(".demo"), "run a demo cluster on this machine", "Nodes join, serve requests, slow down, crash and leave."
     )
     demo.add_argument(
         "--nodes", type=int, choices=range(2, 13), default=5, metavar="N", help="2 to 12 nodes (default: 5)"

@@ -14,8 +14,9 @@ from ..dashboard.http import HttpError
 from ..state import View, describe, endpoint
 from ..status import Failure
 from . import map_commands
-from .fields import data_field, text_field
+from .fields import data_field, text_field, timeout_field
 from .key_files import KeyFiles
+from .requests import Requests
 
 __all__ = ["DOCTOR_LONGEST", "DOCTOR_TIMEOUT", "Commands", "diagnosed", "explained"]
 
@@ -42,6 +43,7 @@ class Commands:
         self._node = view.node
         self._key_files = key_files
         self._stop = stop
+        self._requests = Requests()
         self._known = {
             "send": self._send,
             "broadcast": self._broadcast,
@@ -60,10 +62,12 @@ class Commands:
             return {"leaving": True}
         if command == "forget":
             return await self._forget(self._pool(body), body)
+        if command == "request":
+            return await self._requests.run(self._pool(body), body)
         if command in map_commands.COMMANDS:
             return await asyncio.to_thread(map_commands.run, command, self._map_pool(body), body)
         if command not in self._known:
-            names = ", ".join([*self._known, *map_commands.COMMANDS, "forget", "leave"])
+            names = ", ".join([*self._known, *map_commands.COMMANDS, "request", "forget", "leave"])
             raise HttpError(404, f"there is no command {command!r}; the commands are: {names}")
         return await asyncio.to_thread(self._known[command], self._pool(body), body)
 
@@ -118,7 +122,7 @@ class Commands:
         return {"pool": pool.id, "to": name}
 
     def _doctor(self, pool: Pool, body: dict[str, Any]) -> Any:
-        timeout = _timeout(body, DOCTOR_TIMEOUT, DOCTOR_LONGEST)
+        timeout = timeout_field(body, DOCTOR_TIMEOUT, DOCTOR_LONGEST)
         to = text_field(body, "to")
         try:
             found = pool.doctor(to, timeout=timeout)
@@ -169,7 +173,7 @@ class Commands:
 
     def _rotate(self, pool: Pool, body: dict[str, Any], *, send_key: bool) -> Any:
         """Rotates the key of a pool, and of all pools that use the same key file."""
-        timeout = _timeout(body, ROTATION_TIMEOUT, ROTATION_LONGEST)
+        timeout = timeout_field(body, ROTATION_TIMEOUT, ROTATION_LONGEST)
         if (old := pool.keyring.primary) is None:
             raise ValueError(f"pool {pool.id} has no keys: nothing is encrypted")
         pools = [pool, *(self._node.pool(id) for id in self._key_files.sharing(pool.id))]
@@ -249,10 +253,3 @@ def diagnosed(pool: Pool, found: Diagnosis, warnings: Sequence[str] = ()) -> dic
         "member": None if found.member is None else describe(found.member),
         "findings": {finding: finding.meaning for finding in found.findings},
     }
-
-
-def _timeout(body: dict[str, Any], default: float, longest: float) -> float:
-    timeout = body.get("timeout", default)
-    if isinstance(timeout, bool) or not isinstance(timeout, int | float) or not 0 < timeout <= longest:
-        raise ValueError(f"timeout is {timeout!r}, must be more than 0 and at most {longest:g} seconds")
-    return float(timeout)

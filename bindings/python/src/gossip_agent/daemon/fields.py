@@ -4,7 +4,7 @@ import base64
 import binascii
 from typing import Any
 
-__all__ = ["data_field", "text_field"]
+__all__ = ["data_field", "text_field", "timeout_field"]
 
 
 def text_field(body: dict[str, Any], field: str) -> str:
@@ -24,3 +24,11 @@ def data_field(body: dict[str, Any], field: str = "data") -> bytes:
         return base64.b64decode(value, validate=True)
     except (binascii.Error, ValueError):
         raise ValueError(f"{field} is not base64") from None
+
+
+def timeout_field(body: dict[str, Any], default: float, longest: float) -> float:
+    """The optional field `timeout`, in seconds."""
+    timeout = body.get("timeout", default)
+    if isinstance(timeout, bool) or not isinstance(timeout, int | float) or not 0 < timeout <= longest:
+        raise ValueError(f"timeout is {timeout!r}, must be more than 0 and at most {longest:g} seconds")
+    return float(timeout)

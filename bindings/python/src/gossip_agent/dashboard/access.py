@@ -14,8 +14,8 @@ READ = ("GET", "HEAD")
 WILDCARDS = ("0.0.0.0", "::")
 """In a URL these mean this machine, too."""
 MAP_BODY = 2 << 20
-"""Bytes of a request that changes the map: the longest value in base64, and its key."""
-LONG_COMMANDS = ("/control/set", "/control/load", "/control/room")
+"""Bytes of a request with a value of the map or the data of a call: 1 MiB in base64, and the other fields."""
+LONG_COMMANDS = ("/control/set", "/control/load", "/control/room", "/control/request")
 
 
 @dataclass(frozen=True)

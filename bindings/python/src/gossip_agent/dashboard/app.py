@@ -33,6 +33,7 @@ LIVE = {
     "/readyz": READ,
     "/metrics": READ,
     "/members.json": READ,
+    "/topics.json": READ,
     "/map.json": READ,
     "/map.jsonl": READ,
     "/events": READ,
@@ -133,6 +134,8 @@ class App:
                 return self._events(request)
             case "/explain":
                 return _json(await self._explain(request))
+            case "/topics.json":
+                return await self._topics(request)
             case "/map.json":
                 page = await self._entries(request, access.is_operator(request))
                 return _json({**page, **self._how_to_command(access)})
@@ -194,6 +197,19 @@ class App:
         except (UnknownPoolError, UnknownMemberError) as error:
             raise HttpError(404, str(error)) from None
         return {"time": now(), "pool": int(pool), "name": name, "text": str(explanation)}
+
+    async def _topics(self, request: Request) -> Response:
+        """Asks the members for their topics. `pool` may be left out if there is only one."""
+        ids = self._view.node.pools.keys()
+        found = [id for id in ids if request.query.get("pool", "") in ("", str(id))]
+        if len(found) != 1:
+            raise HttpError(404, f"choose one of these pools: {', '.join(map(str, ids))}")
+        if request.method == "HEAD":
+            return Response(content_type=JSON)
+        try:
+            return _json(await self._view.pool(found[0]).survey.get())
+        except GossipError as error:
+            raise HttpError(503, str(error)) from None
 
     async def _entries(self, request: Request, with_values: bool) -> dict[str, Any]:
         """A page of the shared map."""

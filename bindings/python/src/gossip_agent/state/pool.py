@@ -9,6 +9,7 @@ from gossip import Explanation, Member, MemberState, PathState, Pool, UnknownMem
 
 from ..binding import members_by_name
 from .formats import Event, describe, now
+from .topics import Survey
 
 __all__ = ["GONE", "PoolView"]
 
@@ -38,6 +39,7 @@ class PoolView:
         self.verifies_outgoing = pool.config.gossip_verify_outgoing
         self.udp_blocked: set[str] = set()
         self.declared_dead = 0
+        self.survey = Survey(pool)
 
     def add_member(self, member: Member) -> None:
         self.gone.pop(member.name, None)

@@ -8,6 +8,7 @@ import { Table, isNews, isTroubled, matcher } from "./members.js";
 import { Numbers, SECONDS } from "./numbers.js";
 import { Stream } from "./stream.js";
 import { $, FAILED, STATES, clock, el, foreign, say, span, trip, visible } from "./text.js";
+import { Topics } from "./topics.js";
 
 const LARGE = 200;
 const GONE = 256;
@@ -25,6 +26,7 @@ const light = (name) => {
 };
 const picture = new Picture($("picture"), (name) => details.open(name ?? pool()?.own), light);
 const table = new Table((name) => details.open(name), light);
+const topics = new Topics((name) => details.open(name), later);
 const numbers = new Numbers($("rates"), $("queues"), $("drops"));
 const events = new Events(local);
 const details = new Details({ find, events, local, changed: address });
@@ -149,6 +151,8 @@ function draw() {
   picture.draw(all.filter((member) => isNews(member, now())), shown.own, matches);
   const longest = Math.max(...all.map((member) => member.rtt_ms ?? 0), 0.001);
   table.draw(all.filter(matches), { own: shown.own, now: now(), longest, isFiltered: state.only || words.trim() });
+  topics.follow(state.isStale ? null : shown.id);
+  topics.draw();
   events.draw(state.chosen);
   details.draw();
   $("only").hidden = !state.only;

@@ -1,0 +1,47 @@
+"""`gossip request`: calls a topic of a member."""
+
+import argparse
+import base64
+import json
+import os
+import sys
+
+from ..daemon.requests import REQUEST_LONGEST, REQUEST_TIMEOUT
+from ..status import DONE, HANDLER_FAILED, IN_DOUBT, NOT_TAKEN, USAGE, Failure
+from .client import find
+from .commands import lines_of, read_input
+
+__all__ = ["run"]
+
+DATA_LIMIT = 1 << 20
+STATUS_OF = {"replied": DONE, "failed": HANDLER_FAILED, "not_taken": NOT_TAKEN, "in_doubt": IN_DOUBT}
+
+
+def run(arguments: argparse.Namespace) -> int:
+    """Prints the reply: in a pipe its exact bytes, and on a terminal with escapes."""
+    timeout = REQUEST_TIMEOUT if arguments.timeout is None else arguments.timeout
+    if not 0 < timeout <= REQUEST_LONGEST:
+        raise Failure(f"--timeout is {timeout:g}, must be more than 0 and at most {REQUEST_LONGEST:g} seconds", USAGE)
+    data = base64.b64encode(_data(arguments.message)).decode()
+    fields = {"pool": arguments.pool, "to": arguments.to, "topic": arguments.topic, "data": data, "timeout": timeout}
+    answer = find(arguments.agent, arguments.token_file).command("request", extra_time=timeout, **fields)
+    status = STATUS_OF[answer["result"]]
+    if arguments.json:
+        print(json.dumps(answer, separators=(",", ":")))
+    elif status != DONE:
+        raise Failure(answer["error"], status)
+    elif sys.stdout.isatty():
+        print(lines_of(base64.b64decode(answer["reply_base64"]).decode("utf-8", "backslashreplace").removesuffix("\n")))
+    else:
+        sys.stdout.buffer.write(base64.b64decode(answer["reply_base64"]))
+    return status
+
+
+def _data(given: str | None) -> bytes:
+    if given is None and sys.stdin.isatty():
+        # Many topics need no data, and the command would seem to hang.
+        return b""
+    data = read_input(DATA_LIMIT + 1) if given is None or given == "-" else os.fsencode(given)
+    if len(data) > DATA_LIMIT:
+        raise Failure(f"the data is longer than {DATA_LIMIT} bytes, the limit of a request")
+    return data

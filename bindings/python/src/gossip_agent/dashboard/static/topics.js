@@ -1,0 +1,94 @@
+// The topics of all members. The agent asks the members for each response, so a hidden page doesn't poll.
+
+import { request } from "./request.js";
+import { $, el, foreign, say, trip, visible } from "./text.js";
+
+const ROWS = 100;
+const PERIOD = 2000; // milliseconds
+const TIMEOUT = 60000;
+const FAILURES = ["failed", "late", "not_taken"];
+
+export class Topics {
+  /** `choose` opens a member, and `changed` is called when there are new rows. */
+  constructor(choose, changed) {
+    this.choose = choose;
+    this.changed = changed;
+    this.pool = null;
+    this.rows = [];
+    this.problem = "";
+    this.turn = 0;
+  }
+
+  /** Polls the topics of this pool; with `null`, stops and keeps the last rows. */
+  follow(pool) {
+    if (pool === this.pool) return;
+    this.pool = pool;
+    this.turn++;
+    if (pool === null) return;
+    this.rows = [];
+    this.poll(this.turn);
+  }
+
+  async poll(turn) {
+    if (turn !== this.turn) return;
+    if (!document.hidden) {
+      const [isDone, answer] = await request(`topics.json?pool=${this.pool}`, { signal: AbortSignal.timeout(TIMEOUT) });
+      if (turn !== this.turn) return;
+      this.problem = isDone ? "" : `These rows are out of date: ${visible(answer)}`;
+      if (isDone) this.rows = answer.topics;
+      this.changed();
+    }
+    setTimeout(() => this.poll(turn), PERIOD);
+  }
+
+  /** Whether the pool uses requests. Otherwise the table would only list members that can't answer. */
+  get isUsed() {
+    return this.rows.some((row) => row.state !== "unknown") || (this.rows.length > 0 && !$("topics").hidden);
+  }
+
+  draw() {
+    $("topics").hidden = !this.isUsed;
+    const troubled = this.rows.filter((row) => row.troubled).length;
+    say($("topics-troubled"), troubled ? `${troubled} in trouble` : "");
+    say($("topics-more"), this.problem || (this.rows.length > ROWS ? `${ROWS} of ${this.rows.length}; gossip topics lists all` : ""));
+    // Rows are reused, so that the focus and selected text survive a refresh.
+    const body = $("topic-rows");
+    const drawn = this.isUsed ? this.rows.slice(0, ROWS) : [];
+    while (body.children.length > drawn.length) body.lastChild.remove();
+    drawn.forEach((topic, index) => fill(body.children[index] ?? body.appendChild(this.emptyRow()), topic));
+  }
+
+  emptyRow() {
+    const button = el("button", { type: "button", className: "name" }, foreign(""));
+    const figures = Array.from({ length: 7 }, () => el("td", { className: "figure" }));
+    const row = el("tr", {}, el("td"), el("td", {}, button), el("td", { className: "topic" }, foreign("")), ...figures, el("td", { className: "note" }, foreign("")));
+    button.addEventListener("click", () => this.choose(row.dataset.member));
+    return row;
+  }
+}
+
+function tone({ state, troubled }) {
+  if (!troubled) return state === "ok" ? "good" : "calm";
+  return state === "slow" || state === "unknown" ? "warn" : "bad";
+}
+
+function fill(row, topic) {
+  const [state, member, name, ...figures] = row.children;
+  const note = figures.pop();
+  Object.assign(row.dataset, { member: topic.member, state: topic.state });
+  state.className = `verdict ${tone(topic)}`;
+  say(state, topic.state.replace("_", " "));
+  say(member.querySelector("bdi"), visible(topic.member));
+  say(name.firstChild, topic.topic === "" ? "(other topics)" : visible(topic.topic ?? "–"));
+  say(note.firstChild, visible(topic.reason ?? ""));
+  ["rate", ...FAILURES, "unfinished", "mean_ms", "longest_ms"].forEach((field, index) => {
+    say(figures[index], figure(field, topic[field]));
+    figures[index].classList.toggle("bad", FAILURES.includes(field) && topic[field] > 0);
+  });
+}
+
+function figure(field, value) {
+  if (value === null) return "–";
+  if (field === "rate") return `${value.toFixed(value > 0 && value < 1 ? 2 : 1)}/s`;
+  return field.endsWith("_ms") ? trip(value) : value.toLocaleString();
+}
