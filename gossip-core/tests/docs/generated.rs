@@ -13,7 +13,7 @@ use gossip_core::{Config, PoolConfig};
 /// Fails if the part `name` of the page `docs/FILE` is not `generated`; with `UPDATE_DOCS`
 /// set, rewrites it.
 #[track_caller]
-fn check(file: &str, name: &str, generated: &str) {
+pub(crate) fn check(file: &str, name: &str, generated: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(file);
     let page = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{file}: {error}"));
     let (begin, end) = (format!("<!-- generated: {name} -->\n"), "<!-- end -->");

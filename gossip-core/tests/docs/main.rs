@@ -3,5 +3,6 @@
 mod generated;
 mod messages;
 mod names;
+mod operators;
 mod pages;
 mod text;

@@ -24,7 +24,7 @@ fn arguments(rest: &str) -> &str {
 }
 
 /// The message in the arguments of a log macro: the first text that is not the value of a field.
-fn message(arguments: &str) -> Option<&str> {
+pub(crate) fn message(arguments: &str) -> Option<&str> {
     let pieces: Vec<_> = arguments.split('"').collect();
     let is_field =
         |before: &str| ["=", "hint:", "reason:"].iter().any(|end| before.trim_end().ends_with(end));
@@ -32,7 +32,7 @@ fn message(arguments: &str) -> Option<&str> {
 }
 
 /// The arguments of each call that logs a warning.
-fn warnings() -> Vec<String> {
+pub(crate) fn warnings() -> Vec<String> {
     let mut files = Vec::new();
     sources(&root().join("gossip-core/src"), &mut files);
     let texts: Vec<_> = files.iter().map(|file| fs::read_to_string(file).unwrap()).collect();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use gossip_core::pool::keys::KEYS as POOL_KEYS;
 use gossip_core::runtime::config::KEYS as NODE_KEYS;
 use gossip_core::runtime::metrics::table;
-use gossip_core::{Config, Gossip, PoolConfig};
+use gossip_core::{CheckKind, Config, Finding, Gossip, PathState, PoolConfig};
 
 use crate::text::{between, prose, quoted, read, root, words};
 
@@ -43,6 +43,9 @@ fn the_pages_for_operators_name_metrics_and_settings_that_exist() {
         .chain(NODE_KEYS.iter().map(|key| key.name))
         .chain(POOL_KEYS.iter().map(|key| key.name))
         .chain(table::all().map(|metric| metric.name))
+        .chain(Finding::ALL.iter().map(|finding| finding.name()))
+        .chain(CheckKind::ALL.iter().map(|kind| kind.name()))
+        .chain(PathState::ALL.iter().map(|path| path.name()))
         .chain(FUNCTIONS.iter().copied())
         .collect();
     let limits = read("docs/limits.md").split("\n## Rare cases").next().unwrap().to_owned();

@@ -5,9 +5,11 @@ mod bounds;
 mod capture;
 mod garbage;
 mod hosts;
+mod member_log;
 mod merges;
 mod security;
 mod strangers;
+mod topics;
 mod warnings;
 mod work;
 

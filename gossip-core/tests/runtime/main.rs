@@ -39,3 +39,4 @@ mod simulated;
 mod stderr;
 mod support;
 mod timeouts;
+mod topics;

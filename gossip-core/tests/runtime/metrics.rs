@@ -309,9 +309,13 @@ fn silent_connections_show_in_the_metrics() {
 #[test]
 fn the_text_has_exactly_the_metrics_of_the_table() {
     let gossip = node("a");
-    let _pools = [3, 1, 2].map(|id| gossip.register_pool(quick(id), None).unwrap());
+    let pools = [3, 1, 2].map(|id| gossip.register_pool(quick(id), None).unwrap());
     let (_native, _packets) = (gossip.listen_tcp().unwrap(), gossip.packets().unwrap());
     gossip.start().unwrap();
+    for pool in &pools {
+        drop(pool.serve("t", 1, &gossip_core::Events::new(1), 0).unwrap());
+        pool.request("a", "t", "", PATIENCE).unwrap_err();
+    }
 
     let text = read(&gossip);
 
@@ -329,7 +333,8 @@ fn the_text_has_exactly_the_metrics_of_the_table() {
             pools.dedup();
             assert_eq!(pools, ["1", "2", "3"], "{}: by pool, in order", metric.name);
         }
-        assert!(labels.iter().all(|label| RESERVED.contains(label)), "{labels:?}");
+        // Configurations may have a label `topic`; see `topics.rs`.
+        assert!(labels.iter().all(|label| RESERVED.contains(label) || *label == "topic"), "{labels:?}");
         let (is_ours, is_counter) = (metric.name.starts_with("gossip_"), row.kind == MetricKind::Counter);
         assert!(!is_ours || metric.name.ends_with("_total") == is_counter, "{}", metric.name);
         assert!(is_ours || metric.name.starts_with("memberlist_"), "{}", metric.name);

@@ -635,3 +635,31 @@ def test_few_and_many_members_with_odd_names_are_read_on_a_phone_by_keyboard(
     assert page.evaluate("document.activeElement.textContent") == HOSTILE
     # The pool itself does not know the members of this picture, and so has no explanation.
     watched.wrong = [text for text in watched.wrong if "404" not in text]
+
+
+def test_a_troubled_topic_comes_first_and_stays_text(start: Any, watch: Any, make_node: MakeNode) -> None:
+    def reject(request: gossip.Message) -> bytes:
+        raise gossip.Rejected()
+
+    a = start("a", pool="1,suspicion_mult=100")
+    watched = watch(a)
+    page = watched.page
+    assert page.locator("#topics").is_hidden()
+    pool = make_node(SCRIPT).register_pool(gossip.PoolConfig.lan(1, suspicion_mult=100))
+    pool.serve("1st", lambda _: b"")
+    pool.serve(HOSTILE, reject)
+    pool.join([a.address], timeout=DEADLINE)
+    watched.has(2, "#topic-rows tr[data-state=ok]")
+
+    for _ in range(3):
+        a.tell("request", SCRIPT, HOSTILE)
+
+    watched.has(1, "#topic-rows tr:first-child[data-state=failing]")
+    _, member, topic, _, failed, *_ = page.locator("#topic-rows tr:first-child td").all_inner_texts()
+    assert (member.strip(), topic, failed) == (SCRIPT.replace("\u202e", r"\u{202e}"), HOSTILE, "3")
+    assert page.locator("#topics-troubled").inner_text() == "1 of 2 in trouble"
+    watched.picture("topics")
+    page.set_viewport_size({"width": 360, "height": 700})
+    assert page.evaluate(TOO_WIDE) == []
+    page.locator("#topic-rows button").first.click()
+    page.locator("#why", has_text="calls keep failing").wait_for()

@@ -44,7 +44,7 @@ SAVED_MAPS = {
 }
 
 HTTP = {
-    "GET /members.json": "everything that the dashboard shows",
+    "GET /members.json": "a snapshot of the members, counters and recent events",
     "GET /events": "the same snapshot, then every event, as server-sent events",
     "GET /metrics, /healthz, /readyz": "the metrics and the probes",
     "GET /explain?pool=ID&to=NAME": "time and text of an explanation",

@@ -49,7 +49,7 @@ export class Topics {
   draw() {
     $("topics").hidden = !this.isUsed;
     const troubled = this.rows.filter((row) => row.troubled).length;
-    say($("topics-troubled"), troubled ? `${troubled} in trouble` : "");
+    say($("topics-troubled"), troubled ? `${troubled} of ${this.rows.length} in trouble` : "");
     say($("topics-more"), this.problem || (this.rows.length > ROWS ? `${ROWS} of ${this.rows.length}; gossip topics lists all` : ""));
     // Rows are reused, so that the focus and selected text survive a refresh.
     const body = $("topic-rows");
