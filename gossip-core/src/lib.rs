@@ -107,7 +107,9 @@ pub use pool::api::map::{MapChange, MapView, Put};
 pub use pool::api::map_entry::{MAP_KEY_MAX, MAP_VALUE_MAX, MapEntry};
 pub use pool::api::readiness::Readiness;
 pub use pool::api::rendezvous::owners;
-pub use pool::api::request::{Chosen, DEFAULT_SERVE_LIMIT, MAX_REQUEST_LEN, MAX_TOPIC_LEN, RequestEnd};
+pub use pool::api::request::{
+    Chosen, DEFAULT_SERVE_LIMIT, MAX_REQUEST_LEN, MAX_TOPIC_LEN, RequestEnd, RequestSubject,
+};
 pub use pool::api::settings::KEYS as POOL_KEYS;
 pub use pool::api::topics::{CallCounts, CalledMember, ServedTopic, TopicReport, TopicStats, TopicTrouble};
 pub use pool::config::{BroadcastMode, PoolConfig};
@@ -141,7 +143,7 @@ pub use net::{
 pub use runtime::{
     call::{Call, Request, Response},
     config::{Config, KEYS as CONFIG_KEYS},
-    error::{Error, SeedError},
+    error::{Error, FailedRequest, SeedError},
     events::answer::Answer,
     events::call_result::CallResult,
     events::delegate::{CallbackFailed, Delegate},

@@ -1,8 +1,10 @@
 //! The errors of the public API.
 
+use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use bytes::Bytes;
 use thiserror::Error;
 
 use crate::base::config_error::ConfigError;
@@ -12,7 +14,7 @@ use crate::net::error::NetError;
 use crate::pool::api::error::CommandError;
 pub use crate::pool::api::joined::SeedError;
 use crate::pool::api::migration::MigrationReport;
-use crate::pool::api::request::RequestError;
+use crate::pool::api::request::{RequestEnd, RequestError, RequestSubject};
 use crate::pool::exchange::{ExchangeError, Refusal};
 
 /// Why a call failed.
@@ -101,6 +103,38 @@ impl Error {
             RequestError::Lost(to) => Self::RequestLost(to),
             RequestError::Cancelled => Self::Cancelled,
         }
+    }
+}
+
+/// The error of a request, with a text that names the topic and the member.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub struct FailedRequest {
+    /// What has happened.
+    pub error: Error,
+    subject: Option<Box<RequestSubject>>,
+}
+
+impl fmt::Display for FailedRequest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.subject.iter().try_for_each(|subject| write!(f, "{subject}: "))?;
+        self.error.fmt(f)
+    }
+}
+
+impl RequestEnd {
+    /// Converts the error of a request that had this `timeout`.
+    #[doc(hidden)]
+    pub fn with_error(self, timeout: Duration) -> RequestEnd<Error> {
+        let Self { result, chosen, subject } = self;
+        RequestEnd { result: result.map_err(|error| Error::of_request(error, timeout)), chosen, subject }
+    }
+}
+
+impl RequestEnd<Error> {
+    /// The reply, or an error that names the topic and the member.
+    pub fn into_result(self) -> Result<Bytes, FailedRequest> {
+        self.result.map_err(|error| FailedRequest { error, subject: self.subject })
     }
 }
 

@@ -22,13 +22,21 @@ fn the_warnings_are_those_of_the_source() {
         format!("| {} | {hint} |\n", message(call).unwrap())
     };
     let rows: BTreeSet<_> = warnings().iter().map(row).collect();
-    check("logging.md", "warnings", &format!("| warning | hint |\n| --- | --- |\n{}", String::from_iter(rows)));
+    check(
+        "logging.md",
+        "warnings",
+        &format!("| warning | hint |\n| --- | --- |\n{}", String::from_iter(rows)),
+    );
 }
 
 #[test]
 fn the_findings_are_those_of_the_source() {
     let rows: Vec<_> = Finding::ALL.iter().map(|it| format!("| `{}` | {it} |\n", it.name())).collect();
-    check("troubleshooting.md", "findings", &format!("| finding | meaning |\n| --- | --- |\n{}", rows.concat()));
+    check(
+        "troubleshooting.md",
+        "findings",
+        &format!("| finding | meaning |\n| --- | --- |\n{}", rows.concat()),
+    );
 }
 
 #[test]

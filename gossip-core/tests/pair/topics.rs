@@ -184,7 +184,9 @@ fn a_request_for_the_report_is_counted_nowhere() {
 
     for host in [scene.caller, scene.server] {
         let mut rows = scene.world.command(host, |machine, _| machine.stats().rows());
-        rows.retain(|(name, count)| *count > 0 && (name.starts_with("request") || name.starts_with("served")));
+        rows.retain(|(name, count)| {
+            *count > 0 && (name.starts_with("request") || name.starts_with("served"))
+        });
         assert_eq!(rows, []);
     }
     assert_eq!(scene.called(), []);
@@ -203,4 +205,19 @@ fn a_restarted_member_has_a_clean_record() {
     scene.world.run_for(TIMEOUT * 10);
 
     assert!(!scene.explain(scene.caller, scene.server).calls_fail);
+}
+
+#[test]
+fn a_request_that_moves_on_counts_once_for_its_topic_and_against_the_member_that_refused() {
+    let mut scene = Scene::new(8);
+    let Scene { caller, server, observer, .. } = scene;
+
+    for _ in 0..3 {
+        let members = [observer, server].map(|host| scene.world.target(host));
+        scene.world.request_first(caller, members, "orders", "", TIMEOUT).unwrap();
+    }
+    scene.call(1, TICK, &REPLY);
+
+    assert_eq!(figures(&scene.called()[0]), [4, 0, 0, 0, 0]);
+    assert!(scene.explain(caller, observer).calls_fail && !scene.explain(caller, server).calls_fail);
 }

@@ -21,7 +21,9 @@ fn a_member_whose_program_reads_nothing_reports_its_topics() {
 
     let _calls = [(); 5].map(|()| a.call_request("b", server.topic(), "", PATIENCE, drop).unwrap());
 
-    eventually("the caller has the refusals", || b.topics("a", PATIENCE).is_ok_and(|it| !it.failing.is_empty()));
+    eventually("the caller has the refusals", || {
+        b.topics("a", PATIENCE).is_ok_and(|it| !it.failing.is_empty())
+    });
     for pool in [&a, &b] {
         let topics = pool.topics("b", PATIENCE).unwrap().topics;
         let rows: Vec<_> = topics.iter().map(|it| (&*it.topic, it.unfinished, it.counts.not_taken)).collect();

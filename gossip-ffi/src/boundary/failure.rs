@@ -5,8 +5,8 @@ use std::ffi::CString;
 use std::io;
 
 use gossip_core::{
-    CommandError, ConfigError, Error, ExchangeError, KeyringError, Missing, NetError, Problem, RouteError,
-    SeedError, WaitError,
+    CommandError, ConfigError, Error, ExchangeError, KeyringError, Missing, NetError, Problem,
+    RequestSubject, RouteError, SeedError, WaitError,
 };
 
 use crate::boundary::status::Status;
@@ -65,6 +65,14 @@ impl Failure {
             failure.status = GOSSIP_ERR_TIMEOUT;
         }
         failure
+    }
+
+    /// Names the topic and the member of a request in the message.
+    pub(crate) fn about(self, subject: Option<&RequestSubject>) -> Self {
+        match subject {
+            Some(subject) => Self { message: format!("{subject}: {}", self.message).into(), ..self },
+            None => self,
+        }
     }
 
     /// The object that the caller receives.

@@ -76,7 +76,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_request(
         let pool = pool_of(pool)?;
         // SAFETY: the header's rules for texts and bytes.
         let (to, topic, data) = unsafe { arguments(to, topic, data, len) }?;
-        let data = pool.request(to, topic, data, Timeout(timeout_ms).duration())?;
+        let end = pool.request_detailed(to, topic, data, Timeout(timeout_ms).duration())?;
+        let data = end.result.map_err(|error| Failure::from(error).about(end.subject.as_deref()))?;
         if let Some(reply) = reply {
             reply.write(Box::into_raw(gossip_event_t::reply_from(pool.id(), None, data).boxed()));
         }
@@ -172,7 +173,8 @@ pub unsafe extern "C-unwind" fn gossip_pool_request_first(
         if let (Some(index), Some(chosen)) = (chosen, &end.chosen) {
             index.write(chosen.index);
         }
-        let (member, data) = (end.chosen.map(|chosen| chosen.member), end.result?);
+        let data = end.result.map_err(|error| Failure::from(error).about(end.subject.as_deref()))?;
+        let member = end.chosen.map(|chosen| chosen.member);
         if let Some(reply) = reply {
             reply.write(Box::into_raw(gossip_event_t::reply_from(pool.id(), member, data).boxed()));
         }

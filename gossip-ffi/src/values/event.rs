@@ -157,7 +157,8 @@ impl gossip_event_t {
             Ok(Response::Pinged(rtt)) => event.rtt_ns = nanos(Some(rtt)),
             _ => {}
         }
-        let result = call.result.map_err(|error| Failure::of_call(error, call.is_late));
+        let result =
+            call.result.map_err(|error| Failure::of_call(error, call.is_late).about(call.subject.as_deref()));
         let outcome = Outcome { result, connection: Mutex::new(call.connection), readiness: call.readiness };
         Self { outcome: Some(Box::new(outcome)), ..event }
     }

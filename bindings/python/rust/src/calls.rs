@@ -12,7 +12,7 @@ use std::sync::{Arc, mpsc};
 use bytes::Bytes;
 use crossbeam_channel::bounded;
 use gossip_core::{
-    Call, Chosen, Delivery, Error, MigrationProgress, Readiness, Request, RequestEnd, Response, Target,
+    Call, Delivery, Error, FailedRequest, MigrationProgress, Readiness, Request, RequestEnd, Response, Target,
 };
 use parking_lot::Mutex;
 use pyo3::exceptions::PyBaseException;
@@ -44,7 +44,7 @@ enum Update {
     Progress(MigrationProgress),
     Answer(Result<Response, Error>),
     Ready(Readiness),
-    Reply(Result<Bytes, Error>),
+    Reply(Result<Bytes, FailedRequest>),
     First(Box<RequestEnd<Error>>),
 }
 
@@ -181,12 +181,12 @@ impl Calls {
                 Update::Reply(reply) if inner.open.lock().calls.remove(&number).is_some() => {
                     ended.push(match reply {
                         Ok(reply) => (number, PyBytes::new(py, &reply).into_any(), None, true),
-                        Err(error) => failed(py, number, errors::to_python(error)),
+                        Err(error) => failed(py, number, errors::request(error)),
                     });
                     continue;
                 }
                 Update::First(end) if inner.open.lock().calls.remove(&number).is_some() => {
-                    ended.push((number, request_end(py, end.chosen, end.result)?, None, true));
+                    ended.push((number, request_end(py, *end)?, None, true));
                     continue;
                 }
                 Update::Answer(answer) if inner.open.lock().calls.remove(&number).is_some() => answer,
@@ -274,8 +274,12 @@ impl Calls {
         let (inner, pool, limit) = (self.inner.get()?, pool.core()?, convert::limit(Some(timeout)));
         inner.begin(|number| {
             let ended = Arc::clone(&inner.ended);
-            let done = move |reply| ended.put(number, Update::Reply(reply));
-            let call = wait::attached(|| pool.call_request(Target::from(to), topic, data.0, limit, done))?;
+            let done = move |end: Result<RequestEnd<Error>, Error>| match end {
+                Ok(end) => ended.put(number, Update::Reply(end.into_result())),
+                Err(error) => ended.put(number, Update::Answer(Err(error))),
+            };
+            let call =
+                wait::attached(|| pool.call_request_detailed(Target::from(to), topic, data.0, limit, done))?;
             call.map_err(errors::to_python)
         })
     }
@@ -331,15 +335,11 @@ impl Calls {
 }
 
 /// The fields of the member that a request to a list has gone to, and the reply or an exception.
-pub(crate) fn request_end(
-    py: Python<'_>,
-    chosen: Option<Chosen>,
-    result: Result<Bytes, Error>,
-) -> PyResult<Bound<'_, PyAny>> {
-    let member = chosen.map(|chosen| convert::member(py, &chosen.member)).transpose()?;
-    let result = match result {
+pub(crate) fn request_end(py: Python<'_>, end: RequestEnd<Error>) -> PyResult<Bound<'_, PyAny>> {
+    let member = end.chosen.as_ref().map(|chosen| convert::member(py, &chosen.member)).transpose()?;
+    let result = match end.into_result() {
         Ok(reply) => PyBytes::new(py, &reply).into_any(),
-        Err(error) => errors::to_python(error).into_value(py).into_bound(py).into_any(),
+        Err(error) => errors::request(error).into_value(py).into_bound(py).into_any(),
     };
     Ok((member, result).into_pyobject(py)?.into_any())
 }

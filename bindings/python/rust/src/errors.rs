@@ -3,7 +3,8 @@
 use std::io;
 
 use gossip_core::{
-    CommandError, ConfigError as CoreConfigError, Error, ExchangeError, NetError, Problem, Refusal, SeedError,
+    CommandError, ConfigError as CoreConfigError, Error, ExchangeError, FailedRequest, NetError, Problem,
+    Refusal, SeedError,
 };
 use pyo3::PyErrArguments;
 use pyo3::exceptions::{PyConnectionError, PyConnectionResetError, PyOSError, PyRuntimeError};
@@ -54,10 +55,18 @@ fn not_found(text: String) -> PyErr {
 
 /// Converts an error of the core.
 pub(crate) fn to_python(error: Error) -> PyErr {
+    with_text(error.to_string(), error)
+}
+
+/// Converts the error of a request, whose text names the topic and the member.
+pub(crate) fn request(failed: FailedRequest) -> PyErr {
+    with_text(failed.to_string(), failed.error)
+}
+
+fn with_text(text: String, error: Error) -> PyErr {
     if exit::is_exiting_elsewhere() {
         return thread_exit();
     }
-    let text = error.to_string();
     match error {
         Error::Config(error) => config(error),
         Error::Net(error) => net(error, text),

@@ -211,9 +211,10 @@ impl Pool {
         timeout: f64,
     ) -> PyResult<Bound<'py, PyBytes>> {
         let (pool, limit) = (self.pool.get()?, convert::limit(Some(timeout)));
-        let reply =
-            wait::for_call(py, |done| pool.call_request(Target::from(to), topic, data.0, limit, done))?;
-        Ok(PyBytes::new(py, &reply.map_err(errors::to_python)?))
+        let end = wait::for_call(py, |done| {
+            pool.call_request_detailed(Target::from(to), topic, data.0, limit, done)
+        })?;
+        Ok(PyBytes::new(py, &end.map_err(errors::to_python)?.into_result().map_err(errors::request)?))
     }
 
     fn request_first<'py>(
@@ -228,7 +229,7 @@ impl Pool {
         let members = members.into_iter().map(Target::from);
         let end = wait::for_call(py, |done| pool.call_request_first(members, topic, data.0, limit, done))?;
         let end = end.map_err(errors::to_python)?;
-        request_end(py, end.chosen, end.result)
+        request_end(py, end)
     }
 
     fn serve(&self, py: Python<'_>, topic: &str, limit: usize) -> PyResult<Server> {

@@ -58,10 +58,10 @@ def test_each_result_has_its_exit_status(a: AgentProcess, shop: gossip.Pool) -> 
     ]:
         done, as_json = a.tell("request", *arguments), a.tell("request", *arguments, "--json")
         assert (done.returncode, as_json.returncode, json.loads(as_json.stdout)["result"]) == (status, status, result)
-        assert not done.stdout and done.stderr[:-1].isprintable() and f"to {arguments[0]}" in done.stderr
+        assert not done.stdout and done.stderr[:-1].isprintable() and f"at {arguments[0]}" in done.stderr
 
     in_doubt = a.tell("request", "shop", "hang", "--timeout", "1")
-    assert in_doubt.returncode == 7 and '"hang" to shop' in in_doubt.stderr
+    assert in_doubt.returncode == 7 and '"hang" at shop' in in_doubt.stderr
     assert a.tell("request", "shop", "x" * 256).returncode == 1
     assert a.tell("request", "shop", "echo", "--timeout", "nan").returncode == 2
 

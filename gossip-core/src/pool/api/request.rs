@@ -1,5 +1,6 @@
 //! Requests as a host of the machine sees them, and the ways in which they fail.
 
+use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -7,9 +8,11 @@ use bytes::Bytes;
 
 use crate::base::addr::Target;
 use crate::base::name::NodeName;
+use crate::base::printable::Line;
 use crate::base::time::Time;
 use crate::pool::api::action::UserMessage;
 use crate::pool::api::error::{CommandError, fits};
+use crate::pool::api::topic_format::REPORT_TOPIC;
 use crate::pool::exchange::Refusal;
 use crate::swim::node::Member;
 use crate::wire::link::{REQUEST_MAX, TOPIC_MAX};
@@ -38,6 +41,15 @@ pub(crate) enum Callees {
     First(Vec<Callee>),
 }
 
+impl Callees {
+    pub(crate) fn first(&self) -> Option<&Callee> {
+        match self {
+            Self::One(callee) => Some(callee),
+            Self::First(callees) => callees.first(),
+        }
+    }
+}
+
 /// The member of a list that a request has gone to last. Unless the request is *not taken*, no other one has taken it.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
@@ -56,6 +68,27 @@ pub struct RequestEnd<E = RequestError> {
     pub result: Result<Bytes, E>,
     /// For a request to a list, the member that the result is about. It is `None` if no member was tried.
     pub chosen: Option<Chosen>,
+    /// The topic and the member, if there is no reply.
+    pub subject: Option<Box<RequestSubject>>,
+}
+
+/// What the error of a request is about. It prints as `topic "orders" at bob`.
+#[derive(Debug, Clone)]
+pub struct RequestSubject {
+    pub(crate) topic: Bytes,
+    /// The member that was tried last, or else the first of the list. `None` for an empty list.
+    pub(crate) member: Option<Callee>,
+}
+
+impl fmt::Display for RequestSubject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "topic \"{}\"", Line(String::from_utf8_lossy(&self.topic)))?;
+        match &self.member {
+            Some(Callee::Named(name)) => write!(f, " at {}", Line(name)),
+            Some(Callee::At(addr)) => write!(f, " at {addr}"),
+            None => Ok(()),
+        }
+    }
 }
 
 /// The member that gets a request.
@@ -82,6 +115,11 @@ impl OutgoingRequest {
     /// Like [`new`](Self::new), for the first of `members` that takes it.
     pub fn to_first(members: Vec<Callee>, topic: &str, data: Bytes) -> Result<Self, CommandError> {
         Self::checked(Callees::First(members), topic, data)
+    }
+
+    /// Asks a member for its `TopicReport`.
+    pub(crate) fn for_report(to: Callee) -> Self {
+        Self { to: Callees::One(to), topic: REPORT_TOPIC.into(), data: Bytes::new() }
     }
 
     fn checked(to: Callees, topic: &str, data: Bytes) -> Result<Self, CommandError> {

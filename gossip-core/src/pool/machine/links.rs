@@ -41,7 +41,7 @@ impl Machine {
 
     /// Accepts up to `limit` unfinished requests for `topic`. A limit of 0 stops that.
     pub(crate) fn serve(&mut self, topic: &str, limit: usize) {
-        self.with_links(|links, _| links.serve(topic, limit));
+        self.with_links(|links, context| links.serve(context, topic, limit));
     }
 
     /// Reports the application's response to a [`LinkAction::Requested`].
@@ -73,6 +73,7 @@ impl Machine {
 
     /// Writes the calls and results that have gathered, and returns false if there was nothing to do.
     pub(crate) fn flush_links(&mut self, now: Time) -> bool {
+        self.ask_for_doctor();
         let Some(links) = &mut self.links else { return false };
         links.set_taken(self.sending.connections());
         if !links.has_changed() {
@@ -86,7 +87,12 @@ impl Machine {
 
     /// The next thing for the host to do for links.
     pub(crate) fn poll_link_action(&mut self) -> Option<LinkAction> {
-        self.links.as_mut()?.poll_action()
+        loop {
+            let action = self.links.as_mut()?.poll_action()?;
+            if !self.answer_doctor(&action) {
+                return Some(action);
+            }
+        }
     }
 
     pub(super) fn with_links(&mut self, act: impl FnOnce(&mut Links, &mut Context)) {

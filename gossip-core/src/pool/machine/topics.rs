@@ -19,8 +19,8 @@ impl Machine {
 
     /// Passes the result of that request to the doctor. Returns false if the action is for the host.
     pub(super) fn answer_doctor(&mut self, action: &LinkAction) -> bool {
-        let LinkAction::Replied(task, result) = action else { return false };
-        let is_answer = self.doctor.on_result(&mut self.context, *task, result.as_ref().ok());
+        let LinkAction::Replied(task, end) = action else { return false };
+        let is_answer = self.doctor.on_result(&mut self.context, *task, end.result.as_ref().ok());
         if is_answer {
             // The run may have ended, so the host must drain the machine once more.
             self.with_links(|links, _| links.mark_changed());

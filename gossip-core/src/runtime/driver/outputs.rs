@@ -95,7 +95,11 @@ impl Driver {
             Action::Deliver { id, message } => {
                 if self.wants.contains(EventKind::Message) {
                     let verdict = Some((id, Err(Refusal::Unheard)));
-                    self.queue_notice(PendingNotice { notice: Notice::Message(message), verdict });
+                    self.queue_notice(PendingNotice {
+                        notice: Notice::Message(message),
+                        verdict,
+                        is_missed: false,
+                    });
                 } else {
                     self.core.machine.handle_verdict(now, id, Err(Refusal::Unheard));
                 }

@@ -9,7 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::base::ids::PoolId;
 use crate::pool::api::readiness::Readiness;
-use crate::pool::api::request::{Chosen, RequestEnd};
+use crate::pool::api::request::{Chosen, RequestEnd, RequestSubject};
 use crate::runtime::call::{Call, Response};
 use crate::runtime::error::Error;
 
@@ -33,6 +33,8 @@ pub struct CallResult {
     pub reply: Option<Bytes>,
     /// The member that the result of `request_first` is about.
     pub chosen: Option<Box<Chosen>>,
+    /// The topic and the member of a request that has no reply.
+    pub subject: Option<Box<RequestSubject>>,
     /// Whether the timeout had expired when the call ended.
     pub is_late: bool,
     /// Frees the slot when the result is dropped.
@@ -65,8 +67,7 @@ pub(crate) enum CallValue {
     Response(Response),
     Connection(TcpStream),
     Readiness(Readiness),
-    Reply(Bytes),
-    First(RequestEnd<Error>),
+    Request(RequestEnd<Error>),
 }
 
 pub(crate) type CallOutcome = Result<CallValue, Error>;
@@ -143,6 +144,7 @@ impl OpenCall {
             readiness: None,
             reply: None,
             chosen: None,
+            subject: None,
             is_late,
             _slot: slot,
         };
@@ -150,8 +152,8 @@ impl OpenCall {
             Ok(CallValue::Response(response)) => ended.result = Ok(response),
             Ok(CallValue::Connection(connection)) => ended.connection = Some(connection),
             Ok(CallValue::Readiness(readiness)) => ended.readiness = Some(readiness),
-            Ok(CallValue::Reply(reply)) => ended.reply = Some(reply),
-            Ok(CallValue::First(end)) => {
+            Ok(CallValue::Request(end)) => {
+                ended.subject = end.subject;
                 ended.chosen = end.chosen.map(Box::new);
                 match end.result {
                     Ok(reply) => ended.reply = Some(reply),

@@ -114,6 +114,7 @@ impl Callbacks {
     /// Queues the notices that the delegate wants. For other reliable messages, the event queues' verdict applies.
     pub(crate) fn emit(self: &Arc<Self>, pending: &mut Vec<PendingNotice>) {
         let wants = self.wants();
+        self.warn_of_missed(pending);
         let mut dropped = 0;
         let mut wanted = pending
             .drain(..)
@@ -149,6 +150,21 @@ impl Callbacks {
             }
         }
         self.follow(then, Self::run_notices);
+    }
+
+    /// The sender of a message gets no error if one queue is full while another one, or the delegate, receives it.
+    fn warn_of_missed(&self, pending: &[PendingNotice]) {
+        let is_accepted =
+            |it: &PendingNotice| matches!(it.verdict, Some((_, Ok(())))) || self.wants().want(&it.notice);
+        if pending.iter().any(|pending| pending.is_missed && is_accepted(pending))
+            && let Some(suppressed) = self.may_warn(self.resources.clock.now(), "missed")
+        {
+            warn!(
+                target: LOG, suppressed,
+                hint = "read it faster, make it larger, or close it; the senders get no error, because another reader has room",
+                "a full subscription drops acknowledged messages"
+            );
+        }
     }
 
     /// Creates the `Answer` for a question. The driver receives the reply as an input.

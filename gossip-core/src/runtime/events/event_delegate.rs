@@ -102,7 +102,7 @@ impl Delegate for EventDelegate {
 
     fn take(&self, pool: PoolId, message: UserMessage) -> Verdict {
         let verdict = Some((ExchangeId(0), Err(Refusal::Unheard)));
-        let mut pending = PendingNotice { notice: Notice::Message(message), verdict };
+        let mut pending = PendingNotice { notice: Notice::Message(message), verdict, is_missed: false };
         let (_, waker) = self.0.emit(pool, [&mut pending].into_iter(), true);
         if let Some(waker) = waker {
             waker.call();

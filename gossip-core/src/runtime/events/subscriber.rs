@@ -67,11 +67,13 @@ pub(crate) struct PendingNotice {
     pub(crate) notice: Notice,
     /// For a message whose sender waits: its exchange, and whether a queue has accepted it.
     pub(crate) verdict: Option<(ExchangeId, Verdict)>,
+    /// Whether an open queue had no room for such a message.
+    pub(crate) is_missed: bool,
 }
 
 impl From<Notice> for PendingNotice {
     fn from(notice: Notice) -> Self {
-        Self { notice, verdict: None }
+        Self { notice, verdict: None, is_missed: false }
     }
 }
 
@@ -107,7 +109,7 @@ impl Subscriber {
     ) -> (bool, Option<Arc<Waker>>) {
         let source = self.source(pool);
         let filled = self.fill(|queue| {
-            for PendingNotice { notice, verdict } in pending {
+            for PendingNotice { notice, verdict, is_missed } in pending {
                 if let Notice::Overflow { dropped } = notice {
                     queue.report_dropped(*dropped);
                     continue;
@@ -115,6 +117,7 @@ impl Subscriber {
                 let notice = if is_last { mem::replace(notice, Notice::Ended) } else { notice.clone() };
                 let is_taken = queue.push(Event::Told { source, notice: self.options.kinds.adapt(notice) });
                 if let Some((_, verdict)) = verdict {
+                    *is_missed |= !is_taken && !queue.is_closed();
                     match verdict {
                         _ if is_taken => *verdict = Ok(()),
                         Err(refusal) if !queue.is_closed() => *refusal = Refusal::QueueFull,

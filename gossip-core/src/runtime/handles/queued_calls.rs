@@ -76,8 +76,8 @@ impl Events {
         tag: u64,
     ) -> Result<(), Error> {
         self.begin(pool, timeout, tag, |reply| {
-            pool.call_request(to, topic, data, timeout, move |result| {
-                reply.give(result.map(CallValue::Reply))
+            pool.call_request_detailed(to, topic, data, timeout, move |result| {
+                reply.give(result.map(CallValue::Request))
             })
         })
     }
@@ -95,7 +95,7 @@ impl Events {
     ) -> Result<(), Error> {
         self.begin(pool, timeout, tag, |reply| {
             pool.call_request_first(members, topic, data, timeout, move |end| {
-                reply.give(end.map(CallValue::First))
+                reply.give(end.map(CallValue::Request))
             })
         })
     }

@@ -37,9 +37,21 @@ interruptible!(
         data: impl Into<Bytes>,
         timeout: Duration,
     ) -> Result<Bytes, Error> {
+        self.request_detailed(to, topic, data, timeout).await?.result
+    }
+
+    /// Like [`request`](Self::request), but [`RequestEnd::into_result`] then gives an error that names the topic and
+    /// the member. The call itself fails only for invalid arguments, an interrupt, or a pool that isn't running.
+    pub async fn request_detailed(
+        &self,
+        to: impl Into<Recipient>,
+        topic: &str,
+        data: impl Into<Bytes>,
+        timeout: Duration,
+    ) -> Result<RequestEnd<Error>, Error> {
         let request = self.outgoing(to.into(), topic, data.into())?;
         let end = self.0.request(|reply| Command::Request { request, timeout, reply: reply.into() }).await?;
-        with_error(end, timeout).result
+        Ok(end.with_error(timeout))
     }
 
     /// Sends a request to the first of `members` that takes it, for example to the [`owners`](crate::owners) of a key.
@@ -60,7 +72,7 @@ interruptible!(
     ) -> Result<RequestEnd<Error>, Error> {
         let request = self.outgoing_to_first(members, topic, data.into())?;
         let end = self.0.request(|reply| Command::Request { request, timeout, reply: reply.into() }).await?;
-        Ok(with_error(end, timeout))
+        Ok(end.with_error(timeout))
     }
 );
 
@@ -156,10 +168,22 @@ impl Pool {
         timeout: Duration,
         done: impl FnOnce(Result<Bytes, Error>) + Send + 'static,
     ) -> Result<Call, Error> {
+        self.call_request_detailed(to, topic, data, timeout, move |end| done(end.and_then(|end| end.result)))
+    }
+
+    /// Begins [`request_detailed`](Self::request_detailed) and returns at once, like [`call`](Self::call).
+    pub fn call_request_detailed(
+        &self,
+        to: impl Into<Recipient>,
+        topic: &str,
+        data: impl Into<Bytes>,
+        timeout: Duration,
+        done: impl FnOnce(Result<RequestEnd<Error>, Error>) + Send + 'static,
+    ) -> Result<Call, Error> {
         let request = self.0.outgoing(to.into(), topic, data.into())?;
         self.shared().call(
             |reply| Command::Request { request, timeout, reply },
-            move |end| done(end.and_then(|end| with_error(end, timeout).result)),
+            move |end| done(end.map(|end| end.with_error(timeout))),
         )
     }
 
@@ -175,13 +199,9 @@ impl Pool {
         let request = self.0.outgoing_to_first(members, topic, data.into())?;
         self.shared().call(
             |reply| Command::Request { request, timeout, reply },
-            move |end| done(end.map(|end| with_error(end, timeout))),
+            move |end| done(end.map(|end| end.with_error(timeout))),
         )
     }
-}
-
-fn with_error(end: RequestEnd, timeout: Duration) -> RequestEnd<Error> {
-    RequestEnd { result: end.result.map_err(|error| Error::of_request(error, timeout)), chosen: end.chosen }
 }
 
 /// Serves a topic until it is dropped; see [`Pool::serve`].

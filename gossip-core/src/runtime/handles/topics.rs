@@ -2,10 +2,8 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
-
 use crate::base::name::NodeName;
-use crate::pool::api::request::{Callee, OutgoingRequest, RequestError};
+use crate::pool::api::request::{Callee, OutgoingRequest, RequestEnd};
 use crate::pool::api::topics::TopicReport;
 use crate::runtime::call::Call;
 use crate::runtime::driver::input::Command;
@@ -37,12 +35,12 @@ impl Pool {
         let request = OutgoingRequest::for_report(Callee::Named(member.into()));
         self.shared().call(
             |reply| Command::Request { request, timeout, reply },
-            move |result| done(result.and_then(|result| read(result, timeout))),
+            move |result| done(result.and_then(|end| read(end, timeout))),
         )
     }
 }
 
-fn read(result: Result<Bytes, RequestError>, timeout: Duration) -> Result<TopicReport, Error> {
-    let reply = result.map_err(|error| Error::of_request(error, timeout))?;
+fn read(end: RequestEnd, timeout: Duration) -> Result<TopicReport, Error> {
+    let reply = end.with_error(timeout).result?;
     TopicReport::decode(&reply).ok_or_else(|| Error::RequestFailed("its report is malformed".to_owned()))
 }

@@ -98,8 +98,7 @@ impl SimulatedPool {
             .world
             .update(|sim| sim.running(self.host).map(|id| sim.world.take_request_end(id, TaskId(task))))??;
         let Some(end) = end else { return Ok(None) };
-        let result = end.result.map_err(|error| Error::of_request(error, convert::limit(Some(timeout))));
-        calls::request_end(py, end.chosen, result).map(Some)
+        calls::request_end(py, end.with_error(convert::limit(Some(timeout)))).map(Some)
     }
 
     /// On a paused host, the request ends at its timeout instead.

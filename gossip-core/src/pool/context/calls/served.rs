@@ -74,8 +74,9 @@ impl ServedTopics {
         }
     }
 
-    /// A request has ended before a handler began it, because the topic had no room or no time for it.
-    pub(crate) fn on_drop(&mut self, now: Time, topic: &str) {
+    /// A request has ended before a handler began it, because the topic had no room or no time for it, or because
+    /// it `was_abandoned` by its caller. A few of the latter are normal.
+    pub(crate) fn on_drop(&mut self, now: Time, topic: &str, was_abandoned: bool) {
         let Some(row) = self.topics.get_mut(topic) else { return };
         row.count(now, CallResult::NotTaken, Duration::ZERO);
         row.first_drop = row.first_drop.min(now);
@@ -89,7 +90,7 @@ impl ServedTopics {
                 hint: "look for a handler or an event loop that hangs",
                 topic = %Line(topic), %requests
             );
-        } else {
+        } else if !was_abandoned || requests.keep_failing() {
             warn_limited!(
                 target: LOG,
                 warnings, now, "a topic is full, requests are not taken",

@@ -8,9 +8,10 @@ use bytes::Bytes;
 use crate::base::ids::TaskId;
 use crate::base::time::Time;
 use crate::pool::api::action::{Delivery, Outcome};
-use crate::pool::api::request::{RequestEnd, RequestError};
+use crate::pool::api::request::{RequestEnd, RequestError, RequestSubject};
 use crate::pool::exchange::{ExchangeError, Refusal};
 use crate::pool::parts::links::call::Call;
+use crate::pool::parts::links::counting;
 use crate::pool::parts::links::output::{Env, LinkAction};
 use crate::pool::parts::links::shares::Shares;
 use crate::wire::link::Status;
@@ -115,6 +116,7 @@ pub(super) fn finish(env: &mut Env<'_>, task: TaskId, mut call: Call, ending: En
         if let (Some(route), Err(RequestError::NotTaken(refusal))) = (&mut call.route, &result) {
             route.was_shed |= matches!(refusal, Refusal::TopicFull | Refusal::QueueFull | Refusal::Declined);
         }
+        counting::attempt_ended(env.context, &call, &result);
         let may_move_on = matches!(result, Err(RequestError::NotTaken(_)));
         if may_move_on
             && env.context.now() < call.deadline
@@ -122,34 +124,25 @@ pub(super) fn finish(env: &mut Env<'_>, task: TaskId, mut call: Call, ending: En
         {
             return env.output.rerouted.push_back((task, Call { to, number: None, moves_at: None, ..call }));
         }
-        env.context.stats.request_duration.time(took);
+        let topic = call.topic.unwrap_or_default();
+        counting::request_ended(env.context, &topic, &result, Some(took));
         let chosen = call.route.and_then(|route| route.chosen);
-        return finish_request(env, task, RequestEnd { result, chosen });
+        let subject =
+            result.is_err().then(|| Box::new(RequestSubject { topic, member: Some(call.to.into()) }));
+        return finish_request(env, task, RequestEnd { result, chosen, subject });
     }
     let outcome = message_outcome(&call, ending);
-    let stats = &mut env.context.stats;
-    stats.send_duration.time(took);
-    match outcome {
-        Outcome::Sent(_) => stats.sends_acknowledged += 1,
-        Outcome::Failed(ExchangeError::NotTaken(_)) => stats.sends_not_taken += 1,
-        Outcome::Failed(_) => stats.sends_failed += 1,
-        _ => {}
-    }
+    counting::message_ended(env.context, &call, &outcome, took);
     env.context.finish(task, outcome);
 }
 
-pub(super) fn refuse_request(env: &mut Env<'_>, task: TaskId, refusal: Refusal) {
-    finish_request(env, task, RequestEnd { result: Err(RequestError::NotTaken(refusal)), chosen: None });
+pub(super) fn refuse_request(env: &mut Env<'_>, task: TaskId, subject: RequestSubject, refusal: Refusal) {
+    let result = Err(RequestError::NotTaken(refusal));
+    counting::request_ended(env.context, &subject.topic, &result, None);
+    finish_request(env, task, RequestEnd { result, chosen: None, subject: Some(Box::new(subject)) });
 }
 
 fn finish_request(env: &mut Env<'_>, task: TaskId, end: RequestEnd) {
-    let stats = &mut env.context.stats;
-    match end.result {
-        Ok(_) => stats.requests_replied += 1,
-        Err(RequestError::Failed(_)) => stats.requests_failed += 1,
-        Err(RequestError::NotTaken(_)) => stats.requests_not_taken += 1,
-        Err(_) => stats.requests_in_doubt += 1,
-    }
     env.context.tasks.remove(task);
     env.output.actions.push_back(LinkAction::Replied(task, end));
 }

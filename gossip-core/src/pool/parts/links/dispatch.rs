@@ -13,8 +13,12 @@ use tracing::debug;
 use crate::base::time::Time;
 use crate::pool::api::request::{IncomingRequest, MAX_REQUEST_LEN, Rejection, RequestId};
 use crate::pool::api::stats::Stats;
+use crate::pool::api::topic_format::REPORT_TOPIC;
+use crate::pool::api::topics::TopicReport;
+use crate::pool::context::{Context, Unfinished};
 use crate::pool::exchange::Refusal;
 use crate::pool::parts::links::arrival::{Arrival, Holder, LinkResult, Source};
+use crate::pool::parts::links::counting;
 use crate::pool::parts::links::output::{Env, LinkAction};
 use crate::pool::parts::links::overload::{Load, Place};
 use crate::pool::parts::links::shares::Shares;
@@ -22,6 +26,9 @@ use crate::wire::link::Status;
 
 /// The longest text of a failure, in bytes.
 const TEXT_MAX: usize = 4096;
+
+/// How many reports are written between two flushes. They take time, and their memory counts only from the flush on.
+const REPORTS_MAX: usize = 32;
 
 #[derive(Debug)]
 pub(super) struct Dispatch {
@@ -49,6 +56,7 @@ struct Service {
 struct OpenRequest {
     source: Source,
     topic: Arc<str>,
+    arrived: Time,
     deadline: Time,
     bytes: usize,
     place: Place,
@@ -91,11 +99,13 @@ impl Dispatch {
     }
 
     /// `replies` is the memory of the replies that callers have not confirmed.
-    pub(super) fn on_request(&mut self, env: &mut Env<'_>, request: Arrival, replies: &Shares<Holder>) {
-        let source = request.source;
-        if let Err(refusal) = self.admit(env, request, replies) {
+    pub(super) fn on_request(&mut self, env: &mut Env<'_>, mut request: Arrival, replies: &Shares<Holder>) {
+        let (source, topic) = (request.source, request.topic.take().unwrap_or_default());
+        if topic == REPORT_TOPIC {
+            self.answer_with_report(env, &request, replies);
+        } else if let Err(refusal) = self.admit(env, &topic, request, replies) {
             debug!(%refusal, "a request was not taken");
-            env.context.stats.served_not_taken += 1;
+            counting::refused(env.context, &topic, refusal);
             env.output.results.push_back((source, LinkResult::not_taken(refusal)));
         }
     }
@@ -103,16 +113,17 @@ impl Dispatch {
     fn admit(
         &mut self,
         env: &mut Env<'_>,
+        topic: &[u8],
         request: Arrival,
         replies: &Shares<Holder>,
     ) -> Result<(), Refusal> {
         let (now, bytes, has_left) = (env.context.now(), request.bytes(), env.context.swim.has_left());
-        let Arrival { source, topic, deadline, message } = request;
+        let Arrival { source, deadline, message, .. } = request;
         // A handler that is still running may need another topic of its own node.
         if has_left && source.link().is_some() {
             return Err(Refusal::Leaving);
         }
-        let topic = topic.as_deref().and_then(|topic| str::from_utf8(topic).ok());
+        let topic = str::from_utf8(topic).ok();
         let service = topic.and_then(|topic| self.topics.get_mut(topic)).filter(|service| service.limit > 0);
         let service = service.ok_or(Refusal::UnknownTopic)?;
         if service.load.unfinished() >= service.limit {
@@ -135,9 +146,43 @@ impl Dispatch {
         let request = IncomingRequest { id, topic: Arc::clone(&topic), message, deadline };
         env.output.actions.push_back(LinkAction::Requested(request));
         let (stage, delays_leave) = (Stage::Early, !has_left);
-        self.requests
-            .insert(id, OpenRequest { source, topic, deadline, bytes, place, stage, due, delays_leave });
+        self.requests.insert(
+            id,
+            OpenRequest { source, topic, arrived: now, deadline, bytes, place, stage, due, delays_leave },
+        );
         Ok(())
+    }
+
+    // Reports
+
+    /// The library answers this request itself. Its replies have a share of the memory, like those of a topic.
+    fn answer_with_report(&self, env: &mut Env<'_>, request: &Arrival, replies: &Shares<Holder>) {
+        let holder = (request.source.link(), Arc::from(REPORT_TOPIC));
+        let result = if env.context.swim.has_left() && request.source.link().is_some() {
+            // The leave would wait until the reply is confirmed.
+            LinkResult::not_taken(Refusal::Leaving)
+        } else if replies.has_room_for(&holder) && env.output.reports < REPORTS_MAX {
+            env.output.reports += 1;
+            let data = self.report(env.context, env.context.now()).encode().into();
+            LinkResult { status: Status::Done, data, request: Some((holder.1, request.deadline)) }
+        } else {
+            LinkResult::not_taken(Refusal::QueueFull)
+        };
+        env.output.results.push_back((request.source, result));
+    }
+
+    pub(super) fn report(&self, context: &Context, now: Time) -> TopicReport {
+        TopicReport {
+            topics: context.served.recent(now, self.unfinished()),
+            failing: context.sent.failing(now),
+        }
+    }
+
+    /// An item for each served topic, and one for each unfinished request.
+    pub(super) fn unfinished(&self) -> impl Iterator<Item = (&str, Unfinished)> {
+        let requests = self.requests.values();
+        let requests = requests.map(|it| (&*it.topic, Unfinished { count: 1, first_deadline: it.deadline }));
+        self.topics.keys().map(|topic| (&**topic, Unfinished::NONE)).chain(requests)
     }
 
     // Withdrawals
@@ -203,7 +248,8 @@ impl Dispatch {
             service.load.on_overflow(env.context.now(), request.place);
         }
         debug!(%refusal, "a queued request was withdrawn");
-        self.end(env, id, Err(Rejection::NotTaken(refusal)));
+        counting::refused(env.context, request.topic.as_bytes(), refusal);
+        self.end(env, id, Status::NotTaken, refusal.encode().into());
     }
 
     pub(super) fn on_response(
@@ -219,10 +265,13 @@ impl Dispatch {
                 _ => service.load.on_answer(env.context.now(), request.place),
             }
         }
-        self.end(env, id, response);
+        let (now, (status, data)) = (env.context.now(), encode(response));
+        let is_awaited = self.awaited.contains_key(&request.source) && now < request.deadline;
+        counting::responded(env.context, &request.topic, status, is_awaited, now.since(request.arrived));
+        self.end(env, id, status, data);
     }
 
-    fn end(&mut self, env: &mut Env<'_>, id: RequestId, response: Result<Bytes, Rejection>) {
+    fn end(&mut self, env: &mut Env<'_>, id: RequestId, status: Status, data: Bytes) {
         let Some(OpenRequest { source, topic, deadline, bytes, due, .. }) = self.requests.remove(&id) else {
             return;
         };
@@ -234,12 +283,6 @@ impl Dispatch {
             if service.limit == 0 && service.load.unfinished() == 0 {
                 self.topics.remove(&topic);
             }
-        }
-        let (status, data) = encode(response);
-        match status {
-            Status::Done => env.context.stats.served_replied += 1,
-            Status::Failed => env.context.stats.served_failed += 1,
-            Status::NotTaken => env.context.stats.served_not_taken += 1,
         }
         if self.awaited.remove(&source).is_some() && env.context.now() < deadline {
             env.output

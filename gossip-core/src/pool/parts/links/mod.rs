@@ -21,6 +21,7 @@ mod call;
 mod calls;
 mod cancellations;
 mod contact;
+mod counting;
 mod descriptors;
 mod dispatch;
 mod inbound;
@@ -42,9 +43,10 @@ use bytes::Bytes;
 use crate::base::addr::Target;
 use crate::base::ids::{ExchangeId, TaskId};
 use crate::base::time::Time;
-use crate::pool::api::request::{Callees, OutgoingRequest, Rejection, RequestId};
+use crate::pool::api::request::{Callees, OutgoingRequest, Rejection, RequestId, RequestSubject};
 use crate::pool::api::stats::Stats;
-use crate::pool::context::{Context, TaskKind, Timer, target};
+use crate::pool::api::topics::TopicReport;
+use crate::pool::context::{Context, TaskKind, Timer, Unfinished, target};
 use crate::pool::exchange::link::LinkNews;
 use crate::pool::exchange::{ExchangeError, Refusal, Verdict};
 use crate::pool::parts::links::arrival::{Arrival, Source};
@@ -145,6 +147,8 @@ impl Links {
         timeout: Duration,
     ) -> TaskId {
         let task = context.begin(TaskKind::Call, None);
+        counting::request_begun(context, &request.topic);
+        let first = request.to.first().cloned();
         let (to, route) = match request.to {
             Callees::One(callee) => (route::find(context, &callee).map(|record| target(&record.node)), None),
             Callees::First(callees) => {
@@ -162,7 +166,8 @@ impl Links {
             None => Refusal::NoMember,
         };
         self.is_dirty = true;
-        calls::refuse_request(&mut Env { context, output: &mut self.output }, task, refusal);
+        let subject = RequestSubject { topic: request.topic, member: first };
+        calls::refuse_request(&mut Env { context, output: &mut self.output }, task, subject, refusal);
         task
     }
 
@@ -231,7 +236,10 @@ impl Links {
     // The receiver's side
 
     /// Accepts up to `limit` unfinished requests for `topic`. A limit of 0 stops that.
-    pub(crate) fn serve(&mut self, topic: &str, limit: usize) {
+    pub(crate) fn serve(&mut self, context: &mut Context, topic: &str, limit: usize) {
+        if limit > 0 {
+            context.served.on_serve(context.now(), topic);
+        }
         self.dispatch.serve(topic, limit);
     }
 
@@ -345,6 +353,11 @@ impl Links {
         self.is_dirty = true;
     }
 
+    /// Makes the host flush the links and drain the machine again.
+    pub(crate) fn mark_changed(&mut self) {
+        self.is_dirty = true;
+    }
+
     pub(crate) fn has_changed(&self) -> bool {
         self.is_dirty
     }
@@ -354,6 +367,7 @@ impl Links {
         self.is_dirty = false;
         let env = &mut Env { context, output: &mut self.output };
         let mut due = self.inbox.deliver_waiting(env).min(self.dispatch.review(env));
+        env.output.reports = 0;
         while let Some((source, result)) = env.output.results.pop_front() {
             match source {
                 Source::Own(task) => {
@@ -376,6 +390,15 @@ impl Links {
 
     pub(crate) fn poll_action(&mut self) -> Option<LinkAction> {
         self.output.actions.pop_front()
+    }
+
+    /// What this node answers when it is asked for its topics.
+    pub(crate) fn report(&self, context: &Context, now: Time) -> TopicReport {
+        self.dispatch.report(context, now)
+    }
+
+    pub(crate) fn unfinished(&self) -> impl Iterator<Item = (&str, Unfinished)> {
+        self.dispatch.unfinished()
     }
 
     /// Adds the gauges of links.

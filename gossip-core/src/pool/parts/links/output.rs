@@ -32,6 +32,8 @@ pub(super) struct Output {
     pub(super) rerouted: VecDeque<(TaskId, Call)>,
     /// The results of calls that have arrived at this node.
     pub(super) results: VecDeque<(Source, LinkResult)>,
+    /// How many of them are reports on topics.
+    pub(super) reports: usize,
 }
 
 /// What the parts of links need besides their own state.

@@ -1,0 +1,114 @@
+//! Decides how the end of a call counts, for its pool, its topic and its member. Requests for a report don't count.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::pool::api::action::Outcome;
+use crate::pool::api::request::RequestError;
+use crate::pool::api::topic_format::REPORT_TOPIC;
+use crate::pool::context::{CallResult, Context};
+use crate::pool::exchange::{ExchangeError, Refusal};
+use crate::pool::parts::links::call::Call;
+use crate::wire::link::Status;
+
+// The caller's side
+
+pub(super) fn request_begun(context: &mut Context, topic: &[u8]) {
+    if let Some(topic) = counted(topic) {
+        context.sent.on_begin(topic);
+    }
+}
+
+/// A request has ended at one member. It may move on to another.
+pub(super) fn attempt_ended(context: &mut Context, call: &Call, result: &Result<Bytes, RequestError>) {
+    let is_leaving = matches!(result, Err(RequestError::NotTaken(Refusal::Leaving)));
+    if !is_leaving && let Some(topic) = call.topic.as_deref().and_then(counted) {
+        count_for_member(context, call, topic, kind_of(result));
+    }
+}
+
+/// `took` is `None` if the request went to no member.
+pub(super) fn request_ended(
+    context: &mut Context,
+    topic: &[u8],
+    result: &Result<Bytes, RequestError>,
+    took: Option<Duration>,
+) {
+    let Some(topic) = counted(topic) else { return };
+    let (stats, result) = (&mut context.stats, kind_of(result));
+    match result {
+        CallResult::Replied => stats.requests_replied += 1,
+        CallResult::Failed => stats.requests_failed += 1,
+        CallResult::NotTaken => stats.requests_not_taken += 1,
+        CallResult::Late => stats.requests_in_doubt += 1,
+    }
+    if let Some(took) = took {
+        stats.request_duration.time(took);
+    }
+    context.sent.on_end(topic, result, took.unwrap_or_default());
+}
+
+pub(super) fn message_ended(context: &mut Context, call: &Call, outcome: &Outcome, took: Duration) {
+    let stats = &mut context.stats;
+    stats.send_duration.time(took);
+    let (counter, result) = match outcome {
+        Outcome::Sent(_) => (&mut stats.sends_acknowledged, CallResult::Replied),
+        Outcome::Failed(ExchangeError::NotTaken(_)) => (&mut stats.sends_not_taken, CallResult::NotTaken),
+        Outcome::Failed(_) => (&mut stats.sends_failed, CallResult::Late),
+        _ => return,
+    };
+    *counter += 1;
+    count_for_member(context, call, "", result);
+}
+
+fn count_for_member(context: &mut Context, call: &Call, topic: &str, result: CallResult) {
+    if let Some(record) = context.swim.roster().live_at(call.to.addr) {
+        context.sent.on_result_of(context.now(), &record.node.name, topic, result);
+    }
+}
+
+fn kind_of(result: &Result<Bytes, RequestError>) -> CallResult {
+    match result {
+        Ok(_) => CallResult::Replied,
+        Err(RequestError::Failed(_)) => CallResult::Failed,
+        Err(RequestError::NotTaken(_)) => CallResult::NotTaken,
+        Err(_) => CallResult::Late,
+    }
+}
+
+fn counted(topic: &[u8]) -> Option<&str> {
+    str::from_utf8(topic).ok().filter(|topic| *topic != REPORT_TOPIC)
+}
+
+// The receiver's side
+
+/// The library has refused a request, at its arrival or while it was queued.
+pub(super) fn refused(context: &mut Context, topic: &[u8], refusal: Refusal) {
+    context.stats.served_not_taken += 1;
+    // These two say nothing about a topic, and any text can be the topic of such a request.
+    if !matches!(refusal, Refusal::UnknownTopic | Refusal::Leaving)
+        && let Some(topic) = counted(topic)
+    {
+        context.served.on_drop(context.now(), topic, refusal == Refusal::Expired);
+    }
+}
+
+/// The application has responded to a request, `took` after its arrival.
+pub(super) fn responded(
+    context: &mut Context,
+    topic: &str,
+    status: Status,
+    is_awaited: bool,
+    took: Duration,
+) {
+    let stats = &mut context.stats;
+    let (counter, result) = match status {
+        Status::Done if is_awaited => (&mut stats.served_replied, CallResult::Replied),
+        Status::Done => (&mut stats.served_late, CallResult::Late),
+        Status::Failed => (&mut stats.served_failed, CallResult::Failed),
+        Status::NotTaken => (&mut stats.served_not_taken, CallResult::NotTaken),
+    };
+    *counter += 1;
+    context.served.on_response(context.now(), topic, result, took);
+}
