@@ -474,6 +474,12 @@ typedef enum {
     /// This node has no watch (an idle TCP connection that reveals a crash), so only probes find
     /// crashes.
     GOSSIP_FINDING_NO_WATCH = 24,
+    /// A topic of the peer is stuck, failing, late or overloaded.
+    GOSSIP_FINDING_TOPIC_TROUBLE = 25,
+    /// Requests or reliable messages from this node to the peer keep failing.
+    GOSSIP_FINDING_CALLS_FAIL = 26,
+    /// The peer's own calls to some members keep failing.
+    GOSSIP_FINDING_ITS_CALLS_FAIL = 27,
 } gossip_finding_t;
 
 /// The return value of `local_state`.
@@ -3332,8 +3338,9 @@ gossip_status_t gossip_diagnosis_finding_at(const gossip_diagnosis_t *diagnosis,
 GOSSIP_API size_t gossip_diagnosis_check_count(const gossip_diagnosis_t *diagnosis);
 
 /// Returns the check at `index`: its name (`lookup`, `send`, `tcp_out`, `talk`, `tcp_in`, `udp`,
-/// `udp_full`, `udp_in`, `helpers`, `version`, `listed` or `watch`), its `gossip_check_t`, its duration (-1
-/// if it has none), and a description. Each out-parameter may be NULL.
+/// `udp_full`, `udp_in`, `helpers`, `version`, `listed`, `watch`, `topics`, `calls` or `its_calls`),
+/// its `gossip_check_t`, its duration (-1 if it has none), and a description.
+/// Each out-parameter may be NULL.
 ///
 /// Memory: the strings live as long as `diagnosis`. Threads: any. Blocks: no.
 /// Status: NULL_ARG; NOT_FOUND if `index` is out of range.

@@ -100,7 +100,7 @@ static void a_verdict_or_freeing_the_event_ends_a_request(void)
     event = await(requests, GOSSIP_EVENT_REQUEST);
     EXPECT(GOSSIP_OK, gossip_event_reply_verdict(event, GOSSIP_VERDICT_REJECT, "the clock has stopped"));
     gossip_event_free(event);
-    expect_result(GOSSIP_ERR_REQUEST_FAILED, "the clock has stopped");
+    expect_result(GOSSIP_ERR_REQUEST_FAILED, "topic \"time\" at bob: request failed: the clock has stopped");
 
     start("time", "");
     gossip_event_free(await(requests, GOSSIP_EVENT_REQUEST));

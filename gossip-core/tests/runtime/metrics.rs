@@ -313,7 +313,7 @@ fn the_text_has_exactly_the_metrics_of_the_table() {
     let (_native, _packets) = (gossip.listen_tcp().unwrap(), gossip.packets().unwrap());
     gossip.start().unwrap();
     for pool in &pools {
-        drop(pool.serve("t", 1, &gossip_core::Events::new(1), 0).unwrap());
+        drop(pool.serve("t", 1, &Events::new(1), 0).unwrap());
         pool.request("a", "t", "", PATIENCE).unwrap_err();
     }
 

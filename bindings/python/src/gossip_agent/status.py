@@ -1,6 +1,17 @@
 """Exit statuses."""
 
-__all__ = ["DONE", "FAILED", "HANDLER_FAILED", "IN_DOUBT", "NOT_TAKEN", "REFUSED", "STATUSES", "UNREACHABLE", "USAGE", "Failure"]
+__all__ = [
+    "DONE",
+    "FAILED",
+    "HANDLER_FAILED",
+    "IN_DOUBT",
+    "NOT_TAKEN",
+    "REFUSED",
+    "STATUSES",
+    "UNREACHABLE",
+    "USAGE",
+    "Failure",
+]
 
 DONE = 0
 FAILED = 1

@@ -13,10 +13,10 @@ import gossip
 import pytest
 from cli import COMMAND, AgentProcess, StartAgent, environment, get, run_here
 from conftest import MakeNode
+from gossip_agent.cli.topics import HEAD
 from gossip_agent.daemon.requests import RUNNING, Requests
 from gossip_agent.dashboard.http import HttpError
 from gossip_agent.output.table import fit
-from gossip_agent.cli.topics import HEAD
 from gossip_agent.state import topics
 from support import DEADLINE, eventually
 
@@ -155,6 +155,19 @@ def test_clients_share_a_survey_and_an_older_member_is_left_alone(
 
 
 def test_the_table_fits_a_narrow_terminal() -> None:
-    row = ["1", "m" * 60, "t" * 255, "overloaded", "120.0/s", "1000", "1000", "1000", "1024", "250 ms", "1.0 s", "n" * 40]
+    row = [
+        "1",
+        "m" * 60,
+        "t" * 255,
+        "overloaded",
+        "120.0/s",
+        "1000",
+        "1000",
+        "1000",
+        "1024",
+        "250 ms",
+        "1.0 s",
+        "n" * 40,
+    ]
 
     assert max(map(len, fit(HEAD, [row], columns=80))) <= 80

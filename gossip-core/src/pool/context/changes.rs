@@ -4,7 +4,7 @@ use tracing::debug;
 
 use crate::base::limit::warn_limited;
 use crate::pool::api::action::{Action, Notice};
-use crate::pool::context::{ACTIONS_KEPT, Context};
+use crate::pool::context::{ACTIONS_KEPT, Context, own_death};
 use crate::swim::effect::Effect;
 use crate::swim::node::{Member, Node};
 
@@ -49,10 +49,7 @@ impl Context {
                     Notice::Suspected(member)
                 }
                 Effect::DeclaredDead => {
-                    warn_limited!(
-                        self.limiter, self.now, "other members had declared this node dead",
-                        hint: "check whether this process was paused or cut off; others may have taken over its work"
-                    );
+                    own_death::warn(&mut self.limiter, self.now);
                     Notice::DeclaredDead
                 }
                 Effect::Conflict { existing, other } => {

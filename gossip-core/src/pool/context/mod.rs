@@ -6,6 +6,7 @@ mod changes;
 mod heirs;
 mod in_progress;
 mod layers;
+mod own_death;
 mod pace;
 mod packet;
 mod peers;

@@ -1,8 +1,8 @@
 //! Reliable messages: a Go node closes the connection after each, and a Rust node acknowledges them.
 
-use gossip_core::Delivery;
 use gossip_core::pool::config::PoolConfig;
-use gossip_interop::{Release, RustNode, bare, keyring, know, memberlist_or_skip};
+use gossip_core::{Delivery, Error, Refusal};
+use gossip_interop::{DEADLINE, Release, RustNode, bare, keyring, know, memberlist_or_skip};
 
 const KEY: [u8; 16] = [7; 16];
 
@@ -35,5 +35,22 @@ fn a_go_node_closes_in_good_order_and_a_rust_node_acknowledges() {
             let stats = one.pool().stats().unwrap().machine;
             assert_eq!((stats.sends_closed, stats.sends_acknowledged, stats.sends_reused), (3, 3, 2));
         }
+    }
+}
+
+#[test]
+fn a_go_node_that_is_asked_for_its_topics_still_gets_its_messages() {
+    for release in Release::tested() {
+        let Some(program) = memberlist_or_skip(release) else { return };
+        let (rust, go) = (RustNode::start("ours", bare()), program.peer("go").start());
+        go.join(rust.addr());
+        know(&rust, &go);
+        let (done, report) = std::sync::mpsc::channel();
+
+        let _call = rust.pool().call_topics("go", DEADLINE, move |report| _ = done.send(report)).unwrap();
+        assert_eq!(rust.send_reliable("go", "meanwhile"), Delivery::Closed);
+
+        go.wait_message("meanwhile");
+        assert!(matches!(report.recv().unwrap(), Err(Error::RequestNotTaken(Refusal::NoLinks))));
     }
 }

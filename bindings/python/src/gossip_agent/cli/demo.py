@@ -30,7 +30,13 @@ SLOW_PAUSES = 6
 """For how many pauses a member is slow, so that there is time to look at it."""
 WATCHES = 4
 """The number of members to which a node keeps a watch."""
-COMMANDS = ("gossip members", "gossip map", "gossip topics", f"gossip request {NAMES[1]} {TOPIC} you", f"gossip explain {NAMES[1]}")
+COMMANDS = (
+    "gossip members",
+    "gossip map",
+    "gossip topics",
+    f"gossip request {NAMES[1]} {TOPIC} you",
+    f"gossip explain {NAMES[1]}",
+)
 
 
 def run(arguments: argparse.Namespace) -> int:

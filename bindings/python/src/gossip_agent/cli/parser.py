@@ -347,7 +347,11 @@ def _add_keys(commands: Any) -> None:
 
 def _add_demo(commands: Any) -> None:
     demo = _command(
-        commands, "demo", _lazily(".demo"), "run a demo cluster on this machine", "Nodes join, serve requests, slow down, crash and leave."
+        commands,
+        "demo",
+        _lazily(".demo"),
+        "run a demo cluster on this machine",
+        "Nodes join, serve requests, slow down, crash and leave.",
     )
     demo.add_argument(
         "--nodes", type=int, choices=range(2, 13), default=5, metavar="N", help="2 to 12 nodes (default: 5)"

@@ -13,7 +13,7 @@ use crate::base::time::Time;
 use crate::pool::api::topics::{CallCounts, CalledMember, TopicStats};
 use crate::pool::context::calls::recent::{CallResult, Recent};
 use crate::pool::context::calls::topic_table::TopicTable;
-use crate::pool::context::calls::warnings::{LOG, Warnings};
+use crate::pool::context::calls::warnings::Warnings;
 
 /// How many members a report lists.
 const FAILING_MAX: usize = 16;
@@ -76,7 +76,6 @@ impl SentCalls {
         if calls.keep_failing() {
             let mut warnings = Warnings { own: &mut row.limiter, all: &mut self.warnings };
             warn_limited!(
-                target: LOG,
                 warnings, now, "calls to a member keep failing",
                 hint: "run gossip topics or the doctor for this member, and read its log",
                 member = %Line(member), topic = %Line(topic), %calls

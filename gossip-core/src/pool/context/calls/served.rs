@@ -11,7 +11,7 @@ use crate::base::time::{Span, Time};
 use crate::pool::api::topics::{CallCounts, ServedTopic, TopicStats};
 use crate::pool::context::calls::recent::{CallResult, Recent};
 use crate::pool::context::calls::topic_table::TopicTable;
-use crate::pool::context::calls::warnings::{LOG, Warnings};
+use crate::pool::context::calls::warnings::Warnings;
 
 /// A topic is stuck if its program responds to no request for this long after one was dropped or became overdue.
 const STUCK_AFTER: Duration = Duration::from_secs(3);
@@ -66,7 +66,6 @@ impl ServedTopics {
         {
             let mut warnings = Warnings { own: &mut row.limiter, all: &mut self.warnings };
             warn_limited!(
-                target: LOG,
                 warnings, now, "a topic replies after its callers have given up",
                 hint: "make its handler faster, or give the callers a longer timeout",
                 topic = %Line(topic), took = %Span(took), %requests
@@ -85,14 +84,12 @@ impl ServedTopics {
         let mut warnings = Warnings { own: &mut row.limiter, all: &mut self.warnings };
         if is_stuck {
             warn_limited!(
-                target: LOG,
                 warnings, now, "a topic does not respond to its requests",
                 hint: "look for a handler or an event loop that hangs",
                 topic = %Line(topic), %requests
             );
         } else if !was_abandoned || requests.keep_failing() {
             warn_limited!(
-                target: LOG,
                 warnings, now, "a topic is full, requests are not taken",
                 hint: "make its handler faster, run more of them, or spread the requests over more members",
                 topic = %Line(topic), %requests

@@ -3,9 +3,6 @@
 use crate::base::limit::{Limiter, Quota};
 use crate::base::time::Time;
 
-/// Programs filter by log target, so it does not follow the module path.
-pub(super) const LOG: &str = "gossip_core::calls";
-
 /// How many warnings about topics, and how many about members, a pool logs in a minute.
 const WARNINGS_MAX: usize = 8;
 
