@@ -8,7 +8,7 @@ mod room;
 mod sync {
     pub(crate) use std::sync::OnceLock;
 
-    pub(crate) use loom::sync::{Condvar, Mutex, atomic};
+    pub(crate) use loom::sync::{Condvar, Mutex, MutexGuard, atomic};
 }
 
 mod base {

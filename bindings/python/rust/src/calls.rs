@@ -7,14 +7,15 @@ use std::io;
 use std::mem;
 use std::os::fd::{IntoRawFd, RawFd};
 use std::os::unix::net::UnixDatagram;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, mpsc};
 
 use bytes::Bytes;
-use crossbeam_channel::bounded;
+use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 use gossip_core::{
     Call, Delivery, Error, FailedRequest, MigrationProgress, Readiness, Request, RequestEnd, Response, Target,
 };
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use pyo3::exceptions::PyBaseException;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyString};
@@ -49,12 +50,13 @@ enum Update {
 }
 
 /// Updates that Python hasn't read. Their number is bounded by the open calls, so the core never has to wait.
-struct Results(Mutex<Pending>);
-
-struct Pending {
-    results: Vec<(u64, Update)>,
-    /// Writer and reader. The pair holds a byte exactly while there are results. `None` after the node's end.
-    wakeup: Option<(UnixDatagram, UnixDatagram)>,
+struct Results {
+    sender: Sender<(u64, Update)>,
+    receiver: Receiver<(u64, Update)>,
+    /// Writer and reader. The node's end takes them away, and is the only use of the write lock.
+    wakeup: RwLock<Option<(UnixDatagram, UnixDatagram)>>,
+    /// The pair holds a byte, or is about to.
+    is_signalled: AtomicBool,
 }
 
 impl Results {
@@ -62,24 +64,34 @@ impl Results {
         let (writer, reader) = UnixDatagram::pair()?;
         writer.set_nonblocking(true)?;
         reader.set_nonblocking(true)?;
-        Ok(Self(Mutex::new(Pending { results: Vec::new(), wakeup: Some((writer, reader)) })))
+        let (sender, receiver) = unbounded();
+        Ok(Self {
+            sender,
+            receiver,
+            wakeup: RwLock::new(Some((writer, reader))),
+            is_signalled: AtomicBool::new(false),
+        })
     }
 
     fn put(&self, number: u64, update: Update) {
-        let mut pending = self.0.lock();
-        pending.results.push((number, update));
-        if let (1, Some((writer, _))) = (pending.results.len(), &pending.wakeup) {
+        let _ = self.sender.send((number, update));
+        if !self.is_signalled.swap(true, SeqCst)
+            && let Some(Some((writer, _))) = self.wakeup.try_read().as_deref()
+        {
             // The pair is empty, so there is room.
             let _ = writer.send(&[1]);
         }
     }
 
     fn take(&self) -> Vec<(u64, Update)> {
-        let mut pending = self.0.lock();
-        if let (1.., Some((_, reader))) = (pending.results.len(), &pending.wakeup) {
-            let _ = reader.recv(&mut [0]);
+        if self.is_signalled.load(SeqCst)
+            && let Some((_, reader)) = &*self.wakeup.read()
+            && reader.recv(&mut [0]).is_ok()
+        {
+            // First, so that an update that this call misses is signalled again.
+            self.is_signalled.swap(false, SeqCst);
         }
-        mem::take(&mut pending.results)
+        self.receiver.try_iter().collect()
     }
 }
 
@@ -100,7 +112,7 @@ impl Inner {
     fn close(&self) {
         let calls = mem::take(&mut self.open.lock().calls);
         drop(calls);
-        self.ended.0.lock().wakeup = None;
+        *self.ended.wakeup.write() = None;
     }
 
     /// Begins a call under a new number.
@@ -156,9 +168,8 @@ impl Calls {
 
     /// A socket that is readable while results are queued. The caller owns it, and must only watch it.
     fn readiness_fd(&self) -> PyResult<RawFd> {
-        let pending = self.inner.get()?.ended.0.lock();
-        let (_, reader) =
-            pending.wakeup.as_ref().ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected))?;
+        let wakeup = self.inner.get()?.ended.wakeup.read();
+        let (_, reader) = wakeup.as_ref().ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected))?;
         Ok(reader.try_clone()?.into_raw_fd())
     }
 

@@ -2,10 +2,11 @@
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Condvar, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
+use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use crossbeam_channel::{Receiver, RecvTimeoutError, bounded};
+use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 use gossip_core::{Call, Error, Interrupt, Response, WaitError};
 use pyo3::prelude::*;
 
@@ -66,7 +67,7 @@ pub(crate) fn for_call<T: Send + 'static>(
     begin: impl FnOnce(Done<T>) -> Result<Call, Error> + Send,
 ) -> PyResult<Result<T, Error>> {
     interrupt::check()?;
-    let slot = Arc::new(ResultSlot { result: Mutex::new(None), is_filled: Condvar::new() });
+    let slot = Arc::new(ResultSlot::new());
     let filled = Arc::clone(&slot);
     // Most calls end within the first slice, and so release the interpreter only once.
     let (_call, mut result) = detached(py, || {
@@ -82,23 +83,31 @@ pub(crate) fn for_call<T: Send + 'static>(
     }
 }
 
-/// Passes one result to a waiting thread. A channel would spin and yield first, which takes CPU time from the threads
-/// that produce the result.
+/// Passes one result to the thread that has created this, without a lock. That thread parks, because the channel's own
+/// wait would spin and yield first, which takes CPU time from the threads that produce the result.
 struct ResultSlot<T> {
-    result: Mutex<Option<T>>,
-    is_filled: Condvar,
+    sender: Sender<T>,
+    receiver: Receiver<T>,
+    waiting: Thread,
 }
 
 impl<T> ResultSlot<T> {
-    fn put(&self, result: T) {
-        *self.result.lock().unwrap_or_else(PoisonError::into_inner) = Some(result);
-        self.is_filled.notify_one();
+    fn new() -> Self {
+        let (sender, receiver) = bounded(1);
+        Self { sender, receiver, waiting: thread::current() }
     }
 
+    fn put(&self, result: T) {
+        let _ = self.sender.try_send(result);
+        self.waiting.unpark();
+    }
+
+    /// It may return before the timeout.
     fn take(&self, timeout: Duration) -> Option<T> {
-        let result = self.result.lock().unwrap_or_else(PoisonError::into_inner);
-        let waited = self.is_filled.wait_timeout_while(result, timeout, |result| result.is_none());
-        waited.unwrap_or_else(PoisonError::into_inner).0.take()
+        if self.receiver.is_empty() {
+            thread::park_timeout(timeout);
+        }
+        self.receiver.try_recv().ok()
     }
 }
 

@@ -40,6 +40,9 @@ const WINDOW: Duration = Duration::from_secs(2);
 /// The most slots freed per datagram.
 const FREED_MAX: usize = 16;
 
+/// The longest wait for the free list. The program drops buffers too, and its thread may be suspended with the lock.
+const LOCK_WAIT: Duration = Duration::from_micros(50);
+
 #[derive(Debug)]
 pub(in crate::net) struct Buffers {
     free: Mutex<Free>,
@@ -130,7 +133,8 @@ impl Account {
         let storage = if slots > 1 {
             bytes.into()
         } else {
-            let mut slot = self.buffers.free.lock().take(now, all_held).unwrap_or_default();
+            let free = self.buffers.free.try_lock_for(LOCK_WAIT);
+            let mut slot = free.and_then(|mut free| free.take(now, all_held)).unwrap_or_default();
             slot.clear();
             slot.reserve_exact(if bytes.len() <= SMALL_SLOT { SMALL_SLOT } else { SLOT });
             slot.extend_from_slice(bytes);
@@ -167,8 +171,10 @@ impl Drop for PacketBuf {
         let slots = self.storage.len().div_ceil(SLOT).max(1);
         self.account.held.fetch_sub(slots, Relaxed);
         let held = buffers.held.fetch_sub(slots, Relaxed) - slots;
-        if slots == 1 {
-            buffers.free.lock().put(std::mem::take(&mut self.storage), held);
+        if slots == 1
+            && let Some(mut free) = buffers.free.try_lock_for(LOCK_WAIT)
+        {
+            free.put(std::mem::take(&mut self.storage), held);
         }
     }
 }

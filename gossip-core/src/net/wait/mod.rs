@@ -5,4 +5,5 @@ pub(crate) mod monitor;
 pub mod queue;
 pub(crate) mod readable;
 pub(super) mod ready_fd;
+pub(crate) mod stand_in;
 pub(crate) mod timer_fd;

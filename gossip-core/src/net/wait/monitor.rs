@@ -8,15 +8,25 @@ use std::io;
 use std::mem;
 use std::ops::Deref;
 use std::os::fd::{AsFd, BorrowedFd};
+use std::sync::TryLockError;
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::task::{Context, Poll, Waker};
+use std::thread;
 use std::time::Duration;
 
 use super::ready_fd::ReadyFd;
 use crate::base::lock::{lock, wait_while};
-use crate::sync::{Condvar, Mutex, OnceLock};
+use crate::sync::{Condvar, Mutex, MutexGuard, OnceLock};
 
 /// A task yields after this many items. tokio's own budget would not work on other executors.
 const IN_A_ROW: u32 = 16;
+
+/// How often a reader checks whether a diversion has ended.
+const DIVERSION_CHECK: Duration = Duration::from_micros(50);
+
+/// How full a state is, in two measures of its own choice.
+pub(crate) type Level = [usize; 2];
 
 /// A state behind a lock, and the means to wait for it.
 #[derive(Debug)]
@@ -24,6 +34,16 @@ pub(crate) struct Monitor<S> {
     held: Mutex<Guarded<S>>,
     ready: Condvar,
     fd: OnceLock<ReadyFd>,
+    /// The level after the latest change.
+    level: [AtomicUsize; 2],
+    /// Newer items are in a stand-in; see `stand_in.rs`.
+    is_diverted: AtomicBool,
+}
+
+/// A monitor whose lock is held.
+pub(super) struct Locked<'m, S> {
+    monitor: &'m Monitor<S>,
+    held: MutexGuard<'m, Guarded<S>>,
 }
 
 #[derive(Debug)]
@@ -45,10 +65,16 @@ struct Guarded<S> {
 pub(crate) trait Ready {
     /// Whether taking would return immediately, with an item or because the state is closed.
     fn is_ready(&self) -> bool;
+
+    /// What a stand-in must know of this state.
+    fn level(&self) -> Level {
+        Level::default()
+    }
 }
 
 impl<S: Ready> Monitor<S> {
     pub(crate) fn new(state: S) -> Self {
+        let level = state.level().map(AtomicUsize::new);
         let held = Mutex::new(Guarded {
             state,
             blocked: 0,
@@ -57,32 +83,26 @@ impl<S: Ready> Monitor<S> {
             numbers: 0,
             in_a_row: 0,
         });
-        Self { held, ready: Condvar::new(), fd: OnceLock::new() }
+        Self { held, ready: Condvar::new(), fd: OnceLock::new(), level, is_diverted: AtomicBool::new(false) }
     }
 
     /// Changes the state and wakes one blocked thread, which wakes the next one if items are left.
     /// All tasks are woken, because a cancelled task would not wake another.
     pub(crate) fn put<T>(&self, put: impl FnOnce(&mut S) -> T) -> T {
-        let (done, is_awaited, tasks) = self.change(put);
-        if is_awaited {
-            self.ready.notify_one();
-        }
-        wake(tasks);
-        done
+        Locked { monitor: self, held: self.lock() }.put(put)
     }
 
     /// Changes the state and wakes all threads and tasks.
     pub(crate) fn end<T>(&self, end: impl FnOnce(&mut S) -> T) -> T {
-        let (done, _, tasks) = self.change(end);
+        let done = self.put(end);
         self.ready.notify_all();
-        wake(tasks);
         done
     }
 
     /// Takes from the state once it is ready, or when `timeout` has passed; `None` waits
     /// for ever.
     pub(crate) fn take<T>(&self, timeout: Option<Duration>, take: impl FnOnce(&mut S) -> T) -> T {
-        let mut held = lock(&self.held);
+        let mut held = self.lock();
         if timeout != Some(Duration::ZERO) && !held.state.is_ready() {
             held.blocked += 1;
             held = wait_while(&self.ready, held, timeout, |held| {
@@ -92,7 +112,7 @@ impl<S: Ready> Monitor<S> {
             held.blocked -= 1;
         }
         let taken = take(&mut held.state);
-        self.update_fd(&held);
+        self.publish(&held);
         let wakes = held.blocked > 0 && held.state.is_ready();
         drop(held);
         if wakes {
@@ -108,14 +128,14 @@ impl<S: Ready> Monitor<S> {
         number: &mut Option<u64>,
         take: impl FnOnce(&mut S) -> T,
     ) -> Poll<T> {
-        let mut held = lock(&self.held);
+        let mut held = self.lock();
         let former = held.forget(number);
         let is_ready = held.state.is_ready();
         let may_continue = held.in_a_row < IN_A_ROW;
         let polled = if is_ready && may_continue {
             held.in_a_row += 1;
             let taken = take(&mut held.state);
-            self.update_fd(&held);
+            self.publish(&held);
             Poll::Ready(taken)
         } else {
             held.in_a_row = 0;
@@ -136,7 +156,7 @@ impl<S: Ready> Monitor<S> {
     }
 
     pub(crate) fn look<T>(&self, look: impl FnOnce(&S) -> T) -> T {
-        look(&lock(&self.held).state)
+        look(&self.lock().state)
     }
 
     /// A file descriptor that is readable exactly while the state is ready and no thread is blocked.
@@ -154,7 +174,7 @@ impl<S: Ready> Monitor<S> {
             return Ok(fd.as_fd());
         }
         // The lock ensures that only one thread creates it, and that no change is missed.
-        let held = lock(&self.held);
+        let held = self.lock();
         let fd = match self.fd.get() {
             Some(fd) => fd,
             None => {
@@ -162,24 +182,82 @@ impl<S: Ready> Monitor<S> {
                 self.fd.get_or_init(|| fd)
             }
         };
-        self.update_fd(&held);
+        self.publish(&held);
         Ok(fd.as_fd())
     }
 
-    /// Changes the state. Also returns whether a thread must be woken, and the waiting tasks.
-    fn change<T>(&self, change: impl FnOnce(&mut S) -> T) -> (T, bool, Vec<(u64, Waker)>) {
-        let mut held = lock(&self.held);
-        let done = change(&mut held.state);
-        self.update_fd(&held);
-        let wakes = held.blocked > 0 && !mem::replace(&mut held.is_waking, true);
-        (done, wakes, mem::take(&mut held.tasks))
+    /// Locks the state once it contains all items.
+    fn lock(&self) -> MutexGuard<'_, Guarded<S>> {
+        loop {
+            let held = lock(&self.held);
+            if !self.is_diverted() {
+                return held;
+            }
+            drop(held);
+            thread::sleep(DIVERSION_CHECK);
+        }
     }
 
-    /// Updates the file descriptor under the lock. Blocked threads get the items first.
-    fn update_fd(&self, held: &Guarded<S>) {
+    pub(super) fn try_lock(&self) -> Option<Locked<'_, S>> {
+        let held = match self.held.try_lock() {
+            Ok(held) => held,
+            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
+            Err(TryLockError::WouldBlock) => return None,
+        };
+        (!self.is_diverted()).then_some(Locked { monitor: self, held })
+    }
+
+    pub(super) fn lock_while_diverted(&self) -> Locked<'_, S> {
+        Locked { monitor: self, held: lock(&self.held) }
+    }
+
+    /// Keeps further threads away from the state, and returns its level.
+    pub(super) fn divert(&self) -> Level {
+        self.is_diverted.swap(true, SeqCst);
+        self.level.each_ref().map(|level| level.load(Relaxed))
+    }
+
+    pub(super) fn is_diverted(&self) -> bool {
+        self.is_diverted.load(SeqCst)
+    }
+
+    /// Updates the level and the file descriptor under the lock. Blocked threads get the items first.
+    fn publish(&self, held: &Guarded<S>) {
+        for (published, level) in self.level.iter().zip(held.state.level()) {
+            published.store(level, Relaxed);
+        }
         if let Some(fd) = self.fd.get() {
             fd.set(held.blocked == 0 && held.state.is_ready());
         }
+    }
+}
+
+impl<S: Ready> Locked<'_, S> {
+    pub(super) fn state(&self) -> &S {
+        &self.held.state
+    }
+
+    /// See [`Monitor::put`].
+    pub(super) fn put<T>(self, put: impl FnOnce(&mut S) -> T) -> T {
+        let Self { monitor, mut held } = self;
+        let done = put(&mut held.state);
+        monitor.publish(&held);
+        let is_awaited = held.blocked > 0 && !mem::replace(&mut held.is_waking, true);
+        let tasks = mem::take(&mut held.tasks);
+        drop(held);
+        if is_awaited {
+            monitor.ready.notify_one();
+        }
+        wake(tasks);
+        done
+    }
+
+    /// Lets `absorb` add the diverted items.
+    pub(super) fn end_diversion<T>(&mut self, absorb: impl FnOnce(&mut S) -> T) -> T {
+        let done = absorb(&mut self.held.state);
+        self.monitor.publish(&self.held);
+        self.monitor.is_diverted.store(false, SeqCst);
+        done
     }
 }
 
@@ -359,7 +437,7 @@ mod tests {
                 }
                 let mut held = lock(&monitor.held);
                 held.state.waiting.extend([1, 2]);
-                monitor.update_fd(&held);
+                monitor.publish(&held);
                 assert!(!is_readable(fd, NOW), "{name}: the thread has its turn");
                 monitor.ready.notify_one();
                 drop(held);

@@ -9,12 +9,13 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use crate::net::error::WaitError;
-use crate::net::wait::monitor::{Monitor, Ready, Takeable};
+use crate::net::wait::monitor::{Level, Monitor, Ready, Takeable};
+use crate::net::wait::stand_in::{NetMonitor, StandIn};
 
 /// A queue between the runtime, which offers, and the application, which takes.
 #[derive(Debug)]
-pub(in crate::net) struct Queue<T> {
-    state: Monitor<QueueState<T>>,
+pub(in crate::net) struct Queue<T: Send + 'static> {
+    state: NetMonitor<QueueState<T>>,
     limit: AtomicUsize,
     offered: AtomicU64,
     dropped: AtomicU64,
@@ -23,6 +24,8 @@ pub(in crate::net) struct Queue<T> {
 #[derive(Debug)]
 pub(in crate::net) struct QueueState<T> {
     items: VecDeque<T>,
+    /// In a stand-in: the number of items in the real queue.
+    elsewhere: usize,
     /// This many items at the front are known not to be replaceable.
     irreplaceable: usize,
     closed: bool,
@@ -37,16 +40,11 @@ pub(in crate::net) enum Refused {
     Closed,
 }
 
-impl<T> Queue<T> {
+impl<T: Send + 'static> Queue<T> {
     /// A queue of at most `limit` items, at least one.
     pub(in crate::net) fn new(limit: usize) -> Self {
         Self {
-            state: Monitor::new(QueueState {
-                items: VecDeque::new(),
-                irreplaceable: 0,
-                closed: false,
-                ended: false,
-            }),
+            state: NetMonitor::new(QueueState::at((), Level::default()), ()),
             limit: AtomicUsize::new(limit.max(1)),
             offered: AtomicU64::new(0),
             dropped: AtomicU64::new(0),
@@ -65,12 +63,12 @@ impl<T> Queue<T> {
         item: &mut Option<T>,
         makes_room: Option<fn(&T) -> bool>,
     ) -> Result<Option<T>, Refused> {
-        let offered = self.state.put(|state| {
+        let offered = self.state.put_promptly(|state| {
             if state.closed {
                 return Err(Refused::Closed);
             }
             let mut ended = None;
-            if state.items.len() >= self.limit.load(Relaxed) {
+            if state.elsewhere + state.items.len() >= self.limit.load(Relaxed) {
                 let makes_room = makes_room.ok_or(Refused::Full)?;
                 let oldest = state.items.iter().skip(state.irreplaceable).position(makes_room);
                 state.irreplaceable = oldest.map_or(state.items.len(), |oldest| state.irreplaceable + oldest);
@@ -89,11 +87,11 @@ impl<T> Queue<T> {
 
     /// Queues the first items, as many as fit, and leaves the rest in `items`.
     pub(in crate::net) fn offer_all(&self, items: &mut Vec<T>) -> Result<(), Refused> {
-        let offered = self.state.put(|state| {
+        let offered = self.state.put_promptly(|state| {
             if state.closed {
                 return Err(Refused::Closed);
             }
-            let room = self.limit.load(Relaxed).saturating_sub(state.items.len());
+            let room = self.limit.load(Relaxed).saturating_sub(state.elsewhere + state.items.len());
             let taken = room.min(items.len());
             state.items.extend(items.drain(..taken));
             self.offered.fetch_add(taken as u64, Relaxed);
@@ -144,13 +142,15 @@ impl<T> Queue<T> {
             state.closed = true;
             mem::take(&mut state.items)
         });
-        let dropped: Vec<_> = queued.into_iter().filter_map(keep).collect();
+        // A stand-in may have accepted items meanwhile.
+        let late = self.state.put(|state| mem::take(&mut state.items));
+        let dropped: Vec<_> = queued.into_iter().chain(late).filter_map(keep).collect();
         self.dropped.fetch_add(dropped.len() as u64, Relaxed);
     }
 
     /// No more items will be added. Once the queue is empty, it reports that it is closed.
     pub(in crate::net) fn end(&self) {
-        self.state.end(|state| state.ended = true);
+        self.state.put_promptly(|state| state.ended = true);
     }
 
     pub(in crate::net) fn is_closed(&self) -> bool {
@@ -183,7 +183,7 @@ impl<T> QueueState<T> {
     }
 }
 
-impl<T> Takeable for Queue<T> {
+impl<T: Send + 'static> Takeable for Queue<T> {
     type State = QueueState<T>;
     type Item = Result<T, WaitError>;
 
@@ -199,6 +199,23 @@ impl<T> Takeable for Queue<T> {
 impl<T> Ready for QueueState<T> {
     fn is_ready(&self) -> bool {
         self.closed || self.ended || !self.items.is_empty()
+    }
+
+    fn level(&self) -> Level {
+        [self.items.len(), self.closed.into()]
+    }
+}
+
+impl<T: Send + 'static> StandIn for QueueState<T> {
+    type Limits = ();
+
+    fn at((): (), [elsewhere, closed]: Level) -> Self {
+        Self { items: VecDeque::new(), elsewhere, irreplaceable: 0, closed: closed != 0, ended: false }
+    }
+
+    fn absorb(&mut self, stand_in: Self) -> impl Sized + use<T> {
+        self.items.extend(stand_in.items);
+        self.ended |= stand_in.ended;
     }
 }
 
@@ -235,7 +252,7 @@ mod tests {
 
     use super::*;
 
-    impl<T> Queue<T> {
+    impl<T: Send + 'static> Queue<T> {
         fn put(&self, item: T) -> Result<(), Refused> {
             self.offer(&mut Some(item), None).map(drop)
         }
@@ -334,5 +351,27 @@ mod tests {
         assert_eq!(queue.stats(), QueueStats { accepted: 3, dropped: 0, pending: 3, limit: 2 });
         queue.take(None).unwrap();
         assert_eq!(queue.put(4), Err(Refused::Full));
+    }
+
+    #[test]
+    fn a_suspended_reader_delays_no_offer_and_changes_neither_order_nor_limit() {
+        let queue = Arc::new(Queue::new(3));
+        queue.offer_all(&mut vec![1]).unwrap();
+        let (network, (done, refused)) = (queue.clone(), std::sync::mpsc::channel());
+
+        queue.state.look(|_| {
+            thread::spawn(move || {
+                let mut items = vec![3, 4];
+                network.offer(&mut Some(2), None).unwrap();
+                network.offer_all(&mut items).unwrap_err();
+                network.end();
+                done.send(items)
+            });
+            assert_eq!(refused.recv_timeout(Duration::from_secs(30)).unwrap(), [4]);
+        });
+
+        let taken = [(); 4].map(|()| queue.take(Some(Duration::ZERO)));
+        assert_eq!(taken, [Ok(1), Ok(2), Ok(3), Err(WaitError::Closed)]);
+        assert_eq!((queue.stats().accepted, queue.stats().dropped), (3, 1));
     }
 }

@@ -46,7 +46,10 @@ impl Driver {
             Command::Stats(reply) => {
                 self.core.machine.note_time(now);
                 let driver_stats = self.driver_stats();
-                *self.shared.last_stats.lock() = driver_stats.clone();
+                // A thread of the program may be reading them.
+                if let Some(mut last) = self.shared.last_stats.try_lock() {
+                    *last = driver_stats.clone();
+                }
                 let _ = reply.send(driver_stats);
             }
         }

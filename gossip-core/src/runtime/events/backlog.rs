@@ -7,6 +7,7 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::mem;
 
+use crate::net::wait::monitor::Level;
 use crate::net::wait::queue::QueueStats;
 use crate::pool::api::action::Notice;
 use crate::pool::api::map::MapChange;
@@ -42,6 +43,8 @@ pub(crate) struct Backlog {
     states: u64,
     depth: Depth,
     closed: bool,
+    /// It stands in for a queue whose reader is suspended, so it has only the latest events.
+    pub(super) is_stand_in: bool,
 }
 
 /// How full a queue is and has been.
@@ -89,9 +92,15 @@ impl Backlog {
 
     /// Appends or merges an entry. Returns false if it was dropped.
     pub(crate) fn push(&mut self, entry: Event) -> bool {
+        self.insert(entry, false)
+    }
+
+    /// A message that a stand-in `has_accepted` is never dropped, because its sender may have been told.
+    fn insert(&mut self, entry: Event, has_accepted: bool) -> bool {
         let keep = entry.keep();
         let bytes = self.bytes.saturating_add(entry.payload_len());
         let has_room = match &keep {
+            Keep::IfRoom if has_accepted => true,
             Keep::IfRoom => self.droppable < self.capacity && bytes - self.map_bytes <= self.bytes_max,
             Keep::OrReload(reload)
                 if self.map_changes >= self.capacity
@@ -200,6 +209,38 @@ impl Backlog {
             Keep::Last(_) | Keep::Always => {}
         }
         Some(entry)
+    }
+
+    /// The number and the bytes of the messages. A closed queue has the highest level.
+    pub(super) fn level(&self) -> Level {
+        [if self.closed { usize::MAX } else { self.droppable }, self.bytes - self.map_bytes]
+    }
+
+    /// An empty queue with the room of one that is at `level`.
+    pub(super) fn stand_in(capacity: usize, bytes_max: usize, [droppable, bytes]: Level) -> Self {
+        Self {
+            droppable,
+            bytes,
+            closed: droppable == usize::MAX,
+            is_stand_in: true,
+            ..Self::new(capacity, bytes_max)
+        }
+    }
+
+    /// Moves up to `count` events here from a stand-in, even if this queue has been closed since they were accepted.
+    pub(super) fn absorb(&mut self, stand_in: &mut Self, count: usize) {
+        let closed = mem::take(&mut self.closed);
+        for _ in 0..count {
+            let request = stand_in.requests.remove_before(stand_in.front);
+            let Some(entry) = request.or_else(|| stand_in.queue.pop_front().inspect(|_| stand_in.front += 1))
+            else {
+                break;
+            };
+            self.insert(entry, true);
+        }
+        self.closed = closed;
+        self.depth.queue.dropped += mem::take(&mut stand_in.depth.queue.dropped);
+        self.report_dropped(mem::take(&mut stand_in.dropped));
     }
 
     /// Drops all entries and returns their number.

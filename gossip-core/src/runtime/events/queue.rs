@@ -4,20 +4,23 @@ use std::fmt;
 use std::io;
 use std::mem;
 use std::os::fd::BorrowedFd;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use arc_swap::ArcSwapOption;
 use futures_core::Stream;
 use parking_lot::Mutex;
 
 use crate::net::error::WaitError;
-use crate::net::wait::monitor::{Monitor, Ready, Takeable, Taker};
+use crate::net::wait::monitor::{Level, Monitor, Ready, Takeable, Taker};
 use crate::net::wait::queue::QueueStats;
+use crate::net::wait::stand_in::{NetMonitor, StandIn};
 use crate::runtime::call::Call;
 use crate::runtime::events::backlog::Backlog;
-use crate::runtime::events::call_result::{Ended, OpenCalls};
+use crate::runtime::events::call_result::{CallOutcome, Ended, OpenCalls};
 use crate::runtime::events::event::Event;
 use crate::runtime::threads::serial_queue::SerialQueue;
 
@@ -28,14 +31,28 @@ use crate::runtime::threads::serial_queue::SerialQueue;
 /// A full queue drops messages, states, conflicts, pings and questions, and reports that with [`Event::Overflow`]. It
 /// merges the changes of each member instead of dropping them, and never drops the result of a [call](Self::call).
 pub struct Events {
-    state: Monitor<EventsState>,
+    state: NetMonitor<EventsState>,
+    waker: ArcSwapOption<Waker>,
 }
 
 pub(crate) struct EventsState {
     queue: Backlog,
     calls: OpenCalls,
-    waker: Option<Arc<Waker>>,
+    /// Only in a stand-in, which doesn't know the open calls.
+    outcomes: Vec<KeptOutcome>,
 }
+
+struct KeptOutcome {
+    /// How many events precede it.
+    place: usize,
+    number: u64,
+    outcome: CallOutcome,
+    is_late: bool,
+}
+
+/// No change of the queue runs the program's code, so a panic can't leave it half changed.
+impl RefUnwindSafe for Events {}
+impl UnwindSafe for Events {}
 
 /// A function of the program that is called after something was queued.
 pub(crate) struct Waker {
@@ -61,7 +78,9 @@ impl Events {
     pub fn bounded(capacity: usize, bytes: usize) -> Arc<Self> {
         let queue = Backlog::new(capacity.max(1), bytes);
         let calls = OpenCalls::new(capacity.max(1));
-        Arc::new(Self { state: Monitor::new(EventsState { queue, calls, waker: None }) })
+        let state =
+            NetMonitor::new(EventsState { queue, calls, outcomes: Vec::new() }, (capacity.max(1), bytes));
+        Arc::new(Self { state, waker: ArcSwapOption::empty() })
     }
 
     /// Returns between one and `max` events, oldest first. It waits up to `timeout` for the first; `None` waits for
@@ -142,20 +161,16 @@ impl Events {
     /// Closes the queue and wakes all readers. Queued events can still be taken. New questions get their default
     /// answer.
     pub fn close(&self) {
-        if let Some(waker) = self.end() {
+        drop(self.state.end(EventsState::close));
+        if let Some(waker) = self.waker.load_full() {
             waker.call();
         }
     }
 
-    /// Like `close`, but returns the waker instead of calling it.
+    /// Like `close`, for network threads. It returns the waker instead of calling it.
     pub(crate) fn end(&self) -> Option<Arc<Waker>> {
-        let (tasks, waker) = self.state.end(|state| {
-            let tasks = put_results(&mut state.queue, state.calls.cancel(None));
-            state.queue.close();
-            (tasks, state.waker.clone())
-        });
-        drop(tasks);
-        waker
+        drop(self.state.put_promptly(EventsState::close));
+        self.waker.load_full()
     }
 
     /// Whether the queue has been closed.
@@ -175,12 +190,8 @@ impl Events {
     /// work. If events are already queued, it is called at once.
     pub fn set_waker(&self, waker: impl Fn() + Send + Sync + 'static) {
         let waker = Waker::new(waker);
-        let (waits, replaced) = self.state.put(|state| {
-            let replaced = state.waker.replace(Arc::clone(&waker));
-            (state.is_ready(), replaced)
-        });
-        drop(replaced);
-        if waits {
+        self.waker.store(Some(Arc::clone(&waker)));
+        if self.state.look(EventsState::is_ready) {
             waker.call();
         }
     }
@@ -193,23 +204,81 @@ impl Events {
     }
 
     pub(crate) fn inspect<T>(&self, inspect: impl FnOnce(&Backlog) -> T) -> T {
-        self.state.look(|state| inspect(&state.queue))
+        self.state.look_promptly(|state| inspect(&state.queue))
     }
 
     /// Changes the queue under one lock. Call the returned waker afterwards, on a thread that may run application code.
     pub(crate) fn fill<T>(&self, fill: impl FnOnce(&mut Backlog) -> T) -> (T, Option<Arc<Waker>>) {
-        self.change(|queue, _| fill(queue))
+        self.with_waker(self.state.put_promptly(|state| (fill(&mut state.queue), !state.queue.is_closed())))
     }
 
-    /// Like `fill`, with access to the open calls.
+    /// Queues the result of a call, unless that has already ended. Returns the waker to call.
+    pub(crate) fn end_call(&self, number: u64, outcome: CallOutcome, is_late: bool) -> Option<Arc<Waker>> {
+        let ended = self.state.put_promptly(|state| {
+            if state.queue.is_stand_in {
+                let place = state.queue.depth().queue.pending;
+                state.outcomes.push(KeptOutcome { place, number, outcome, is_late });
+                return (Vec::new(), !state.queue.is_closed());
+            }
+            let tasks = put_results(
+                &mut state.queue,
+                state.calls.end(number, outcome, is_late).into_iter().collect(),
+            );
+            let is_queued = !tasks.is_empty();
+            (tasks, is_queued)
+        });
+        self.with_waker(ended).1
+    }
+
+    /// Like `fill`, with access to the open calls. It waits for readers, so network threads must not call it.
     pub(crate) fn change<T>(
         &self,
         change: impl FnOnce(&mut Backlog, &mut OpenCalls) -> T,
     ) -> (T, Option<Arc<Waker>>) {
-        self.state.put(|state| {
-            let filled = change(&mut state.queue, &mut state.calls);
-            (filled, state.waker.clone().filter(|_| !state.queue.is_closed()))
-        })
+        self.with_waker(
+            self.state.put(|state| (change(&mut state.queue, &mut state.calls), !state.queue.is_closed())),
+        )
+    }
+
+    fn with_waker<T>(&self, (result, wakes): (T, bool)) -> (T, Option<Arc<Waker>>) {
+        (result, wakes.then(|| self.waker.load_full()).flatten())
+    }
+}
+
+impl EventsState {
+    /// Returns the tasks of the cancelled calls.
+    fn close(&mut self) -> Vec<Option<Call>> {
+        let tasks = put_results(&mut self.queue, self.calls.cancel(None));
+        self.queue.close();
+        tasks
+    }
+}
+
+impl StandIn for EventsState {
+    /// The capacity, and the limit in bytes.
+    type Limits = (usize, usize);
+
+    fn at((capacity, bytes): Self::Limits, level: Level) -> Self {
+        Self {
+            queue: Backlog::stand_in(capacity, bytes, level),
+            calls: OpenCalls::new(0),
+            outcomes: Vec::new(),
+        }
+    }
+
+    fn absorb(&mut self, Self { mut queue, outcomes, .. }: Self) -> impl Sized + use<> {
+        let mut tasks = Vec::new();
+        let mut moved = 0;
+        for KeptOutcome { place, number, outcome, is_late } in outcomes {
+            self.queue.absorb(&mut queue, place.saturating_sub(moved));
+            moved = place;
+            tasks.extend(put_results(
+                &mut self.queue,
+                self.calls.end(number, outcome, is_late).into_iter().collect(),
+            ));
+        }
+        self.queue.absorb(&mut queue, usize::MAX);
+        (tasks, queue.is_closed().then(|| self.close()))
     }
 }
 
@@ -266,6 +335,10 @@ impl Ready for EventsState {
     fn is_ready(&self) -> bool {
         self.queue.is_closed() || !self.queue.is_empty()
     }
+
+    fn level(&self) -> Level {
+        self.queue.level()
+    }
 }
 
 impl fmt::Debug for Events {
@@ -273,3 +346,6 @@ impl fmt::Debug for Events {
         f.debug_struct("Events").field("closed", &self.is_closed()).finish_non_exhaustive()
     }
 }
+
+#[cfg(test)]
+mod tests;

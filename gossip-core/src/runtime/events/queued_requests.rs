@@ -37,6 +37,13 @@ impl QueuedRequests {
         Some(Event::Requested { source, message, responder })
     }
 
+    /// Like `pop_before`, for a request that moves to another queue.
+    pub(super) fn remove_before(&mut self, number: u64) -> Option<Event> {
+        let QueuedRequest { source, message, responder, .. } =
+            self.0.pop_front_if(|first| first.precedes <= number)?;
+        Some(Event::Requested { source, message, responder })
+    }
+
     pub(super) fn has_any_of(&self, subscriber: u64) -> bool {
         self.0.iter().any(|request| request.source.subscriber == subscriber)
     }

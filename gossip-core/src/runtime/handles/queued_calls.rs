@@ -183,11 +183,7 @@ impl ResultSlot {
     fn give(self, outcome: CallOutcome) {
         let Some(events) = self.events.upgrade() else { return };
         let is_late = self.pool.shared().resources.clock.now() >= self.deadline;
-        let (tasks, waker) = events.change(|queue, calls| {
-            put_results(queue, calls.end(self.number, outcome, is_late).into_iter().collect())
-        });
-        let waker = waker.filter(|_| !tasks.is_empty());
-        drop(tasks);
+        let waker = events.end_call(self.number, outcome, is_late);
         if let Some(waker) = events.release().or(waker) {
             self.pool.shared().callbacks.wake(waker);
         }

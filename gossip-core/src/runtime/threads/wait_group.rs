@@ -1,5 +1,6 @@
 //! Counts the tasks and callbacks for which a shutdown waits.
 
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::Duration;
 
@@ -19,7 +20,9 @@ const LONG: Duration = Duration::from_secs(3);
 /// The number of running tasks and callbacks.
 #[derive(Default)]
 pub(crate) struct WaitGroup {
-    running: Mutex<usize>,
+    /// Not under the lock, because threads of the program and of the network both count.
+    running: AtomicUsize,
+    waiting: Mutex<()>,
     none: Condvar,
     /// Where a long wait is logged.
     scope: Option<Scope>,
@@ -35,7 +38,7 @@ impl WaitGroup {
 
     /// Counts one more until the guard is dropped.
     pub(crate) fn enter(self: &Arc<Self>) -> WaitGuard {
-        *lock(&self.running) += 1;
+        self.running.fetch_add(1, SeqCst);
         WaitGuard(Arc::clone(self))
     }
 
@@ -56,16 +59,19 @@ impl WaitGroup {
     }
 
     fn wait_quietly(&self, clock: Clock, deadline: Time) -> bool {
-        let running = lock(&self.running);
-        *wait_while(&self.none, running, Some(clock.until(deadline)), |running| *running > 0) == 0
+        let mut is_running = true;
+        drop(wait_while(&self.none, lock(&self.waiting), Some(clock.until(deadline)), |()| {
+            is_running = self.running.load(SeqCst) > 0;
+            is_running
+        }));
+        !is_running
     }
 }
 
 impl Drop for WaitGuard {
     fn drop(&mut self) {
-        let mut running = lock(&self.0.running);
-        *running -= 1;
-        if *running == 0 {
+        if self.0.running.fetch_sub(1, SeqCst) == 1 {
+            let _waiting = lock(&self.0.waiting);
             self.0.none.notify_all();
         }
     }
