@@ -255,3 +255,8 @@ fn a_default_node_starts_although_ipv6_cannot_be_bound() {
 
     assert_eq!(node.local_addrs(), ["0.0.0.0:7000".parse().unwrap()]);
 }
+
+#[path = "seed_names/families.rs"]
+mod families;
+#[path = "seed_names/name_servers.rs"]
+mod name_servers;

@@ -230,3 +230,33 @@ fn a_wrong_file_is_refused_with_the_cause_and_without_its_content() {
         assert!(!error.contains(&OLD[..8]), "{error}");
     }
 }
+
+#[test]
+fn nodes_that_create_one_file_together_get_the_same_key() {
+    let folder = Folder::new("together");
+    let (file, barrier) = (&folder.0.join("keys"), &std::sync::Barrier::new(2));
+    let first_keys = |key| {
+        let gossip = node("a");
+        gossip.start().unwrap();
+        let config = PoolConfig { keyring: Keyring::new([], Some(key)).unwrap(), ..with_file(1, file) };
+        barrier.wait();
+        gossip.register_pool(config, None).unwrap().keys().unwrap()
+    };
+
+    thread::scope(|scope| {
+        let other = scope.spawn(|| first_keys(new()));
+        assert_eq!(first_keys(old()), other.join().unwrap());
+    });
+}
+
+#[test]
+fn the_next_rotation_removes_a_retired_key_that_a_backup_has_restored() {
+    let folder = Folder::new("backup");
+    let (_a, a) = start("a", with_file(1, &folder.file("keys", OLD, 0o600)));
+    a.rotate_key(Key::new(&[3; 32]).unwrap(), PATIENCE).unwrap();
+    let file = folder.file("keys", OLD, 0o600);
+
+    a.rotate_key(new(), PATIENCE).unwrap();
+
+    assert_eq!(lines(&file), [NEW]);
+}

@@ -259,9 +259,9 @@ def test_gunicorn_refuses_other_workers(node: gossip.Gossip, monkeypatch: pytest
         gunicorn.run(wsgi, listener, worker_class=kind)
 
 
-@pytest.mark.parametrize(("limit", "longest", "closes_after"), [(None, 0, 10), (20, 0, 18), (20, 3, 12), (8, 5, 4)])
+@pytest.mark.parametrize(("limit", "closes_after"), [(None, 10), (8, 4)])
 def test_a_long_request_does_not_keep_the_port_open_for_new_clients(
-    monkeypatch: pytest.MonkeyPatch, limit: float | None, longest: float, closes_after: float
+    monkeypatch: pytest.MonkeyPatch, limit: float | None, closes_after: float
 ) -> None:
     from gossip.contrib import _wind_down
 
@@ -271,6 +271,18 @@ def test_a_long_request_does_not_keep_the_port_open_for_new_clients(
         wind_down = _wind_down.WindDown(listener, limit)
 
         now += closes_after - 0.1
-        assert not wind_down.is_over(oldest=90, latest=now, longest=longest)
+        assert not wind_down.is_over(oldest=90, latest=now)
         now += 0.2
-        assert wind_down.is_over(oldest=90, latest=now, longest=longest)
+        assert wind_down.is_over(oldest=90, latest=now)
+
+
+def test_only_health_checks_are_probes() -> None:
+    from gossip.contrib._wind_down import Probes
+
+    probes = Probes(["/ping"])
+    for request in ("GET", "/ping", ""), ("OPTIONS", "/", ""), ("GET", "/metrics", "Prometheus/3"):
+        assert probes.include(*request)
+    for request in ("POST", "/ping", ""), ("OPTIONS", "/", "Mozilla/5.0"), ("GET", "/health", "curl/8"):
+        assert not probes.include(*request)
+    with pytest.raises(ValueError, match="list of paths"):
+        Probes("/ping")

@@ -5,6 +5,7 @@
 //! servers refuse (RFC 8482). This module asks for A and AAAA.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
+use std::sync::OnceLock;
 use std::time::Duration;
 use std::{fs, io};
 
@@ -56,22 +57,28 @@ pub(super) async fn search<T: Send>(
     let names = names(&config, host);
     let seconds = config.timeout.saturating_mul(config.attempts).clamp(PATIENCE_MIN, PATIENCE_MAX);
     let patience = Duration::from_secs(seconds.into());
-    let mut attempts: Vec<Attempt<'_, io::Result<T>>> = Vec::new();
+    // Once a server has said that the name doesn't exist, no further one is asked. But those that were asked before may
+    // still know the name: an internal server often has a public one behind it.
+    let denial = OnceLock::new();
+    let mut attempts: Vec<Attempt<'_, T>> = Vec::new();
     for addr in servers {
         attempts.push(Box::pin(async {
+            if denial.get().is_some() {
+                return Err(absent(NO_HOST));
+            }
             let server = NameServer { addr: addr.map_err(in_file)?, prefers_tcp: path.is_some(), patience };
             let queries = names.iter().map(|name| ask(server, name.clone())).collect();
-            match first_success(BETTER_ANSWER, queries).await {
-                Err(error) if !is_absent(&error) => {
-                    debug!(target: LOG, server = %server.addr, host, %error, "name server");
-                    Err(io::Error::new(error.kind(), format!("name server {}: {error}", server.addr)))
+            first_success(BETTER_ANSWER, queries).await.map_err(|error| {
+                debug!(target: LOG, server = %server.addr, host, %error, "name server");
+                let failure = io::Error::new(error.kind(), format!("name server {}: {error}", server.addr));
+                if is_absent(&error) {
+                    let _ = denial.set(error);
                 }
-                // If one server says that the name doesn't exist, the others would too.
-                answer => Ok(answer),
-            }
+                failure
+            })
         }));
     }
-    first_success(SAME_ANSWER, attempts).await?
+    first_success(SAME_ANSWER, attempts).await.map_err(|error| denial.into_inner().unwrap_or(error))
 }
 
 /// The options and servers of a file. It is read directly: it is small, and starting a thread could fail.

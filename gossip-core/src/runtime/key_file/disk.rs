@@ -57,11 +57,12 @@ pub(super) fn real_path(path: &Path) -> PathBuf {
 pub(super) fn write(path: &Path, data: &[u8]) -> io::Result<()> {
     check_size(data)?;
     let path = real_path(path);
-    let Ok(old) = fs::metadata(&path) else { return replace(&path, data, None) };
+    let rename = |temporary: &Path| fs::rename(temporary, &path);
+    let Ok(old) = fs::metadata(&path) else { return install(&path, data, None, rename) };
     if old.mode() & OWNER_WRITES == 0 {
         return Err(io::Error::other(format!("its mode is {:04o}", old.mode() & 0o7777)));
     }
-    replace(&path, data, Some(&old)).or_else(|error| match error.kind() {
+    install(&path, data, Some(&old), rename).or_else(|error| match error.kind() {
         // The folder is read-only, or the file is a mount point.
         ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem | ErrorKind::ResourceBusy => {
             overwrite(&path, data, &old)
@@ -70,10 +71,25 @@ pub(super) fn write(path: &Path, data: &[u8]) -> io::Result<()> {
     })
 }
 
-fn replace(path: &Path, data: &[u8], old: Option<&Metadata>) -> io::Result<()> {
+/// Creates a file, unless another process has just done so.
+pub(super) fn create(path: &Path, data: &[u8]) -> io::Result<()> {
+    install(path, data, None, |temporary| match fs::hard_link(temporary, path) {
+        // Some file systems have no links.
+        Err(error) if error.kind() != ErrorKind::AlreadyExists => fs::rename(temporary, path),
+        _ => fs::remove_file(temporary),
+    })
+}
+
+/// Writes a temporary file, which `move_in` gives its final name.
+fn install(
+    path: &Path,
+    data: &[u8],
+    old: Option<&Metadata>,
+    move_in: impl FnOnce(&Path) -> io::Result<()>,
+) -> io::Result<()> {
     let temporary = path.with_file_name(format!(".gossip-keys-{:016x}", entropy::seed()?));
     let file = File::options().write(true).create_new(true).mode(PRIVATE).open(&temporary)?;
-    fill(file, data, old).and_then(|()| fs::rename(&temporary, path)).inspect_err(|_| {
+    fill(file, data, old).and_then(|()| move_in(&temporary)).inspect_err(|_| {
         let _ = fs::remove_file(&temporary);
     })?;
     // Without this, a power failure can bring back the old file (fsync(2)). Not every file system supports it.
@@ -96,6 +112,10 @@ fn fill(mut file: File, data: &[u8], old: Option<&Metadata>) -> io::Result<()> {
 /// One write covers all of the old content, so the file is valid even if the process ends before it is shortened.
 fn overwrite(path: &Path, data: &[u8], old: &Metadata) -> io::Result<()> {
     let mut file = File::options().write(true).open(path)?;
+    if old.mode() & OPEN_MODES != 0 {
+        // Only the owner can. The pool has warned about the mode at its start.
+        let _ = file.set_permissions(Permissions::from_mode(PRIVATE));
+    }
     let mut padded = Zeroizing::new(vec![b'\n'; (old.len() as usize).clamp(data.len(), SIZE_MAX)]);
     padded[..data.len()].copy_from_slice(data);
     file.write_all(&padded)?;

@@ -8,17 +8,19 @@
 mod disk;
 mod format;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{self, Path, PathBuf};
 use std::sync::{Arc, Mutex, Weak};
 
+use sha2::{Digest, Sha256};
 use tracing::warn;
 
 use self::format::KeyText;
 use crate::base::config_error::ConfigError;
 use crate::base::ids::PoolId;
 use crate::base::lock::lock;
-use crate::wire::keyring::Keyring;
+use crate::wire::keyring::{Key, Keyring};
 
 /// The key files of a node's pools. The lock is held during a save, because two of them may be the same file.
 pub(crate) type KeyFiles = Mutex<Vec<Weak<KeyFile>>>;
@@ -32,6 +34,8 @@ pub(crate) struct KeyFile {
     is_open: bool,
     /// The pool's keys, which other pools must leave in the file.
     in_use: Mutex<Keyring>,
+    /// The digests of all keys that the pool has had. A restored backup may bring one back into the file.
+    known: Mutex<BTreeSet<[u8; 32]>>,
     of_node: Arc<KeyFiles>,
 }
 
@@ -44,19 +48,21 @@ impl KeyFile {
         initial: &Keyring,
     ) -> Result<Arc<Self>, ConfigError> {
         let path = path::absolute(path).unwrap_or_else(|_| path.into());
-        let keyring = match read(&path)? {
-            Some(text) => text.keyring(),
-            None if initial.is_empty() => {
-                return Err(problem(&path, "does not exist; create it, or give the pool a key to put in it"));
-            }
-            None => {
-                write(&path, &KeyText::default(), initial)?;
-                initial.clone()
-            }
-        };
+        if !initial.is_empty() && read(&path)?.is_none() {
+            disk::create(&path, &KeyText::default().with_keys(initial))
+                .map_err(|error| unwritable(&path, &error))?;
+        }
+        let missing = || problem(&path, "does not exist; create it, or give the pool a key to put in it");
+        let keyring = read(&path)?.ok_or_else(missing)?.keyring();
         let is_open = disk::is_needlessly_open(&path);
-        let file =
-            Arc::new(Self { pool, path, is_open, in_use: Mutex::new(keyring), of_node: Arc::clone(of_node) });
+        let file = Arc::new(Self {
+            pool,
+            path,
+            is_open,
+            in_use: Mutex::new(keyring),
+            known: Mutex::default(),
+            of_node: Arc::clone(of_node),
+        });
         let mut files = lock(of_node);
         files.retain(|file| file.strong_count() > 0);
         files.push(Arc::downgrade(&file));
@@ -82,9 +88,10 @@ impl KeyFile {
         let others: Vec<_> = others.map(|other| other.keyring()).collect();
         let text = read(&self.path)?.unwrap_or_default();
         let stored = text.keyring();
+        let before = &self.with_retired(before, after, &stored);
         let changed = with_change(if stored.is_empty() { before } else { &stored }, before, after, &others);
         if changed != stored {
-            write(&self.path, &text, &changed)?;
+            disk::write(&self.path, &text.with_keys(&changed)).map_err(|error| self.unwritable(&error))?;
         }
         *lock(&self.in_use) = after.clone();
         drop(files);
@@ -96,6 +103,21 @@ impl KeyFile {
             );
         }
         Ok(())
+    }
+
+    /// If a change removes a key, it also removes the `stored` keys that the pool has retired earlier.
+    fn with_retired(&self, before: &Keyring, after: &Keyring, stored: &Keyring) -> Keyring {
+        let mut known = lock(&self.known);
+        known.extend(before.keys().iter().map(digest));
+        let mut all = before.clone();
+        if after.keys().len() < before.keys().len() {
+            stored
+                .keys()
+                .iter()
+                .filter(|key| known.contains(&digest(key)))
+                .for_each(|key| all.add(key.clone()));
+        }
+        all
     }
 
     /// The error for a change that can't be saved.
@@ -135,8 +157,8 @@ fn read(path: &Path) -> Result<Option<KeyText>, ConfigError> {
     text.map_err(|flaw| problem(path, &format!("is invalid: {flaw}")))
 }
 
-fn write(path: &Path, text: &KeyText, keyring: &Keyring) -> Result<(), ConfigError> {
-    disk::write(path, &text.with_keys(keyring)).map_err(|error| unwritable(path, &error))
+fn digest(key: &Key) -> [u8; 32] {
+    Sha256::digest(key.as_bytes()).into()
 }
 
 fn unwritable(path: &Path, error: &io::Error) -> ConfigError {

@@ -7,7 +7,7 @@ waiting for a refused connection, and the port has to close before the last requ
 Health checks go on for as long as the process runs, so they don't count as clients.
 """
 
-from collections.abc import Hashable
+from collections.abc import Collection, Hashable
 from contextlib import suppress
 from math import inf
 
@@ -15,7 +15,7 @@ from .._listener import Listener
 from .._wait import monotonic
 from ..errors import GossipError
 
-__all__ = ["Requests", "WindDown", "is_probe"]
+__all__ = ["PROBE_PATHS", "Probes", "Requests", "WindDown"]
 
 QUIET = 1.0
 """Seconds without a new request after which the clients count as gone."""
@@ -23,20 +23,28 @@ QUIET = 1.0
 PATIENCE = 3.0
 """Seconds that load balancers get to notice the stop. Requests that begin later don't keep the port open."""
 
-WITHOUT_LIMIT = 10.0
-"""If the stop has no limit: the most seconds for which a long request keeps the port open while clients arrive."""
+EARLIER_REQUESTS = 10.0
+"""The most seconds for which a long request, such as a stream of events, keeps the port open while clients arrive."""
 
-MARGIN = 2.0
-"""Seconds before the limit at which the port closes at the latest, even if all requests are short."""
-
-PROBE_PATHS = frozenset(("/healthz", "/livez", "/readyz", "/health", "/ready", "/metrics"))
+PROBE_PATHS = ("/healthz", "/livez", "/readyz", "/health", "/health/live", "/health/ready", "/ready")
 
 PROBE_AGENTS = ("kube-probe/", "ELB-HealthChecker/", "GoogleHC/", "Envoy/HC", "Consul Health Check", "Prometheus/")
 
 
-def is_probe(path: str, user_agent: str) -> bool:
-    """Whether a request comes from a health check or from monitoring."""
-    return path in PROBE_PATHS or user_agent.startswith(PROBE_AGENTS)
+class Probes:
+    """Recognises the requests of health checks and of monitoring."""
+
+    def __init__(self, paths: Collection[str]) -> None:
+        if isinstance(paths, str) or not all(isinstance(path, str) and path.startswith("/") for path in paths):
+            raise ValueError(f"probe_paths is {paths!r}, must be a list of paths such as ['/readyz']")
+        self._paths = frozenset(paths)
+
+    def include(self, method: str, path: str, user_agent: str) -> bool:
+        """Whether a request is one of them."""
+        # HAProxy's default check.
+        if (method, path, user_agent) == ("OPTIONS", "/", ""):
+            return True
+        return method in ("GET", "HEAD", "OPTIONS") and (path in self._paths or user_agent.startswith(PROBE_AGENTS))
 
 
 class Requests:
@@ -45,7 +53,6 @@ class Requests:
     def __init__(self) -> None:
         self._running: dict[Hashable, float] = {}
         self.latest = -inf
-        self.longest = 0.0
 
     @property
     def oldest(self) -> float:
@@ -58,7 +65,7 @@ class Requests:
 
     def end(self, request: Hashable) -> None:
         """Records the end of a request."""
-        self.longest = max(self.longest, monotonic() - self._running.pop(request, inf))
+        self._running.pop(request, None)
 
 
 class WindDown:
@@ -69,10 +76,11 @@ class WindDown:
         self._listener = listener
         self._deadline = inf if limit is None else now + limit
         self._noticed = now + min(PATIENCE, (self._deadline - now) / 2)
-        self._began = now
+        # The other half of the limit is for the requests that begin meanwhile.
+        self._closing = now + min(EARLIER_REQUESTS, (self._deadline - now) / 2)
         self._is_quiet = False
 
-    def is_over(self, oldest: float, latest: float, longest: float, *, has_queued: bool = False) -> bool:
+    def is_over(self, oldest: float, latest: float, *, has_queued: bool = False) -> bool:
         """Whether to close the listener now. The times are those of `Requests`; a queued connection may be a probe."""
         now = monotonic()
         has_clients = now - latest < QUIET
@@ -81,13 +89,7 @@ class WindDown:
             return True
         if self._is_quiet:
             return oldest == inf
-        return has_clients and min(now, oldest) > self._noticed or now > self._last_admission(longest)
-
-    def _last_admission(self, longest: float) -> float:
-        """The latest time at which a new request can still be expected to end within the limit."""
-        if self._deadline == inf:
-            return self._began + WITHOUT_LIMIT
-        return self._deadline - min(MARGIN + 2 * longest, (self._deadline - self._began) / 2)
+        return has_clients and min(now, oldest) > self._noticed or now > self._closing
 
     def left(self) -> float:
         """The seconds that remain of the limit."""

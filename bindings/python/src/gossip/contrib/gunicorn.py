@@ -7,7 +7,7 @@ raises `ForkedError`.
 import mmap
 import os
 import signal
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from math import inf
 from threading import Event, Lock
 from time import sleep
@@ -22,7 +22,7 @@ from gunicorn.workers.sync import SyncWorker
 from .._listener import Listener, check_plain
 from .._share import SharedListener
 from .._wait import monotonic
-from ._wind_down import Requests, WindDown, is_probe
+from ._wind_down import PROBE_PATHS, Probes, Requests, WindDown
 
 __all__ = ["run"]
 
@@ -48,10 +48,11 @@ class _Shared:
 class _WorkerRequests:
     """The requests of a worker, whose times the arbiter reads from shared memory."""
 
-    def __init__(self) -> None:
+    def __init__(self, probes: Probes) -> None:
+        self._probes = probes
         self._requests = Requests()
         self._lock = Lock()
-        self.times = memoryview(mmap.mmap(-1, 24)).cast("d")
+        self.times = memoryview(mmap.mmap(-1, 16)).cast("d")
         self.is_stopping = mmap.mmap(-1, 1)
         self._publish()
 
@@ -60,7 +61,7 @@ class _WorkerRequests:
         if self.is_stopping[0]:
             # The client then asks its load balancer for another server.
             request.must_close = True
-        if is_probe(request.path, dict(request.headers).get("USER-AGENT", "")):
+        if self._probes.include(request.method, request.path, dict(request.headers).get("USER-AGENT", "")):
             return
         with self._lock:
             self._requests.begin(id(request))
@@ -73,19 +74,15 @@ class _WorkerRequests:
             self._publish()
 
     def _publish(self) -> None:
-        self.times[0], self.times[1], self.times[2] = (
-            self._requests.oldest,
-            self._requests.latest,
-            self._requests.longest,
-        )
+        self.times[0], self.times[1] = self._requests.oldest, self._requests.latest
 
 
-def _record_requests(cfg: Any) -> None:
+def _record_requests(cfg: Any, probes: Probes) -> None:
     """Gives each worker the attribute `gossip_requests`. The program's own hooks still run."""
     at_fork, at_begin, at_end = cfg.pre_fork, cfg.pre_request, cfg.post_request
 
     def pre_fork(arbiter: Any, worker: Any) -> None:
-        worker.gossip_requests = _WorkerRequests()
+        worker.gossip_requests = _WorkerRequests(probes)
         at_fork(arbiter, worker)
 
     def pre_request(worker: Any, request: Any) -> None:
@@ -101,7 +98,8 @@ def _record_requests(cfg: Any) -> None:
 
 
 class _Application(BaseApplication):  # type: ignore[misc,unused-ignore]
-    def __init__(self, app: Callable[..., Any], options: dict[str, Any]) -> None:
+    def __init__(self, app: Callable[..., Any], options: dict[str, Any], probes: Probes) -> None:
+        self._probes = probes
         self._app = app
         self._options = options
         super().__init__()
@@ -111,7 +109,7 @@ class _Application(BaseApplication):  # type: ignore[misc,unused-ignore]
             self.cfg.set(name, value)
         # With this, each worker would bind a socket of its own instead of using the listener.
         self.cfg.set("reuse_port", False)
-        _record_requests(self.cfg)
+        _record_requests(self.cfg, self._probes)
 
     def load(self) -> Callable[..., Any]:
         return self._app
@@ -155,9 +153,8 @@ class _Arbiter(Arbiter):  # type: ignore[misc,unused-ignore]
                 times.append(worker.gossip_requests.times)
             oldest = min((each[0] for each in times), default=inf)
             latest = max((each[1] for each in times), default=-inf)
-            longest = max((each[2] for each in times), default=0.0)
             has_queued = not self._shared._is_empty()
-            if self._passed_on.is_set() or self._wind_down.is_over(oldest, latest, longest, has_queued=has_queued):
+            if self._passed_on.is_set() or self._wind_down.is_over(oldest, latest, has_queued=has_queued):
                 raise StopIteration
         super().manage_workers()
 
@@ -185,7 +182,9 @@ class _Arbiter(Arbiter):  # type: ignore[misc,unused-ignore]
             self._ended.set()
 
 
-def run(app: Callable[..., Any], listener: Listener, **options: Any) -> None:
+def run(
+    app: Callable[..., Any], listener: Listener, *, probe_paths: Collection[str] = PROBE_PATHS, **options: Any
+) -> None:
     """Serves a WSGI application with worker processes, until a signal arrives or the listener or its node is closed.
 
     `options` are gunicorn's settings, such as `workers=4`, or `certfile` and `keyfile` for TLS. `bind` and `reuse_port`
@@ -193,9 +192,11 @@ def run(app: Callable[..., Any], listener: Listener, **options: Any) -> None:
 
     After SIGTERM it goes on until its clients have gone, at most for `graceful_timeout`, while the node stays a
     reachable member. Like gunicorn, it ends with `SystemExit`, also in each worker.
+
+    Health checks don't count as clients. They are known by `probe_paths`, or by user agents such as the kubelet's.
     """
     check_plain(listener, "certfile and keyfile")
-    application = _Application(app, options)
+    application = _Application(app, options, Probes(probe_paths))
     for name in ("ssl_context", "cert_reqs", "ca_certs"):
         if options.get(name) and not application.cfg.is_ssl:
             raise ValueError(f"{name} is set, but without certfile gunicorn would serve without TLS; set certfile")

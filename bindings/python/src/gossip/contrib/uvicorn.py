@@ -5,7 +5,7 @@ uvloop accepts directly on the file descriptor, which never has a connection. So
 
 import asyncio
 import socket
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Collection, Iterator
 from contextlib import contextmanager
 from math import ceil
 from typing import Any
@@ -17,7 +17,7 @@ from ..aio import AnyListener, Listener, Server, create_server
 from ..aio._queues import socket_without_tls
 from ..aio._shield import shielded
 from ._sigterm import exit_on_sigterm, wind_down
-from ._wind_down import Requests, WindDown, is_probe
+from ._wind_down import PROBE_PATHS, Probes, Requests, WindDown
 
 __all__ = ["serve"]
 
@@ -49,9 +49,10 @@ class _Accepting:
 class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
     """uvicorn's server, with a listener instead of sockets."""
 
-    def __init__(self, config: uvicorn.Config, listener: AnyListener) -> None:
+    def __init__(self, config: uvicorn.Config, listener: AnyListener, probes: Probes) -> None:
         super().__init__(config)
         self._listener = listener
+        self._probes = probes
         self._ending = False
         self._requests = Requests()
         self._wind_down: WindDown | None = None
@@ -78,7 +79,7 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
             return True
         if self._wind_down is None:
             self._wind_down = WindDown(listener, self.config.timeout_graceful_shutdown)
-        return self._wind_down.is_over(self._requests.oldest, self._requests.latest, self._requests.longest)
+        return self._wind_down.is_over(self._requests.oldest, self._requests.latest)
 
     def drain(self) -> None:
         """Accepts no more connections. The server ends when it has served the accepted ones."""
@@ -143,7 +144,8 @@ class _Server(uvicorn.Server):  # type: ignore[misc,unused-ignore]
                 return await application(scope, receive, send)
             request = object()
             user_agent = next((value for name, value in scope["headers"] if name == b"user-agent"), b"")
-            if not is_probe(scope["path"], user_agent.decode("latin-1")):
+            path = scope["path"].removeprefix(self.config.root_path)
+            if not self._probes.include(scope["method"], path, user_agent.decode("latin-1")):
                 self._requests.begin(request)
             try:
                 return await application(scope, receive, send if self._wind_down is None else _last(send))
@@ -178,7 +180,12 @@ def _last(send: Any) -> Any:
 
 
 async def serve(
-    app: Any, listener: AnyListener, *, shutdown_trigger: Callable[[], Awaitable[object]] | None = None, **options: Any
+    app: Any,
+    listener: AnyListener,
+    *,
+    shutdown_trigger: Callable[[], Awaitable[object]] | None = None,
+    probe_paths: Collection[str] = PROBE_PATHS,
+    **options: Any,
 ) -> None:
     """Serves an ASGI application until it is stopped or cancelled, or the listener or its node is closed.
 
@@ -190,6 +197,8 @@ async def serve(
     clients have gone, while the node stays a reachable member. Then `serve` raises `SystemExit(0)`, so that the node
     leaves. With several servers, all wait for the last one, which raises it. Further SIGTERMs change nothing.
 
+    Health checks don't count as clients. They are known by `probe_paths`, or by user agents such as the kubelet's.
+
     If you have your own handler, let it set an `asyncio.Event`, and pass `shutdown_trigger=event.wait`. The same
     shutdown starts when that returns, and `serve` then returns normally.
 
@@ -197,7 +206,7 @@ async def serve(
     """
     socket_without_tls(listener, "ssl_certfile and ssl_keyfile")
     try:
-        server = _Server(_loaded(uvicorn.Config(app, **options)), listener)
+        server = _Server(_loaded(uvicorn.Config(app, **options)), listener, Probes(probe_paths))
         serving = server.serving
         triggered = asyncio.ensure_future(_stop_after(shutdown_trigger, server))
         try:

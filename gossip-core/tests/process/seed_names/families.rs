@@ -1,0 +1,65 @@
+//! IPv4 and IPv6, with and without a configured `bind_addr`.
+
+use gossip_core::{CONFIG_KEYS, config_keys};
+
+use super::*;
+
+fn with_both_wildcards(port: u16) -> Config {
+    let mut config = Config { bind_port: port, ..Config::default() };
+    config_keys::set(CONFIG_KEYS, &mut config, "bind_addr", "0.0.0.0,::").unwrap();
+    config
+}
+
+fn run(script: &str) {
+    assert!(Command::new("sh").args(["-ec", script]).status().unwrap().success(), "{script}");
+}
+
+#[test]
+fn a_node_that_asks_for_both_families_needs_both_and_prefers_a_private_address() {
+    if !is_inside() {
+        return;
+    }
+    run("ip addr del 10.0.0.5/24 dev eth0; ip addr add 203.0.113.5/24 dev eth0");
+    let _other = TcpListener::bind("[::1]:7000").unwrap();
+    let advertised = |config| Gossip::new(config).map(|node| node.advertise_addr().to_string());
+
+    assert_eq!(advertised(Config::default()).unwrap(), "203.0.113.5:7946");
+    assert_eq!(advertised(with_both_wildcards(7001)).unwrap(), "[fd00::5]:7001");
+    assert!(advertised(with_both_wildcards(7000)).unwrap_err().to_string().contains("[::]:7000"));
+}
+
+#[test]
+fn a_default_node_warns_once_if_its_listeners_have_a_public_ipv6_address() {
+    if !is_inside() {
+        return;
+    }
+    let count = |bind, open: fn(&Gossip)| {
+        let (node, _, warnings) = start(bind, 7000, quick(1));
+        open(&node);
+        node.shutdown(PATIENCE).unwrap();
+        warnings.try_iter().filter(|text| text.contains("services") && text.contains("2001:db8::5")).count()
+    };
+    let listeners = |node: &Gossip| drop([node.listen_tcp().unwrap(), node.listen(1).unwrap()]);
+    run("ip addr add 2001:db8::5/64 dev eth0 nodad");
+
+    assert_eq!(count(None, listeners), 1);
+    assert_eq!(count(None, |node| drop(node.packets().unwrap())), 1);
+    assert_eq!(count(None, |_| {}), 0);
+    assert_eq!(count(Some("::"), listeners), 0);
+}
+
+#[test]
+fn a_node_moves_to_ipv4_when_that_arrives() {
+    if !is_inside() {
+        return;
+    }
+    run("ip addr del 10.0.0.5/24 dev eth0; printf '10.0.0.9 seed\\nfd00::9 seed\\n' >>/etc/hosts");
+    let (_node, pool, _) = start(None, 7000, quick(1));
+    let advertised = || pool.local_node().unwrap().addr().to_string();
+    pool.join(&["seed"], Duration::from_secs(1)).unwrap_err();
+    assert_eq!(advertised(), "[fd00::5]:7000");
+
+    run("ip addr add 10.0.0.5/24 dev eth0");
+
+    eventually("it advertises IPv4", || advertised() == "10.0.0.5:7000");
+}
