@@ -272,7 +272,9 @@ fn queued_requests_are_not_taken_at_a_leave_or_a_shutdown() {
 #[test]
 fn messages_wait_for_a_queue_that_is_read_and_are_refused_by_one_that_is_not() {
     let (inbox, results) = (Events::new(2), Events::new(100));
-    let [(_a, a), (_b, b)] = pair(Some(inbox.delegate(0, Asks::default())));
+    // The event of a ping would need room too.
+    let messages = [gossip_core::EventKind::Message].into_iter().collect();
+    let [(_a, a), (_b, b)] = pair(Some(inbox.delegate_for(0, Asks::default(), messages)));
     let (to, _) = a.look_up("b", PATIENCE).unwrap();
 
     for number in 0..100 {

@@ -37,7 +37,7 @@ impl Driver {
     /// its large stack frame off the path of datagrams.
     #[inline(never)]
     pub(super) fn serve(&mut self, now: Time, inbound: InboundStream) {
-        let choice = self.address.on_connection(now, &self.core.machine);
+        let choice = self.address.on_connection(now, &mut self.core.machine, inbound.peer);
         if choice == AddressChoice::Open {
             self.look_up_seeds();
         }

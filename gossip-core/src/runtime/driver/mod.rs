@@ -361,7 +361,7 @@ impl Driver {
             Input::Packet(mut packet) => {
                 let from = packet.from;
                 let at = packet.received;
-                self.address.on_datagram(packet.asked());
+                self.address.on_datagram(now, from.ip(), packet.asked());
                 self.reply_route = packet.asked().map(|asked| (from, asked));
                 self.core.machine.handle_packet(now, Received { from, at, bytes: packet.bytes_mut() });
             }

@@ -37,6 +37,9 @@ const SHARED_FOR: Duration = Duration::from_millis(100);
 /// How long the source addresses of datagrams are cached. Routes and addresses can change.
 const SOURCE_INTERVAL: Duration = Duration::from_secs(60);
 
+/// For this long after a datagram from another host, an address counts as in use.
+const IN_USE_FOR: Duration = Duration::from_secs(30);
+
 /// The longest time for which the first connection of another node waits for the lookup of the seeds.
 const SEEDS_WAIT: Duration = Duration::from_secs(1);
 
@@ -149,6 +152,10 @@ pub(crate) struct OwnAddress {
     seeds: Vec<SocketAddr>,
     /// The address under which the node has met its members.
     known_as: Option<IpAddr>,
+    /// The latest node that connected while this one was alone.
+    caller: Option<SocketAddr>,
+    /// When a datagram from another host last arrived at the address.
+    used: Option<Time>,
     /// Whether the host had the address at the last check; `None` if it never had it, as behind NAT.
     is_here: Option<bool>,
     /// A datagram has arrived at the address since the last check, so the next check can be skipped.
@@ -177,6 +184,8 @@ impl OwnAddress {
             choice: if is_chosen { AddressChoice::Open } else { AddressChoice::Made },
             seeds: Vec::new(),
             known_as: None,
+            caller: None,
+            used: None,
             is_here: (is_chosen || is_here(ip)).then_some(true),
             is_loss_logged: false,
             checked: now,
@@ -191,10 +200,13 @@ impl OwnAddress {
     }
 
     /// A datagram has arrived. The port names its destination unless it has only one address.
-    pub(crate) fn on_datagram(&mut self, asked: Option<IpAddr>) {
+    pub(crate) fn on_datagram(&mut self, now: Time, from: IpAddr, asked: Option<IpAddr>) {
         let to = asked.or_else(|| self.bound.first().map(SocketAddr::ip));
         // A local route can deliver to an address that no check finds. It would seem lost as soon as datagrams pause.
         self.is_reached |= self.is_here == Some(true) && to == Some(self.advertised.ip.ip());
+        if to == Some(self.advertised.ip.ip()) && to != Some(from) {
+            self.used = Some(now);
+        }
     }
 
     /// Notes the addresses of the seeds, which may change the ranking.
@@ -219,7 +231,16 @@ impl OwnAddress {
 
     /// Another node has connected, and will learn this node's address. Returns the state before this call: if it is
     /// `Open`, the caller resolves the seeds. The connection waits unless it is `Made`.
-    pub(crate) fn on_connection(&mut self, now: Time, machine: &Machine) -> AddressChoice {
+    pub(crate) fn on_connection(
+        &mut self,
+        now: Time,
+        machine: &mut Machine,
+        peer: SocketAddr,
+    ) -> AddressChoice {
+        if self.is_chosen && !self.seeds.is_empty() && !others(machine).any(|member| member.state.is_live()) {
+            self.caller = Some(peer).filter(|peer| peer.is_ipv4() == self.advertised.ip.ip().is_ipv4());
+            self.choose(now, machine);
+        }
         match self.choice {
             AddressChoice::Open if !machine.config().seeds.is_empty() => {
                 mem::replace(&mut self.choice, AddressChoice::Awaited(now + SEEDS_WAIT))
@@ -290,7 +311,11 @@ impl OwnAddress {
         if current.is_some_and(|ip| self.is_in_use(now, ip, machine)) {
             return;
         }
-        let to_seeds = sources_for_seeds(&self.seeds, &self.bound);
+        let mut to_seeds = sources_for_seeds(&self.seeds, &self.bound);
+        if to_seeds.is_empty() {
+            // A seed may find itself on loopback. Then the node that joins it shows the network.
+            to_seeds = sources(self.caller.as_slice(), &self.bound).unwrap_or_default();
+        }
         // Lost members may have moved, so seeds are the better guide.
         let members = others(machine).filter(|member| member.state.is_live() || to_seeds.is_empty());
         let members: Vec<_> = members.map(|member| member.addr()).take(ROUTES_MAX).collect();
@@ -301,8 +326,12 @@ impl OwnAddress {
         }
     }
 
-    /// Whether the node has met its members under `ip`, and they can all reach it. The first such address is remembered.
+    /// Whether other hosts send to `ip`, or the node has met its members under it and they can all reach it.
     fn is_in_use(&mut self, now: Time, ip: IpAddr, machine: &Machine) -> bool {
+        // Members refuse a move as a conflict while the old address answers them.
+        if self.used.is_some_and(|at| now.since(at) < IN_USE_FOR) {
+            return true;
+        }
         let live = || others(machine).filter(|member| member.state.is_live());
         // A member that advertises IPv4 may listen only on that.
         if ip.is_ipv6() && live().any(|member| member.addr().is_ipv4()) {
@@ -330,6 +359,7 @@ impl OwnAddress {
             choice: self.choice,
             seeds: mem::take(&mut self.seeds),
             known_as: self.known_as,
+            caller: self.caller,
             ..changed
         };
     }
@@ -382,7 +412,7 @@ mod tests {
             let mut address =
                 OwnAddress::new(Time::ZERO, advertised, false, &[(bound, 7946).into()], Arc::default());
 
-            address.on_datagram(asked);
+            address.on_datagram(Time::ZERO, other, asked);
 
             assert_eq!(address.is_reached, saves, "{bound}, {asked:?}");
         }
@@ -395,7 +425,7 @@ mod tests {
         let mut address = OwnAddress::new(Time::ZERO, routed.into(), false, &[any], Arc::default());
         address.is_here = None;
 
-        address.on_datagram(Some(routed.ip()));
+        address.on_datagram(Time::ZERO, any.ip(), Some(routed.ip()));
 
         assert!(!address.is_reached);
     }

@@ -63,3 +63,36 @@ fn a_node_moves_to_ipv4_when_that_arrives() {
 
     eventually("it advertises IPv4", || advertised() == "10.0.0.5:7000");
 }
+
+#[test]
+fn an_address_that_a_member_sends_to_stays_when_ipv4_arrives() {
+    if !is_inside() {
+        return;
+    }
+    run("ip addr del 10.0.0.5/24 dev eth0");
+    let (_node, pool, _) = start(None, 7000, quick(1));
+    let (_other, other, _) = start(Some("::1"), 7001, quick(1));
+    other.ping("[fd00::5]:7000", PATIENCE).unwrap();
+    run("ip addr add 10.0.0.5/24 dev eth0");
+
+    pool.join(&["10.0.0.5:1"], PATIENCE).unwrap_err();
+
+    assert_eq!(pool.local_node().unwrap().addr().to_string(), "[fd00::5]:7000");
+}
+
+#[test]
+fn a_seed_that_finds_itself_on_loopback_advertises_the_network_of_its_first_caller() {
+    if !is_inside() {
+        return;
+    }
+    run("mount -t tmpfs none /run; ip netns add other; ip route add default via 10.0.0.1
+        ip link add eth1 up type veth peer name eth0 netns other; ip addr add 10.1.0.1/24 dev eth1
+        ip -n other link set eth0 up; ip -n other addr add 10.1.0.2/24 dev eth0");
+    let (_node, pool, _) = start(None, 7000, seeded("127.0.1.1"));
+    let advertised = || pool.local_node().unwrap().addr().to_string();
+    assert_eq!(advertised(), "10.0.0.5:7000");
+
+    run(r"ip netns exec other bash -c 'printf \\xfe\\x01 >/dev/tcp/10.1.0.1/7000'");
+
+    eventually("it has moved", || advertised() == "10.1.0.1:7000");
+}
