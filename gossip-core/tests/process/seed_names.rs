@@ -230,7 +230,7 @@ fn only_a_seed_without_a_usable_address_causes_a_warning() {
     let once = |seed| PoolConfig { reconnect_interval: Duration::ZERO, ..seeded(seed) };
 
     let (_healthy, pool, quiet) = start(None, 7002, once("both.test:7001"));
-    eventually("the IPv6 address has failed", || pool.stats().unwrap().machine.rejoins_failed > 0);
+    eventually("it has joined", || pool.num_members() == 2);
     let (_alone, pool, warnings) = start(Some("0.0.0.0"), 7003, once("v6.test:7001"));
 
     let warning =

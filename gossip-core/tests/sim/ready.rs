@@ -1,5 +1,9 @@
 //! Waiting until a node has joined and loaded the map.
 
+mod evidence;
+mod rolling;
+mod seeds;
+
 use std::time::Duration;
 
 use gossip_core::pool::core::Task;
@@ -7,7 +11,7 @@ use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
 use gossip_core::sim::seed::for_each_seed;
 use gossip_core::sim::world::World;
-use gossip_core::{CommandError, Outcome, PoolConfig, Put, Readiness, TaskId};
+use gossip_core::{CommandError, Key, Keyring, Outcome, PoolConfig, Put, Readiness, TaskId};
 
 const SECOND: Duration = Duration::from_secs(1);
 const DEADLINE: Duration = Duration::from_secs(30);
@@ -15,6 +19,10 @@ const DEADLINE: Duration = Duration::from_secs(30);
 /// A pod whose seed is a headless service.
 fn pod() -> PoolConfig {
     PoolConfig { seeds: vec!["service".into()], map_size: 1 << 20, ..PoolConfig::lan(1) }
+}
+
+fn keyed(key: u8) -> PoolConfig {
+    PoolConfig { keyring: Keyring::new([], Key::new(&[key; 16]).ok()).unwrap(), ..pod() }
 }
 
 /// A pod that has run for a while, and holds the only copy of an entry.
@@ -39,6 +47,11 @@ fn result(world: &World, (host, task): (HostId, TaskId)) -> Option<Readiness> {
 fn finish(world: &mut World, wait: (HostId, TaskId), limit: Duration) -> Readiness {
     world.run_until(limit, |world| result(world, wait).is_some());
     result(world, wait).unwrap()
+}
+
+fn wait(world: &mut World, host: HostId, timeout: Duration) -> Readiness {
+    let wait = begin(world, host, timeout);
+    finish(world, wait, timeout + SECOND)
 }
 
 fn has_flag(world: &World, host: HostId) -> bool {
@@ -170,7 +183,7 @@ fn new_pods_that_find_each_other_first_wait_for_the_pod_with_the_map() {
 }
 
 #[test]
-fn a_seed_that_stays_down_delays_only_a_node_with_an_empty_map() {
+fn a_seed_that_stays_down_delays_only_the_first_nodes() {
     for_each_seed(10, |world| {
         let [down, first, second] = world.spawn(3, &pod())[..] else { unreachable!() };
         world.crash(down);

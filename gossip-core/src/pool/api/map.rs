@@ -134,7 +134,8 @@ impl MapView {
     }
 
     /// Whether the node has loaded the map from a member, or has no seed other than itself. It is false before the
-    /// first event, after a load that ended early, and while the node drops entries because its `map_size` is too small.
+    /// first event, after a load that ended early, while only new nodes have responded and a seed may have more, and
+    /// while the node drops entries because its `map_size` is too small.
     pub fn is_complete(&self) -> bool {
         self.0.is_first_event_sent && self.0.is_whole
     }

@@ -8,9 +8,9 @@ use crate::pool::api::action::Outcome;
 pub enum Readiness {
     /// The node has joined another member, and has loaded the shared map if the pool has one.
     Joined,
-    /// The node has no other member. It is the first to start, or it can't reach its seeds.
+    /// The node has found no sign of another member. It is the first to start, or it can't reach its seeds.
     Alone,
-    /// The node has other members, but hasn't finished joining them or loading the map.
+    /// There are other members, but they refuse the node, or it hasn't loaded their map. Wait again before you serve.
     Incomplete,
 }
 

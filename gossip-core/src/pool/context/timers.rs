@@ -14,19 +14,16 @@ pub(crate) enum Timer {
     JoinAgain(TaskId),
     Relay,
     Rejoin,
-    RejoinAgain,
-    Lost,
     Healed,
     Doctor,
     Migration,
     Map,
     Crashes,
-    Startup,
     Links,
     MemberLog,
 }
 
-/// Each timer has one deadline, except those that were [added](Self::add).
+/// Each timer has one deadline.
 #[derive(Debug, Default)]
 pub(crate) struct Deadlines {
     timers: Timers<Timer>,
@@ -38,11 +35,6 @@ impl Deadlines {
     pub(crate) fn set(&mut self, at: Time, timer: Timer) {
         self.cancel(timer);
         self.keys.insert(timer, self.timers.set(at, timer));
-    }
-
-    /// Adds a deadline for `timer`, which can't be cancelled.
-    pub(crate) fn add(&mut self, at: Time, timer: Timer) {
-        self.timers.set(at, timer);
     }
 
     pub(crate) fn cancel(&mut self, timer: Timer) {

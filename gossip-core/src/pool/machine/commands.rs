@@ -47,47 +47,21 @@ impl Machine {
             self.announce_again();
         }
         info!(seeds = seeds.len(), "joining");
+        self.rejoin.on_called(&self.context, &seeds);
         Ok(self.begin_join(TaskKind::Join, seeds, timeout))
     }
 
-    pub(super) fn begin_rejoin(&mut self, targets: Vec<Target>) {
-        if !targets.is_empty() {
-            debug!(seeds = targets.len(), "joining again");
-            let timeout = self.context.config.tcp_timeout.saturating_mul(3);
-            self.begin_join(TaskKind::Rejoin, targets, Some(timeout));
-        }
-    }
-
-    fn begin_join(&mut self, kind: TaskKind, targets: Vec<Target>, timeout: Option<Duration>) -> TaskId {
+    pub(super) fn begin_join(
+        &mut self,
+        kind: TaskKind,
+        targets: Vec<Target>,
+        timeout: Option<Duration>,
+    ) -> TaskId {
         if !self.context.swim.has_peers() {
             self.broadcast.on_entry(self.context.now());
         }
-        self.with_map(|map, context| map.on_join(context, kind, &targets));
+        self.with_map(|map, context| map.on_join(context));
         self.push_pull.join(&mut self.context, kind, targets, timeout)
-    }
-
-    /// Replaces the configured seeds, and tries to join those that aren't members. The host finds the new list in
-    /// [`config`](Self::config).
-    pub fn change_seeds(&mut self, now: Time, seeds: Vec<String>) {
-        self.at(now);
-        self.context.config.seeds = seeds;
-        self.rejoin.on_change(&mut self.context);
-    }
-
-    /// The response to `Action::Resolve`: the addresses of the seeds, and the number of seeds that could not be
-    /// resolved. Joins those that aren't members.
-    pub fn set_seeds(&mut self, now: Time, targets: Vec<Target>, unresolved: usize) {
-        self.at(now);
-        self.with_map(|map, context| map.on_lookup(context, &targets, unresolved));
-        let missing = self.rejoin.on_seeds(&mut self.context, targets, unresolved);
-        self.begin_rejoin(missing);
-    }
-
-    /// Joins seeds that have been resolved while others are still pending, unless they are members.
-    pub fn try_seeds(&mut self, now: Time, targets: Vec<Target>) {
-        self.at(now);
-        let missing = self.rejoin.on_some_seeds(&mut self.context, targets);
-        self.begin_rejoin(missing);
     }
 
     /// Announces new metadata, at most [`meta_limit`](Self::meta_limit) bytes. Ends when that has been sent often enough.
@@ -338,8 +312,8 @@ impl Machine {
             Some(TaskKind::Leave { .. } | TaskKind::Update | TaskKind::Ready) | None => {}
         }
         context.finish(id, Outcome::Cancelled);
-        if kind == Some(TaskKind::Rejoin) {
-            self.rejoin.on_joined(context, None);
+        if matches!(kind, Some(TaskKind::Rejoin | TaskKind::Ready)) {
+            self.rejoin.wake();
         }
     }
 

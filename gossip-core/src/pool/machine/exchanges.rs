@@ -211,7 +211,7 @@ impl Machine {
                 self.push_pull.answer(context, id, own, state);
             }
             PushPullNeed::Merge => self.merge_slice(),
-            PushPullNeed::Rejoined(report) => self.rejoin.on_joined(context, Some(report)),
+            PushPullNeed::Tried { task, addr, error } => self.rejoin.on_tried(context, task, addr, error),
         }
     }
 
@@ -231,9 +231,9 @@ impl Machine {
             }
         }
         if let Some((task, addr)) = join {
-            self.rejoin.on_seed(addr, &state);
+            self.rejoin.on_state(&self.context, addr, &state);
             if let Some(map) = &mut self.map {
-                map.on_seed(&self.context, task, addr, &state);
+                map.on_seed(&self.context, task, &state, self.rejoin.is_seed(addr));
             }
         }
         if !state.user_state.is_empty() {
@@ -349,6 +349,9 @@ impl Machine {
                 limiter, now, reason: why.reason(), "streams are refused",
                 hint: hint_for(why), %peer, reason = why.reason(), %why
             );
+        }
+        if purpose.is_inbound() {
+            self.rejoin.on_refused_peer(&self.context, peer, why);
         }
     }
 

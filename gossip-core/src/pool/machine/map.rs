@@ -8,7 +8,7 @@ use crate::base::time::Time;
 use crate::pool::api::action::Action;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::map::{MapView, Put};
-use crate::pool::context::{Context, target};
+use crate::pool::context::Context;
 use crate::pool::machine::Machine;
 use crate::pool::parts::map::{MapEffect, SharedMap};
 
@@ -43,11 +43,6 @@ impl Machine {
         self.with_map(|map, context| map.check_clocks(context, since_1970(clock)));
     }
 
-    /// Notes which of the `seeds` of a join have no address, or none yet. They may be other nodes, which have the map.
-    pub fn note_lookups(&mut self, seeds: &[String], unresolved: Vec<String>) {
-        self.with_map(|map, context| map.on_join_lookup(context, seeds, unresolved));
-    }
-
     /// The bytes that recent deletions of these shared keys count towards `map_size`.
     pub fn recent_deletion_bytes(&self, keys: &[String]) -> Result<usize, CommandError> {
         self.map.as_ref().map(|map| map.recent_deletion_bytes(keys)).ok_or(CommandError::NoMap)
@@ -69,7 +64,6 @@ impl Machine {
                     self.push_pull.on_joined(&mut self.context, task, addr, result);
                 }
                 MapEffect::PushPull(node) => self.push_pull_with(&node),
-                MapEffect::Join(seed) => self.begin_rejoin(vec![target(&seed)]),
             }
         }
     }

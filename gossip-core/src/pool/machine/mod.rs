@@ -14,6 +14,7 @@ mod outbound;
 mod preload;
 mod queries;
 mod readiness;
+mod seeds;
 mod topics;
 
 use std::net::SocketAddr;
@@ -115,7 +116,6 @@ pub struct Machine {
     /// The generation of the layers that idle connections use.
     generation: u64,
     leaves: leave::Leaves,
-    startup: readiness::Startup,
 }
 
 impl Machine {
@@ -147,7 +147,7 @@ impl Machine {
             participant: Participant::default(),
             push_pull: PushPull::default(),
             receiving: Receiving::default(),
-            rejoin: Rejoin::new(seed),
+            rejoin: Rejoin::new(seed, now),
             sending: Sending::default(),
             tcp_pings: TcpPings::default(),
             scratch: None,
@@ -157,12 +157,11 @@ impl Machine {
             sample_due: if interval.is_zero() { Time::FAR } else { now + interval },
             generation: 0,
             leaves: leave::Leaves::default(),
-            startup: readiness::Startup::default(),
         };
         if machine.context.config.map_size > 0 {
             machine.map = Some(Box::new(SharedMap::new(&machine.context)));
         }
-        machine.rejoin.begin(&mut machine.context);
+        machine.serve_rejoin();
         Ok(machine)
     }
 
@@ -201,16 +200,10 @@ impl Machine {
             Timer::MergeSlice => self.merge_slice(),
             Timer::JoinAgain(id) => self.push_pull.join_again(context, id),
             Timer::Relay => self.broadcast.tick(context),
-            Timer::Rejoin => self.rejoin.turn(context),
-            Timer::RejoinAgain => {
-                let targets = self.rejoin.retry(context);
-                self.begin_rejoin(targets);
-            }
-            Timer::Lost => self.rejoin.try_lost(context),
+            Timer::Rejoin => self.rejoin.wake(),
             Timer::Healed => self.rejoin.on_healed(context),
             Timer::Map => self.with_map(SharedMap::tick),
             Timer::Crashes => self.wake_crashes(),
-            Timer::Startup => self.advance_startup(),
             Timer::Links => self.with_links(|links, _| links.on_timer()),
             Timer::MemberLog => self.member_log.summarise(),
             Timer::Doctor => self.doctor.tick(context),
@@ -236,7 +229,9 @@ impl Machine {
     /// The next thing for the host to do.
     pub fn poll_action(&mut self) -> Option<Action> {
         self.route_effects();
+        self.serve_rejoin();
         self.serve_map();
+        self.check_readiness();
         self.end_leaves();
         self.route_effects();
         let generation = self.context.layers.generation();
@@ -251,10 +246,6 @@ impl Machine {
             None => self.context.poll_action(),
         };
         match action {
-            Some(Action::Done { id, outcome }) if self.is_startup_join(id) => {
-                self.startup_join_ended(outcome);
-                self.poll_action()
-            }
             // Another part may have closed a connection on which only a hello has arrived.
             Some(Action::Drop { id }) => {
                 self.with_links(|links, context| links.on_end(context, id, None));
@@ -298,7 +289,6 @@ impl Machine {
                 self.rejoin.on_member(context, &member);
                 self.broadcast.on_member(context, &member, false);
                 self.doctor.on_member(&member);
-                self.wake_startup();
             }
             Effect::Left(member) => {
                 self.sending.close_idle(context, Some(member.addr()));
@@ -319,10 +309,7 @@ impl Machine {
             // Only the application is concerned.
             Effect::Updated(_) | Effect::DeclaredDead | Effect::Conflict { .. } | Effect::Pinged { .. } => {}
             Effect::HearAgain(alive) => self.admission.on_alive(context, *alive),
-            Effect::Found(node) => {
-                let targets = self.rejoin.on_found(context, &node);
-                self.begin_rejoin(targets);
-            }
+            Effect::Found(node) => self.rejoin.on_found(context, &node),
             Effect::StreamPing { seq, node, deadline } => self.tcp_pings.begin(context, seq, node, deadline),
             Effect::PushPull(node) => self.push_pull_with(&node),
             Effect::GoodbyeHeard => self.end_leaves(),

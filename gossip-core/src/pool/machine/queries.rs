@@ -47,7 +47,7 @@ impl Machine {
     /// The number of commands, exchanges and questions that have not ended.
     pub fn outstanding(&self) -> usize {
         let Context { streams, questions, .. } = &*self.context;
-        self.open_commands() + streams.len() + questions.len()
+        self.context.tasks.open() + streams.len() + questions.len()
     }
 
     /// Broadcasts of the application that wait to be sent; at most `broadcast_queue_depth`.

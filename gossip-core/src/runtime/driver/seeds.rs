@@ -1,5 +1,8 @@
 //! The part of the driver that resolves a pool's seeds and passes them to its machine.
 
+use std::time::Duration;
+
+use tokio::time::sleep;
 use tracing::debug;
 
 use crate::base::limit::warn_limited;
@@ -9,31 +12,36 @@ use crate::runtime::driver::input::Input;
 use crate::runtime::error::SeedError;
 use crate::runtime::node::lookup::Resolved;
 
+/// While a slow name keeps a lone node's lookup running, the other names are resolved again this often.
+const REPEAT: Duration = Duration::from_secs(1);
+
 impl Driver {
     /// Resolves the seeds in another task. The results arrive as inputs.
     pub(super) fn look_up_seeds(&self) {
         let inputs = self.shared.resources.inputs.clone();
         let lookup = self.shared.lookup();
         let seeds = self.core.machine.config().seeds.clone();
-        let timeout = self.core.machine.config().tcp_timeout;
         let is_alone = self.core.machine.members().filter(|member| member.state.is_live()).count() <= 1;
         tokio::spawn(self.shared.resources.scope.clone().run(async move {
-            let mut lookups = lookup.seeds(seeds, timeout, false);
+            // No caller waits, so even a late answer is of use. Each lookup ends by itself.
+            let begin = |seeds| lookup.seeds(seeds, Duration::MAX, false);
+            let (mut lookups, mut repeated) = (begin(seeds.clone()), begin(Vec::new()));
             let found = loop {
-                let found = tokio::select! {
-                    found = lookups.next() => found,
+                let some = tokio::select! {
+                    found = lookups.next() => match found {
+                        // The system provided no random numbers. The machine will try again.
+                        Err(_) => break Resolved::default(),
+                        Ok(Some(_)) if !lookups.are_done() => lookups.resolved.partial(),
+                        Ok(_) => break lookups.resolved,
+                    },
+                    Ok(Some(_)) = repeated.next() => repeated.resolved.partial(),
+                    () = sleep(REPEAT), if is_alone && repeated.are_done() => {
+                        repeated = begin(seeds.iter().filter(|seed| !lookups.is_running(seed)).cloned().collect());
+                        continue;
+                    }
                     () = inputs.closed() => return,
                 };
-                match found {
-                    // The system provided no random numbers. The machine will try again.
-                    Err(_) => break Resolved::default(),
-                    Ok(Some(targets)) if !lookups.are_done() => {
-                        if is_alone {
-                            let _ = inputs.send(Input::Seeds(Resolved::partial(targets)));
-                        }
-                    }
-                    Ok(_) => break lookups.resolved,
-                }
+                let _ = inputs.send(Input::Seeds(some));
             };
             let _ = inputs.send(Input::Seeds(found));
         }));
@@ -45,6 +53,7 @@ impl Driver {
             &mut self.core.machine,
             resolved.targets.iter().map(|seed| seed.addr),
         );
+        self.core.machine.note_dual_stack(resolved.dual_stack);
         if resolved.is_partial {
             return self.core.machine.try_seeds(now, resolved.targets);
         }

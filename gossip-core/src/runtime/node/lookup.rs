@@ -135,6 +135,10 @@ impl Lookups {
         self.results.extend(mem::take(&mut self.open).into_iter().map(late));
     }
 
+    pub(crate) fn is_running(&self, seed: &str) -> bool {
+        self.open.values().any(|open| open == seed)
+    }
+
     /// Whether all results have been returned.
     pub(crate) fn are_done(&self) -> bool {
         self.tasks.is_empty() && self.results.is_empty()
@@ -157,6 +161,8 @@ pub(crate) struct Resolved {
     pub(crate) targets: Vec<Target>,
     /// Seeds without an address.
     pub(crate) failed: Vec<SeedError>,
+    /// The addresses of the names that have both families.
+    pub(crate) dual_stack: Vec<SocketAddr>,
     /// Addresses beyond [`ADDRS_PER_SEED`].
     untried: usize,
     /// Other lookups are still running, so these addresses don't replace the known seeds.
@@ -164,9 +170,14 @@ pub(crate) struct Resolved {
 }
 
 impl Resolved {
-    /// Some of the addresses, while others are looked up.
-    pub(crate) fn partial(targets: Vec<Target>) -> Self {
-        Self { targets, is_partial: true, ..Self::default() }
+    /// The addresses so far, while others are looked up.
+    pub(crate) fn partial(&self) -> Self {
+        Self {
+            targets: self.targets.clone(),
+            dual_stack: self.dual_stack.clone(),
+            is_partial: true,
+            ..Self::default()
+        }
     }
 
     /// Adds results, and returns the new addresses.
@@ -185,6 +196,9 @@ impl Resolved {
                     }
                     // The route to the first address decides what this node advertises. Members may lack IPv6.
                     targets.sort_by_key(|target| target.addr.is_ipv6());
+                    if targets.windows(2).any(|pair| pair[0].addr.is_ipv6() != pair[1].addr.is_ipv6()) {
+                        self.dual_stack.extend(targets.iter().map(|target| target.addr));
+                    }
                     targets.retain(|target| seen.insert((target.name.clone(), target.addr)));
                     self.targets.append(&mut targets);
                 }

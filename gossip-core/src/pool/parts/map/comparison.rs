@@ -15,7 +15,7 @@
 
 use std::collections::VecDeque;
 
-use super::format::{EntryBatch, MapMessage, MapResponse, is_full};
+use super::format::{EntryBatch, MapMessage, MapResponse, Standing, is_full};
 use super::table::{BUCKETS, MapTable, fingerprint};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
@@ -45,6 +45,8 @@ pub(super) struct Comparison {
     pub(super) has_response: bool,
     /// What to report if it runs to its end.
     pub(super) result: Compared,
+    /// What the responder has said about itself, if it has finished loading.
+    pub(super) standing: Option<Standing>,
     pub(super) has_news: bool,
     /// Entries that have arrived. They are merged in several steps.
     pub(super) unmerged: VecDeque<MapEntry>,
@@ -114,6 +116,11 @@ pub(super) enum ComparisonStage {
 }
 
 impl Comparison {
+    /// Whether it has brought all entries of a ready member, which may be leaving.
+    pub(super) fn is_confirmed(&self) -> bool {
+        self.standing == Some(Standing::Ready) && matches!(self.result, Compared::Whole | Compared::Absent)
+    }
+
     pub(super) fn on_differences(&mut self, table: &MapTable, differing: Vec<u8>) {
         let before = self.buckets.len();
         if self.responses == 0 {

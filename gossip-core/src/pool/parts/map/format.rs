@@ -66,7 +66,7 @@ pub(super) enum MapResponse {
 /// How much of the map a responder has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum LoadState {
-    /// If there are details, it has retired tombstones.
+    /// The details are the size of its retired tombstones, and its [`Standing`].
     Whole,
     /// It waits for the nodes whose [`name_hash`]es are the details.
     Loading,
@@ -76,6 +76,31 @@ pub(super) enum LoadState {
     Full,
     /// It has left, and accepts no entries.
     Leaving,
+}
+
+/// Whether a responder that has finished loading knows that it has the pool's map.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Standing {
+    Ready,
+    /// It isn't ready. If it has `doubts`, it or a node near it may have missed the running pool.
+    New {
+        doubts: u64,
+    },
+}
+
+impl Standing {
+    /// The details of a responder whose retired tombstones use `bytes`.
+    pub(super) fn details(self, bytes: u64) -> Vec<u64> {
+        match self {
+            Self::Ready if bytes == 0 => Vec::new(),
+            Self::Ready => vec![bytes],
+            Self::New { doubts } => vec![bytes, doubts],
+        }
+    }
+
+    pub(super) fn of(details: &[u64]) -> Self {
+        details.get(1).map_or(Self::Ready, |&doubts| Self::New { doubts })
+    }
 }
 
 pub(super) fn name_hash(name: &NodeName) -> u32 {

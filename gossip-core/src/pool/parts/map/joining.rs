@@ -1,73 +1,75 @@
-//! What joins mean for the map: when it is [loaded](super::loading), when the application gets its first event, and
-//! whether it is complete.
+//! What joins mean for the map: when it is [loaded](super::loading), and when the application gets its first event.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::completeness::{Doubter, MapLoaded};
 use super::format::LoadState;
-use super::join_state::{Joining, MapLoaded};
 use super::loading::{Load, LoadStep};
 use super::{MapEffect, SharedMap};
-use crate::base::addr::Target;
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
-use crate::pool::context::{Context, Purpose, TaskKind};
+use crate::base::time::Time;
+use crate::pool::context::{Context, Outlook, Purpose, TaskKind};
 use crate::swim::node::{Member, Node};
 use crate::wire::push_pull::RemoteState;
 
 /// Once a joining node has met another node, its first pass waits this long for more seeds.
 const SEEDS_WAIT: Duration = Duration::from_secs(2);
 
-/// The most addresses and names that are remembered from the application's joins.
-const CALLED_MAX: usize = 256;
+/// If its map is complete by then, the first event waits only for seeds that are a little further away.
+const DISTANT_SEEDS_WAIT: Duration = Duration::from_millis(500);
 
-impl SharedMap {
-    /// Shows readers whether the map is complete.
-    pub(super) fn update_completeness(&mut self, context: &Context) {
-        let Joining { loaded, seeds, .. } = &mut self.joining;
-        let is_first_node = *loaded == MapLoaded::No && self.load.is_none() && seeds.is_empty(context);
-        if is_first_node && context.swim.has_peers() {
-            *loaded = MapLoaded::Yes;
+#[derive(Debug, Default)]
+pub(super) struct Joining {
+    pub(super) loaded: MapLoaded,
+    pub(super) outlook: Outlook,
+    pub(super) doubter: Option<Doubter>,
+    /// Since the node last joined without having members: when it met another node, when a seed first responded, and
+    /// whether a member has sent its retired tombstones.
+    met: Option<Time>,
+    responded: Option<Time>,
+    pub(super) has_old_tombstones: bool,
+    /// A seed that has responded only after the load. Its retired tombstones have yet to be fetched.
+    pub(super) late_seed: Option<NodeName>,
+    /// The node has written, has begun a join or has a member. Until then it may be about to join.
+    pub(super) is_active: bool,
+    /// The application's first join, for which the first event waits.
+    first_called: Option<TaskId>,
+}
+
+impl Joining {
+    /// Whether the first join has ended, however it ended. To be called after each input, until the first event.
+    pub(super) fn has_first_ended(&mut self, context: &Context) -> bool {
+        if self.first_called.is_none() && context.tasks.has(TaskKind::Join) {
+            self.first_called = context.tasks.of(|kind| kind == TaskKind::Join).first().copied();
         }
-        self.table.view.set_whole((is_first_node || *loaded == MapLoaded::Yes) && self.overflow.is_none());
+        match self.first_called {
+            _ if self.end_of_seeds_wait().is_some_and(|end| end <= context.now()) => true,
+            Some(task) if context.tasks.kind(task).is_some() => false,
+            Some(_) if context.swim.has_peers() => true,
+            _ if context.config.seeds.is_empty() => self.is_active,
+            _ => self.outlook.has_tried,
+        }
     }
 
-    /// A join of these `targets` begins.
-    pub(crate) fn on_join(&mut self, context: &Context, kind: TaskKind, targets: &[Target]) {
+    /// When the first event stops waiting for silent seeds, because another has responded.
+    pub(super) fn end_of_seeds_wait(&self) -> Option<Time> {
+        Some(self.responded? + if self.loaded == MapLoaded::Yes { DISTANT_SEEDS_WAIT } else { SEEDS_WAIT })
+    }
+}
+
+impl SharedMap {
+    /// A join begins.
+    pub(crate) fn on_join(&mut self, context: &Context) {
         let joining = &mut self.joining;
         self.handover.is_running &= context.swim.has_left();
         if !context.swim.has_peers() && self.load.is_none() {
-            (joining.met, joining.has_seed, joining.has_old_tombstones) = (None, false, false);
-        }
-        if kind == TaskKind::Join && joining.seeds.called.len() < CALLED_MAX {
-            joining.seeds.called.extend(others(context, targets));
+            (joining.met, joining.responded, joining.has_old_tombstones) = (None, None, false);
         }
         joining.is_active = true;
         self.must_advance = true;
-    }
-
-    /// The `seeds` of a join that the application has called are `unresolved`, or have addresses.
-    pub(crate) fn on_join_lookup(&mut self, context: &Context, seeds: &[String], unresolved: Vec<String>) {
-        let names = &mut self.joining.seeds.unresolved;
-        names.retain(|name| !seeds.contains(name));
-        names.extend(unresolved.into_iter().take(CALLED_MAX - names.len()));
-        self.update_completeness(context);
-    }
-
-    /// All seeds of the configuration have been looked up.
-    pub(crate) fn on_lookup(&mut self, context: &Context, targets: &[Target], unresolved: usize) {
-        self.joining.seeds.configured = Some((others(context, targets).collect(), unresolved));
-        self.on_join_lookup(context, if unresolved == 0 { &context.config.seeds } else { &[] }, Vec::new());
-        self.join_member_seed(context, others(context, targets));
-    }
-
-    /// No automatic join tries a seed that is a member, but one that has joined this node hasn't been loaded from.
-    fn join_member_seed(&mut self, context: &Context, mut seeds: impl Iterator<Item = SocketAddr>) {
-        if self.joining.loaded == MapLoaded::No && self.load.is_none() && !context.swim.has_left() {
-            let member = seeds.find_map(|addr| context.peer_at(addr));
-            self.effects.extend(member.map(|(seed, _)| MapEffect::Join(Arc::clone(seed))));
-        }
     }
 
     /// Another node has become a member.
@@ -76,35 +78,30 @@ impl SharedMap {
         if self.joining.met.is_none() && !self.view().is_first_event_sent() && !context.swim.has_left() {
             self.load.get_or_insert_with(|| Load::new(now)).add_member(now, member.name().clone());
         }
-        let seed = self.joining.seeds.addresses().copied().find(|addr| *addr == member.addr());
-        self.join_member_seed(context, seed.into_iter());
         self.joining.met.get_or_insert(now);
         self.joining.is_active = true;
     }
 
-    /// The join `task` has merged the state of the seed at `addr`.
-    pub(crate) fn on_seed(&mut self, context: &Context, task: TaskId, addr: SocketAddr, state: &RemoteState) {
+    /// The join `task` has merged the state of a seed or, unless `is_seed`, of a lost member.
+    pub(crate) fn on_seed(&mut self, context: &Context, task: TaskId, state: &RemoteState, is_seed: bool) {
         let now = context.now();
         let joining = &mut self.joining;
         self.must_advance = true;
-        if state.sender().is_some_and(|seed| seed.start == context.swim.start())
-            && joining.seeds.own.len() < CALLED_MAX
-        {
-            joining.seeds.own.insert(addr);
-        }
         let seed = state.sender().and_then(|seed| context.swim.roster().get(&seed.name));
         if context.swim.has_left() || seed.is_some_and(|seed| seed.node.name == *context.swim.name()) {
             return;
         }
-        joining.has_seed = true;
-        let is_new = now < *joining.met.get_or_insert(now) + SEEDS_WAIT || joining.loaded == MapLoaded::No;
+        joining.responded.get_or_insert(now);
+        let is_new = now < *joining.met.get_or_insert(now) + SEEDS_WAIT
+            || matches!(joining.loaded, MapLoaded::No | MapLoaded::Unconfirmed)
+            || context.tasks.has(TaskKind::Ready) && self.overflow.is_none();
         // A node that has had members for a while only needs one comparison when it reconnects to another.
         if is_new || !self.view().is_first_event_sent() || context.tasks.kind(task) == Some(TaskKind::Join) {
             self.load.get_or_insert_with(|| Load::new(now)).add_seed(context, task, state);
             return;
         }
         let was_member = seed.is_some_and(|it| it.state.is_live() && it.since + SEEDS_WAIT < now);
-        if !was_member && self.joining.seeds.addresses().any(|seed| *seed == addr) {
+        if !was_member && is_seed {
             self.joining.late_seed = state.sender().map(|seed| seed.name.as_ref().into());
         }
         if let Some(seed) = seed.filter(|seed| seed.has_map()) {
@@ -128,14 +125,17 @@ impl SharedMap {
         let now = context.now();
         let awaits_seeds = || {
             let is_joining = context.tasks.has(TaskKind::Join) || context.tasks.has(TaskKind::Rejoin);
-            is_joining && !self.joining.has_seed
-                || self.joining.seeds.awaits_lookup(context)
+            is_joining && self.joining.responded.is_none()
+                || self.joining.outlook.awaits_lookup
                 || context.streams.values().any(|stream| stream.purpose == Purpose::Join)
         };
         // A node that reconnects by itself has a map to offer. Its attempts must not delay the joins of others.
-        let is_reload = self.joining.loaded != MapLoaded::No
+        let is_reload = (self.joining.loaded != MapLoaded::No
+            || self.joining.outlook.is_founder && self.load.is_none())
             && self.view().is_first_event_sent()
             && !context.tasks.has(TaskKind::Join);
+        // A node that isn't ready finishes its load first, because only then does it pass on its doubts.
+        let is_reload = is_reload && (self.load.is_none() || self.joining.loaded != MapLoaded::Unconfirmed);
         let reload = self.load.as_ref().filter(|_| is_reload);
         let named = reload.map(|load| load.named(context)).unwrap_or_default();
         let load_state = match (&self.load, self.joining.loaded) {
@@ -177,11 +177,7 @@ impl SharedMap {
             LoadStep::Wait => {}
             LoadStep::Done(result) => {
                 let load = self.load.take()?;
-                if result.is_err() || load.has_only_parts() && self.joining.loaded != MapLoaded::Yes {
-                    self.joining.loaded = MapLoaded::Partly(context.now());
-                } else if load.proves_completeness() {
-                    self.joining.loaded = MapLoaded::Yes;
-                }
+                self.on_load_ended(context.now(), &load, result.is_err());
                 // This node doesn't know which members went away before it joined.
                 self.table.note_absent_member();
                 self.checksums.begin_gossip(context.now());
@@ -196,15 +192,7 @@ impl SharedMap {
     /// For members that know each other from the start.
     #[cfg(feature = "sim")]
     pub(crate) fn skip_loading(&mut self) {
-        use crate::base::time::Time;
-
-        self.joining.seeds.configured.get_or_insert_default();
         (self.joining.is_active, self.joining.met, self.load) = (true, Some(Time::ZERO), None);
         self.joining.loaded = MapLoaded::Yes;
     }
-}
-
-fn others<'a>(context: &'a Context, targets: &'a [Target]) -> impl Iterator<Item = SocketAddr> {
-    let others = targets.iter().filter(|seed| seed.name.as_ref() != Some(context.swim.name()));
-    others.map(|seed| seed.addr).filter(|addr| *addr != context.swim.addr().socket_addr())
 }

@@ -1,10 +1,27 @@
 //! Loads the map for a join: everything that each responding seed has or is loading.
 //!
-//! The node first compares with a random member, so that many new nodes don't all load from one seed. Then it compares
-//! with each seed, which costs little by then. A seed that can't supply the map is replaced by a member that it lists.
+//! A copy of one seed's map isn't enough. In a rollout that seed may be loading too, may have no map, or may leave
+//! halfway. If the join succeeded anyway, the last member with the entries would be stopped next. But a node can't
+//! simply wait until its seeds have loaded: nodes that start together would wait for each other.
 //!
-//! A seed that is in its own first pass is asked again. After that pass, it names the nodes that it still waits for,
-//! and this node compares with them itself. A first pass waits for no other load, so a cluster can start all at once.
+//! So a load has two passes. In the first, the node compares its map once with each seed, and waits for no other load.
+//! After that it can tell others which nodes it still waits for. In the second, it compares with the nodes that its
+//! seeds have named, instead of waiting for those seeds.
+//!
+//! For example, `a` has the map, `b` joins `a`, and `c` joins `b` a moment later. `b` responds that it is in its first
+//! pass, so `c` asks again. Then the connection from `b` to `a` breaks, and `b` responds that it waits for `a`. `c` now
+//! compares with `a` itself. Its join succeeds with all entries, whether or not `b` ever reaches `a`.
+//!
+//! | rule | without it |
+//! | --- | --- |
+//! | The first comparison is with a random member | all new nodes download from one seed |
+//! | A seed that can't supply the map is replaced by the members that it lists | a Go seed gives an empty map |
+//! | When a source has left and exited, all members are asked again | the entries that it has handed over are missed |
+//! | If a source fails and no other has the whole map, the load fails | a part counts as the whole |
+//! | The load waits a moment for the writers of own entries to become members | their entries are hidden after the join |
+//! | Only entries that move restart the time limit | a load never ends while nodes come and go |
+//!
+//! [`completeness`](super::completeness) decides what a load that has ended proves.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -43,8 +60,10 @@ const NAMED_MAX: usize = 16;
 pub(super) struct Load {
     begun: Time,
     pub(super) due: Time,
-    /// When a node last responded.
-    pub(super) heard: Time,
+    /// When new entries last moved, or a seed responded to a join that the application has called.
+    pub(super) progressed: Time,
+    /// A ready member has supplied its map.
+    pub(super) is_confirmed: bool,
     /// The joins that wait, with the addresses of their seeds.
     pub(super) joins: Vec<(TaskId, SocketAddr)>,
     seeds: Vec<LoadSeed>,
@@ -105,12 +124,14 @@ pub(super) enum LoadStep {
 
 impl Load {
     pub(super) fn new(now: Time) -> Self {
-        Self { begun: now, heard: now, spares_seeds: true, ..Self::default() }
+        Self { begun: now, progressed: now, spares_seeds: true, ..Self::default() }
     }
 
     /// The join `task` has merged the state of a seed.
     pub(super) fn add_seed(&mut self, context: &Context, task: TaskId, state: &RemoteState) {
-        self.heard = context.now();
+        if context.tasks.kind(task) == Some(TaskKind::Join) {
+            self.progressed = context.now();
+        }
         let mut listed = Vec::new();
         for record in state.nodes() {
             let is_live = State::from_wire(record.state).is_some_and(State::is_live);
@@ -215,8 +236,8 @@ impl Load {
             let reason = "the shared map is larger than this node's map_size allows";
             return LoadStep::Done(Err(ExchangeError::Incompatible(reason.to_owned())));
         }
-        // If no node responds, the load ends within the time of an automatic join, however many are left to try.
-        if now.since(self.heard) > context.config.tcp_timeout * 5 / 2 {
+        // Without progress, the load ends within the time of an automatic join, however many are left to try.
+        if now.since(self.progressed) > context.config.tcp_timeout * 5 / 2 {
             return LoadStep::Done(Err(ExchangeError::Timeout));
         }
         let plan = self.plan(context);
@@ -373,6 +394,7 @@ impl Load {
     }
 
     pub(super) fn on_compared(&mut self, context: &Context, ended: Comparison, rng: &mut Rng) {
+        self.is_confirmed |= ended.is_confirmed();
         let Comparison { ref peer, result: mut compared, begun, .. } = ended;
         let now = context.now();
         let record = context.swim.roster().get(peer.as_bytes());

@@ -10,11 +10,11 @@
 mod burst;
 mod checksums;
 mod comparison;
+mod completeness;
 mod connections;
 mod format;
 mod forwarders;
 mod handover;
-mod join_state;
 mod joining;
 mod loading;
 mod members;
@@ -49,7 +49,7 @@ use connections::KeptConnections;
 use format::MapMessage;
 use forwarders::Forwarders;
 use handover::Handover;
-use join_state::Joining;
+use joining::Joining;
 use loading::Load;
 use table::MapTable;
 
@@ -106,8 +106,6 @@ pub(crate) enum MapEffect {
     EndJoin(TaskId, SocketAddr, Result<(), ExchangeError>),
     /// This node has a map, but its record is out of date, or came through a Go node and doesn't say so.
     PushPull(Arc<Node>),
-    /// The map is to be loaded from this seed.
-    Join(Arc<Node>),
 }
 
 impl SharedMap {

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::completeness::MapLoaded;
 use super::handover::Handover;
-use super::join_state::MapLoaded;
 use super::{MapEffect, SharedMap};
 use crate::base::time::Time;
 use crate::pool::api::action::Notice;
@@ -47,9 +47,9 @@ impl SharedMap {
             self.must_advance = true;
         }
         if std::mem::take(&mut self.must_advance) {
-            let was_loading = self.load.is_some();
+            let before = (self.load.is_some(), self.joining.loaded);
             self.advance(context);
-            if was_loading && self.load.is_none() && self.effects.is_empty() {
+            if before != (self.load.is_some(), self.joining.loaded) && self.effects.is_empty() {
                 return self.poll_effect(context);
             }
         }
@@ -62,6 +62,7 @@ impl SharedMap {
         if self.overflow.take_if(|overflow| self.table.usage.shown() < overflow.used / 10 * 9).is_some() {
             self.joining.loaded = MapLoaded::Partly(now);
         }
+        self.ask_doubter(context);
         let mut next_turn = self.next_turn(context);
         while next_turn <= now {
             self.take_turn(context);
@@ -82,6 +83,8 @@ impl SharedMap {
             self.table.next_deadline(),
             self.checksums.next_round(),
             self.handover.end(now),
+            self.joining.doubter.as_ref().map(|doubter| doubter.ask_at),
+            self.joining.end_of_seeds_wait().filter(|end| *end > now && !self.view().is_first_event_sent()),
             merging,
             bypass,
         ];

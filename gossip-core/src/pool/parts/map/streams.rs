@@ -8,8 +8,7 @@ use tracing::debug;
 
 use super::comparison::{self, Compared, Comparison, ComparisonStage, OrderedScan};
 use super::connections::{open, say};
-use super::format::{BATCH, EntryBatch, LoadState, MapMessage, MapResponse};
-use super::join_state::MapLoaded;
+use super::format::{BATCH, EntryBatch, LoadState, MapMessage, MapResponse, Standing};
 use super::rules::EntryFate;
 use super::{MapEffect, SharedMap};
 use crate::base::ids::ExchangeId;
@@ -92,8 +91,8 @@ impl SharedMap {
             }
             return;
         };
-        if let Some(load) = &mut self.load {
-            load.heard = now;
+        if let Some(load) = self.load.as_mut().filter(|_| running.stage == ComparisonStage::Send) {
+            load.progressed = now;
         }
         running.has_response = true;
         if let Err(result) = self.take_response(context, &mut running, response) {
@@ -144,9 +143,9 @@ impl SharedMap {
             }
             (Some(MapResponse::Differences { load_state, details, buckets }), ComparisonStage::Sums) => {
                 if running.responses == 0 {
-                    let offered = details
-                        .first()
-                        .filter(|_| matches!(load_state, LoadState::Whole | LoadState::Leaving));
+                    let has_loaded = matches!(load_state, LoadState::Whole | LoadState::Leaving);
+                    running.standing = has_loaded.then(|| Standing::of(&details));
+                    let offered = details.first().filter(|bytes| has_loaded && **bytes > 0);
                     let is_wanted =
                         offered.is_some_and(|bytes| self.wants_old_tombstones(&running.peer, *bytes));
                     running.old_tombstones = (is_wanted && !is_leaving).then(OrderedScan::default);
@@ -216,6 +215,9 @@ impl SharedMap {
             }
         }
         running.has_news |= has_merged;
+        if let Some(load) = self.load.as_mut().filter(|_| has_merged) {
+            load.progressed = context.now();
+        }
         if has_dropped {
             running.result = Compared::Overflowed;
         }
@@ -239,12 +241,10 @@ impl SharedMap {
 
     fn end_comparison(&mut self, context: &mut Context, ended: Comparison) {
         debug!(member = %ended.peer, result = ?ended.result, "maps compared");
+        self.note_standing(context.now(), &ended);
         match ended.result {
             Compared::Whole => {
                 self.overflow = None;
-                if self.load.is_none() {
-                    self.joining.loaded = MapLoaded::Yes;
-                }
                 self.checksums.adapt(ended.has_news);
                 self.handover.on_confirmed(&ended.peer, ended.begun);
                 let outdated = context.swim.roster().get(ended.peer.as_bytes()).filter(|it| !it.has_map());
@@ -286,10 +286,8 @@ impl SharedMap {
             Some(MapMessage::Sums(sums)) => {
                 self.sync_start_numbers(context);
                 let (load_state, mut details) = self.load_state(context);
-                if matches!(load_state, LoadState::Whole | LoadState::Leaving)
-                    && self.table.old_tombstones.bytes() > 0
-                {
-                    details.push(self.table.old_tombstones.bytes() as u64);
+                if matches!(load_state, LoadState::Whole | LoadState::Leaving) {
+                    details = self.standing().details(self.table.old_tombstones.bytes() as u64);
                 }
                 let differing = (0..=u8::MAX).zip(self.table.sums().zip(sums)).filter(|(_, (a, b))| a != b);
                 MapResponse::Differences { load_state, details, buckets: differing.map(|it| it.0).collect() }

@@ -328,6 +328,10 @@ impl MapTable {
     /// The only place where entries enter and leave the table. Both have the same id and owner.
     fn replace(&mut self, old: Option<MapEntry>, new: Option<MapEntry>) {
         let owner = new.as_ref().or(old.as_ref()).and_then(|entry| owner_of(&entry.fields()));
+        if let (Some(old), Some(new)) = (&old, &new) {
+            debug_assert!(old.id() == new.id(), "an entry replaces one with another id");
+            debug_assert!(owner_of(&old.fields()) == owner, "an entry replaces one of another process");
+        }
         let old = old.filter(|old| self.take_out(old, owner.as_ref()));
         let new = new.filter(|new| self.put_in(new, owner.as_ref()));
         self.replace_in_bucket(old, new);
@@ -337,6 +341,10 @@ impl MapTable {
             self.set_drop_time(&owner, None);
             self.owners.remove(&owner);
         }
+        debug_assert!(self.departed.len() <= self.owners.len(), "a departed owner has no entries");
+        debug_assert!(self.usage.hidden == 0 || !self.owners.is_empty(), "hidden entries have no owner");
+        debug_assert!(self.usage.shown() > 0 || self.checksum == 0, "an empty map has a checksum");
+        debug_assert_eq!(self.usage.values == 0, self.view.is_empty(), "readers see other entries");
     }
 
     /// Removes an entry from all but its bucket. Returns whether it is in the bucket.
@@ -385,11 +393,17 @@ impl MapTable {
         let bucket = &mut self.buckets[bucket_of(entry.id())];
         let mut difference = 0_u64;
         if let Some(old) = &old {
+            debug_assert!(
+                bucket.entries.get(old.id()).is_some_and(|it| it.fields().version == old.fields().version),
+                "the replaced entry is not in its bucket"
+            );
             bucket.entries.remove(old.id());
             difference = difference.wrapping_sub(fingerprint(old));
             *self.usage.of_shown(old) -= old.cost();
         }
         if let Some(new) = &new {
+            debug_assert!(bucket.entries.get(new.id()).is_none(), "two entries have one id");
+            debug_assert!(!new.fields().is_retired, "a retired tombstone counts towards the checksum");
             bucket.entries.insert(new.clone());
             difference = difference.wrapping_add(fingerprint(new));
             *self.usage.of_shown(new) += new.cost();

@@ -120,6 +120,7 @@ impl PushPull {
         if join.take(addr).is_none() {
             return;
         }
+        self.requests.push_back(PushPullNeed::Tried { task: id, addr, error: result.clone().err() });
         match result {
             Ok(()) => join.report.reached.push(addr),
             Err(error) => {
@@ -158,14 +159,15 @@ impl PushPull {
     pub(crate) fn end_join(&mut self, context: &mut Context, id: TaskId) {
         let Some(Join { waiting, running, mut report, .. }) = self.joins.remove(&id) else { return };
         context.timers.cancel(Timer::JoinAgain(id));
-        let open = running.into_iter().chain(waiting).map(|target| target.addr);
-        report.failed.extend(open.map(|addr| (addr, ExchangeError::Timeout)));
-        if context.tasks.kind(id) == Some(TaskKind::Rejoin) {
-            context.finish(id, Outcome::Cancelled);
-            self.requests.push_back(PushPullNeed::Rejoined(report));
-        } else {
-            context.finish(id, Outcome::Join(report));
+        for Target { addr, .. } in running.into_iter().chain(waiting) {
+            report.failed.push((addr, ExchangeError::Timeout));
+            self.requests.push_back(PushPullNeed::Tried {
+                task: id,
+                addr,
+                error: Some(ExchangeError::Timeout),
+            });
         }
+        context.finish(id, Outcome::Join(report));
     }
 
     /// A join must fail with `error`, although it has reached some seeds, such as this node itself.

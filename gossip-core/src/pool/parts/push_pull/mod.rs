@@ -114,8 +114,8 @@ pub(crate) enum PushPullNeed {
     Answer { id: ExchangeId, user_state: Bytes, state: RemoteState },
     /// Merge the next slice of a state.
     Merge,
-    /// A join that the machine began by itself has ended.
-    Rejoined(JoinReport),
+    /// A join has finished with one of its addresses.
+    Tried { task: TaskId, addr: SocketAddr, error: Option<ExchangeError> },
 }
 
 impl PushPull {

@@ -42,10 +42,10 @@ impl Isolation {
         }
     }
 
-    /// The pool has no other member, but seeds or `lost` members to try. Returns whether the isolation begins now.
-    pub(super) fn on_alone(&mut self, context: &mut Context, lost: usize) -> bool {
+    /// The pool has no other member, but seeds or `lost` members to try.
+    pub(super) fn on_alone(&mut self, context: &mut Context, lost: usize) {
         if self.is_isolated || !self.has_begun {
-            return false;
+            return;
         }
         self.is_isolated = true;
         let seeds = context.config.seeds.len();
@@ -57,7 +57,6 @@ impl Isolation {
             );
         }
         context.notify(Notice::Isolated);
-        true
     }
 
     pub(super) fn on_returned(&mut self, context: &mut Context) {

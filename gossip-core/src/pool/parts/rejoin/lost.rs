@@ -1,11 +1,9 @@
 //! Members that were declared dead without having left, and the schedule on which they are tried.
 //!
-//! The wait for the next attempt is as long as the member has been lost: 0.25, 0.5, 1, 2 s and so on, up to
-//! `reconnect_interval`. All members keep this schedule, and [a few](super::duty) make each attempt.
+//! All members keep the same [back-off](super::backoff), and [a few](super::duty) make each attempt.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,15 +13,13 @@ use crate::base::evict::make_room;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
 use crate::base::time::Time;
-use crate::pool::context::{Context, Timer};
+use crate::pool::context::Context;
+use crate::pool::parts::rejoin::backoff::{Backoff, FIRST_WAIT};
 use crate::pool::parts::rejoin::duty::Duty;
 use crate::swim::node::{Member, Node, State};
 
 /// The most lost members that are remembered. The oldest is dropped first.
 const LOST_MAX: usize = 1024;
-
-/// The wait for the first attempt, and the shortest time between two rounds of attempts.
-const ROUND_PAUSE: Duration = Duration::from_millis(250);
 
 /// The most attempts in a round. At this rate [`LOST_MAX`] members take 26 s, less than the usual `reconnect_interval`.
 const ROUND_MAX: usize = 10;
@@ -41,6 +37,8 @@ pub(super) struct LostMembers {
     duty: Duty,
     /// The earliest time of the next round.
     next_round: Time,
+    /// Nothing is due before this time.
+    due: Time,
 }
 
 #[derive(Debug)]
@@ -49,27 +47,21 @@ struct Lost {
     incarnation: u32,
     start: u64,
     at: Time,
-    /// When the next attempt is due.
-    due: Time,
+    backoff: Backoff,
+    /// It has answered this node, which therefore makes the further attempts.
+    is_found: bool,
 }
 
 impl Lost {
-    /// The wait after an attempt at `now`.
-    fn wait(&self, context: &Context, now: Time) -> Duration {
-        // The rest of the interval is for the join.
-        now.since(self.at).max(ROUND_PAUSE).min(context.config.reconnect_interval * 15 / 16)
+    /// The time of the next attempt, or of the expiry if that comes first.
+    fn due(&self, context: &Context) -> Time {
+        self.backoff.due(longest_wait(context)).min(self.at + context.config.reconnect_timeout)
     }
+}
 
-    /// Sets the time of the next attempt, or of the expiry if that comes first.
-    fn schedule(&mut self, context: &Context) {
-        let now = context.now();
-        let next = if context.config.reconnect_interval.is_zero() {
-            Time::FAR
-        } else {
-            now + self.wait(context, now)
-        };
-        self.due = next.min(self.at + context.config.reconnect_timeout);
-    }
+/// The rest of the interval is for the join.
+fn longest_wait(context: &Context) -> Duration {
+    context.config.reconnect_interval * 15 / 16
 }
 
 impl LostMembers {
@@ -81,19 +73,8 @@ impl LostMembers {
         self.lost.is_empty()
     }
 
-    pub(super) fn contains(&self, name: &NodeName) -> bool {
-        self.lost.contains_key(name)
-    }
-
     pub(super) fn names(&self) -> BTreeSet<NodeName> {
         self.lost.keys().cloned().collect()
-    }
-
-    /// The node that is lost, or listed as dead, at this address.
-    pub(super) fn at<'a>(&'a self, context: &'a Context, addr: SocketAddr) -> Option<&'a Arc<Node>> {
-        let dead = context.swim.roster().iter().filter(|record| record.state == State::Dead);
-        let lost = self.lost.values().map(|lost| &lost.node);
-        dead.map(|record| &record.node).chain(lost).find(|node| node.addr.socket_addr() == addr)
     }
 
     /// Returns whether the new member is a lost one, at its former address.
@@ -133,17 +114,16 @@ impl LostMembers {
             return;
         }
         context.stats.lost_overflowed += u64::from(make_room(&mut self.lost, LOST_MAX, |lost| lost.at));
-        let mut lost = Lost {
+        let lost = Lost {
             node: Arc::clone(&member.node),
             incarnation: member.incarnation,
             start: context.swim.start_of(name.as_bytes()),
             at: context.now(),
-            due: Time::FAR,
+            backoff: Backoff::soon(context.now()),
+            is_found: false,
         };
-        lost.schedule(context);
-        let due = lost.due;
+        self.due = self.due.min(lost.due(context));
         self.lost.insert(name.clone(), lost);
-        self.wake_by(context, due);
     }
 
     pub(super) fn on_leave_message(&mut self, context: &mut Context, name: &[u8], incarnation: u32) {
@@ -176,37 +156,43 @@ impl LostMembers {
         Some(incarnation)
     }
 
+    /// Runs a round if one is due. Returns the time of the next.
+    pub(super) fn advance(&mut self, context: &mut Context, rng: &mut Rng) -> Time {
+        if self.due.max(self.next_round) <= context.now() {
+            self.run_round(context, rng);
+            self.due = self.lost.values().map(|lost| lost.due(context)).min().unwrap_or(Time::FAR);
+        }
+        self.due.max(self.next_round)
+    }
+
     /// Makes the attempts that are due. Forgets members that were lost too long ago, and those whose address another
     /// member has now.
-    pub(super) fn run_round(&mut self, context: &mut Context, rng: &mut Rng) {
+    fn run_round(&mut self, context: &mut Context, rng: &mut Rng) {
         let now = context.now();
         let has_left = context.swim.has_left();
         self.lost.retain(|_, lost| {
             let is_taken = || context.swim.roster().live_at(lost.node.addr.socket_addr()).is_some();
-            lost.due > now || now.since(lost.at) < context.config.reconnect_timeout && !is_taken()
+            lost.due(context) > now || now.since(lost.at) < context.config.reconnect_timeout && !is_taken()
         });
-        let mut due: Vec<_> = self.lost.values_mut().filter(|lost| lost.due <= now).collect();
+        let mut due: Vec<_> = self.lost.values_mut().filter(|lost| lost.due(context) <= now).collect();
         // If not all fit into the round, those go first whose following attempt would be due first.
-        due.sort_by_key(|lost| lost.due + lost.wait(context, lost.due));
+        due.sort_by_key(|lost| lost.backoff.after(lost.due(context), longest_wait(context)));
         let mut round = Vec::new();
         for lost in due {
             if round.len() == ROUND_MAX {
                 break;
             }
-            lost.schedule(context);
-            if !has_left && self.duty.is_own(context, rng, &lost.node.name, lost.at) {
+            lost.backoff.on_attempt(now);
+            if !has_left && (lost.is_found || self.duty.is_own(context, rng, &lost.node.name, lost.at)) {
                 round.push(Arc::clone(&lost.node));
             }
         }
         if !round.is_empty() {
-            self.next_round = now + ROUND_PAUSE.min(context.config.reconnect_interval);
+            self.next_round = now + FIRST_WAIT.min(context.config.reconnect_interval);
         }
         rng.shuffle(&mut round);
         for (place, node) in round.into_iter().enumerate() {
             attempt(context, node, place < THOROUGH_MAX);
-        }
-        if let Some(due) = self.lost.values().map(|lost| lost.due).min() {
-            self.wake_by(context, due);
         }
     }
 
@@ -219,19 +205,14 @@ impl LostMembers {
         }
     }
 
-    /// The member has responded, but can't be joined just now.
-    pub(super) fn try_again_soon(&mut self, context: &mut Context, name: &NodeName) {
-        let Some(lost) = self.lost.get_mut(name) else { return };
-        lost.due = lost.due.min(context.now() + ROUND_PAUSE);
-        let due = lost.due;
-        self.wake_by(context, due);
-    }
-
-    fn wake_by(&self, context: &mut Context, due: Time) {
-        let due = due.max(self.next_round);
-        if context.timers.get(Timer::Lost).is_none_or(|set| due < set) {
-            context.timers.set(due, Timer::Lost);
+    /// A node answers to this name. Returns whether it is a lost member.
+    pub(super) fn on_found(&mut self, context: &Context, name: &NodeName) -> bool {
+        let Some(lost) = self.lost.get_mut(name) else { return false };
+        if !std::mem::replace(&mut lost.is_found, true) {
+            lost.backoff = Backoff::soon(context.now());
+            self.due = self.due.min(lost.due(context));
         }
+        true
     }
 }
 

@@ -2,100 +2,133 @@
 //!
 //! memberlist forgets a dead member after `gossip_to_the_dead_time`. After a longer network partition, the two halves
 //! of a cluster no longer know each other, and stay apart until a program calls `join`. This part makes these joins
-//! automatically:
+//! automatically, by one rule: **each wanted address has its own attempt and its own [back-off](backoff).** So a dead
+//! address delays no other.
 //!
 //! ```text
-//!  seeds: a turn in each reconnect_interval ---> one is not a member: Resolve .. set_seeds --> push/pull
-//!         (after 1, 2, 4 s .. if isolated)
-//!  a lost member: after 0.25, 0.5, 1 s .. -----> does it answer to its name? ----------------> push/pull
+//!  a seed that isn't a member --> Resolve .. set_seeds ---------> push/pull
+//!  a lost member ---------------> does it answer to its name? --> push/pull
 //! ```
 //!
-//! - Seeds that are members aren't contacted, and their names are resolved again only now and then.
-//! - A node with other members takes its turn with a probability that makes all nodes together try each seed about
-//!   once in an interval (Go: Serf's `reconnect`). An isolated node takes every turn. A node also tries seeds that were
-//!   added at run time in every turn, because other nodes may not have them.
-//! - An address may belong to a node of another cluster by now. So a lost member is pinged by name before the
-//!   push/pull. Seeds are joined without this check.
-//! - If both sides list each other as dead, the first push/pull makes each refute that, and a second one soon
-//!   afterwards carries the refutations.
+//! - The waits grow to `reconnect_interval`. Those for seeds stay at a second while the node depends on them; see the
+//!   [`schedule`]. About three members make each attempt, however large the pool is.
+//! - An address may belong to a node of another cluster by now. So a [`lost`] member is pinged by name first, and the
+//!   names of [`seeds`] are resolved again.
+//! - The back-off begins again at the first response. If both sides list each other as dead, the first push/pull makes
+//!   each refute that, and the second carries the refutations.
+//!
+//! The results of the attempts are also the [`evidence`] on which the node's readiness depends.
 
+mod backoff;
 mod duty;
+mod evidence;
 mod isolation;
 mod lost;
+mod schedule;
 mod seeds;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::base::addr::Target;
+use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
-use crate::pool::api::action::JoinReport;
+use crate::base::time::Time;
 use crate::pool::api::stats::Stats;
-use crate::pool::context::{Context, Timer, target};
-use crate::swim::node::{Member, Node, State};
+use crate::pool::context::{Context, Outlook, SILENT_SEED_WAIT, Timer, target};
+use crate::pool::exchange::ExchangeError;
+use crate::swim::node::{Member, Node};
 use crate::wire::push_pull::RemoteState;
+use backoff::{Backoff, FIRST_WAIT};
+use evidence::RefusedPeer;
 use isolation::Isolation;
 use lost::LostMembers;
-use seeds::{Seeds, is_member_at, is_self};
-
-/// The first wait of an isolated node. It doubles up to `reconnect_interval`.
-const FIRST_WAIT: Duration = Duration::from_secs(1);
-
-/// The number of seeds that a node tries in one turn, without and with other members.
-const SEEDS_ISOLATED: usize = 16;
-const SEEDS_CONNECTED: usize = 2;
+use seeds::Seeds;
 
 /// The number of lost members that a node tries at once when the network seems to be repaired.
 const LOST_AFTER_REPAIR: usize = 3;
 
-/// The most automatic joins in progress at a time. Lost members that have responded have a higher limit, so that silent
-/// seeds don't delay them.
-const RUNNING_MAX: usize = 4;
-const RUNNING_MAX_FOUND: usize = 12;
+/// The most joins of lost members in progress at a time.
+const FOUND_MAX: usize = 12;
 
-/// Every tenth turn resolves names even if no member is missing, and tries the seeds that have responded but aren't the
-/// address of a member.
-const QUIET_TURNS: u32 = 10;
+/// A join that the machine is to begin.
+#[derive(Debug)]
+pub(crate) struct JoinAttempt {
+    pub(crate) target: Target,
+    pub(crate) timeout: Duration,
+}
 
-/// The most repeated push/pulls in a row with members that are still listed as dead after the first.
-const AGAIN_MAX: u32 = 5;
-
-/// The seeds and lost members. The methods return the addresses to join.
+/// The seeds and lost members. Inputs only change the tables; [`advance`](Self::advance) does what follows.
 #[derive(Debug)]
 pub(crate) struct Rejoin {
     seeds: Seeds,
     lost: LostMembers,
     isolation: Isolation,
-    /// Nodes that were reached, but are still listed as dead.
-    again: Vec<Target>,
-    agains: u32,
-    turns: u32,
-    /// The longest wait of an isolated node for its next turn.
+
+    /// Seeds that are due, and wait for the lookup or for the next round.
+    queue: Vec<SocketAddr>,
+    next_round: Time,
+    attempts: Vec<JoinAttempt>,
+    /// The attempts in progress, and when they began.
+    running: BTreeMap<TaskId, (SocketAddr, Time)>,
+    any_member: Backoff,
+    /// The part of `reconnect_interval` that this node waits for a seed.
+    pace: f64,
+
+    lookups: Backoff,
+    is_resolving: bool,
+    /// Attempts wait for the running lookup until then.
+    lookup_wait: Time,
+    /// Attempts need no new lookup until then.
+    fresh_until: Time,
+
+    started: Time,
+    /// How long after its start a node that has found no other begins a pool, unless a caller waits.
     patience: Duration,
-    running: usize,
+    has_founded: bool,
+    refused_peer: Option<RefusedPeer>,
+    joined: Option<SocketAddr>,
+    is_ready: bool,
+    outlook: Outlook,
+
+    must_advance: bool,
     rng: Rng,
 }
 
 impl Rejoin {
-    pub(crate) fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64, now: Time) -> Self {
+        let mut rng = Rng::from_seed(seed);
         Self {
             seeds: Seeds::default(),
             lost: LostMembers::default(),
             isolation: Isolation::default(),
-            again: Vec::new(),
-            agains: 0,
-            turns: 0,
-            patience: FIRST_WAIT,
-            running: 0,
-            rng: Rng::from_seed(seed),
+            queue: Vec::new(),
+            next_round: now,
+            attempts: Vec::new(),
+            running: BTreeMap::new(),
+            any_member: Backoff::at_once(now),
+            pace: 0.8 + rng.below(150) as f64 / 1000.0,
+            lookups: Backoff::at_once(now),
+            is_resolving: false,
+            lookup_wait: now,
+            fresh_until: now,
+            started: now,
+            patience: SILENT_SEED_WAIT,
+            has_founded: false,
+            refused_peer: None,
+            joined: None,
+            is_ready: false,
+            outlook: Outlook::default(),
+            must_advance: true,
+            rng,
         }
     }
 
     pub(crate) fn fill_gauges(&self, stats: &mut Stats) {
         stats.members_lost = self.lost.len() as u64;
-        stats.seeds_unresolved = self.seeds.unresolved() as u64;
+        stats.seeds_unresolved = self.seeds.unresolved.unwrap_or(0) as u64;
         stats.isolated = self.isolation.is_isolated().into();
     }
 
@@ -103,109 +136,126 @@ impl Rejoin {
         self.lost.names()
     }
 
-    /// Seeds have been added at run time.
-    pub(crate) fn on_change(&mut self, context: &mut Context) {
-        self.seeds.on_change();
-        self.begin(context);
+    pub(crate) fn has_seeds(&self, context: &Context) -> bool {
+        !context.config.seeds.is_empty() || self.seeds.has_added
     }
 
-    /// Schedules a turn at once, if there are any seeds.
-    pub(crate) fn begin(&self, context: &mut Context) {
-        if !context.config.seeds.is_empty() {
-            set_turn(context, Duration::ZERO);
+    pub(crate) fn wake(&mut self) {
+        self.must_advance = true;
+    }
+
+    pub(crate) fn must_advance(&self) -> bool {
+        self.must_advance
+    }
+
+    /// Does what is due. The machine begins the joins that it returns, and reports each to [`on_begun`](Self::on_begun).
+    pub(crate) fn advance(&mut self, context: &mut Context) -> Vec<JoinAttempt> {
+        self.running.retain(|task, _| context.tasks.kind(*task).is_some());
+        let mut due = self.lost.advance(context, &mut self.rng);
+        if !context.swim.has_left() {
+            due = due.min(self.try_seeds(context)).min(self.try_member(context));
         }
+        if !self.attempts.is_empty() {
+            return std::mem::take(&mut self.attempts);
+        }
+        let before = self.outlook;
+        due = due.min(self.update_outlook(context));
+        self.must_advance = self.outlook != before;
+        self.consider_isolation(context);
+        if due == Time::FAR {
+            context.timers.cancel(Timer::Rejoin);
+        } else {
+            context.timers.set(due, Timer::Rejoin);
+        }
+        Vec::new()
+    }
+
+    pub(crate) fn on_begun(&mut self, context: &Context, task: TaskId, addr: SocketAddr) {
+        self.running.insert(task, (addr, context.now()));
+    }
+
+    /// Seeds are being added. They reach the configuration only after their first attempt.
+    pub(crate) fn expect_seeds(&mut self) {
+        self.seeds.has_added = true;
+    }
+
+    /// Seeds have been added to the configuration.
+    pub(crate) fn on_change(&mut self, context: &Context) {
+        self.expect_seeds();
+        self.lookups = Backoff::at_once(context.now());
+        self.wake();
     }
 
     /// The seeds have been resolved, except for `unresolved` of them.
-    pub(crate) fn on_seeds(
-        &mut self,
-        context: &mut Context,
-        targets: Vec<Target>,
-        unresolved: usize,
-    ) -> Vec<Target> {
-        if self.seeds.has_changed() {
-            // These are the former seeds.
-            set_turn(context, Duration::ZERO);
-        }
-        let mut missing = self.seeds.on_resolved(context, targets, unresolved);
-        if self.turns == 1 && context.stats.rejoins == 0 {
-            // Gossip may have made a seed a member during the lookup. This node still lacks the seed's member list.
-            missing.extend(self.seeds.members(context).take(SEEDS_CONNECTED).cloned());
-        }
-        if missing.is_empty() || context.swim.has_left() {
-            self.isolation.on_seeds_tried();
-            self.consider_isolation(context);
-            return Vec::new();
-        }
-        self.rng.shuffle(&mut missing);
-        // A node that has joined this one before its first attempt may be just as alone.
-        let is_connected = context.swim.has_peers() && self.turns > 1;
-        missing.truncate(if is_connected { SEEDS_CONNECTED } else { SEEDS_ISOLATED });
-        self.join(context, missing)
-    }
-
-    /// Resolves the seeds ahead of their turn. Silent seeds are tried again only while that leaves room for new ones.
-    pub(crate) fn retry_seeds(&mut self, context: &mut Context) {
-        if !context.config.seeds.is_empty() {
-            self.seeds.resolve(context, self.running < RUNNING_MAX / 2);
-        }
-    }
-
-    /// Whether a seed may be a node that this one hasn't met.
-    pub(crate) fn lacks_seeds(&self, context: &Context) -> bool {
-        self.seeds.has_unmet(context)
+    pub(crate) fn on_seeds(&mut self, context: &Context, targets: Vec<Target>, unresolved: usize) {
+        self.seeds.set_resolved(context, targets, unresolved);
+        self.is_resolving = false;
+        self.on_addresses(context.now());
     }
 
     /// Some seeds have been resolved, while others are still pending.
-    pub(crate) fn on_some_seeds(&mut self, context: &mut Context, mut seeds: Vec<Target>) -> Vec<Target> {
-        seeds.retain(|seed| !is_self(context, seed) && !is_member_at(context, seed.addr));
-        if context.swim.has_left() {
-            return Vec::new();
-        }
-        self.rng.shuffle(&mut seeds);
-        seeds.truncate(SEEDS_ISOLATED);
-        self.join(context, seeds)
+    pub(crate) fn on_some_seeds(&mut self, context: &Context, targets: Vec<Target>) {
+        self.seeds.add_resolved(context.now(), targets);
+        self.on_addresses(context.now());
     }
 
-    pub(crate) fn turn(&mut self, context: &mut Context) {
-        self.turns += 1;
-        self.agains = 0;
-        let interval = context.config.reconnect_interval;
-        let live = context.swim.live();
-        let is_only_member = live <= 1;
-        let wait = if is_only_member { self.patience } else { interval };
-        self.patience = if is_only_member { (wait * 2).min(interval) } else { FIRST_WAIT };
-        let has_seeds = !context.config.seeds.is_empty();
-        if has_seeds && !interval.is_zero() {
-            set_turn(context, self.wait(wait.min(interval)));
-        }
-        if context.swim.has_left() {
-            return;
-        }
-        let is_quiet_turn = self.turns.is_multiple_of(QUIET_TURNS);
-        if is_quiet_turn {
-            self.seeds.forget_answers();
-        }
-        let missing_seeds = self.seeds.missing(context);
-        let lacks_added = self.seeds.lacks_added(&missing_seeds);
-        let missing = missing_seeds.len() + self.seeds.unresolved();
-        // At least three of all nodes take each turn, so that it never depends on one.
-        let wanted = missing.max(3);
-        // Gossip for a predecessor may bring members before the first turn, but not all of them.
-        let must_join = is_only_member || self.turns == 1;
-        let takes_turn = must_join || self.rng.chance(wanted as f64 / live as f64);
-        let resolves = takes_turn && (missing > 0 || must_join)
-            || lacks_added
-            || self.seeds.has_changed()
-            || is_quiet_turn;
-        if resolves && has_seeds {
-            self.seeds.resolve(context, takes_turn);
-        }
+    fn on_addresses(&mut self, now: Time) {
+        (self.lookup_wait, self.fresh_until) = (now, now + FIRST_WAIT * 4);
+        self.wake();
     }
 
-    /// An attempt to reach a lost member is due, or one expires.
-    pub(crate) fn try_lost(&mut self, context: &mut Context) {
-        self.lost.run_round(context, &mut self.rng);
+    pub(crate) fn on_dual_stack(&mut self, addresses: Vec<SocketAddr>) {
+        self.seeds.dual_stack.extend(addresses);
+    }
+
+    /// The application joins these addresses.
+    pub(crate) fn on_called(&mut self, context: &Context, targets: &[Target]) {
+        self.seeds.add_called(context.now(), targets);
+        self.wake();
+    }
+
+    /// The `seeds` of a join that the application has called are `unresolved`, or have addresses.
+    pub(crate) fn on_called_names(&mut self, seeds: &[String], unresolved: Vec<String>) {
+        self.seeds.set_called_names(seeds, unresolved);
+        self.wake();
+    }
+
+    pub(crate) fn is_seed(&self, addr: SocketAddr) -> bool {
+        self.seeds.table.contains_key(&addr)
+    }
+
+    /// A join has merged this state from `addr`.
+    pub(crate) fn on_state(&mut self, context: &Context, addr: SocketAddr, state: &RemoteState) {
+        if self.seeds.on_state(context, addr, state) && !context.swim.has_left() {
+            self.joined = Some(addr);
+        }
+        self.wake();
+    }
+
+    /// The join `task` has finished with `addr`.
+    pub(crate) fn on_tried(
+        &mut self,
+        context: &mut Context,
+        task: TaskId,
+        addr: SocketAddr,
+        error: Option<ExchangeError>,
+    ) {
+        let is_automatic = self.running.remove(&task).is_some();
+        if let Some(error) = error {
+            context.stats.rejoins_failed += u64::from(is_automatic);
+            // A slow seed may still respond to the earlier attempt, which has more time.
+            if !error.is_timeout() || self.running.range(..task).all(|(_, (other, _))| *other != addr) {
+                self.seeds.on_failed(context, addr, &error);
+            }
+        }
+        self.wake();
+    }
+
+    pub(crate) fn on_leave(&mut self) {
+        (self.joined, self.is_ready) = (None, false);
+        self.queue.clear();
+        self.attempts.clear();
+        self.wake();
     }
 
     fn try_after_repair(&self, context: &mut Context) {
@@ -215,91 +265,35 @@ impl Rejoin {
     }
 
     /// Members respond again. If all had been declared dead, the node reconnects immediately.
-    pub(crate) fn on_contact(&mut self, context: &mut Context) {
-        if !context.swim.has_peers() && !context.config.reconnect_interval.is_zero() {
-            self.patience = FIRST_WAIT;
-            set_turn(context, Duration::ZERO);
+    pub(crate) fn on_contact(&self, context: &mut Context) {
+        if !context.swim.has_peers() {
             self.try_after_repair(context);
         }
     }
 
     /// A lost member answers to its name.
-    pub(crate) fn on_found(&mut self, context: &mut Context, node: &Node) -> Vec<Target> {
-        if context.swim.has_left() || !self.lost.contains(&node.name) {
-            return Vec::new();
+    pub(crate) fn on_found(&mut self, context: &mut Context, node: &Node) {
+        if context.swim.has_left() || !self.lost.on_found(context, &node.name) {
+            return;
         }
-        if self.running >= RUNNING_MAX_FOUND {
-            self.lost.try_again_soon(context, &node.name);
-            return Vec::new();
+        let running = self.running.values().filter(|(addr, _)| !self.is_seed(*addr)).count();
+        if running + self.attempts.len() < FOUND_MAX {
+            self.attempt(context, target(node));
         }
-        self.agains = 0;
-        self.count_join(context, vec![target(node)])
-    }
-
-    /// Joins nodes again that were reached, but are still listed as dead.
-    pub(crate) fn retry(&mut self, context: &mut Context) -> Vec<Target> {
-        let mut again = std::mem::take(&mut self.again);
-        again.retain(|target| !is_member_at(context, target.addr));
-        if context.swim.has_left() { Vec::new() } else { self.join(context, again) }
-    }
-
-    fn join(&mut self, context: &mut Context, targets: Vec<Target>) -> Vec<Target> {
-        if targets.is_empty() || self.running >= RUNNING_MAX {
-            return Vec::new();
-        }
-        self.count_join(context, targets)
-    }
-
-    fn count_join(&mut self, context: &mut Context, targets: Vec<Target>) -> Vec<Target> {
-        self.running += 1;
-        context.stats.rejoins += targets.len() as u64;
-        targets
-    }
-
-    /// The seed at `addr` has responded to a join with this state.
-    pub(crate) fn on_seed(&mut self, addr: SocketAddr, state: &RemoteState) {
-        if state.sender().is_some_and(|seed| State::from_wire(seed.state) == Some(State::Left)) {
-            self.seeds.on_left(addr);
-        }
-    }
-
-    /// A join of these addresses has ended, without a report if it was cancelled.
-    pub(crate) fn on_joined(&mut self, context: &mut Context, report: Option<JoinReport>) {
-        self.running = self.running.saturating_sub(1);
-        let Some(report) = report else { return };
-        self.isolation.on_seeds_tried();
-        context.stats.rejoins_failed += report.failed.len() as u64;
-        self.seeds.warn_of_failures(context, &report);
-        for addr in report.reached {
-            if is_member_at(context, addr) {
-                continue;
-            }
-            match self.lost.at(context, addr) {
-                Some(node) if self.agains < AGAIN_MAX => self.again.push(target(node)),
-                Some(_) => {}
-                // A seed that has left during the join is tried again, because it may restart.
-                None if context.swim.roster().iter().any(|record| record.node.addr.socket_addr() == addr) => {
-                }
-                None => self.seeds.on_answered(addr),
-            }
-        }
-        if !self.again.is_empty() {
-            self.agains += 1;
-            let at = context.now() + self.wait(FIRST_WAIT);
-            context.timers.add(at, Timer::RejoinAgain);
-        }
-        self.consider_isolation(context);
+        self.wake();
     }
 
     pub(crate) fn on_member(&mut self, context: &mut Context, member: &Member) {
         if member.name() == context.swim.name() {
             return;
         }
-        self.seeds.on_member(member.addr());
+        self.seeds.on_member(context.now(), member);
+        self.refused_peer.take_if(|peer| peer.addr.ip() == member.addr().ip());
         if self.lost.on_member(context, member) {
             self.isolation.on_returned(context);
         }
         self.consider_isolation(context);
+        self.wake();
     }
 
     pub(crate) fn on_restarted(&mut self, context: &Context, member: &Member) {
@@ -307,8 +301,10 @@ impl Rejoin {
     }
 
     pub(crate) fn on_gone(&mut self, context: &mut Context, member: &Member) {
+        self.seeds.on_gone(context.now(), member);
         self.lost.on_gone(context, member);
         self.consider_isolation(context);
+        self.wake();
     }
 
     /// A node is reported to have left, or has been forgotten. If it is a lost member, this node stops reconnecting to
@@ -346,21 +342,11 @@ impl Rejoin {
         if context.swim.has_peers() {
             return self.isolation.on_connected(context);
         }
-        let lacks_others = self.seeds.has_others(context) || !self.lost.is_empty();
-        if lacks_others && self.isolation.on_alone(context, self.lost.len()) {
-            self.patience = FIRST_WAIT;
-            if !context.config.reconnect_interval.is_zero() {
-                set_turn(context, self.wait(FIRST_WAIT));
-            }
+        if self.outlook.has_tried {
+            self.isolation.on_seeds_tried();
+        }
+        if self.seeds.has_unresolved() || self.seeds.kept(context).next().is_some() || !self.lost.is_empty() {
+            self.isolation.on_alone(context, self.lost.len());
         }
     }
-
-    /// A random wait, no longer than `longest` and no shorter than half of it.
-    fn wait(&mut self, longest: Duration) -> Duration {
-        longest / 2 + self.rng.up_to(longest / 2) + Duration::from_nanos(1)
-    }
-}
-
-fn set_turn(context: &mut Context, wait: Duration) {
-    context.timers.set(context.now() + wait, Timer::Rejoin);
 }

@@ -1,195 +1,226 @@
-//! The addresses of the seeds, and which of them are missing from the pool.
+//! The table of the seeds' addresses, and what each has shown.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use super::backoff::Backoff;
 use crate::base::addr::Target;
-use crate::base::endpoint::Endpoint;
 use crate::base::limit::warn_limited;
+use crate::base::name::NodeName;
 use crate::base::time::Time;
-use crate::pool::api::action::{Action, JoinReport};
 use crate::pool::api::joined::family_hint;
-use crate::pool::context::Context;
+use crate::pool::context::{Context, SILENT_SEED_WAIT};
 use crate::pool::exchange::ExchangeError;
-use crate::swim::node::State;
+use crate::swim::node::{Member, State};
+use crate::wire::push_pull::RemoteState;
 
 /// Seeds often start a moment after this node, so failures are only logged once they have lasted this long.
 const SEED_GRACE: Duration = Duration::from_secs(5);
 
+/// The most addresses and names that are remembered from the application's joins.
+const CALLED_MAX: usize = 256;
+
 #[derive(Debug, Default)]
 pub(super) struct Seeds {
-    /// The addresses, as last resolved.
-    targets: Vec<Target>,
-    /// The number of seeds that could not be resolved.
-    unresolved: usize,
-    resolution: Resolution,
-    /// The seeds have changed, and have not been resolved since.
-    has_changed: bool,
-    /// The addresses of seeds that were added at run time.
-    added: BTreeSet<SocketAddr>,
-    /// The lowest value of `unresolved` before seeds were added.
-    unresolved_before: Option<usize>,
-    /// Seeds that answered without becoming members: there is more than one node behind them.
-    answered: BTreeSet<SocketAddr>,
-    /// Seeds that had left when they responded to the running join.
-    left: BTreeSet<SocketAddr>,
-    /// Since when each seed has been failing.
-    failing: BTreeMap<SocketAddr, Time>,
+    pub(super) table: BTreeMap<SocketAddr, Seed>,
+    /// How many configured seeds had no address in the last lookup. `None` before the first.
+    pub(super) unresolved: Option<usize>,
+    /// The names in the application's joins that have no address.
+    pub(super) called_names: BTreeSet<String>,
+    /// The addresses of names that have both families.
+    pub(super) dual_stack: BTreeSet<SocketAddr>,
+    /// Seeds have been added at run time.
+    pub(super) has_added: bool,
 }
 
-/// Whether the host is resolving the seeds.
-#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-enum Resolution {
-    #[default]
-    Idle,
-    Running {
-        /// Afterwards, seeds that were already known are tried too, unless they are members.
-        retries: bool,
-        /// It is the first one since seeds were added.
-        follows_change: bool,
-    },
+#[derive(Debug)]
+pub(super) struct Seed {
+    pub(super) target: Target,
+    pub(super) origin: SeedOrigin,
+    pub(super) contact: SeedContact,
+    pub(super) backoff: Backoff,
+    /// Until then, a new node waits for a response from this address.
+    pub(super) awaited_until: Time,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum SeedOrigin {
+    /// The other members probably have this seed too, and share the attempts.
+    Configured,
+    Added,
+    /// The application has called `join` with it. It isn't tried again.
+    Called,
+}
+
+/// The last thing that an address has shown.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum SeedContact {
+    Untried,
+    /// No member has responded, or the member is gone.
+    Absent,
+    /// A node runs there, but the two don't accept each other.
+    Refused(ExchangeError),
+    /// A node has sent its state. Go nodes don't say their name.
+    Responded(Option<NodeName>),
+    /// It is another address of this node, or a load balancer that has chosen this node.
+    Itself,
+}
+
+impl Seed {
+    /// Whether the address leads to a member. A member may have more addresses than the one that it advertises.
+    pub(super) fn is_member(&self, context: &Context) -> bool {
+        let roster = context.swim.roster();
+        context.peer_at(self.target.addr).is_some()
+            || match &self.contact {
+                SeedContact::Responded(Some(name)) => {
+                    roster.get(name.as_bytes()).is_some_and(|record| record.state.is_live())
+                }
+                SeedContact::Responded(None) => {
+                    roster.last_at(self.target.addr).is_none() && context.swim.has_peers()
+                }
+                _ => false,
+            }
+    }
+
+    pub(super) fn has_responded(&self) -> bool {
+        matches!(self.contact, SeedContact::Responded(_))
+    }
+
+    pub(super) fn is_own_address(&self, context: &Context) -> bool {
+        self.target.addr == context.swim.addr().socket_addr()
+            || self.target.name.as_ref() == Some(context.swim.name())
+    }
 }
 
 impl Seeds {
-    pub(super) fn unresolved(&self) -> usize {
-        self.unresolved
+    /// The seeds that may be other nodes.
+    pub(super) fn others(&self, context: &Context) -> impl Iterator<Item = &Seed> {
+        self.table
+            .values()
+            .filter(|seed| !seed.is_own_address(context) && seed.contact != SeedContact::Itself)
     }
 
-    pub(super) fn has_changed(&self) -> bool {
-        self.has_changed
+    /// Those of them that the pool keeps trying.
+    pub(super) fn kept(&self, context: &Context) -> impl Iterator<Item = &Seed> {
+        self.others(context).filter(|seed| seed.origin != SeedOrigin::Called)
     }
 
-    /// Whether any seed may be another node.
-    pub(super) fn has_others(&self, context: &Context) -> bool {
-        self.unresolved > 0 || self.targets.iter().any(|seed| !is_self(context, seed))
+    pub(super) fn has_unresolved(&self) -> bool {
+        self.unresolved.is_some_and(|count| count > 0)
     }
 
-    pub(super) fn on_change(&mut self) {
-        self.has_changed = true;
-        self.unresolved_before = Some(self.unresolved.min(self.unresolved_before.unwrap_or(usize::MAX)));
+    /// Whether the seed's name also has an address of the family that this node advertises.
+    pub(super) fn is_fallback(&self, context: &Context, addr: SocketAddr) -> bool {
+        self.dual_stack.contains(&addr) && addr.is_ipv4() != context.swim.addr().socket_addr().is_ipv4()
     }
 
-    /// Asks the host to resolve the seeds, unless it is doing so.
-    pub(super) fn resolve(&mut self, context: &mut Context, retries: bool) {
-        if self.resolution == Resolution::Idle {
-            let follows_change = std::mem::take(&mut self.has_changed);
-            self.resolution = Resolution::Running { retries, follows_change };
-            context.act(Action::Resolve);
+    pub(super) fn refusals(&self) -> impl Iterator<Item = (SocketAddr, &ExchangeError)> {
+        self.table.iter().filter_map(|(addr, seed)| match &seed.contact {
+            SeedContact::Refused(error) => Some((*addr, error)),
+            _ => None,
+        })
+    }
+
+    fn entry(&mut self, now: Time, target: &Target) -> &mut Seed {
+        self.table.entry(target.addr).or_insert_with(|| Seed {
+            target: target.clone(),
+            origin: SeedOrigin::Called,
+            contact: SeedContact::Untried,
+            backoff: Backoff::at_once(now),
+            awaited_until: now + SILENT_SEED_WAIT,
+        })
+    }
+
+    pub(super) fn add_called(&mut self, now: Time, targets: &[Target]) {
+        for target in targets.iter().take(CALLED_MAX.saturating_sub(self.table.len())) {
+            self.entry(now, target);
         }
     }
 
-    /// Stores the result of a resolution, and returns the seeds to try.
-    pub(super) fn on_resolved(
-        &mut self,
-        context: &Context,
-        targets: Vec<Target>,
-        unresolved: usize,
-    ) -> Vec<Target> {
-        let resolution = std::mem::take(&mut self.resolution);
-        let before = std::mem::replace(&mut self.targets, targets);
-        let before: BTreeSet<_> = before.into_iter().map(|seed| (seed.addr, seed.name)).collect();
-        let is_new = |seed: &Target| !before.contains(&(seed.addr, seed.name.clone()));
-        // The name of an added seed may resolve only later.
-        if matches!(resolution, Resolution::Running { follows_change: true, .. })
-            || self.has_unresolved_added()
-        {
-            self.added.extend(self.targets.iter().filter(|seed| is_new(seed)).map(|seed| seed.addr));
-        }
-        self.unresolved = unresolved;
-        let mut missing = self.missing(context);
-        if !matches!(resolution, Resolution::Running { retries: true, .. }) {
-            missing.retain(|seed| is_new(seed) || self.added.contains(&seed.addr));
-        }
-        missing
+    pub(super) fn set_called_names(&mut self, seeds: &[String], unresolved: Vec<String>) {
+        self.called_names.retain(|name| !seeds.contains(name));
+        self.called_names.extend(unresolved.into_iter().take(CALLED_MAX - self.called_names.len()));
     }
 
-    /// The seeds that are neither members nor this node.
-    pub(super) fn missing(&self, context: &Context) -> Vec<Target> {
-        let is_only_member = !context.swim.has_peers();
-        let is_missing = |seed: &&Target| {
-            !is_self(context, seed)
-                && (is_only_member || !self.answered.contains(&seed.addr))
-                && !is_member_at(context, seed.addr)
+    pub(super) fn add_resolved(&mut self, now: Time, targets: Vec<Target>) {
+        let origin = if self.has_added { SeedOrigin::Added } else { SeedOrigin::Configured };
+        for target in targets {
+            let seed = self.entry(now, &target);
+            seed.target = target;
+            if seed.origin == SeedOrigin::Called {
+                seed.origin = origin;
+            }
+        }
+    }
+
+    /// A lookup of all seeds has ended. A name server that fails doesn't disprove a refusal.
+    pub(super) fn set_resolved(&mut self, context: &Context, targets: Vec<Target>, unresolved: usize) {
+        let listed: BTreeSet<_> = targets.iter().map(|target| target.addr).collect();
+        self.table.retain(|addr, seed| {
+            listed.contains(addr)
+                || seed.origin == SeedOrigin::Called
+                || unresolved > 0 && matches!(seed.contact, SeedContact::Refused(_))
+        });
+        self.dual_stack.retain(|addr| listed.contains(addr));
+        self.add_resolved(context.now(), targets);
+        self.unresolved = Some(unresolved);
+        self.set_called_names(&context.config.seeds, Vec::new());
+    }
+
+    /// A join has brought this state from `addr`. Returns whether its sender is another node, and hasn't left.
+    pub(super) fn on_state(&mut self, context: &Context, addr: SocketAddr, state: &RemoteState) -> bool {
+        let contact = match state.sender() {
+            Some(sender) if *sender.name == *context.swim.name().as_bytes() => SeedContact::Itself,
+            Some(sender) if State::from_wire(sender.state) == Some(State::Left) => SeedContact::Absent,
+            sender => SeedContact::Responded(sender.map(|sender| sender.name.as_ref().into())),
         };
-        self.targets.iter().filter(is_missing).cloned().collect()
-    }
-
-    /// Whether a seed has no address yet, or may be a running node that isn't a member.
-    pub(super) fn has_unmet(&self, context: &Context) -> bool {
-        let has_left = |seed: &Target| {
-            let mut records = context.swim.roster().iter();
-            records.any(|it| it.state == State::Left && it.node.addr.socket_addr() == seed.addr)
-        };
-        self.unresolved > 0
-            || self.targets.is_empty() && !context.config.seeds.is_empty()
-            || self
-                .missing(context)
-                .iter()
-                .any(|seed| !has_left(seed) && !self.is_second_address(context, seed.addr))
-    }
-
-    /// Whether `addr` is probably another address of a member: it comes from a name, no member uses its family, and the
-    /// seeds have led to a member in the other family.
-    fn is_second_address(&self, context: &Context, addr: SocketAddr) -> bool {
-        let is_literal = |seed: &String| {
-            Endpoint::read(seed, addr.port()).is_ok_and(|endpoint| endpoint.literal() == Some(addr))
-        };
-        let mut members = context.swim.roster().iter().filter(|record| record.state.is_live());
-        members.all(|record| record.node.addr.socket_addr().is_ipv4() != addr.is_ipv4())
-            && self.targets.iter().any(|seed| context.peer_at(seed.addr).is_some())
-            && !context.config.seeds.iter().any(is_literal)
-    }
-
-    /// The configured seeds that are other members.
-    pub(super) fn members(&self, context: &Context) -> impl Iterator<Item = &Target> {
-        let is_member =
-            |seed: &&Target| context.peer_at(seed.addr).is_some() && !self.added.contains(&seed.addr);
-        self.targets.iter().filter(is_member)
-    }
-
-    /// Whether a seed that was added at run time is among the `missing` ones, or has no address yet.
-    pub(super) fn lacks_added(&self, missing: &[Target]) -> bool {
-        self.has_unresolved_added() || missing.iter().any(|seed| self.added.contains(&seed.addr))
-    }
-
-    fn has_unresolved_added(&self) -> bool {
-        self.unresolved_before.is_some_and(|before| self.unresolved > before)
-    }
-
-    /// The address has responded, but is not that of a member.
-    pub(super) fn on_answered(&mut self, addr: SocketAddr) {
-        if !self.left.remove(&addr) {
-            self.answered.insert(addr);
+        let has_responded = matches!(contact, SeedContact::Responded(_));
+        if let Some(seed) = self.table.get_mut(&addr) {
+            if has_responded && !seed.has_responded() {
+                seed.backoff = Backoff::soon(context.now());
+            }
+            (seed.contact, seed.awaited_until) = (contact, Time::ZERO);
         }
+        has_responded
     }
 
-    /// The node at this address has left, so it stays missing: it may restart.
-    pub(super) fn on_left(&mut self, addr: SocketAddr) {
-        self.left.extend(self.targets.iter().map(|seed| seed.addr).find(|seed| *seed == addr));
-    }
-
-    /// Such addresses count as missing again.
-    pub(super) fn forget_answers(&mut self) {
-        self.answered.clear();
-        self.left.clear();
-    }
-
-    pub(super) fn on_member(&mut self, addr: SocketAddr) {
-        self.failing.remove(&addr);
-    }
-
-    pub(super) fn warn_of_failures(&mut self, context: &mut Context, report: &JoinReport) {
-        let seeds: BTreeSet<_> = self.targets.iter().map(|seed| seed.addr).collect();
-        self.failing.retain(|addr, _| seeds.contains(addr) && !report.reached.contains(addr));
+    pub(super) fn on_failed(&mut self, context: &mut Context, addr: SocketAddr, error: &ExchangeError) {
+        let is_fallback = self.is_fallback(context, addr);
+        let Some(seed) = self.table.get_mut(&addr) else { return };
+        // A closed connection proves nothing either way: proxies without a backend close theirs too.
+        let is_foreign = matches!(error, ExchangeError::Foreign(_));
+        let is_vacant = is_foreign || matches!(error, ExchangeError::Connect(broken) if broken.is_refusal());
         let now = context.now();
-        let is_last_try = context.config.reconnect_interval.is_zero();
-        for (addr, error) in report.failed.iter().filter(|(addr, _)| seeds.contains(addr)) {
-            let is_due = now.since(*self.failing.entry(*addr).or_insert(now)) >= SEED_GRACE || is_last_try;
-            if is_due && !self.is_second_address(context, *addr) {
-                let own = context.swim.addr().socket_addr();
-                let hint = family_hint(own, *addr, error).unwrap_or_else(|| seed_hint(error));
-                warn_limited!(context.limiter, now, reason: hint, "cannot join a seed", hint: hint, %addr, %error);
+        if error.is_contact() && !is_foreign {
+            seed.contact = SeedContact::Refused(error.clone());
+            // The refusal outlasts a quick restart of that seed.
+            seed.awaited_until = now + SILENT_SEED_WAIT;
+        } else if is_vacant && now >= seed.awaited_until || seed.contact == SeedContact::Untried {
+            seed.contact = SeedContact::Absent;
+        }
+        let is_due =
+            now.since(seed.backoff.since) >= SEED_GRACE || context.config.reconnect_interval.is_zero();
+        if is_due && seed.origin != SeedOrigin::Called && !is_fallback && !seed.is_member(context) {
+            let own = context.swim.addr().socket_addr();
+            let hint = family_hint(own, addr, error).unwrap_or_else(|| seed_hint(error));
+            warn_limited!(context.limiter, now, reason: hint, "cannot join a seed", hint: hint, %addr, %error);
+        }
+    }
+
+    pub(super) fn on_member(&mut self, now: Time, member: &Member) {
+        if let Some(seed) = self.table.get_mut(&member.addr()).filter(|seed| !seed.has_responded()) {
+            (seed.contact, seed.backoff) = (SeedContact::Untried, Backoff::at_once(now));
+        }
+    }
+
+    /// A seed that has left is wanted like one that has failed: it may restart, and know no other node.
+    pub(super) fn on_gone(&mut self, now: Time, member: &Member) {
+        for seed in self.table.values_mut() {
+            let has_name =
+                matches!(&seed.contact, SeedContact::Responded(Some(name)) if name == member.name());
+            if has_name || seed.target.addr == member.addr() {
+                (seed.contact, seed.backoff) = (SeedContact::Absent, Backoff::soon(now));
             }
         }
     }
@@ -211,12 +242,4 @@ fn seed_hint(error: &ExchangeError) -> &'static str {
         }
         _ => "compare the keys, name and versions with the seed's",
     }
-}
-
-pub(super) fn is_self(context: &Context, seed: &Target) -> bool {
-    seed.addr == context.swim.addr().socket_addr() || seed.name.as_ref() == Some(context.swim.name())
-}
-
-pub(super) fn is_member_at(context: &Context, addr: SocketAddr) -> bool {
-    context.swim.addr().socket_addr() == addr || context.peer_at(addr).is_some()
 }

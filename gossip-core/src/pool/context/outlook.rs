@@ -1,0 +1,20 @@
+//! What the seeds have shown about the rest of the pool. `parts/rejoin` finds it out, and the map acts on it.
+
+use std::time::Duration;
+
+/// How long a new node waits for a silent seed before it begins a pool without it.
+pub(crate) const SILENT_SEED_WAIT: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Outlook {
+    /// A seed may be another node.
+    pub(crate) has_others: bool,
+    /// The seeds haven't been looked up yet.
+    pub(crate) awaits_lookup: bool,
+    /// The first attempts at the seeds have ended.
+    pub(crate) has_tried: bool,
+    /// There may be a pool that this node hasn't reached: a node refuses it, or a seed has only just been silent.
+    pub(crate) has_doubts: bool,
+    /// This node has begun a pool: it has no seeds, or has stopped waiting for them.
+    pub(crate) is_founder: bool,
+}

@@ -1,0 +1,71 @@
+//! Passes the seeds and their addresses to `parts/rejoin`, and begins the joins that it asks for.
+
+use std::net::SocketAddr;
+
+use tracing::debug;
+
+use crate::base::addr::Target;
+use crate::base::time::Time;
+use crate::pool::context::TaskKind;
+use crate::pool::machine::Machine;
+use crate::pool::parts::rejoin::JoinAttempt;
+
+impl Machine {
+    /// Replaces the configured seeds, and tries to join those that aren't members. The host finds the new list in
+    /// [`config`](Self::config).
+    pub fn change_seeds(&mut self, now: Time, seeds: Vec<String>) {
+        self.at(now);
+        self.context.config.seeds = seeds;
+        self.rejoin.on_change(&self.context);
+        self.serve_rejoin();
+    }
+
+    /// The host has begun to try added seeds, so [`wait_ready`](Self::wait_ready) has something to wait for.
+    #[doc(hidden)]
+    pub fn expect_seeds(&mut self) {
+        self.rejoin.expect_seeds();
+    }
+
+    /// The response to `Action::Resolve`: the addresses of the seeds, and the number of seeds that could not be
+    /// resolved. Joins those that aren't members.
+    pub fn set_seeds(&mut self, now: Time, targets: Vec<Target>, unresolved: usize) {
+        self.at(now);
+        self.rejoin.on_seeds(&self.context, targets, unresolved);
+        self.serve_rejoin();
+    }
+
+    /// Joins seeds that have been resolved while others are still pending, unless they are members.
+    pub fn try_seeds(&mut self, now: Time, targets: Vec<Target>) {
+        self.at(now);
+        self.rejoin.on_some_seeds(&self.context, targets);
+        self.serve_rejoin();
+    }
+
+    /// Notes the addresses of seeds whose names have both families, before they are set or tried.
+    #[doc(hidden)]
+    pub fn note_dual_stack(&mut self, addresses: Vec<SocketAddr>) {
+        self.rejoin.on_dual_stack(addresses);
+    }
+
+    /// Notes which of the `seeds` of a join have no address, or none yet. They may be other nodes, which have the map.
+    pub fn note_lookups(&mut self, seeds: &[String], unresolved: Vec<String>) {
+        self.rejoin.on_called_names(seeds, unresolved);
+        self.serve_rejoin();
+    }
+
+    pub(super) fn serve_rejoin(&mut self) {
+        if !self.rejoin.must_advance() {
+            return;
+        }
+        while self.rejoin.must_advance() {
+            for JoinAttempt { target, timeout } in self.rejoin.advance(&mut self.context) {
+                let addr = target.addr;
+                debug!(%addr, "joining again");
+                let task = self.begin_join(TaskKind::Rejoin, vec![target], Some(timeout));
+                self.rejoin.on_begun(&self.context, task, addr);
+            }
+        }
+        let outlook = self.rejoin.outlook();
+        self.with_map(|map, context| map.on_outlook(context, outlook));
+    }
+}

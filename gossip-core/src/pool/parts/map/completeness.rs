@@ -1,0 +1,159 @@
+//! Whether the map is complete. `is_complete`, `wait_ready` and what this node tells others all follow [`MapLoaded`].
+//!
+//! A [load](super::loading) shows that this node has what its seeds have. It doesn't show that they have the pool's
+//! map: they may be just as new. So each node says in a comparison whether it is ready, and one rule applies:
+//!
+//! **The map is complete once it has been loaded from a ready member, or from new nodes of which none has doubts.**
+//!
+//! A node has doubts while a running node refuses it, and during the first ten seconds in which a seed is silent.
+//!
+//! For example, a rolling update starts `b` and `c` with a wrong key, beside `a`, which has the map. They load an empty
+//! map from each other. Neither is ready, and `a` refuses both, so they stay incomplete and the update halts. The
+//! rollback starts `d` with the right key. `b` and `c` refuse it, but `a` is ready, so `d` is complete at once.
+//!
+//! A node whose only seed is `b` never meets `a`, so doubts are passed on. They lose one level at each step. Otherwise
+//! two nodes would keep each other's doubts alive after the cause has gone.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::SharedMap;
+use super::comparison::{Compared, Comparison};
+use super::format::Standing;
+use super::loading::{Load, start_of};
+use crate::base::name::NodeName;
+use crate::base::time::Time;
+use crate::pool::context::{Context, Outlook, TaskKind};
+
+/// The level of a node's own doubts, and so the number of steps that they travel.
+const OWN_DOUBTS: u64 = 3;
+
+/// How often a member that has doubts is asked again.
+const ASK_AGAIN: Duration = Duration::from_millis(250);
+
+/// Whether this node has loaded the map from a member.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum MapLoaded {
+    #[default]
+    No,
+    /// It has all that some nodes have, but none of them was ready.
+    Unconfirmed,
+    Yes,
+    /// The last load has failed at this time, or the node has dropped entries until then.
+    Partly(Time),
+}
+
+/// The member with the strongest doubts.
+#[derive(Debug)]
+pub(super) struct Doubter {
+    name: NodeName,
+    level: u64,
+    pub(super) ask_at: Time,
+}
+
+impl SharedMap {
+    pub(crate) fn on_outlook(&mut self, context: &Context, outlook: Outlook) {
+        self.must_advance |= std::mem::replace(&mut self.joining.outlook, outlook) != outlook;
+        self.update_completeness(context);
+    }
+
+    /// Whether the map is complete, and no seed is adding to it.
+    pub(crate) fn is_loaded(&self) -> bool {
+        self.view().is_complete() && self.load.is_none()
+    }
+
+    pub(crate) fn lacks_room(&self) -> bool {
+        self.overflow.is_some()
+    }
+
+    /// Whether a load is running, or has broken off.
+    pub(crate) fn has_part(&self) -> bool {
+        self.load.is_some() || matches!(self.joining.loaded, MapLoaded::Partly(_))
+    }
+
+    /// Whether a load has failed, and no member is left whose checksum would lead to another comparison.
+    pub(crate) fn needs_join(&self, context: &Context) -> bool {
+        let mut others = context.swim.roster().iter().filter(|it| it.node.name != *context.swim.name());
+        self.has_part() && self.load.is_none() && !others.any(|it| it.state.is_live() && it.has_map())
+    }
+
+    /// What this node says about itself.
+    pub(super) fn standing(&self) -> Standing {
+        let joining = &self.joining;
+        if joining.loaded == MapLoaded::Yes || joining.outlook.is_founder {
+            Standing::Ready
+        } else if joining.outlook.has_doubts {
+            Standing::New { doubts: OWN_DOUBTS }
+        } else {
+            Standing::New { doubts: joining.doubter.as_ref().map_or(0, |doubter| doubter.level - 1) }
+        }
+    }
+
+    /// Notes what a peer has said about itself in a comparison that has ended.
+    pub(super) fn note_standing(&mut self, now: Time, ended: &Comparison) {
+        let doubter = &mut self.joining.doubter;
+        if let Some(standing) = ended.standing {
+            doubter.take_if(|doubter| doubter.name == ended.peer);
+            if let Standing::New { doubts } = standing
+                && doubts > doubter.as_ref().map_or(0, |doubter| doubter.level)
+            {
+                *doubter = Some(Doubter {
+                    name: ended.peer.clone(),
+                    level: doubts.min(OWN_DOUBTS),
+                    ask_at: now + ASK_AGAIN,
+                });
+            }
+        }
+        if ended.result == Compared::Whole && self.load.is_none() {
+            self.on_loaded(ended.is_confirmed());
+        }
+    }
+
+    pub(super) fn on_load_ended(&mut self, now: Time, load: &Load, has_failed: bool) {
+        if has_failed || load.has_only_parts() && self.joining.loaded != MapLoaded::Yes {
+            self.joining.loaded = MapLoaded::Partly(now);
+        } else if load.proves_completeness() {
+            self.on_loaded(load.is_confirmed);
+        }
+    }
+
+    fn on_loaded(&mut self, is_confirmed: bool) {
+        let is_complete = is_confirmed || self.standing() == Standing::Ready;
+        self.joining.loaded = if is_complete { MapLoaded::Yes } else { MapLoaded::Unconfirmed };
+    }
+
+    /// Applies the rule, and shows the result to readers.
+    pub(super) fn update_completeness(&mut self, context: &Context) {
+        let joining = &mut self.joining;
+        let is_over = joining.loaded == MapLoaded::Yes || context.swim.has_left();
+        joining.doubter.take_if(|doubter| is_over || start_of(context, doubter.name.as_bytes()).is_none());
+        let is_first_node = joining.loaded == MapLoaded::No && !joining.outlook.has_others;
+        // A first node that still waits joins its first member, which may know of more seeds.
+        let stays_first = is_first_node
+            && context.swim.has_peers()
+            && (joining.outlook.is_founder || !context.tasks.has(TaskKind::Ready));
+        let is_undoubted = joining.loaded == MapLoaded::Unconfirmed
+            && !joining.outlook.has_doubts
+            && joining.doubter.is_none();
+        if self.load.is_none() && (stays_first || is_undoubted) {
+            joining.loaded = MapLoaded::Yes;
+        }
+        let is_whole = joining.loaded == MapLoaded::Yes || is_first_node && self.load.is_none();
+        self.table.view.set_whole(is_whole && self.overflow.is_none());
+    }
+
+    /// Asks the member that has doubts again, if they are all that this node waits for.
+    pub(super) fn ask_doubter(&mut self, context: &Context) {
+        let now = context.now();
+        let Some(doubter) = self.joining.doubter.as_mut().filter(|doubter| doubter.ask_at <= now) else {
+            return;
+        };
+        doubter.ask_at = now + ASK_AGAIN;
+        if !self.joining.outlook.has_doubts
+            && let Some(record) = context.swim.roster().get(doubter.name.as_bytes())
+        {
+            self.checksums.adapt(true);
+            self.checksums.propose(now, Arc::clone(&record.node), None);
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! What a node that isn't ready knows of other members. `machine/readiness.rs` explains the rule.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use super::Rejoin;
+use super::seeds::{Seed, SeedContact};
+use crate::base::time::Time;
+use crate::pool::context::{Context, Outlook, SILENT_SEED_WAIT, TaskKind};
+use crate::wire::error::Refused;
+
+/// How long a [`RefusedPeer`] counts. Members try a missing seed several times meanwhile.
+const REFUSED_PEER_KEPT: Duration = Duration::from_secs(90);
+
+/// A node that has connected with another key or label. For a node that is its own only seed, this is the only sign of
+/// the running pool.
+#[derive(Debug)]
+pub(super) struct RefusedPeer {
+    pub(super) addr: SocketAddr,
+    why: Refused,
+    until: Time,
+}
+
+impl Rejoin {
+    pub(crate) fn outlook(&self) -> Outlook {
+        self.outlook
+    }
+
+    /// The address of a member whose state a join has brought.
+    pub(crate) fn joined(&self) -> Option<SocketAddr> {
+        self.joined
+    }
+
+    /// The join hasn't brought the map, so a caller that waits needs another.
+    pub(crate) fn join_again(&mut self) {
+        self.must_advance |= self.joined.take().is_some();
+    }
+
+    pub(crate) fn is_ready(&self) -> bool {
+        self.is_ready
+    }
+
+    pub(crate) fn on_ready(&mut self) {
+        (self.is_ready, self.refused_peer, self.must_advance) = (true, None, true);
+    }
+
+    /// The application has learnt that the node is alone, and will go on without other members.
+    pub(crate) fn on_reported_alone(&mut self) {
+        (self.patience, self.must_advance) = (Duration::ZERO, true);
+    }
+
+    /// This node has refused a connection from `addr`.
+    pub(crate) fn on_refused_peer(&mut self, context: &Context, addr: SocketAddr, why: Refused) {
+        let is_node = matches!(
+            why,
+            Refused::NoKey | Refused::Encrypted | Refused::NotEncrypted | Refused::LabelMismatch
+        );
+        if is_node && !self.is_ready && !self.outlook.is_founder {
+            self.refused_peer = Some(RefusedPeer { addr, why, until: context.now() + REFUSED_PEER_KEPT });
+            self.must_advance = true;
+        }
+    }
+
+    /// A node that runs, but that this one can't join, and the reason.
+    pub(crate) fn refusal(&self) -> Option<(SocketAddr, String)> {
+        let seed = self.seeds.refusals().next().map(|(addr, error)| (addr, error.to_string()));
+        seed.or_else(|| self.refused_peer.as_ref().map(|peer| (peer.addr, peer.why.to_string())))
+    }
+
+    /// Whether another node has responded since the start, and isn't known to have left.
+    pub(crate) fn has_met_others(&self) -> bool {
+        self.seeds.table.values().any(Seed::has_responded)
+            || !self.lost.is_empty() && !self.outlook.is_founder
+    }
+
+    /// Computes the outlook again. Returns when it changes by itself.
+    pub(super) fn update_outlook(&mut self, context: &Context) -> Time {
+        let now = context.now();
+        let seeds = &self.seeds;
+        // The attempts at a seed also show when its refusal ends.
+        self.refused_peer.take_if(|peer| {
+            peer.until <= now || seeds.refusals().any(|(addr, _)| addr.ip() == peer.addr.ip())
+        });
+        let is_refused = self.refused_peer.is_some() || seeds.refusals().next().is_some();
+
+        let has_seeds = !context.config.seeds.is_empty();
+        let awaits_lookup = has_seeds && seeds.unresolved.is_none();
+        let lacks_addresses = awaits_lookup || seeds.has_unresolved();
+        let has_others = lacks_addresses
+            || is_refused
+            || !seeds.called_names.is_empty()
+            || seeds.others(context).next().is_some();
+        let is_first_attempt = |addr: &SocketAddr| {
+            seeds.table.get(addr).is_some_and(|seed| seed.contact == SeedContact::Untried)
+        };
+        let is_trying =
+            self.queue.iter().chain(self.running.values().map(|(addr, _)| addr)).any(is_first_attempt);
+        let has_tried = self.outlook.has_tried || seeds.unresolved.is_some() && !is_trying;
+
+        let wants_responses = self.wants_responses();
+        let awaited = seeds.kept(context).filter(|seed| {
+            !seeds.is_fallback(context, seed.target.addr) && (wants_responses || !seed.is_member(context))
+        });
+        let names_until = if lacks_addresses { self.started + SILENT_SEED_WAIT } else { Time::ZERO };
+        let silent_until = awaited.map(|seed| seed.awaited_until).fold(names_until, Time::max);
+
+        let gives_up_at = self.started + self.patience;
+        let is_waiting = !has_tried || now < gives_up_at || context.tasks.has(TaskKind::Ready);
+        self.has_founded |= !is_waiting && !is_refused && !context.swim.has_peers() && !self.has_met_others();
+        let is_founder = self.has_founded || !has_seeds && !has_others;
+        let has_doubts = !self.is_ready && !is_founder && (is_refused || now < silent_until);
+        self.outlook = Outlook { has_others, awaits_lookup, has_tried, has_doubts, is_founder };
+
+        let changes =
+            [silent_until, gives_up_at, self.refused_peer.as_ref().map_or(Time::FAR, |peer| peer.until)];
+        changes.into_iter().filter(|at| *at > now && !self.is_ready && !is_founder).min().unwrap_or(Time::FAR)
+    }
+}

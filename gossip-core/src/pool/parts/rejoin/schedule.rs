@@ -1,0 +1,217 @@
+//! Which addresses are wanted, and when each is tried.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use super::backoff::FIRST_WAIT;
+use super::seeds::{Seed, SeedContact, SeedOrigin};
+use super::{JoinAttempt, Rejoin};
+use crate::base::addr::Target;
+use crate::base::endpoint::Endpoint;
+use crate::base::time::Time;
+use crate::pool::api::action::Action;
+use crate::pool::context::{Context, SILENT_SEED_WAIT, TaskKind, target};
+use crate::swim::node::State;
+
+/// The longest wait of a node that has no member, or isn't ready.
+const EAGER_WAIT: Duration = Duration::from_secs(1);
+
+/// A pool in which no seed is a member is that eager too, for the time that the restart of a host may take. New nodes
+/// would join the restarted seed, and miss the pool.
+const RESTART_TIME: Duration = Duration::from_secs(300);
+
+/// If nothing is missing, names and load balancers are checked once in this many `reconnect_interval`s.
+const QUIET_INTERVALS: u32 = 10;
+
+/// About so many members make each attempt at a seed, so that it never depends on one.
+const SHARERS: f64 = 3.0;
+
+/// The most seeds that are tried together, and the most responses that a new node collects.
+pub(super) const SEEDS_AT_ONCE: usize = 16;
+
+/// The most attempts in progress.
+const RUNNING_MAX: usize = 128;
+
+/// TCP repeats its first packet less and less often. So beside an attempt that has been silent for this long, a second
+/// one may run for this long.
+const SILENCE: Duration = Duration::from_secs(2);
+
+/// The facts on which the waits depend.
+struct Urgency {
+    is_alone: bool,
+    /// The node hasn't joined and loaded the map yet. It makes all attempts itself.
+    is_starting: bool,
+    /// It also joins seeds that are members: gossip brings neither all their members nor their map.
+    wants_members: bool,
+    has_no_seed: bool,
+    /// From when on the other address family is tried.
+    fallback_at: Time,
+    /// The longest wait.
+    longest: Duration,
+}
+
+impl Rejoin {
+    /// Begins the lookup and queues the attempts that are due. Returns when to call it again.
+    pub(super) fn try_seeds(&mut self, context: &mut Context) -> Time {
+        let now = context.now();
+        let urgency = self.urgency(context);
+        let mut due: Vec<_> = self.seeds.table.keys().copied().collect();
+        due.retain(|addr| self.due(context, &urgency, &self.seeds.table[addr]) <= now);
+        for addr in due {
+            let Some(seed) = self.seeds.table.get_mut(&addr) else { continue };
+            seed.backoff.on_attempt(now);
+            let is_shared = seed.origin == SeedOrigin::Configured && !urgency.is_starting;
+            if !is_shared || self.rng.chance(SHARERS / context.swim.live() as f64) {
+                self.queue.insert(self.rng.below(self.queue.len() + 1), addr);
+            }
+        }
+        // An address may belong to another cluster by now, so attempts wait a moment for a new lookup.
+        let is_stale = !self.queue.is_empty() && now >= self.fresh_until;
+        if !self.is_resolving && (is_stale || self.lookup_due(context, &urgency) <= now) {
+            self.is_resolving = true;
+            self.lookups.on_attempt(now);
+            self.lookup_wait = now + FIRST_WAIT;
+            context.act(Action::Resolve);
+        }
+        if self.round_due() <= now {
+            self.run_round(context, &urgency);
+        }
+        let seeds = self.seeds.table.values().map(|seed| self.due(context, &urgency, seed));
+        seeds.fold(self.round_due().min(self.lookup_due(context, &urgency)), Time::min)
+    }
+
+    fn round_due(&self) -> Time {
+        if self.queue.is_empty() { Time::FAR } else { self.next_round.max(self.lookup_wait) }
+    }
+
+    fn run_round(&mut self, context: &mut Context, urgency: &Urgency) {
+        let table = &self.seeds.table;
+        self.queue.retain(|addr| {
+            table.contains_key(addr) && (urgency.wants_members || context.peer_at(*addr).is_none())
+        });
+        // New addresses go first, however many others are silent.
+        self.queue.sort_by_key(|addr| table[addr].contact != SeedContact::Untried);
+        let count = self.queue.len().min(SEEDS_AT_ONCE).min(RUNNING_MAX.saturating_sub(self.running.len()));
+        let round: Vec<_> = self.queue.drain(..count).map(|addr| table[&addr].target.clone()).collect();
+        for target in round {
+            self.attempt(context, target);
+        }
+        if !self.queue.is_empty() {
+            self.next_round = context.now() + FIRST_WAIT;
+        }
+    }
+
+    pub(super) fn attempt(&mut self, context: &mut Context, target: Target) {
+        let is_second = self.running.values().any(|(addr, _)| *addr == target.addr);
+        let timeout = if is_second { SILENCE } else { context.config.tcp_timeout.saturating_mul(3) };
+        context.stats.rejoins += 1;
+        self.attempts.push(JoinAttempt { target, timeout });
+    }
+
+    fn urgency(&self, context: &Context) -> Urgency {
+        let is_alone = !context.swim.has_peers();
+        let is_starting =
+            !self.is_ready && (context.now() < self.started + SILENT_SEED_WAIT || self.joined.is_none());
+        let is_awaited = context.tasks.has(TaskKind::Ready);
+        // The rest of the interval is for the join. Nodes differ a little, so that they don't stay in step.
+        let interval = context.config.reconnect_interval.mul_f64(self.pace);
+        let longest = match (is_awaited, is_alone || self.outlook.has_doubts) {
+            (true, _) => EAGER_WAIT,
+            (false, true) => EAGER_WAIT.min(interval),
+            (false, false) => interval,
+        };
+        let first_family =
+            self.seeds.kept(context).filter(|seed| !self.seeds.is_fallback(context, seed.target.addr));
+        let fails_at = |seed: &Seed| match seed.contact {
+            _ if seed.is_member(context) || seed.has_responded() => Time::FAR,
+            SeedContact::Untried => seed.backoff.since + FIRST_WAIT,
+            _ => Time::ZERO,
+        };
+        let mut kept = self.seeds.table.values().filter(|seed| seed.origin != SeedOrigin::Called);
+        Urgency {
+            is_alone,
+            is_starting: is_starting || is_awaited,
+            wants_members: self.wants_responses(),
+            has_no_seed: !kept.any(|seed| seed.is_own_address(context) || seed.is_member(context)),
+            fallback_at: first_family.map(fails_at).min().unwrap_or(Time::ZERO),
+            longest,
+        }
+    }
+
+    pub(super) fn wants_responses(&self) -> bool {
+        !self.is_ready
+            && self.seeds.table.values().filter(|seed| seed.has_responded()).count() < SEEDS_AT_ONCE
+    }
+
+    /// The time of the next attempt at a seed.
+    fn due(&self, context: &Context, urgency: &Urgency, seed: &Seed) -> Time {
+        let addr = seed.target.addr;
+        if seed.origin == SeedOrigin::Called || seed.is_own_address(context) || self.queue.contains(&addr) {
+            return Time::FAR;
+        }
+        let interval = context.config.reconnect_interval;
+        let is_itself = seed.contact == SeedContact::Itself;
+        let due = if context.peer_at(addr).is_some() {
+            if urgency.wants_members && !seed.has_responded() {
+                seed.backoff.due(urgency.longest)
+            } else {
+                Time::FAR
+            }
+        } else if seed.is_member(context) || is_itself && !urgency.is_alone {
+            seed.backoff.every(interval * QUIET_INTERVALS)
+        } else if is_itself && !context.tasks.has(TaskKind::Ready) {
+            seed.backoff.due(interval)
+        } else if urgency.has_no_seed && context.now() < seed.backoff.since + RESTART_TIME {
+            seed.backoff.due(urgency.longest.min(EAGER_WAIT))
+        } else {
+            seed.backoff.due(urgency.longest)
+        };
+        let family_due = match self.seeds.is_fallback(context, addr) {
+            true if context.swim.allows(addr.ip().into()) => urgency.fallback_at,
+            true => Time::FAR,
+            false => Time::ZERO,
+        };
+        due.max(family_due).max(self.free_at(addr))
+    }
+
+    /// When the attempts in progress allow another one at `addr`.
+    fn free_at(&self, addr: SocketAddr) -> Time {
+        let mut running = self.running.values().filter(|(other, _)| *other == addr);
+        match (running.next(), running.next()) {
+            (None, _) => Time::ZERO,
+            (Some((_, begun)), None) if self.running.len() < SEEDS_AT_ONCE => *begun + SILENCE,
+            _ => Time::FAR,
+        }
+    }
+
+    fn lookup_due(&self, context: &Context, urgency: &Urgency) -> Time {
+        let is_literal = |seed: &String| Endpoint::read(seed, 1).is_ok_and(|seed| seed.literal().is_some());
+        if self.is_resolving || context.config.seeds.is_empty() {
+            Time::FAR
+        } else if context.config.seeds.iter().all(is_literal) {
+            self.lookups.due(Duration::ZERO)
+        } else if urgency.is_alone || urgency.is_starting || self.seeds.has_unresolved() {
+            self.lookups.due(urgency.longest)
+        } else {
+            self.lookups.due(urgency.longest * QUIET_INTERVALS)
+        }
+    }
+
+    /// If others have joined this node and no seed has responded, any member serves as the seed of a caller that waits.
+    /// Returns when to call it again.
+    pub(super) fn try_member(&mut self, context: &mut Context) -> Time {
+        if self.joined.is_some() || !context.tasks.has(TaskKind::Ready) || !context.swim.has_peers() {
+            return Time::FAR;
+        }
+        if self.any_member.due(EAGER_WAIT) <= context.now() {
+            self.any_member.on_attempt(context.now());
+            let others = context.swim.roster().iter().filter(|it| it.node.name != *context.swim.name());
+            let alive: Vec<_> = others.filter(|it| it.state == State::Alive).collect();
+            let member = alive.get(self.rng.below(alive.len())).map(|record| target(&record.node));
+            if let Some(member) = member.filter(|member| self.free_at(member.addr) <= context.now()) {
+                self.attempt(context, member);
+            }
+        }
+        self.any_member.due(EAGER_WAIT)
+    }
+}
