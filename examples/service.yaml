@@ -68,8 +68,9 @@ spec:
             - {name: NODE_PORT, value: "7946"}
             # Names or addresses, separated by commas.
             - {name: SEEDS, value: settings-members}
+            # A secret is read-only, so update it before a rotation; see deployment.md in the manual.
             - {name: KEY_FILE, value: /run/secrets/settings/key}
-            # Seconds after which a copy that has found no other one serves anyway.
+            # Seconds after which a copy that has found no sign of another one serves alone.
             - {name: READY_TIMEOUT, value: "30"}
             # Seconds for which a copy keeps serving after SIGTERM, until load balancers have removed it.
             - {name: STOP_DELAY, value: "5"}

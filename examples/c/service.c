@@ -2,8 +2,9 @@
  * A complete service for production, whose copies share settings in the map.
  *
  *     gossip keys generate > key
- *     KEY_FILE=key NODE_NAME=ada NODE_ADDR=127.0.0.1 NODE_PORT=7001 ./service
- *     KEY_FILE=key NODE_NAME=bob NODE_ADDR=127.0.0.1 NODE_PORT=7002 SEEDS=127.0.0.1:7001 ./service
+ *     export KEY_FILE=key NODE_ADDR=127.0.0.1 SEEDS=127.0.0.1:7001,127.0.0.1:7002
+ *     NODE_NAME=ada NODE_PORT=7001 ./service &
+ *     NODE_NAME=bob NODE_PORT=7002 ./service &
  *     curl -X PUT -d on 127.0.0.1:7001/entries/dark-mode
  *     curl 127.0.0.1:7002/entries/dark-mode
  *
@@ -263,51 +264,6 @@ static int seconds(const char *name, int otherwise)
     return text != NULL ? atoi(text) : otherwise;
 }
 
-/* Decodes base64. Returns the length, or 0 for anything else. */
-static size_t decode(const char *text, unsigned char key[GOSSIP_KEY_MAX])
-{
-    static const char digits[] = LETTERS_AND_DIGITS "+/";
-    const size_t count = strspn(text, digits);
-    size_t len = 0;
-    unsigned bits = 0;
-
-    if (count * 6 / 8 > GOSSIP_KEY_MAX || text[count + strspn(text + count, "=")] != '\0')
-        return 0;
-    for (size_t i = 0; i < count; i++) {
-        bits = bits << 6 | (unsigned)(strchr(digits, text[i]) - digits);
-        if (i % 4 != 0)
-            key[len++] = (unsigned char)(bits >> (6 - i % 4 * 2));
-    }
-    return len;
-}
-
-/* One key in base64 on each line; `#` begins a comment. The first key encrypts, and all decrypt. */
-static void read_keys(gossip_pool_config_t *config, const char *path)
-{
-    static const char advice[] = "must be UTF-8 with a key in base64 on each line; run: gossip keys generate";
-    FILE *file = fopen(path, "r");
-    char *line = NULL, *text;
-    size_t cap = 0, count = 0;
-    unsigned char key[GOSSIP_KEY_MAX];
-
-    if (file == NULL)
-        refuse(path, strerror(errno));
-    while (getline(&line, &cap, file) >= 0) {
-        line[strcspn(line, "#")] = '\0';
-        text = trimmed(strncmp(line, "\xEF\xBB\xBF", 3) == 0 ? line + 3 : line);
-        if (*text == '\0')
-            continue;
-        if (gossip_pool_config_add_key(config, key, decode(text, key), NULL) != GOSSIP_OK)
-            refuse(path, advice);
-        count++;
-    }
-    /* Without a key, the pool would accept anybody. */
-    if (count == 0)
-        refuse(path, advice);
-    free(line);
-    fclose(file);
-}
-
 /* The life of the node. */
 
 static void pool_has_ended(void *unused)
@@ -338,7 +294,8 @@ static void open_node(void)
     TRY(gossip_pool_config_set(lan, "map_size", "67108864", &err));
     if ((text = setting("SEEDS")) != NULL)
         TRY(gossip_pool_config_set(lan, "seeds", text, &err));
-    read_keys(lan, setting("KEY_FILE"));
+    /* The pool saves a rotated key in this file, so that the next start has it. */
+    TRY(gossip_pool_config_set(lan, "key_file", setting("KEY_FILE"), &err));
 
     TRY(gossip_new(config, &node, &err));
     TRY(gossip_register_pool(node, lan, &delegate, &pool, &err));
@@ -355,14 +312,15 @@ static void open_node(void)
 
 static void *start(void *timeout_ms)
 {
-    int32_t readiness;
+    const int32_t wait_ms = *(int32_t *)timeout_ms > 0 ? *(int32_t *)timeout_ms : 1000;
+    int32_t readiness = GOSSIP_READINESS_INCOMPLETE;
 
-    /* It fails only if the service stops meanwhile. */
-    if (gossip_pool_wait_ready(pool, *(int32_t *)timeout_ms, &readiness, NULL) != GOSSIP_OK)
-        return NULL;
-    if (readiness != GOSSIP_READINESS_JOINED && setting("SEEDS") != NULL)
-        fprintf(stderr, "serving without the whole map (%s); check SEEDS, unless this is the first copy\n",
-                readiness == GOSSIP_READINESS_ALONE ? "alone" : "incomplete");
+    /* Other copies run, but this one lacks their map, and the pool logs why. Staying unready halts a rolling update. */
+    while (readiness == GOSSIP_READINESS_INCOMPLETE)
+        if (gossip_pool_wait_ready(pool, wait_ms, &readiness, NULL) != GOSSIP_OK)
+            return NULL; /* The service stops. */
+    if (readiness == GOSSIP_READINESS_ALONE && setting("SEEDS") != NULL)
+        fputs("serving without the whole map (alone); check SEEDS, unless this is the first copy\n", stderr);
     health_with(STARTED);
     return NULL;
 }

@@ -77,7 +77,8 @@ async def main(name: str, *seeds: str) -> None:
             status = 200 if limiter.allow(client) else 429
             return PlainTextResponse(f"{limiter.count(client)} of {LIMIT} requests\n", status)
 
-        await pool.wait_ready(30)
+        while await pool.wait_ready(30) is gossip.Readiness.INCOMPLETE:
+            pass  # Other copies run, and this one doesn't have their map yet.
         print("http://{}:{}".format(*node.address), flush=True)
         publishing = asyncio.create_task(limiter.publish())
         try:

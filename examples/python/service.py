@@ -1,8 +1,9 @@
 """A complete service for production, whose copies share settings in the map. It needs `pip install uvicorn starlette`.
 
     gossip keys generate > key
-    KEY_FILE=key NODE_NAME=ada NODE_ADDR=127.0.0.1 NODE_PORT=7001 service.py
-    KEY_FILE=key NODE_NAME=bob NODE_ADDR=127.0.0.1 NODE_PORT=7002 SEEDS=127.0.0.1:7001 service.py
+    export KEY_FILE=key NODE_ADDR=127.0.0.1 SEEDS=127.0.0.1:7001,127.0.0.1:7002
+    NODE_NAME=ada NODE_PORT=7001 service.py &
+    NODE_NAME=bob NODE_PORT=7002 service.py &
     curl -X PUT -d on 127.0.0.1:7001/entries/dark-mode
     curl 127.0.0.1:7002/entries/dark-mode
 
@@ -11,13 +12,12 @@ The HTTP routes have no access control: add your own.
 """
 
 import asyncio
-import base64
 import logging
 import os
 import re
 import signal
 import sys
-from pathlib import Path
+from typing import NoReturn
 
 import gossip
 from gossip import aio
@@ -93,19 +93,6 @@ def seconds(name: str, default: int) -> int:
     return int(text)
 
 
-def read_keys(path: str) -> list[bytes]:
-    """One key in base64 on each line; `#` begins a comment. The first key encrypts, and all decrypt."""
-    try:
-        lines = [line.partition("#")[0].strip() for line in Path(path).read_text("utf-8-sig", "replace").splitlines()]
-        keys = [base64.b64decode(line, validate=True) for line in lines if line]
-    except ValueError:
-        keys = []
-    # Without a key, the pool would accept anybody.
-    if not keys:
-        raise ValueError(f"{path} must be UTF-8 with a key in base64 on each line; run: gossip keys generate")
-    return keys
-
-
 async def serve(node: aio.Gossip, config: gossip.PoolConfig, ready_timeout: int, stop_delay: int) -> None:
     health = Health()
     for number in (signal.SIGTERM, signal.SIGINT):
@@ -115,11 +102,11 @@ async def serve(node: aio.Gossip, config: gossip.PoolConfig, ready_timeout: int,
     listener = node.listen_tcp()
 
     async def start() -> None:
-        readiness = await pool.wait_ready(ready_timeout)
+        # Other copies run, but this one lacks their map, and the pool logs why. Staying unready halts a rolling update.
+        while (readiness := await pool.wait_ready(max(ready_timeout, 1))) is gossip.Readiness.INCOMPLETE:
+            pass
         if not readiness and config.seeds:
-            log.warning(
-                "serving without the whole map (%s); check SEEDS, unless this is the first copy", readiness.value
-            )
+            log.warning("serving without the whole map (alone); check SEEDS, unless this is the first copy")
         health.has_started = True
 
     async def stop() -> None:
@@ -142,6 +129,11 @@ async def serve(node: aio.Gossip, config: gossip.PoolConfig, ready_timeout: int,
     # Steps 3 and 4: the end of the block has left the pool, and shut the node down.
 
 
+def refuse(error: Exception) -> NoReturn:
+    print(error, file=sys.stderr)
+    sys.exit(2)
+
+
 def main() -> None:
     logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s: %(message)s")
     log.setLevel(logging.INFO)
@@ -149,17 +141,19 @@ def main() -> None:
         if not setting("KEY_FILE"):
             raise ValueError("usage: set KEY_FILE, and if needed NODE_NAME, NODE_ADDR, NODE_PORT and SEEDS")
         times = seconds("READY_TIMEOUT", 30), seconds("STOP_DELAY", 5)
-        keys = read_keys(setting("KEY_FILE"))
-        pool = gossip.PoolConfig.lan(1, seeds=setting("SEEDS"), keys=keys, map_size=64 << 20)
+        # The pool saves a rotated key in this file, so that the next start has it.
+        pool = gossip.PoolConfig.lan(1, seeds=setting("SEEDS"), key_file=setting("KEY_FILE"), map_size=64 << 20)
         config = gossip.Config(bind_port=int(setting("NODE_PORT", "7946")))
         config = config.replace(
             name=setting("NODE_NAME", config.name), bind_addr=setting("NODE_ADDR") or config.bind_addr
         )
         node = aio.Gossip(config)
     except (OSError, ValueError) as error:
-        print(error, file=sys.stderr)
-        sys.exit(2)
-    asyncio.run(serve(node, pool, *times))
+        refuse(error)
+    try:
+        asyncio.run(serve(node, pool, *times))
+    except gossip.ConfigError as error:
+        refuse(error)
 
 
 if __name__ == "__main__":

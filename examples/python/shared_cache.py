@@ -74,7 +74,8 @@ async def main(database: str, name: str, *seeds: str) -> None:
         pool = node.register_pool(gossip.PoolConfig.lan(1, seeds=seeds, map_size=64 << 20))
         # Before the join, so that early requests are queued.
         listener = node.listen_tcp()
-        await pool.wait_ready(30)  # with the whole cache, unless no other copy responds
+        while await pool.wait_ready(30) is gossip.Readiness.INCOMPLETE:
+            pass  # Other copies run, and this one doesn't have their map yet.
         print("http://{}:{}".format(*node.address), flush=True)
         await uvicorn.serve(application(pool.map, database), listener, log_level="warning")
 

@@ -288,6 +288,18 @@ def test_a_first_copy_serves_after_its_deadline(start: Start, node: gossip.Gossi
     assert process.stderr and "serving without the whole map (alone)" in process.stderr.read()
 
 
+def test_a_copy_with_a_wrong_key_stays_unready_and_alive(start: Start, node: gossip.Gossip) -> None:
+    node.register_pool(gossip.PoolConfig.lan(1, keys=[bytes(32)], map_size=64 << 20))
+    process = start(base64.b64encode(KEY), READY_TIMEOUT="1", SEEDS="{}:{}".format(*node.address))
+    address = address_of(process)
+
+    assert process.stderr
+    assert "no installed key" in next(line for line in process.stderr if "not ready" in line or "serving" in line)
+    assert [request(address, path)[0] for path in (READINESS, LIVENESS, "/entries/a")] == [503, 200, 503]
+    node.shutdown()
+    eventually(lambda: request(address, READINESS)[0] == 200)
+
+
 def test_a_copy_that_is_not_ready_stops_at_once(start: Start, node: gossip.Gossip) -> None:
     process = start(base64.b64encode(KEY), READY_TIMEOUT="600", STOP_DELAY="600", SEEDS="{}:{}".format(*node.address))
     assert request(address_of(process), READINESS)[0] == 503
@@ -296,10 +308,8 @@ def test_a_copy_that_is_not_ready_stops_at_once(start: Start, node: gossip.Gossi
     assert process.wait(DEADLINE) == 0
 
 
-@pytest.mark.parametrize(
-    "keys", [b"# none\n", base64.b64encode(KEY).decode().encode("utf-16")], ids=["empty", "UTF-16"]
-)
+@pytest.mark.parametrize("keys", [b"# none\n", b"not a key\n"], ids=["empty", "invalid"])
 def test_a_copy_never_starts_without_a_key(start: Start, keys: bytes) -> None:
     process = start(keys)
 
-    assert "a key in base64" in process.communicate(timeout=DEADLINE)[1] and process.returncode == 2
+    assert "key_file" in process.communicate(timeout=DEADLINE)[1] and process.returncode == 2

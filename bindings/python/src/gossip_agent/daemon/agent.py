@@ -140,8 +140,6 @@ class Agent:
             for id in node.pools:
                 self._begin(view.review(id))
             self._begin(self._become_ready(node))
-            notify("READY=1")
-            self._watchdog = asyncio.create_task(self._feed_watchdog())
             self.started.set()
             await self._stop.wait()
             return await self._leave(node, app)
@@ -154,6 +152,8 @@ class Agent:
         await wait_until_ready(self.view, node.pools.values(), self._settings.ready_timeout)
         if not self._stop.is_set():
             self.view.not_ready = None
+            notify("READY=1")
+            self._watchdog = asyncio.create_task(self._feed_watchdog())
 
     def stop(self) -> None:
         """Makes the agent leave its pools and exit."""
@@ -317,7 +317,9 @@ class Agent:
         """Applies changes of keys and metadata, and joins new seeds."""
         await self.started.wait()
         async with self._reloading:
-            reloading()
+            # Before the agent is ready, systemd would take the end of a reload for the end of the start.
+            if is_ready := self.view.not_ready is None:
+                reloading()
             try:
                 settings = await asyncio.to_thread(self._reload)
             except Failure as error:
@@ -331,7 +333,8 @@ class Agent:
                     self.view.publish("log", level="warning", text=text)
                 self.view.publish("reloaded", pools=pools)
             finally:
-                notify("READY=1")
+                if is_ready:
+                    notify("READY=1")
 
     def _removed_seeds(self, settings: Settings) -> list[str]:
         """Names the pools whose seeds were removed from the configuration. A running pool keeps trying them."""

@@ -1,4 +1,4 @@
-"""The wait after which `/readyz` succeeds."""
+"""The wait after which `/readyz` succeeds and systemd gets `READY=1`."""
 
 import asyncio
 from collections.abc import Collection
@@ -7,24 +7,32 @@ from concurrent.futures import ThreadPoolExecutor
 from gossip import Pool, Readiness
 
 from ..state import View
+from .systemd import extend_start
 
 __all__ = ["wait_until_ready"]
 
-REASONS = {
-    Readiness.ALONE: "no other member has responded; unless this is the first node, check its seeds",
-    Readiness.INCOMPLETE: "it has not finished joining or loading the map; check map_size, or raise --ready-timeout",
-}
+REPEAT = 1.0
+"""Seconds of each further wait of a pool that is incomplete at its deadline."""
 
 
 async def wait_until_ready(view: View, pools: Collection[Pool], timeout: float) -> None:
-    """Waits until each pool has joined and loaded its map, and warns about those whose deadline passes first."""
+    """Waits until each pool has joined and loaded its map, or has found no sign of another member in time."""
+    if any(pool.config.seeds for pool in pools):
+        extend_start(timeout)
     # All pools wait at once, and not on the loop's few threads, which commands need.
     threads = ThreadPoolExecutor(len(pools), "gossip-ready")
 
     async def wait(pool: Pool) -> None:
-        found = await asyncio.get_running_loop().run_in_executor(threads, pool.wait_ready, timeout)
-        if found in REASONS and pool.config.seeds:
-            text = f"pool {pool.id} counts as ready after {timeout:g} s, although {REASONS[found]}"
+        loop = asyncio.get_running_loop()
+        found = await loop.run_in_executor(threads, pool.wait_ready, timeout)
+        # The pool logs the reason. If the agent went on, a rolling update would stop the members that have the map.
+        while found is Readiness.INCOMPLETE:
+            found = await loop.run_in_executor(threads, pool.wait_ready, REPEAT)
+        if found is Readiness.ALONE and pool.config.seeds:
+            text = (
+                f"pool {pool.id} counts as ready after {timeout:g} s, although no other member has responded; "
+                "unless this is the first node, check its seeds"
+            )
             view.publish("log", level="warning", text=text)
 
     try:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from gossip import sockets_from_systemd
 
-__all__ = ["is_credential", "notify", "reloading", "take_sockets", "watchdog_period"]
+__all__ = ["extend_start", "is_credential", "notify", "reloading", "take_sockets", "watchdog_period"]
 
 
 def take_sockets() -> list[socket.socket]:
@@ -36,6 +36,11 @@ def notify(state: str) -> None:
             # A leading @ means the abstract namespace (sd_notify(3)).
             out.connect("\0" + address[1:] if address[0] == "@" else address)
             out.send(state.encode())
+
+
+def extend_start(seconds: float) -> None:
+    """Asks systemd to wait that long for `READY=1`, and a little more, even if `TimeoutStartSec` is shorter."""
+    notify(f"EXTEND_TIMEOUT_USEC={(seconds + 10) * 1e6:.0f}")
 
 
 def reloading() -> None:
