@@ -107,7 +107,7 @@ pub enum Refusal {
     #[error("it does not serve this topic")]
     UnknownTopic,
     /// The topic has reached its limit of unfinished requests, or has too many to answer this one in time.
-    #[error("it has too many unfinished requests for this topic")]
+    #[error("its topic is full or would answer too late")]
     TopicFull,
     /// The receiver has begun to leave the pool.
     #[error("it is leaving")]

@@ -296,7 +296,7 @@ impl Link {
             self.cancellations.rewind();
         }
         // A receiver with too many callers closes young connections. Those callers then take turns by pausing.
-        if now >= connection.since + TURN || connection.results > 0 {
+        if now >= connection.since + TURN {
             self.failures = 0;
         }
         Some(connection)
