@@ -22,7 +22,7 @@ TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 .PHONY: demo readme library install check test test-core test-rust test-c test-install test-ffi test-python test-interop \
         test-demo test-bench test-hosts test-platforms test-extra test-release advisories help
 .PHONY: wheel dist test-dist version former seeds promises planted soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
-.PHONY: header abi lifeguard test-compat test-scale crowd capacity licences docs lint clean
+.PHONY: header abi calls-table lifeguard test-compat test-scale crowd capacity licences docs lint clean
 
 demo: $(OUT)/demo_node
 	@$(PYPATH) $(PYTHON) tests/demo/demo.py $(OUT)/demo_node tests/demo/demo_node.py \
@@ -74,6 +74,7 @@ Measurements
   make bench             comparisons with other libraries; its steps are bench-build and bench-pages
   make bench-core        the core alone; bench-python for the Python package
   make faults            real processes on hosts with faults; needs root
+  make calls-table       real requests beside a bad member, and under overload
   make capacity          a table from the simulator; also lifeguard and relay-table
 endef
 help:
@@ -230,6 +231,11 @@ test-scale crowd:
 # Writes the table of a node's resource use in docs/operations.md. The pool of 10,000 takes about 7 GB.
 capacity:
 	CARGO=$(CARGO) $(PYTHON) bench/capacity.py $(if $(SHORT),--short)
+
+# Requests beside a bad member and under overload, for bench/reliability.md. The timeouts and the sleeping handler decide
+# its figures, so it uses the build of the tests.
+calls-table: built
+	$(PYPATH) $(PYTHON) bench/calls.py
 
 # The experiments of the Lifeguard paper, for bench/reliability.md.
 lifeguard:
