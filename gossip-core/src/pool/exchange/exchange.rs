@@ -59,6 +59,14 @@ pub struct Exchange {
     traffic: Traffic,
 }
 
+/// Where a message is on its connection.
+#[derive(Clone, Copy, PartialEq)]
+enum Position {
+    /// The dialler's first message, which carries the prefix and the label.
+    Opening,
+    Later,
+}
+
 impl Exchange {
     /// An exchange that this node opens. It isn't connected yet.
     ///
@@ -126,34 +134,34 @@ impl Exchange {
         self.traffic.connected = true;
         let expected = match opening {
             Opening::PushPull { join, state } => {
-                self.queue_state(true, join, &state);
+                self.queue_state(Position::Opening, join, &state);
                 Expected::State
             }
             Opening::Ping { seq, node } => {
                 self.news.push_back(ExchangeNews::Connected);
-                self.put(true, &encode_ping(seq, &node));
+                self.put(Position::Opening, &encode_ping(seq, &node));
                 Expected::Ack { seq, of: AckFor::Ping }
             }
             Opening::Watch { seq, node, request } => {
                 let mut plain = Vec::new();
                 encode_watch(seq, node.as_bytes(), &request, &mut plain);
-                self.put(true, &plain);
+                self.put(Position::Opening, &plain);
                 self.is_watch = true;
                 Expected::Ack { seq, of: AckFor::Watch }
             }
             Opening::Link { seq, node, hello, since } => self.put_hello(now, seq, &node, *hello, since),
             Opening::User { payload, ticket } => {
-                self.put(true, &stream::encode_user(&payload, Some(&ticket)));
+                self.put(Position::Opening, &stream::encode_user(&payload, Some(&ticket)));
                 Expected::Ack { seq: ticket.seq(), of: AckFor::Message }
             }
-            Opening::Map { message, ticket } => self.queue_map(true, &message, &ticket),
+            Opening::Map { message, ticket } => self.queue_map(Position::Opening, &message, &ticket),
             Opening::Rows { message, ticket } => {
                 self.reader.expect_rows();
-                self.put(true, &stream::encode_rows(&message, &ticket));
+                self.put(Position::Opening, &stream::encode_rows(&message, &ticket));
                 Expected::Ack { seq: ticket.seq(), of: AckFor::Rows }
             }
             Opening::Step { request, ticket } => {
-                self.put(true, &stream::encode_step(&request, &ticket));
+                self.put(Position::Opening, &stream::encode_step(&request, &ticket));
                 Expected::Ack { seq: ticket.seq(), of: AckFor::Step }
             }
         };
@@ -184,10 +192,10 @@ impl Exchange {
             self.is_idle = false;
             self.reader.next();
             if self.is_map {
-                self.stage = ExchangeStage::Asking(self.queue_map(false, payload, ticket));
+                self.stage = ExchangeStage::Asking(self.queue_map(Position::Later, payload, ticket));
                 return;
             }
-            self.put(false, &stream::encode_user(payload, Some(ticket)));
+            self.put(Position::Later, &stream::encode_user(payload, Some(ticket)));
             self.stage = ExchangeStage::Asking(Expected::Ack { seq: ticket.seq(), of: AckFor::Message });
         }
     }
@@ -225,7 +233,7 @@ impl Exchange {
     fn acknowledge(&mut self, now: Time, payload: Option<&[u8]>, keep_open: bool) {
         if let ExchangeStage::AwaitingVerdict { seq } = self.stage {
             self.deadline = now + self.timeout;
-            self.put(false, &encode_ack(seq, payload));
+            self.put(Position::Later, &encode_ack(seq, payload));
             self.stage = if keep_open { ExchangeStage::Acknowledging } else { ExchangeStage::Ending(Ok(())) };
         }
     }
@@ -330,7 +338,7 @@ impl Exchange {
         if let ExchangeStage::Parked { join } = self.stage {
             self.deadline = now + self.timeout;
             self.message_due = now + self.timeout;
-            self.queue_state(false, join, &state);
+            self.queue_state(Position::Later, join, &state);
             self.stage = ExchangeStage::Ending(Ok(()));
         }
     }
@@ -491,29 +499,34 @@ impl Exchange {
 
     /// Sends the last message of the exchange.
     fn send_last(&mut self, plain: &[u8], ending: Result<(), ExchangeError>) {
-        self.put(false, plain);
+        self.put(Position::Later, plain);
         self.stage = ExchangeStage::Ending(ending);
     }
 
     /// Wraps a message in the layers and queues it for writing.
-    fn put(&mut self, request: bool, plain: &[u8]) {
-        let frame = stream::frame(self.reader.wire(), &mut self.nonces, request, plain);
+    fn put(&mut self, position: Position, plain: &[u8]) {
+        let frame = stream::frame(self.reader.wire(), &mut self.nonces, position == Position::Opening, plain);
         self.send(frame);
     }
 
-    fn queue_map(&mut self, request: bool, message: &[u8], ticket: &Ticket) -> Expected {
+    fn queue_map(&mut self, position: Position, message: &[u8], ticket: &Ticket) -> Expected {
         self.is_map = true;
         self.message_due = self.deadline;
         self.reader.expect_map();
-        self.put(request, &stream::encode_map(message, ticket));
+        self.put(position, &stream::encode_map(message, ticket));
         Expected::Ack { seq: ticket.seq(), of: AckFor::Map }
     }
 
-    fn queue_state(&mut self, request: bool, join: bool, state: &OwnState) {
+    fn queue_state(&mut self, position: Position, join: bool, state: &OwnState) {
         let wire = self.reader.wire();
         let write = |put: &mut dyn FnMut(&[u8])| state.write(join, put);
-        let (frame, front) =
-            stream::frame_pieces(wire, &mut self.nonces, request, state.encoded_len(), write);
+        let (frame, front) = stream::frame_pieces(
+            wire,
+            &mut self.nonces,
+            position == Position::Opening,
+            state.encoded_len(),
+            write,
+        );
         self.traffic.local_state = Some((frame.len() - front) as u64);
         self.send(frame);
     }

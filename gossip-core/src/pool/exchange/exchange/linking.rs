@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::{Exchange, encode_ack};
+use super::{Exchange, Position, encode_ack};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::exchange::error::ExchangeError;
@@ -38,7 +38,7 @@ impl Exchange {
         let random = self.random();
         let mut plain = Vec::new();
         encode_hello(seq, node.as_bytes(), &Hello { random, ..hello }, &mut plain);
-        self.put(true, &plain);
+        self.put(Position::Opening, &plain);
         Expected::Welcome(Greeting { seq, random, sent: now, connecting: now.since(since) })
     }
 
@@ -73,7 +73,7 @@ impl Exchange {
             (&mut ExchangeStage::LinkOffered { seq, random: echo }, LinkInput::Welcome { link, highest }) => {
                 let random = self.random();
                 let welcome = Welcome { echo, random, link, highest, name: self.name.clone() };
-                self.put(false, &encode_ack(seq, Some(&welcome.encode())));
+                self.put(Position::Later, &encode_ack(seq, Some(&welcome.encode())));
                 self.begin_link(now, [echo, random], None);
             }
             (ExchangeStage::Linked(channel), input) => {
