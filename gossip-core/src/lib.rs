@@ -47,25 +47,12 @@
 //! create the node, or call [`Gossip::set_log`]. Without either, warnings go to stderr. A warning is repeated at most
 //! once a minute for each pool, and its `hint` says what to do.
 //!
-//! # A map of the code
-//!
-//! Each folder imports only those below it. Below `net` there is no socket, clock, thread or global state.
-//!
-//! | layer | folder | contents |
-//! | --- | --- | --- |
-//! | 7 | `sim` (feature `sim`) | a simulated network for the same machines and delegates |
-//! | 6 | `runtime` | the handles that users hold; tasks and threads over the machines |
-//! | 5 | `net` | sockets: bind, accept, sniff, listeners, datagrams, dial |
-//! | 4 | [`pool`] | the sans-I/O machines of one pool, and the rules for driving them |
-//! | 3 | [`swim`] | membership rules on typed messages |
-//! | 2 | [`mux`] | which first bytes belong to which pool or listener |
-//! | 1 | [`wire`] | bytes to typed messages and back, encryption, compression |
-//! | 0 | [`base`] | time, randomness, ids, names, addresses |
+//! # Stability
 //!
 //! The stable API is the names on this page, and the documented modules for driving a machine with your own sockets and
 //! for the simulator. Other modules are internal and may change in any release.
 //!
-//! To read the code, start with the module pages of [`pool`], [`swim`], [`wire`] and `runtime`.
+//! To read the code, start with `ARCHITECTURE.md` in the repository.
 
 #![forbid(unsafe_code)]
 #![warn(clippy::needless_for_each)]

@@ -1,26 +1,6 @@
 //! The runtime: tasks, threads and handles over the machines and the port.
 //!
-//! ```text
-//!            UDP --- receive loop --+--> inbox pool 0 --> driver 0 (Machine) --+
-//!                                   +--> inbox pool 1 --> driver 1 (Machine) --+--> UDP, never waiting
-//!                                   +--> packet receiver (application)
-//!            TCP --- accept loop ---+--> pool's queue --> connection task (Exchange) <--> driver
-//!                                   +--> listener (application)
-//!
-//!   application's threads                                     gossip-io-N         gossip-cb-N
-//!   Pool::join, leave, ... --command--> control --> driver --emit/ask--> callbacks --> Delegate
-//!        ^--- reply channel ------------------------'  |  |                     '-- reply --> control
-//!   Pool::members          <--------- View (arc-swap) -'  |
-//!   Events::take           <--------- event queues -------'
-//! ```
-//!
-//! Each pool has one driver task, which owns its machine, so a machine is never shared or locked. Datagrams and
-//! connections may be dropped, and arrive through bounded queues. All other inputs arrive through `control`, which is
-//! limited by the open requests of the machine and the application. Each TCP connection has its own task, because
-//! decoding a large message takes long. Callbacks run on separate threads, in order for each pool.
-//!
-//! Functions that wait are futures: they send a command and await its reply. The blocking functions block on these
-//! futures. When a driver ends, it drops its reply channels, and the waiting callers get `Closed`.
+//! `ARCHITECTURE.md` shows how the tasks and threads work together.
 //!
 //! | folder | contents |
 //! | --- | --- |
