@@ -46,5 +46,6 @@ fn callers_that_take_turns_for_file_descriptors_lose_no_request() {
 
     assert_eq!(service.requests.iter().filter(|request| !request.has_reply()).count(), 0);
     let closed = service.world.machine(hosts[0]).stats().streams_crowded_out;
-    assert!((1..1500).contains(&closed), "{closed} connections were closed for 500 requests");
+    // A caller pauses for about 50 ms, so it reconnects about four times while its handler runs.
+    assert!((1..2500).contains(&closed), "{closed} connections were closed for 500 requests");
 }
