@@ -511,9 +511,9 @@ typedef enum {
 typedef enum {
     /// The node has joined another member, and has loaded the shared map if the pool has one.
     GOSSIP_READINESS_JOINED = 1,
-    /// The node has no other member. It is the first to start, or it can't reach its seeds.
+    /// The node has no sign of another member. It is the first to start, or can't reach its seeds.
     GOSSIP_READINESS_ALONE = 2,
-    /// The node has other members, but hasn't finished joining them or loading the map.
+    /// There are other members, but they refuse the node, or it hasn't loaded their map. Wait again.
     GOSSIP_READINESS_INCOMPLETE = 3,
 } gossip_readiness_t;
 

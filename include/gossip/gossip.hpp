@@ -352,9 +352,9 @@ enum class delivery : std::int32_t {
 enum class readiness : std::int32_t {
     /// The node has joined another member, and has loaded the shared map if the pool has one.
     joined = GOSSIP_READINESS_JOINED,
-    /// The node has no other member. It is the first to start, or it can't reach its seeds.
+    /// The node has no sign of another member. It is the first to start, or can't reach its seeds.
     alone = GOSSIP_READINESS_ALONE,
-    /// The node has other members, but hasn't finished joining them or loading the map.
+    /// There are other members, but they refuse the node, or it hasn't loaded their map. Wait again.
     incomplete = GOSSIP_READINESS_INCOMPLETE,
 };
 

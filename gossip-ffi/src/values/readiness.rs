@@ -8,9 +8,9 @@ use gossip_core::Readiness;
 pub enum gossip_readiness_t {
     /// The node has joined another member, and has loaded the shared map if the pool has one.
     GOSSIP_READINESS_JOINED = 1,
-    /// The node has no other member. It is the first to start, or it can't reach its seeds.
+    /// The node has no sign of another member. It is the first to start, or can't reach its seeds.
     GOSSIP_READINESS_ALONE = 2,
-    /// The node has other members, but hasn't finished joining them or loading the map.
+    /// There are other members, but they refuse the node, or it hasn't loaded their map. Wait again.
     GOSSIP_READINESS_INCOMPLETE = 3,
 }
 

@@ -26,6 +26,7 @@ use crate::errors;
 use crate::fork::PerProcess;
 use crate::migration::{self, MigrationRequest};
 use crate::pool::Pool;
+use crate::reply::request_end;
 use crate::wait;
 
 /// The calls of one event loop.
@@ -343,16 +344,6 @@ impl Calls {
         let (to, options) = change.into_core()?;
         inner.call(&pool, Request::Migrate(to, options, None), timeout)
     }
-}
-
-/// The fields of the member that a request to a list has gone to, and the reply or an exception.
-pub(crate) fn request_end(py: Python<'_>, end: RequestEnd<Error>) -> PyResult<Bound<'_, PyAny>> {
-    let member = end.chosen.as_ref().map(|chosen| convert::member(py, &chosen.member)).transpose()?;
-    let result = match end.into_result() {
-        Ok(reply) => PyBytes::new(py, &reply).into_any(),
-        Err(error) => errors::request(error).into_value(py).into_bound(py).into_any(),
-    };
-    Ok((member, result).into_pyobject(py)?.into_any())
 }
 
 fn failed(py: Python<'_>, number: u64, error: PyErr) -> Ended<'_> {

@@ -29,6 +29,7 @@ mod owners;
 mod packets;
 mod pool;
 mod queue;
+mod reply;
 mod server;
 mod sim;
 mod stats;

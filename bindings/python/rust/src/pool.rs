@@ -12,7 +12,6 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyString, PyTuple};
 
-use crate::calls::request_end;
 use crate::convert::{self, Payload, Peer};
 use crate::diagnosis;
 use crate::errors;
@@ -21,6 +20,7 @@ use crate::kinds;
 use crate::map::{self, MapView};
 use crate::migration::{self, MigrationRequest};
 use crate::queue::Events;
+use crate::reply::request_end;
 use crate::server::Server;
 use crate::stats;
 use crate::tables::aes_key;

@@ -136,9 +136,9 @@ class Readiness(Enum):
     JOINED = "joined"
     """The node has joined another member, and has loaded the shared map if the pool has one."""
     ALONE = "alone"
-    """The node has no other member. It is the first to start, or it can't reach its seeds."""
+    """The node has no sign of another member. It is the first to start, or can't reach its seeds."""
     INCOMPLETE = "incomplete"
-    """The node has other members, but hasn't finished joining them or loading the map."""
+    """There are other members, but they refuse the node, or it hasn't loaded their map. Wait again."""
 
     def __bool__(self) -> bool:
         return self is Readiness.JOINED

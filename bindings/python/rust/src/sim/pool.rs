@@ -18,6 +18,7 @@ use crate::convert::{self, Address, Payload, Peer};
 use crate::map::{self, MapView};
 use crate::migration::{self, MigrationRequest};
 use crate::queue::Events;
+use crate::reply::request_end;
 use crate::sim::world::{SharedWorld, refused};
 use crate::tables::aes_key;
 use crate::{calls, diagnosis, errors, kinds, stats};
@@ -98,7 +99,7 @@ impl SimulatedPool {
             .world
             .update(|sim| sim.running(self.host).map(|id| sim.world.take_request_end(id, TaskId(task))))??;
         let Some(end) = end else { return Ok(None) };
-        calls::request_end(py, end.with_error(convert::limit(Some(timeout)))).map(Some)
+        request_end(py, end.with_error(convert::limit(Some(timeout)))).map(Some)
     }
 
     /// On a paused host, the request ends at its timeout instead.
