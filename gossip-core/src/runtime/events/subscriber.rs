@@ -158,7 +158,9 @@ impl Subscriber {
     }
 
     pub(crate) fn has_requests(&self) -> (bool, Option<Arc<Waker>>) {
-        self.visit(|events| events.inspect(|queue| queue.requests.has_any_of(self.number)))
+        self.visit(|events| {
+            events.inspect(|queue| queue.is_stand_in || queue.requests.has_any_of(self.number))
+        })
     }
 
     pub(crate) fn room(&self) -> (Option<Room>, Option<Arc<Waker>>) {
