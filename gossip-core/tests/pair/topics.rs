@@ -130,7 +130,11 @@ fn a_few_failures_are_no_trouble_but_a_tenth_is() {
 
     scene.call(1, TICK, &FAILURE);
     scene.assert_topic_is("failing");
-    assert_eq!(capture::take("WARN calls to a member keep failing").len(), 1);
+    let warnings = capture::take("WARN").concat();
+    assert!(
+        warnings.contains("calls to a member keep failing")
+            && warnings.contains("keeps failing topic=orders error=")
+    );
 }
 
 #[test]
@@ -159,6 +163,45 @@ fn a_handler_that_never_returns_is_stuck_without_further_requests() {
     scene.world.run_for(MINUTE * 2);
 
     scene.assert_topic_is("stuck");
+    scene.call(1, TICK, &REPLY);
+    assert_eq!(capture::take("WARN a topic does not respond").len(), 1);
+    scene.world.run_for(TIMEOUT * 20);
+    scene.assert_topic_is("ok");
+}
+
+#[test]
+fn a_long_job_within_its_timeout_is_not_stuck() {
+    let mut scene = Scene::new(1);
+    scene.world.request(scene.caller, scene.world.target(scene.server), "orders", "", MINUTE).unwrap();
+
+    (0..100).for_each(|_| scene.request("orders"));
+
+    scene.assert_topic_is("overloaded");
+    assert_eq!(capture::take("WARN a topic does not respond"), [""; 0]);
+}
+
+#[test]
+fn a_busy_topic_does_not_hide_one_that_always_fails() {
+    let mut scene = Scene::new(8);
+
+    scene.call(60, TICK, &REPLY);
+    (0..3).for_each(|_| scene.request("missing"));
+
+    let found = scene.doctor(scene.caller, scene.server);
+    assert_eq!(found.findings, [Finding::CallsFail]);
+    assert!(found.check(CheckKind::Calls).unwrap().detail.starts_with("topic \"missing\""), "{found}");
+}
+
+#[test]
+fn warnings_beyond_the_limit_count_as_suppressed() {
+    let mut scene = Scene::new(8);
+
+    (0..33).for_each(|number| scene.request(&format!("t{}", number / 3)));
+    assert_eq!(capture::take("WARN").len(), 8);
+    scene.world.run_for(MINUTE);
+    (0..3).for_each(|_| scene.request("last"));
+
+    assert!(capture::take("WARN")[0].contains("suppressed=3 "));
 }
 
 #[test]

@@ -53,6 +53,7 @@ fn served<'py>(py: Python<'py>, of: &ServedTopic) -> PyResult<Bound<'py, PyDict>
     fields.set_item("mean", of.mean.as_secs_f64())?;
     fields.set_item("longest", of.longest.as_secs_f64())?;
     fields.set_item("unfinished", of.unfinished)?;
+    fields.set_item("overdue", of.overdue)?;
     Ok(fields)
 }
 

@@ -83,6 +83,7 @@ def test_a_reader_sees_topics_but_makes_no_request(a: AgentProcess, shop: gossip
     assert shop.stats().served_replied == 0
 
 
+@pytest.mark.slow
 def test_trouble_comes_first_and_a_frozen_member_is_unknown(
     a: AgentProcess, shop: gossip.Pool, agent: StartAgent
 ) -> None:
@@ -120,7 +121,7 @@ def test_waiting_requests_are_limited_and_leave_threads_for_other_commands(shop:
 
 def report(mean: float, *failing: str) -> dict[str, Any]:
     counts = {"topic": "t", "replied": 100, "failed": 0, "not_taken": 0, "late": 0}
-    topic = {**counts, "trouble": None, "period": 50.0, "mean": mean, "longest": mean, "unfinished": 0}
+    topic = {**counts, "trouble": None, "period": 50.0, "mean": mean, "longest": mean, "unfinished": 0, "overdue": 0}
     return {"topics": [topic], "failing": [{**counts, "late": 20, "member": name} for name in failing]}
 
 
@@ -129,9 +130,9 @@ def test_members_are_compared_and_callers_are_heard() -> None:
 
     rows = topics.table({**answers, "go": topics.UNSUPPORTED})
 
-    states = ["b calls_fail", "c slow", "a ok", "b ok", "d ok", "go unknown"]
+    states = ["b calls_fail", "c calls_fail", "c slow", "a ok", "b ok", "d ok", "go unknown"]
     assert [f"{row['member']} {row['state']}" for row in rows] == states
-    assert rows[0]["reason"] == "40 of 240 calls from a, d did not succeed" and rows[1]["rate"] == 2
+    assert rows[0]["reason"] == "40 of 240 calls from a, d did not succeed" and rows[2]["rate"] == 2
 
 
 def test_clients_share_a_survey_and_an_older_member_is_left_alone(
@@ -161,6 +162,7 @@ def test_the_table_fits_a_narrow_terminal() -> None:
         "t" * 255,
         "overloaded",
         "120.0/s",
+        "1000",
         "1000",
         "1000",
         "1000",

@@ -655,7 +655,7 @@ def test_a_troubled_topic_comes_first_and_stays_text(start: Any, watch: Any, mak
         a.tell("request", SCRIPT, HOSTILE)
 
     watched.has(1, "#topic-rows tr:first-child[data-state=failing]")
-    _, member, topic, _, failed, *_ = page.locator("#topic-rows tr:first-child td").all_inner_texts()
+    _, member, topic, _, _, failed, *_ = page.locator("#topic-rows tr:first-child td").all_inner_texts()
     assert (member.strip(), topic, failed) == (SCRIPT.replace("\u202e", r"\u{202e}"), HOSTILE, "3")
     assert page.locator("#topics-troubled").inner_text() == "1 of 2 in trouble"
     watched.picture("topics")

@@ -25,6 +25,7 @@ impl TopicReport {
                 row.put_u64(u64::try_from(duration.as_micros()).unwrap_or(u64::MAX));
             }
             row.put_u64(topic.unfinished);
+            row.put_u64(topic.overdue);
             row.put_u8(topic.is_stuck.into());
             out.put_u8(SERVED_TOPIC);
             put_field(&mut out, &row);
@@ -52,6 +53,7 @@ impl TopicReport {
                     mean: duration(row)?,
                     longest: duration(row)?,
                     unfinished: number(row)?,
+                    overdue: number(row)?,
                     is_stuck: row.try_get_u8().ok()? != 0,
                 }),
                 CALLED_MEMBER => report.failing.push(CalledMember {
@@ -113,8 +115,16 @@ mod tests {
     fn sample() -> TopicReport {
         let counts = CallCounts { replied: 1, failed: 2, not_taken: 3, late: u64::MAX };
         let [period, mean, longest] = [5, 6, 7].map(Duration::from_micros);
-        let topic =
-            ServedTopic { topic: "bü".into(), period, counts, mean, longest, unfinished: 8, is_stuck: true };
+        let topic = ServedTopic {
+            topic: "bü".into(),
+            period,
+            counts,
+            mean,
+            longest,
+            unfinished: 8,
+            overdue: 9,
+            is_stuck: true,
+        };
         let called = CalledMember { member: b"\xff".as_slice().into(), counts, topic: "t".into() };
         TopicReport { topics: vec![topic], failing: vec![called] }
     }

@@ -78,7 +78,7 @@ pub struct TopicStats {
 pub struct TopicReport {
     /// The topics that it serves, by name.
     pub topics: Vec<ServedTopic>,
-    /// The members to which its calls keep failing: the 16 with the most failures.
+    /// The members and topics to which its calls keep failing: the 16 with the most failures.
     pub failing: Vec<CalledMember>,
 }
 
@@ -98,7 +98,9 @@ pub struct ServedTopic {
     pub longest: Duration,
     /// The requests that are queued or being handled now.
     pub unfinished: u64,
-    /// Requests are lost or overdue, and the program has responded to none for seconds.
+    /// Those of them whose timeout has expired.
+    pub overdue: u64,
+    /// The timeout of a request expired seconds ago, and the program has responded to none since.
     pub is_stuck: bool,
 }
 
@@ -151,7 +153,7 @@ impl fmt::Display for ServedTopic {
     }
 }
 
-/// The requests and reliable messages of one node to a member in the last minute.
+/// The requests for one topic, or the reliable messages, of one node to a member in the last minute.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CalledMember {
@@ -159,17 +161,16 @@ pub struct CalledMember {
     pub member: NodeName,
     /// The calls that have ended.
     pub counts: CallCounts,
-    /// The topic of the last unsuccessful call; empty for a message.
+    /// The topic; empty for messages.
     pub topic: String,
 }
 
 impl fmt::Display for CalledMember {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "calls to {} in the last minute: {}", Line(&self.member), self.counts)?;
         match self.topic.as_str() {
-            _ if self.counts.unsuccessful() == 0 => Ok(()),
-            "" => write!(f, " (last: a message)"),
-            topic => write!(f, " (last: topic \"{}\")", Line(topic)),
+            "" => write!(f, "messages to")?,
+            topic => write!(f, "topic \"{}\" at", Line(topic))?,
         }
+        write!(f, " {} in the last minute: {}", Line(&self.member), self.counts)
     }
 }

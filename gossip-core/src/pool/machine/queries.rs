@@ -98,7 +98,7 @@ impl Machine {
         if let Some(links) = &self.links {
             links.fill_gauges(&mut stats);
             stats.topics_called = self.context.sent.stats();
-            stats.topics_served = self.context.served.stats(links.unfinished());
+            stats.topics_served = self.context.served.stats(links.unfinished(self.context.now()));
         }
         self.rejoin.fill_gauges(&mut stats);
         for record in swim.roster().iter() {

@@ -20,7 +20,7 @@ impl Machine {
     /// Passes the result of that request to the doctor. Returns false if the action is for the host.
     pub(super) fn answer_doctor(&mut self, action: &LinkAction) -> bool {
         let LinkAction::Replied(task, end) = action else { return false };
-        let is_answer = self.doctor.on_result(&mut self.context, *task, end.result.as_ref().ok());
+        let is_answer = self.doctor.on_result(&mut self.context, *task, &end.result);
         if is_answer {
             // The run may have ended, so the host must drain the machine once more.
             self.with_links(|links, _| links.mark_changed());
@@ -35,9 +35,10 @@ impl Machine {
             let troubled = topics.iter().filter(|topic| topic.trouble().is_some()).map(ToString::to_string);
             explanation.calls = troubled.chain(failing.iter().map(ToString::to_string)).collect();
             explanation.calls_fail = !explanation.calls.is_empty();
-        } else if let Some(called) = self.context.sent.to_member(now, explanation.member.name()) {
-            explanation.calls = vec![called.to_string()];
-            explanation.calls_fail = called.counts.keep_failing();
+        } else {
+            let called = self.context.sent.to_member(now, explanation.member.name());
+            explanation.calls = called.iter().map(ToString::to_string).collect();
+            explanation.calls_fail = called.iter().any(|called| called.counts.keep_failing());
         }
     }
 }

@@ -151,7 +151,9 @@ def _add_agent(commands: Any) -> None:
     shown.add_argument("--token-file", metavar="FILE", help="token that allows reading and commands over HTTP")
     shown.add_argument("--read-token-file", metavar="FILE", help="token that allows only reading over HTTP")
     shown.add_argument(
-        "--ready-timeout", metavar="DURATION", help="how long /readyz waits for the join and the map (default: 30s)"
+        "--ready-timeout",
+        metavar="DURATION",
+        help="how long an agent that finds no other node waits until it is ready (default: 30s)",
     )
     shown.add_argument("--control", metavar="PATH", help="control socket, or off (default: in the runtime directory)")
     shown.add_argument("--json", action="store_true", help="print events as JSON, one per line")

@@ -32,6 +32,7 @@ def run(arguments: argparse.Namespace) -> int:
         raise Failure(answer["error"], status)
     elif sys.stdout.isatty():
         print(lines_of(base64.b64decode(answer["reply_base64"]).decode("utf-8", "backslashreplace").removesuffix("\n")))
+        print(f"replied in {answer['took_ms']:.1f} ms", file=sys.stderr)
     else:
         sys.stdout.buffer.write(base64.b64decode(answer["reply_base64"]))
     return status

@@ -12,7 +12,8 @@ from .commands import pools_of
 
 __all__ = ["run"]
 
-HEAD = ("pool", "member", "topic", "state", "rate", "failed", "late", "not taken", "queue", "mean", "longest", "note")
+HEAD = ("pool", "member", "topic", "state", "rate", "replied", "failed", "late", "not taken", "queue", "mean", "longest", "note")  # fmt: skip
+COUNTS = ("replied", "failed", "late", "not_taken", "unfinished")
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -35,7 +36,7 @@ def run(arguments: argparse.Namespace) -> int:
 def _cells(row: dict[str, Any]) -> list[str]:
     topic = {None: "-", "": "(other topics)"}.get(row["topic"], row["topic"])
     rate = "-" if row["rate"] is None else f"{row['rate']:.{2 if 0 < row['rate'] < 1 else 1}f}/s"
-    counts = ["-" if row[name] is None else str(row[name]) for name in ("failed", "late", "not_taken", "unfinished")]
+    counts = ["-" if row[name] is None else str(row[name]) for name in COUNTS]
     times = [_duration(row["mean_ms"]), _duration(row["longest_ms"])]
     return [str(row["pool"]), row["member"], topic, row["state"], rate, *counts, *times, row["reason"] or ""]
 

@@ -14,7 +14,8 @@ SHRINK = (
     *(("meta", 6), ("meta", 0), ("name", 12), ("rtt", 0), ("pool", 0)),
     *(("value", 40), ("key", 32), ("writer", 12), ("expires", 0), ("bytes", 0), ("written", 0)),
     *(("key", 24), ("value", 24), ("writer", 0), ("kind", 0), ("key", 16), ("value", 8)),
-    *(("longest", 0), ("note", 24), ("topic", 24), ("member", 24), ("note", 0), ("topic", 8), ("member", 8)),
+    *(("longest", 0), ("note", 24), ("topic", 24), ("member", 24), ("note", 0), ("replied", 0)),
+    *(("topic", 8), ("member", 8)),
 )
 """Steps that make the tables narrower: a column and its minimum width, or 0 to drop it."""
 NAMES = ("name", "key", "writer", "member", "topic")

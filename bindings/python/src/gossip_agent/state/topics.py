@@ -21,11 +21,11 @@ Row = dict[str, Any]
 STATES = ("stuck", "failing", "late", "overloaded", "calls_fail", "slow", "ok", "unknown")
 """The order of the rows, among the troubled ones and among the others."""
 COUNTS = ("replied", "failed", "not_taken", "late")
-FIGURES = ("rate", *COUNTS, "unfinished", "mean_ms", "longest_ms", "seconds")
+FIGURES = ("rate", *COUNTS, "unfinished", "overdue", "mean_ms", "longest_ms", "seconds")
 REASONS = {
     "stuck": "its handler or event loop hangs",
     "failing": "its handler fails",
-    "late": "it replies after the callers' timeout",
+    "late": "it replies after callers time out or cancel",
     "overloaded": "it sheds or declines requests",
 }
 UNSUPPORTED = "a Go node, or an older version"
@@ -110,17 +110,20 @@ class Survey:
 def table(answers: Mapping[str, Report | str]) -> list[Row]:
     """The rows, troubled ones first. An answer is a member's report, or the reason why there is none."""
     rows: list[Row] = []
-    complaints: defaultdict[str, dict[str, Report]] = defaultdict(dict)
+    complaints: defaultdict[tuple[str, str], dict[str, Report]] = defaultdict(dict)
     for member, answer in answers.items():
         if isinstance(answer, str):
             rows.append(_row(member, None, "unknown", answer))
             continue
         rows += (_served(member, topic) for topic in answer["topics"])
         for calls in answer["failing"]:
-            complaints[calls["member"]][member] = calls
+            complaints[calls["member"], calls["topic"]][member] = calls
+    # A handler that fails at once would make the healthy ones look slow.
     _mark_slow([row for row in rows if row["state"] == "ok" and row["replied"] >= SLOW_REPLIES])
-    explained = {row["member"] for row in rows if row["troubled"]}
-    rows += (_complaint(member, by) for member, by in complaints.items() if member not in explained)
+    explained = {(row["member"], row["topic"]) for row in rows if row["troubled"] and row["state"] != "slow"}
+    for (member, topic), by in complaints.items():
+        if explained.isdisjoint([(member, topic), (member, None)]):
+            rows.append(_complaint(member, topic, by))
     return sorted(
         rows, key=lambda row: (not row["troubled"], STATES.index(row["state"]), row["topic"] or "", row["member"])
     )
@@ -135,10 +138,11 @@ def _row(member: str, topic: str | None, state: str, reason: str | None) -> Row:
 def _served(member: str, topic: Report) -> Row:
     state = topic["trouble"] or "ok"
     total = sum(topic[name] for name in COUNTS)
+    overdue = f"{topic['overdue']} still running after their timeout" if topic["overdue"] else None
     was_handled = total > topic["not_taken"]
     return {
-        **_row(member, topic["topic"], state, REASONS.get(state)),
-        **{name: topic[name] for name in (*COUNTS, "unfinished")},
+        **_row(member, topic["topic"], state, REASONS.get(state, overdue)),
+        **{name: topic[name] for name in (*COUNTS, "unfinished", "overdue")},
         "rate": round(total / max(topic["period"], 1), 3),
         "mean_ms": round(topic["mean"] * 1000, 3) if was_handled else None,
         "longest_ms": round(topic["longest"] * 1000, 3) if was_handled else None,
@@ -157,11 +161,11 @@ def _mark_slow(rows: list[Row]) -> None:
             row.update(state="slow", troubled=True, reason=f"other members need {usual:.1f} ms")
 
 
-def _complaint(member: str, by: Mapping[str, Report]) -> Row:
-    """The row of a member that reports no trouble, although calls to it keep failing."""
+def _complaint(member: str, topic: str, by: Mapping[str, Report]) -> Row:
+    """The row of calls that keep failing, although their receiver reports no such trouble."""
     callers = sorted(by)
     total = sum(calls[name] for calls in by.values() for name in COUNTS)
     failures = total - sum(calls["replied"] for calls in by.values())
     more = f" and {len(callers) - CALLERS} more" if len(callers) > CALLERS else ""
     reason = f"{failures} of {total} calls from {', '.join(callers[:CALLERS])}{more} did not succeed"
-    return _row(member, by[callers[0]]["topic"] or None, "calls_fail", reason)
+    return _row(member, topic or None, "calls_fail", reason)

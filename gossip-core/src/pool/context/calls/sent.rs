@@ -6,24 +6,27 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::histogram::{Histogram, Seconds};
-use crate::base::limit::{Limiter, Quota, warn_limited};
+use crate::base::limit::{Limiter, warn_limited};
 use crate::base::name::NodeName;
 use crate::base::printable::Line;
 use crate::base::time::Time;
 use crate::pool::api::topics::{CallCounts, CalledMember, TopicStats};
 use crate::pool::context::calls::recent::{CallResult, Recent};
 use crate::pool::context::calls::topic_table::TopicTable;
-use crate::pool::context::calls::warnings::Warnings;
+use crate::pool::context::calls::warnings::{SharedLimit, Warnings};
 
-/// How many members a report lists.
+/// How many failing rows a report lists.
 const FAILING_MAX: usize = 16;
+
+/// How many topics are followed for each member at a time.
+const TOPICS_PER_MEMBER: usize = 32;
 
 #[derive(Debug, Default)]
 pub(crate) struct SentCalls {
     topics: TopicTable<TopicRow>,
-    /// Only live members have a row.
-    members: BTreeMap<NodeName, Box<MemberRow>>,
-    warnings: Quota,
+    /// A row for each topic that was called lately. Only live members have rows.
+    members: BTreeMap<NodeName, Vec<MemberRow>>,
+    warnings: SharedLimit,
 }
 
 #[derive(Debug, Default)]
@@ -36,7 +39,7 @@ struct TopicRow {
 #[derive(Debug)]
 struct MemberRow {
     recent: Recent,
-    /// The topic of the last unsuccessful call. The buffer is reused.
+    /// Empty for messages.
     topic: String,
     limiter: Limiter,
 }
@@ -60,18 +63,11 @@ impl SentCalls {
 
     /// A call to a live member has ended. The topic of a message is empty.
     pub(crate) fn on_result_of(&mut self, now: Time, member: &NodeName, topic: &str, result: CallResult) {
-        let row = self.members.entry(member.clone()).or_insert_with(|| {
-            Box::new(MemberRow {
-                recent: Recent::new(now),
-                topic: String::new(),
-                limiter: Limiter::default(),
-            })
-        });
+        let Some(row) = row_for(self.members.entry(member.clone()).or_default(), now, topic) else { return };
         row.recent.add(now, result, Duration::ZERO);
         if result == CallResult::Replied {
             return;
         }
-        topic.clone_into(&mut row.topic);
         let calls = row.recent.counts(now);
         if calls.keep_failing() {
             let mut warnings = Warnings { own: &mut row.limiter, all: &mut self.warnings };
@@ -88,20 +84,25 @@ impl SentCalls {
         self.members.remove(member);
     }
 
-    /// The calls to a member in the last minute, if there were any.
-    pub(crate) fn to_member(&self, now: Time, member: &NodeName) -> Option<CalledMember> {
-        let row = self.members.get(member)?;
-        let counts = row.recent.counts(now);
-        (counts.total() > 0).then(|| CalledMember {
-            member: member.clone(),
-            counts,
-            topic: row.topic.clone(),
-        })
+    /// The calls to a member in the last minute, by topic. Those that keep failing come first.
+    pub(crate) fn to_member(&self, now: Time, member: &NodeName) -> Vec<CalledMember> {
+        let describe = |row: &MemberRow| {
+            let counts = row.recent.counts(now);
+            (counts.total() > 0).then(|| CalledMember {
+                member: member.clone(),
+                counts,
+                topic: row.topic.clone(),
+            })
+        };
+        let mut called: Vec<_> =
+            self.members.get(member).into_iter().flatten().filter_map(describe).collect();
+        called.sort_by_key(|called| !called.counts.keep_failing());
+        called
     }
 
-    /// The members to which calls keep failing, the worst first.
+    /// The members and topics to which calls keep failing, the worst first.
     pub(crate) fn failing(&self, now: Time) -> Vec<CalledMember> {
-        let called = self.members.keys().filter_map(|member| self.to_member(now, member));
+        let called = self.members.keys().flat_map(|member| self.to_member(now, member));
         let mut failing: Vec<_> = called.filter(|called| called.counts.keep_failing()).collect();
         failing.sort_by_key(|called| Reverse(called.counts.unsuccessful()));
         failing.truncate(FAILING_MAX);
@@ -118,4 +119,17 @@ impl SentCalls {
         })
         .collect()
     }
+}
+
+/// Finds or adds the row of a topic. `None` if the limit is reached, and all rows were used in the last minute.
+fn row_for<'r>(rows: &'r mut Vec<MemberRow>, now: Time, topic: &str) -> Option<&'r mut MemberRow> {
+    if let Some(index) = rows.iter().position(|row| row.topic == topic) {
+        return rows.get_mut(index);
+    }
+    if rows.len() >= TOPICS_PER_MEMBER {
+        rows.swap_remove(rows.iter().position(|row| row.recent.counts(now).total() == 0)?);
+    }
+    rows.reserve_exact(1);
+    rows.push(MemberRow { recent: Recent::new(now), topic: topic.to_owned(), limiter: Limiter::default() });
+    rows.last_mut()
 }

@@ -5,27 +5,31 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::histogram::{Histogram, Seconds};
-use crate::base::limit::{Limiter, Quota, warn_limited};
+use crate::base::limit::{Limiter, warn_limited};
 use crate::base::printable::Line;
 use crate::base::time::{Span, Time};
 use crate::pool::api::topics::{CallCounts, ServedTopic, TopicStats};
 use crate::pool::context::calls::recent::{CallResult, Recent};
 use crate::pool::context::calls::topic_table::TopicTable;
-use crate::pool::context::calls::warnings::Warnings;
+use crate::pool::context::calls::warnings::{SharedLimit, Warnings};
 
-/// A topic is stuck if its program responds to no request for this long after one was dropped or became overdue.
+/// A topic is stuck if its program responds to no request for this long after the deadline of one.
 const STUCK_AFTER: Duration = Duration::from_secs(3);
+
+/// How many bytes of a handler's error a warning shows.
+const TEXT_MAX: usize = 200;
 
 #[derive(Debug, Default)]
 pub(crate) struct ServedTopics {
     topics: TopicTable<Row>,
-    warnings: Quota,
+    warnings: SharedLimit,
 }
 
 /// The requests that a topic has now.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Unfinished {
     pub(crate) count: u64,
+    pub(crate) overdue: u64,
     /// [`Time::FAR`] if there is no request.
     pub(crate) first_deadline: Time,
 }
@@ -36,8 +40,8 @@ struct Row {
     duration: Histogram<Seconds>,
     recent: Recent,
     last_response: Time,
-    /// When the first request was dropped after that response; [`Time::FAR`] if none was.
-    first_drop: Time,
+    /// The deadline of the first request that has arrived since then; [`Time::FAR`] if none has.
+    response_due: Time,
     limiter: Limiter,
 }
 
@@ -49,26 +53,55 @@ impl ServedTopics {
             duration: Histogram::default(),
             recent: Recent::new(now),
             last_response: now,
-            first_drop: Time::FAR,
+            response_due: Time::FAR,
             limiter: Limiter::default(),
         });
     }
 
-    /// The program has responded to a request, `took` after its arrival.
-    pub(crate) fn on_response(&mut self, now: Time, topic: &str, result: CallResult, took: Duration) {
+    /// A request has arrived. `is_busy` says whether the topic has unfinished ones.
+    pub(crate) fn on_arrival(&mut self, now: Time, topic: &str, deadline: Time, is_busy: bool) {
+        let Some(row) = self.topics.get_mut(topic) else { return };
+        if row.response_due == Time::FAR || !row.owes_response(now, is_busy) {
+            row.response_due = deadline;
+        } else if now.since(row.response_due) >= STUCK_AFTER {
+            let mut warnings = Warnings { own: &mut row.limiter, all: &mut self.warnings };
+            warn_limited!(
+                warnings, now, "a topic does not respond to its requests",
+                hint: "look for a handler or an event loop that hangs",
+                topic = %Line(topic)
+            );
+        }
+    }
+
+    /// The program has responded to a request, `took` after its arrival. The `data` of a failure is its text.
+    pub(crate) fn on_response(
+        &mut self,
+        now: Time,
+        topic: &str,
+        result: CallResult,
+        data: &[u8],
+        took: Duration,
+    ) {
         let Some(row) = self.topics.get_mut(topic) else { return };
         row.count(now, result, took);
         row.last_response = now;
-        row.first_drop = Time::FAR;
-        if result == CallResult::Late
-            && let requests = row.recent.counts(now)
-            && requests.keep_failing()
-        {
-            let mut warnings = Warnings { own: &mut row.limiter, all: &mut self.warnings };
+        row.response_due = Time::FAR;
+        if !matches!(result, CallResult::Late | CallResult::Failed) {
+            return;
+        }
+        let requests = row.recent.counts(now);
+        let mut warnings = Warnings { own: &mut row.limiter, all: &mut self.warnings };
+        if requests.keep_failing() && result == CallResult::Late {
             warn_limited!(
                 warnings, now, "a topic replies after its callers have given up",
-                hint: "make its handler faster, or give the callers a longer timeout",
+                hint: "make its handler faster or the callers' timeout longer, unless they cancel on purpose",
                 topic = %Line(topic), took = %Span(took), %requests
+            );
+        } else if requests.keep_failing() {
+            warn_limited!(
+                warnings, now, "the handler of a topic keeps failing",
+                hint: "read its error; if that is a normal result, send it as a reply",
+                topic = %Line(topic), error = %Line(String::from_utf8_lossy(data.get(..TEXT_MAX).unwrap_or(data))), %requests
             );
         }
     }
@@ -78,20 +111,12 @@ impl ServedTopics {
     pub(crate) fn on_drop(&mut self, now: Time, topic: &str, was_abandoned: bool) {
         let Some(row) = self.topics.get_mut(topic) else { return };
         row.count(now, CallResult::NotTaken, Duration::ZERO);
-        row.first_drop = row.first_drop.min(now);
         let requests = row.recent.counts(now);
-        let is_stuck = row.is_stuck(now, Time::FAR);
-        let mut warnings = Warnings { own: &mut row.limiter, all: &mut self.warnings };
-        if is_stuck {
-            warn_limited!(
-                warnings, now, "a topic does not respond to its requests",
-                hint: "look for a handler or an event loop that hangs",
-                topic = %Line(topic), %requests
-            );
-        } else if !was_abandoned || requests.keep_failing() {
+        if !was_abandoned || requests.keep_failing() {
+            let mut warnings = Warnings { own: &mut row.limiter, all: &mut self.warnings };
             warn_limited!(
                 warnings, now, "a topic is full, requests are not taken",
-                hint: "make its handler faster, run more of them, or spread the requests over more members",
+                hint: "check that its handler does not hang; make it faster, run more of them, or add members",
                 topic = %Line(topic), %requests
             );
         }
@@ -112,7 +137,8 @@ impl ServedTopics {
             mean: row.recent.mean(now),
             longest: row.recent.longest(now),
             unfinished: unfinished.count,
-            is_stuck: row.is_stuck(now, unfinished.first_deadline),
+            overdue: unfinished.overdue,
+            is_stuck: row.is_stuck(now, unfinished),
         })
         .collect()
     }
@@ -141,6 +167,7 @@ impl ServedTopics {
         for (topic, more) in served {
             let sum = rows.entry(self.topics.row_name(topic)).or_insert(Unfinished::NONE);
             sum.count += more.count;
+            sum.overdue += more.overdue;
             sum.first_deadline = sum.first_deadline.min(more.first_deadline);
         }
         rows
@@ -148,7 +175,7 @@ impl ServedTopics {
 }
 
 impl Unfinished {
-    pub(crate) const NONE: Self = Self { count: 0, first_deadline: Time::FAR };
+    pub(crate) const NONE: Self = Self { count: 0, overdue: 0, first_deadline: Time::FAR };
 }
 
 impl Row {
@@ -160,8 +187,14 @@ impl Row {
         }
     }
 
-    fn is_stuck(&self, now: Time, first_deadline: Time) -> bool {
-        let is_overdue = now.since(first_deadline.max(self.last_response)) >= STUCK_AFTER;
-        is_overdue || (now.since(self.first_drop) >= STUCK_AFTER && self.recent.counts(now).keep_failing())
+    /// False if the few requests since the last response were all withdrawn, for example by their callers.
+    fn owes_response(&self, now: Time, is_busy: bool) -> bool {
+        is_busy || self.recent.counts(now).keep_failing()
+    }
+
+    fn is_stuck(&self, now: Time, unfinished: &Unfinished) -> bool {
+        let is_missed = |deadline: Time| self.last_response <= deadline && now.since(deadline) >= STUCK_AFTER;
+        is_missed(unfinished.first_deadline)
+            || (is_missed(self.response_due) && self.owes_response(now, unfinished.count > 0))
     }
 }

@@ -1,16 +1,22 @@
 //! The doctor's checks of requests and reliable messages. A check is left out if there are no calls to judge.
 
+use bytes::Bytes;
+
 use crate::base::ids::TaskId;
 use crate::pool::api::diagnosis::{Check, CheckKind, CheckResult, Finding};
+use crate::pool::api::request::RequestError;
 use crate::pool::api::topics::{CalledMember, TopicReport};
+use crate::pool::exchange::Refusal;
 
 /// How many topics or members a check describes.
 const LISTED_MAX: usize = 4;
 
+const NO_ANSWER: &str = "it did not answer in time";
+
 #[derive(Debug, Default)]
 pub(super) struct CallFacts {
-    /// This node's calls to the peer.
-    pub(super) own: Option<CalledMember>,
+    /// This node's calls to the peer, failing ones first.
+    pub(super) own: Vec<CalledMember>,
     pub(super) report: Report,
 }
 
@@ -20,8 +26,22 @@ pub(super) enum Report {
     #[default]
     NotAsked,
     Awaited(TaskId),
-    Missing,
+    Missing(String),
     Arrived(TopicReport),
+}
+
+impl Report {
+    pub(super) fn of(result: &Result<Bytes, RequestError>) -> Self {
+        Self::Missing(match result.as_deref().map(TopicReport::decode) {
+            Ok(Some(report)) => return Self::Arrived(report),
+            Ok(None) => "its answer is malformed".to_owned(),
+            Err(RequestError::NotTaken(Refusal::UnknownTopic | Refusal::NoLinks)) => {
+                "it runs an older version".to_owned()
+            }
+            Err(RequestError::NotTaken(refusal)) => refusal.to_string(),
+            Err(_) => NO_ANSWER.to_owned(),
+        })
+    }
 }
 
 impl CallFacts {
@@ -34,9 +54,9 @@ impl CallFacts {
         if let Some((result, detail)) = self.topics() {
             add(CheckKind::Topics, Finding::TopicTrouble, result, detail);
         }
-        if let Some(own) = &self.own {
+        if let Some(own) = self.own.first() {
             let result = if own.counts.keep_failing() { CheckResult::Failed } else { CheckResult::Passed };
-            add(CheckKind::Calls, Finding::CallsFail, result, own.to_string());
+            add(CheckKind::Calls, Finding::CallsFail, result, list(&self.own));
         }
         if let Report::Arrived(TopicReport { failing, .. }) = &self.report
             && !failing.is_empty()
@@ -49,9 +69,8 @@ impl CallFacts {
     fn topics(&self) -> Option<(CheckResult, String)> {
         match &self.report {
             Report::NotAsked => None,
-            Report::Awaited(_) | Report::Missing => {
-                Some((CheckResult::Unknown, "it did not report its topics; older versions cannot".to_owned()))
-            }
+            Report::Awaited(_) => Some((CheckResult::Unknown, format!("no report: {NO_ANSWER}"))),
+            Report::Missing(why) => Some((CheckResult::Unknown, format!("no report: {why}"))),
             Report::Arrived(TopicReport { topics, .. }) => {
                 let troubled: Vec<_> = topics.iter().filter(|topic| topic.trouble().is_some()).collect();
                 if troubled.is_empty() {

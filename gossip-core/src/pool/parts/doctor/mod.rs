@@ -35,7 +35,7 @@ use crate::base::time::Time;
 use crate::pool::api::action::Outcome;
 use crate::pool::api::diagnosis::Check;
 use crate::pool::api::error::CommandError;
-use crate::pool::api::topics::TopicReport;
+use crate::pool::api::request::RequestError;
 use crate::pool::context::{Context, Purpose, TaskKind, Timer};
 use crate::pool::exchange::own_state::OwnState;
 use crate::pool::exchange::{Broken, ExchangeError, Opening};
@@ -288,16 +288,20 @@ impl Doctor {
         }
     }
 
-    /// A request of this node has ended, with or without a `reply`. Returns false if it isn't the doctor's.
-    pub(crate) fn on_result(&mut self, context: &mut Context, task: TaskId, reply: Option<&Bytes>) -> bool {
+    /// A request of this node has ended. Returns false if it isn't the doctor's.
+    pub(crate) fn on_result(
+        &mut self,
+        context: &mut Context,
+        task: TaskId,
+        result: &Result<Bytes, RequestError>,
+    ) -> bool {
         if !self.requests.remove(&task) {
             return false;
         }
         if let Some(run) = &mut self.run
             && matches!(run.facts.calls.report, Report::Awaited(awaited) if awaited == task)
         {
-            let report = reply.and_then(|reply| TopicReport::decode(reply));
-            run.facts.calls.report = report.map_or(Report::Missing, Report::Arrived);
+            run.facts.calls.report = Report::of(result);
             self.end_if_over(context);
         }
         true
@@ -323,7 +327,8 @@ impl Doctor {
         if facts.heard_now {
             facts.heard = Some(Duration::ZERO);
         }
-        facts.calls.own = member.as_ref().and_then(|member| context.sent.to_member(now, member.name()));
+        facts.calls.own =
+            member.iter().flat_map(|member| context.sent.to_member(now, member.name())).collect();
         facts.is_isolated = is_isolated(context, target.addr);
         facts.accepted = self.connections.get(&target.addr.ip()).map(|at| now.since(*at));
         let diagnosis = facts.diagnose(target, member, now.since(begun));

@@ -99,6 +99,7 @@ pub(super) fn responded(
     context: &mut Context,
     topic: &str,
     status: Status,
+    data: &[u8],
     is_awaited: bool,
     took: Duration,
 ) {
@@ -110,5 +111,5 @@ pub(super) fn responded(
         Status::NotTaken => (&mut stats.served_not_taken, CallResult::NotTaken),
     };
     *counter += 1;
-    context.served.on_response(context.now(), topic, result, took);
+    context.served.on_response(context.now(), topic, result, data, took);
 }

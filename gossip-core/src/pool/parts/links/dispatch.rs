@@ -126,6 +126,7 @@ impl Dispatch {
         let topic = str::from_utf8(topic).ok();
         let service = topic.and_then(|topic| self.topics.get_mut(topic)).filter(|service| service.limit > 0);
         let service = service.ok_or(Refusal::UnknownTopic)?;
+        env.context.served.on_arrival(now, &service.topic, deadline, service.load.unfinished() > 0);
         if service.load.unfinished() >= service.limit {
             return Err(Refusal::TopicFull);
         }
@@ -173,15 +174,20 @@ impl Dispatch {
 
     pub(super) fn report(&self, context: &Context, now: Time) -> TopicReport {
         TopicReport {
-            topics: context.served.recent(now, self.unfinished()),
+            topics: context.served.recent(now, self.unfinished(now)),
             failing: context.sent.failing(now),
         }
     }
 
     /// An item for each served topic, and one for each unfinished request.
-    pub(super) fn unfinished(&self) -> impl Iterator<Item = (&str, Unfinished)> {
+    pub(super) fn unfinished(&self, now: Time) -> impl Iterator<Item = (&str, Unfinished)> {
         let requests = self.requests.values();
-        let requests = requests.map(|it| (&*it.topic, Unfinished { count: 1, first_deadline: it.deadline }));
+        let requests = requests.map(move |it| {
+            (
+                &*it.topic,
+                Unfinished { count: 1, overdue: u64::from(it.deadline <= now), first_deadline: it.deadline },
+            )
+        });
         self.topics.keys().map(|topic| (&**topic, Unfinished::NONE)).chain(requests)
     }
 
@@ -267,7 +273,14 @@ impl Dispatch {
         }
         let (now, (status, data)) = (env.context.now(), encode(response));
         let is_awaited = self.awaited.contains_key(&request.source) && now < request.deadline;
-        counting::responded(env.context, &request.topic, status, is_awaited, now.since(request.arrived));
+        counting::responded(
+            env.context,
+            &request.topic,
+            status,
+            &data,
+            is_awaited,
+            now.since(request.arrived),
+        );
         self.end(env, id, status, data);
     }
 

@@ -397,8 +397,8 @@ impl Links {
         self.dispatch.report(context, now)
     }
 
-    pub(crate) fn unfinished(&self) -> impl Iterator<Item = (&str, Unfinished)> {
-        self.dispatch.unfinished()
+    pub(crate) fn unfinished(&self, now: Time) -> impl Iterator<Item = (&str, Unfinished)> {
+        self.dispatch.unfinished(now)
     }
 
     /// Adds the gauges of links.

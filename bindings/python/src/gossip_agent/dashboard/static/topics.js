@@ -34,7 +34,7 @@ export class Topics {
     if (!document.hidden) {
       const [isDone, answer] = await request(`topics.json?pool=${this.pool}`, { signal: AbortSignal.timeout(TIMEOUT) });
       if (turn !== this.turn) return;
-      this.problem = isDone ? "" : `These rows are out of date: ${visible(answer)}`;
+      this.problem = isDone ? "" : `Cannot refresh the topics: ${visible(answer)}`;
       if (isDone) this.rows = answer.topics;
       this.changed();
     }
@@ -47,7 +47,7 @@ export class Topics {
   }
 
   draw() {
-    $("topics").hidden = !this.isUsed;
+    $("topics").hidden = !this.isUsed && !this.problem;
     const troubled = this.rows.filter((row) => row.troubled).length;
     say($("topics-troubled"), troubled ? `${troubled} of ${this.rows.length} in trouble` : "");
     say($("topics-more"), this.problem || (this.rows.length > ROWS ? `${ROWS} of ${this.rows.length}; gossip topics lists all` : ""));
@@ -60,7 +60,7 @@ export class Topics {
 
   emptyRow() {
     const button = el("button", { type: "button", className: "name" }, foreign(""));
-    const figures = Array.from({ length: 7 }, () => el("td", { className: "figure" }));
+    const figures = Array.from({ length: 8 }, () => el("td", { className: "figure" }));
     const row = el("tr", {}, el("td"), el("td", {}, button), el("td", { className: "topic" }, foreign("")), ...figures, el("td", { className: "note" }, foreign("")));
     button.addEventListener("click", () => this.choose(row.dataset.member));
     return row;
@@ -81,7 +81,7 @@ function fill(row, topic) {
   say(member.querySelector("bdi"), visible(topic.member));
   say(name.firstChild, topic.topic === "" ? "(other topics)" : visible(topic.topic ?? "–"));
   say(note.firstChild, visible(topic.reason ?? ""));
-  ["rate", ...FAILURES, "unfinished", "mean_ms", "longest_ms"].forEach((field, index) => {
+  ["rate", "replied", ...FAILURES, "unfinished", "mean_ms", "longest_ms"].forEach((field, index) => {
     say(figures[index], figure(field, topic[field]));
     figures[index].classList.toggle("bad", FAILURES.includes(field) && topic[field] > 0);
   });
