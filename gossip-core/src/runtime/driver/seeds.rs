@@ -23,8 +23,9 @@ impl Driver {
         let seeds = self.core.machine.config().seeds.clone();
         let is_alone = self.core.machine.members().filter(|member| member.state.is_live()).count() <= 1;
         tokio::spawn(self.shared.resources.scope.clone().run(async move {
-            // No caller waits, so even a late answer is of use. Each lookup ends by itself.
-            let begin = |seeds| lookup.seeds(seeds, Duration::MAX, false);
+            let driver = inputs.clone();
+            let report = move |some| _ = driver.send(Input::Seeds(some));
+            let begin = |seeds| lookup.seeds_in_background(seeds, report.clone());
             let (mut lookups, mut repeated) = (begin(seeds.clone()), begin(Vec::new()));
             let found = loop {
                 let some = tokio::select! {

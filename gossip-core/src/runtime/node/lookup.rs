@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use crate::base::addr::Target;
 use crate::base::endpoint::Endpoint;
 use crate::base::rng::Rng;
-use crate::net::address::resolve::resolve;
+use crate::net::address::resolve::{resolve, resolve_in_background};
 use crate::net::error::NetError;
 use crate::pool::api::joined::Joined;
 use crate::pool::exchange::ExchangeError;
@@ -76,6 +76,32 @@ impl Lookup {
                 let to_member =
                     |error| member.map(|member| vec![member]).ok_or_else(|| unresolved(seed, &error));
                 (index, result.or_else(to_member))
+            });
+        }
+        let open = seeds.into_iter().enumerate().collect();
+        Lookups { tasks, open, results: Vec::new(), resolved: Resolved::default() }
+    }
+
+    /// Like `seeds`, but no caller waits, so even a late answer is of use. If only some answers for a name are late,
+    /// `on_partial` gets the other addresses meanwhile.
+    pub(crate) fn seeds_in_background(
+        &self,
+        seeds: Vec<String>,
+        on_partial: impl Fn(Resolved) + Clone + Send + 'static,
+    ) -> Lookups {
+        let mut tasks = JoinSet::new();
+        for (index, seed) in seeds.iter().cloned().enumerate() {
+            let (port, dns_config, on_partial) =
+                (self.default_port, self.dns_config.clone(), on_partial.clone());
+            let report = move |targets| {
+                let mut some = Resolved::default();
+                if some.add(vec![(index, Ok(targets))]).is_ok() {
+                    on_partial(some.partial());
+                }
+            };
+            tasks.spawn(async move {
+                let result = resolve_in_background(&seed, port, dns_config.as_deref(), report).await;
+                (index, result.map_err(|error| unresolved(seed, &error)))
             });
         }
         let open = seeds.into_iter().enumerate().collect();

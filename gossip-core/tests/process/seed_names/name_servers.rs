@@ -58,6 +58,23 @@ fn a_slow_server_is_heard_behind_a_dead_one_and_many_search_domains() {
 }
 
 #[test]
+fn configured_seeds_are_joined_however_late_their_names_resolve() {
+    if !is_inside() {
+        return;
+    }
+    let records = "host-record=quick.test,127.0.0.1\nhost-record=slow.test,127.0.0.1
+        srv-host=_g._tcp.test,quick.test,7009\nsrv-host=_g._tcp.test,slow.test,7001";
+    serve_slowly(records, Duration::from_secs(3));
+    let _seed = start(None, 7001, quick(1));
+    let impatient = |seed| PoolConfig { tcp_timeout: Duration::from_secs(2), ..seeded(seed) };
+
+    let nodes = [(7002, "slow.test:7001"), (7003, "dnssrvnoa+_g._tcp.test")];
+    for (_node, pool, _) in &nodes.map(|(port, seed)| start(None, port, impatient(seed))) {
+        eventually("it has joined", || pool.num_members() > 1);
+    }
+}
+
+#[test]
 fn a_slow_server_is_heard_although_the_next_one_denies_the_name() {
     if !is_inside() {
         return;
