@@ -141,6 +141,7 @@ pub use runtime::{
     handles::async_gossip::AsyncGossip,
     handles::dial::{dial, dial_async},
     handles::gossip::Gossip,
+    handles::map::BatchError,
     handles::pool::{AsyncPool, Joined, Pool, PoolStats},
     handles::recipient::Recipient,
     handles::requests::Server,

@@ -194,7 +194,7 @@
 //     gossip_pool_request gossip_pool_request_async gossip_pool_request_first
 //     gossip_pool_request_first_async gossip_pool_serve
 // The shared map
-//     gossip_pool_put gossip_pool_get gossip_pool_entries gossip_pool_each
+//     gossip_pool_put gossip_pool_put_many gossip_pool_get gossip_pool_entries gossip_pool_each
 //     gossip_pool_map_is_complete gossip_entries_len gossip_entries_get gossip_entries_free
 //     gossip_entry_key gossip_entry_value gossip_entry_writer gossip_entry_is_own
 //     gossip_entry_written_ns gossip_entry_expires_ns
@@ -2116,6 +2116,27 @@ gossip_status_t gossip_pool_put(const gossip_pool_t *pool,
                                 int32_t kind,
                                 int64_t ttl_ms,
                                 gossip_error_t **err);
+
+/// Writes `count` entries in order, as `gossip_pool_put` does, but with less work for each. Entry i
+/// has the key `keys[i]`, and the `lens[i]` bytes at `values[i]`. It deletes nothing: a NULL value
+/// with a length of 0 is an empty value.
+///
+/// It isn't a transaction. Readers may see a part of the batch, and it stops at the first entry that
+/// fails. `written` may be NULL. Otherwise it receives the number of entries that were written, even
+/// after a failure; they stay in the map. If an argument can't be read, none is written.
+///
+/// Memory: copies keys and values. Threads: any. Blocks: no.
+/// Status: as gossip_pool_put.
+GOSSIP_API
+gossip_status_t gossip_pool_put_many(const gossip_pool_t *pool,
+                                     const char *const *keys,
+                                     const void *const *values,
+                                     const size_t *lens,
+                                     size_t count,
+                                     int32_t kind,
+                                     int64_t ttl_ms,
+                                     size_t *written,
+                                     gossip_error_t **err);
 
 /// Copies the value of the shared entry `key`, without adding a NUL. For own entries, use
 /// `gossip_pool_each`.

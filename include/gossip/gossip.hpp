@@ -3468,6 +3468,35 @@ public:
             fail.ok(GOSSIP_ERR_INVALID_ARG, "ttl must be positive");
     }
 
+    /// Writes pairs of key and value in order, as `put` does, but with less work for each. It isn't a
+    /// transaction: it stops at the first entry that fails, and the earlier ones stay. Returns their number.
+    ///
+    /// Errors: as `put`.
+    std::size_t put_many(const std::vector<std::pair<std::string_view, bytes>> &batch, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared),
+                         milliseconds ttl GOSSIP_HPP_OR(no_limit), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::vector<std::string> texts;
+        std::vector<const char *> keys;
+        std::vector<const void *> values;
+        std::vector<std::size_t> lens;
+        bool has_nul = false;
+        // `keys` points into these strings, so they must not move.
+        texts.reserve(batch.size());
+        for (const auto &pair : batch) {
+            has_nul = has_nul || pair.first.find('\0') != std::string_view::npos;
+            keys.push_back(texts.emplace_back(pair.first).c_str());
+            values.push_back(pair.second.data());
+            lens.push_back(pair.second.size());
+        }
+        std::size_t written = 0;
+        if (has_nul || (ttl != no_limit && ttl.count() <= 0))
+            fail.ok(GOSSIP_ERR_INVALID_ARG, has_nul ? detail::nul_in_text : "ttl must be positive");
+        else
+            fail.ok(gossip_pool_put_many(c_handle(), keys.data(), values.data(), lens.data(), keys.size(), static_cast<std::int32_t>(kind),
+                                         ttl == no_limit ? 0 : ttl.count(), &written, fail.c_handle()));
+        return written;
+    }
+
     /// Deletes the shared entry `key`, or this member's own. Errors: as `put`.
     void remove(std::string_view key, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared), on_error fail GOSSIP_HPP_OR_THROW) const
     {

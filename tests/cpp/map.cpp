@@ -35,6 +35,11 @@ int main()
     pool.wait_ready_async(patience, results, 7);
     CHECK(results.poll(patience).readiness() == gossip::readiness::alone);
 
+    std::error_code full;
+    CHECK(pool.put_many({{"a", "1"}, {"b", gossip::bytes()}, {"a", "2"}}) == 3 && pool.get("a") == "2" && pool.get("b") == "");
+    CHECK(pool.put_many({{"c", "3"}, {"d", large}, {"e", "5"}}, gossip::entry_kind::own, 1h, full) == 1 && full == gossip::errc::map_full);
+    CHECK(pool.each("c").size() == 1 && pool.each("e").empty());
+    THROWS(gossip::errc::invalid_arg, pool.put_many({{binary, "x"}}));
     THROWS(gossip::errc::map_full, pool.put("second", large));
     THROWS(gossip::errc::invalid_arg, pool.put(binary, "x"));
     THROWS(gossip::errc::invalid_arg, pool.put("k", "x", gossip::entry_kind::shared, 0ms));

@@ -8,7 +8,7 @@ use gossip_core::{MAP_VALUE_MAX, Put};
 
 use crate::boundary::entry::cancellable;
 use crate::boundary::failure::{Failure, gossip_error_t};
-use crate::boundary::pointers::{bytes_up_to, fill_array, text, write_handle, write_out};
+use crate::boundary::pointers::{bytes_up_to, fill_array, list, text, write_handle, write_out};
 use crate::boundary::status::Status::{GOSSIP_ERR_INVALID_ARG, GOSSIP_ERR_NOT_FOUND};
 use crate::boundary::status::gossip_status_t;
 use crate::calls::pool::{gossip_pool_t, pool_of};
@@ -66,6 +66,50 @@ pub unsafe extern "C-unwind" fn gossip_pool_put(
             pool.put(key, data, put)?;
         }
         Ok(())
+    })
+}
+
+/// Writes `count` entries in order, as `gossip_pool_put` does, but with less work for each. Entry i
+/// has the key `keys[i]`, and the `lens[i]` bytes at `values[i]`. It deletes nothing: a NULL value
+/// with a length of 0 is an empty value.
+///
+/// It isn't a transaction. Readers may see a part of the batch, and it stops at the first entry that
+/// fails. `written` may be NULL. Otherwise it receives the number of entries that were written, even
+/// after a failure; they stay in the map. If an argument can't be read, none is written.
+///
+/// Memory: copies keys and values. Threads: any. Blocks: no.
+/// Status: as gossip_pool_put.
+#[unsafe(no_mangle)]
+pub unsafe extern "C-unwind" fn gossip_pool_put_many(
+    pool: Option<&gossip_pool_t>,
+    keys: *const *const c_char,
+    values: *const *const c_void,
+    lens: *const usize,
+    count: usize,
+    kind: i32,
+    ttl_ms: i64,
+    written: Option<&mut MaybeUninit<usize>>,
+    err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
+) -> gossip_status_t {
+    cancellable(err, || {
+        let written = written.map(|written| written.write(0));
+        let (pool, put) = (pool_of(pool)?, put_of(kind, ttl_ms)?);
+        // SAFETY: the header's rule for arrays.
+        let (keys, values, lens) = unsafe {
+            (list(keys, count, "keys")?, list(values, count, "values")?, list(lens, count, "lens")?)
+        };
+        let mut entries = Vec::with_capacity(count);
+        for ((&key, &value), &len) in keys.iter().zip(values).zip(lens) {
+            // SAFETY: the header's rules for texts and bytes.
+            entries.push(unsafe {
+                (text(key, "keys")?, bytes_up_to(MAP_VALUE_MAX, value, len, "values")?, put)
+            });
+        }
+        let result = pool.put_many(&entries);
+        if let Some(written) = written {
+            *written = result.as_ref().map_or_else(|batch| batch.written, |()| count);
+        }
+        Ok(result.map_err(|batch| batch.error)?)
     })
 }
 

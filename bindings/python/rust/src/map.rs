@@ -17,6 +17,9 @@ pub(crate) struct MapView(pub(crate) CoreMapView);
 type EntryRow<'py> =
     (Bound<'py, PyString>, Bound<'py, PyBytes>, Bound<'py, PyString>, bool, f64, Option<f64>, usize);
 
+/// Key, value, and the time to live in seconds.
+pub(crate) type NewEntry = (String, convert::Payload, Option<f64>);
+
 #[pymethods]
 impl MapView {
     fn get(&self, key: &str, owner: Option<&[u8]>) -> Option<&[u8]> {

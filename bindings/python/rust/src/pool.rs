@@ -128,6 +128,24 @@ impl Pool {
         wait::detached(py, || pool.put(key, &value.0, map::options(own, ttl)))
     }
 
+    /// Returns how many entries were written, and the exception of the next one if it has failed.
+    fn put_many(
+        &self,
+        py: Python<'_>,
+        entries: Vec<map::NewEntry>,
+        own: bool,
+    ) -> PyResult<(usize, Option<PyErr>)> {
+        let pool = self.pool.get()?;
+        let entries: Vec<_> = entries
+            .iter()
+            .map(|(key, value, ttl)| (key.as_str(), &value.0[..], map::options(own, *ttl)))
+            .collect();
+        Ok(match wait::detached(py, || Ok::<_, Error>(pool.put_many(&entries)))? {
+            Ok(()) => (entries.len(), None),
+            Err(batch) => (batch.written, Some(errors::to_python(batch.error))),
+        })
+    }
+
     fn remove(&self, py: Python<'_>, key: &str, own: bool) -> PyResult<bool> {
         let pool = self.pool.get()?;
         wait::detached(py, || pool.remove(key, own))

@@ -1,7 +1,7 @@
 """The shared map of a pool."""
 
-from collections.abc import ItemsView, Iterator, MutableMapping, ValuesView
-from typing import Any, TypeVar, final, overload
+from collections.abc import ItemsView, Iterable, Iterator, Mapping, MutableMapping, ValuesView
+from typing import Any, TypeVar, cast, final, overload
 
 from . import _core
 from ._address import Seconds, count, name_of, seconds
@@ -60,6 +60,40 @@ class BaseMap(MutableMapping[str, bytes]):
             self._is_own,
             None if ttl is None else seconds(ttl, "ttl"),
         )
+
+    def put_many(
+        self, entries: Mapping[str, Buffer] | Iterable[tuple[str, Buffer]], *, ttl: Seconds | None = None
+    ) -> None:
+        """Writes entries in order, as `put` does, but with less work for each.
+
+        It isn't a transaction. Readers may see a part of the batch. If the map refuses an entry, the earlier ones stay,
+        and the exception's attribute `written` is their number.
+        """
+        pairs = cast("Iterable[tuple[str, Buffer]]", entries.items() if isinstance(entries, Mapping) else entries)
+        lifetime = None if ttl is None else seconds(ttl, "ttl")
+        self._put_each([(_checked(key), value, lifetime) for key, value in pairs])
+
+    def update(self, other: Any = (), /, **more: bytes) -> None:
+        """Like `dict.update`. It writes a `dict` or a `list` with `put_many`, and an iterator as its entries arrive."""
+        if isinstance(other, (dict, list, tuple)):
+            given: Any = cast("Any", other)
+            other = [(key, value) for key, value in (given.items() if hasattr(given, "items") else given)]
+            # With a wrong type among them, the earlier entries are still written, one at a time.
+            if all(isinstance(key, str) and isinstance(value, bytes) for key, value in other):
+                self.put_many(other)
+                other = ()
+        super().update(other, **more)
+
+    def _put_each(self, entries: list[tuple[str, Buffer, float | None]]) -> None:
+        """Like `put_many`, with a time to live for each entry."""
+        written, error = self._pool.put_many(entries, self._is_own)
+        if error is not None:
+            vars(error)["written"] = written
+            try:
+                raise error
+            finally:
+                # The traceback refers to this frame, which would keep the pool alive in a cycle.
+                del error
 
     def entry(self, key: str, /) -> MapEntry | None:
         """Returns an entry with its writer and times, or `None`."""

@@ -8,6 +8,7 @@ from gossip._address import name_of, split
 from gossip._config import CONFIG_KEYS, POOL_KEYS, Key
 
 __all__ = [
+    "put_each",
     "CONFIG_KEYS",
     "POOL_KEYS",
     "Key",
@@ -59,3 +60,8 @@ class MapSnapshot:
     def entries(self, length: int | None) -> Iterator[tuple[MapEntry, int]]:
         """The entries with at most `length` bytes of each value, and the size of the whole value."""
         return ((self._map._entry(row), row[-1]) for row in self._view.cursor(self._prefix, length))
+
+
+def put_each(pool: Pool, entries: list[tuple[str, bytes, float | None]]) -> None:
+    """Writes a batch of shared entries, each with its own time to live."""
+    pool.map._put_each(list(entries))

@@ -156,3 +156,17 @@ def test_without_map_size_and_before_the_start() -> None:
         pool.map["key"] = b""
     with node, pytest.raises(gossip.ConfigError, match="map_size is 0"):
         plain.map.get("key")
+
+
+@pytest.mark.parametrize(("key", "size", "error"), [("", 1, ValueError), ("large", 1 << 20, gossip.MapFullError)])
+def test_a_batch_stops_at_the_entry_that_fails(pair: Pair, key: str, size: int, error: type[Exception]) -> None:
+    first, second = pair
+    earlier = {"first": bytes(1 << 20), **{str(number): b"%d" % number for number in range(600)}}
+
+    with pytest.raises(error) as raised:
+        first.map.update({**earlier, key: bytes(size), "later": b""})
+
+    assert vars(raised.value)["written"] == 601 and first.map.copy() == earlier
+    first.map.own.put_many([("k", b"1"), ("k", b"2")], ttl=3600)
+    second.wait_for(lambda pool: len(pool.map) == 601 and [*pool.map.each("k").values()] == [b"2"], timeout=DEADLINE)
+    assert second.map.entries("k")[0].expires_at is not None

@@ -197,6 +197,7 @@ LEDGER = {
     "event_state_sender": "RemoteState.sender",
     # The shared map.
     "pool_put": "SharedMap.put",
+    "pool_put_many": "SharedMap.put_many",
     "pool_get": "SharedMap.get",
     "pool_entries": "SharedMap.entries",
     "pool_each": "SharedMap.each",

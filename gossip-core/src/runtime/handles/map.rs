@@ -11,6 +11,27 @@ use crate::runtime::clock::Clock;
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool};
 
+/// The pool's task writes at most about this much of a batch at a time, so that it keeps answering pings.
+const PART_ENTRIES: usize = 256;
+const PART_BYTES: usize = 1 << 20;
+
+/// Why [`Pool::put_many`] has stopped.
+#[derive(Debug, thiserror::Error)]
+#[error("entry {written} of the batch: {error}")]
+#[non_exhaustive]
+pub struct BatchError {
+    /// How many entries were written. They stay in the map.
+    pub written: usize,
+    /// Why the next one wasn't written.
+    pub error: Error,
+}
+
+impl From<BatchError> for Error {
+    fn from(batch: BatchError) -> Self {
+        batch.error
+    }
+}
+
 brief!(
     /// Writes an entry of the shared map, which needs a [`map_size`](crate::PoolConfig::map_size). This node sees it
     /// at once, and the other members milliseconds later. The call never waits for the network.
@@ -18,6 +39,20 @@ brief!(
     /// A key has 1 to 255 bytes, none of them zero. A value has up to 1 MiB.
     pub async fn put(&self, key: &str, value: &[u8], put: Put) -> Result<(), Error> {
         self.write(key, Some(value), put).await.map(drop)
+    }
+
+    /// Writes entries in order, as [`put`](Self::put) does, but with less work for each.
+    ///
+    /// It isn't a transaction. Readers may see a part of the batch, and it stops at the first entry that fails.
+    pub async fn put_many(&self, entries: &[(&str, &[u8], Put)]) -> Result<(), BatchError> {
+        let mut written = 0;
+        while let Some(rest @ [_, ..]) = entries.get(written..) {
+            let (count, result) =
+                self.write_part(rest).await.map_err(|error| BatchError { written, error })?;
+            written += count;
+            result.map_err(|error| BatchError { written, error: error.into() })?;
+        }
+        Ok(())
     }
 
     /// Deletes the shared entry `key`, or this member's own. Returns whether this node had the entry.
@@ -52,6 +87,32 @@ immediate!(
 );
 
 impl AsyncPool {
+    /// Writes the first of `entries`. Returns their number, and the error of the next one if it has failed.
+    async fn write_part(
+        &self,
+        entries: &[(&str, &[u8], Put)],
+    ) -> Result<(usize, Result<(), CommandError>), Error> {
+        let (mut part, mut bytes, mut checked) = (Vec::new(), 0, Ok(()));
+        for &(key, value, put) in entries.iter().take(PART_ENTRIES) {
+            checked = check_entry(key, value);
+            if checked.is_err() || bytes >= PART_BYTES {
+                break;
+            }
+            bytes += value.len();
+            part.push((key.to_owned(), value.to_vec(), put));
+        }
+        self.change_map(move |machine, now| {
+            let clock = Clock::wall();
+            for (count, (key, value, put)) in part.iter().enumerate() {
+                if let Err(error) = machine.write_entry(now, clock, key, Some(value), *put) {
+                    return Ok((count, Err(error)));
+                }
+            }
+            Ok((part.len(), checked))
+        })
+        .await
+    }
+
     async fn write(&self, key: &str, value: Option<&[u8]>, put: Put) -> Result<bool, Error> {
         check_entry(key, value.unwrap_or_default())?;
         let key = key.to_owned();

@@ -10,7 +10,7 @@ pub mod dial;
 pub mod gossip;
 mod joining;
 mod keys;
-mod map;
+pub(crate) mod map;
 mod messages;
 pub mod pool;
 mod pool_calls;

@@ -290,6 +290,16 @@ impl SimulatedPool {
             .map_err(refused)
     }
 
+    fn put_many(&self, entries: Vec<map::NewEntry>, own: bool) -> (usize, Option<PyErr>) {
+        let count = entries.len();
+        for (written, (key, value, ttl)) in entries.into_iter().enumerate() {
+            if let Err(error) = self.put(&key, value, own, ttl) {
+                return (written, Some(error));
+            }
+        }
+        (count, None)
+    }
+
     fn remove(&self, key: &str, own: bool) -> PyResult<bool> {
         self.world.on_running_host(self.host, |sim, id| sim.world.remove(id, key, own))?.map_err(refused)
     }

@@ -8,6 +8,7 @@ from typing import Any
 
 from gossip import MapFullError, Pool
 
+from ..binding import put_each
 from ..dashboard.entries import INCOMPLETE, KEY_MAX, VALUE_MAX, lookup, require_map, room_of
 from ..dashboard.http import HttpError
 from .fields import data_field, text_field
@@ -77,18 +78,14 @@ def _load(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
         lack := room.lack(_need(pool, [(key, len(value), expires) for key, value, expires in entries]))
     ):
         raise HttpError(409, lack)
-    loaded = 0
-    for key, value, expires in entries:
-        ttl = None if expires is None else expires - time.time()
-        if ttl is None or ttl > 0:
-            try:
-                pool.map.put(key, value, ttl=ttl)
-            except MapFullError:
-                raise HttpError(
-                    409, f"other writes have filled the map, so the entries from {key!r} on are missing"
-                ) from None
-            loaded += 1
-    return {"pool": pool.id, "loaded": loaded, "expired": len(entries) - loaded}
+    now = time.time()
+    live = [(key, value, None if end is None else end - now) for key, value, end in entries if end is None or end > now]
+    try:
+        put_each(pool, live)
+    except MapFullError as error:
+        key = live[vars(error)["written"]][0]
+        raise HttpError(409, f"other writes have filled the map, so the entries from {key!r} on are missing") from None
+    return {"pool": pool.id, "loaded": len(live), "expired": len(entries) - len(live)}
 
 
 def _room(pool: Pool, body: dict[str, Any]) -> dict[str, Any]:
