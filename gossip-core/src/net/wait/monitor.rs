@@ -383,9 +383,14 @@ mod tests {
             let monitor = &Monitor::new(Numbers::default());
             let fd = make.map(|make| monitor.readiness_of(make).unwrap());
 
+            let producer = &thread::current();
+            let take = move |timeout| {
+                monitor.take(timeout, |numbers| numbers.waiting.pop_front()).inspect(|_| producer.unpark())
+            };
+
             let mut taken = thread::scope(|scope| {
                 let blocks = || {
-                    let next = || monitor.take(None, |numbers| numbers.waiting.pop_front());
+                    let next = || take(None);
                     std::iter::from_fn(next).collect::<Vec<_>>()
                 };
                 let polls = move || {
@@ -393,11 +398,16 @@ mod tests {
                     let mut taken = Vec::new();
                     loop {
                         // On a busy machine the threads that block may take everything for a while.
-                        if !is_readable(fd, LONG) && monitor.look(|numbers| !numbers.waiting.is_empty()) {
-                            assert!(is_readable(fd, LONG), "{name}: no wake-up after {} items", taken.len());
+                        if !is_readable(fd, LONG) {
+                            let held = lock(&monitor.held);
+                            let is_due = held.blocked == 0 && held.state.is_ready();
+                            assert!(
+                                !is_due || is_readable(fd, NOW),
+                                "{name}: no wake-up after {} items",
+                                taken.len()
+                            );
                         }
-                        let item = monitor.take(Some(Duration::ZERO), |numbers| numbers.waiting.pop_front());
-                        match item {
+                        match take(Some(Duration::ZERO)) {
                             Some(item) => taken.push(item),
                             None if monitor.look(|numbers| numbers.ended) => return taken,
                             // Another thread was quicker.
@@ -411,7 +421,8 @@ mod tests {
                     // The race occurs when the queue changes between empty and not empty, so it mostly has at most one
                     // item.
                     while number % 7 != 0 && monitor.look(|numbers| numbers.waiting.len() > 1) {
-                        thread::yield_now();
+                        // A thread that yields would lose a whole time slice on a busy machine.
+                        thread::park();
                     }
                     monitor.put(|numbers| numbers.waiting.push_back(number));
                 }

@@ -429,7 +429,7 @@ fn broken(error: &io::Error) -> Broken {
 mod tests {
     use std::sync::atomic::AtomicUsize;
     use std::sync::atomic::Ordering::SeqCst;
-    use std::thread::yield_now;
+    use std::thread::{sleep, yield_now};
 
     use super::*;
     use crate::runtime::clock::Clock;
@@ -455,7 +455,7 @@ mod tests {
                         while most.load(SeqCst) < wanted && clock.now() < deadline {
                             yield_now();
                         }
-                        (0..1000).for_each(|_| yield_now());
+                        sleep(Duration::from_millis(10));
                         running.fetch_sub(1, SeqCst);
                     })
                     .await;
