@@ -23,7 +23,7 @@ PARTS = {
 }
 
 # The usual duration in seconds of the Rust programs that take long.
-LONG = {"interop": 200, "tools": 150, "runtime": 70, "c_programs": 60, "sim": 50, "cpp_programs": 40, "gossip_core": 30}
+LONG = {"interop": 200, "tools": 150, "runtime": 70, "c_programs": 60, "sim": 50, "cpp_programs": 40, "promises": 30}
 
 # The programs that simulate, and the most seeds that `make test` gives one of their tests.
 QUICK_SEEDS = {"sim": 1, "promises": 40, "links": 40}
