@@ -76,8 +76,9 @@ def quick(programs: Sequence[Program]) -> Iterator[Job]:
 def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
     """What .ci/run adds to `make test`, which has run `programs` but not `others`."""
     for program in others:
-        # Programs under valgrind would miss their deadlines beside the simulator and the compilers.
-        yield replace(rust(program), stage=int(program.name == "valgrind"))
+        # Go peers and programs under valgrind would miss their deadlines beside the simulator and the compilers.
+        needs_calm = program.name in ("interop", "valgrind")
+        yield replace(rust(program), stage=1, lane="calm") if needs_calm else rust(program)
     for program in (*programs, *others):
         seeds = {"GOSSIP_SIM_SEEDS_AT_MOST": "1"} if program.name == "sim" else {}
         yield from ignored(program, "ci", "-slow", **seeds)
@@ -123,11 +124,12 @@ def _builds() -> Iterator[Job]:
 def release(programs: Sequence[Program]) -> Iterator[Job]:
     """What `make test-release` adds to .ci/run."""
     for program in programs:
-        yield from ignored(program, "release", "-release")
+        for job in ignored(program, "release", "-release"):
+            yield replace(job, stage=1, lane="alone")
         if program.name == "sim":
             yield from ignored(program, "ci", "-slow-seeds")
         if program.name == "interop":
-            yield rust(program, "-versions", GOSSIP_ALL_RELEASES="1")
+            yield replace(rust(program, "-versions", GOSSIP_ALL_RELEASES="1"), stage=1, lane="alone")
     yield Job("python", "newest", python("newest"), seconds=100)
     yield Job("ffi", "languages", [PYTHON, "tests/ffi/ffi.py", TARGET / "debug/libgossip.so"], seconds=40)
     yield Job("ffi", "hosts", [PYTHON, "tests/hosts/run.py", TARGET / "debug"])
