@@ -108,9 +108,9 @@ TESTS = PYTHON=$(PYTHON) CARGO=$(CARGO) $(PYTHON) tests/run.py
 test:
 	@$(TESTS)
 
-# Only some jobs: make test-release JOBS="miri planted"
+# A missing tool fails it. Only some jobs: make test-release JOBS="miri planted"
 test-release:
-	@RELEASE=$(RELEASE) $(TESTS) --tier release $(JOBS)
+	@CI=true RELEASE=$(RELEASE) $(TESTS) --tier release $(JOBS)
 
 # One part of make test and .ci/run.
 test-core test-rust test-c test-install test-python test-interop test-demo test-bench:

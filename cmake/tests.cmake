@@ -21,10 +21,12 @@ if(NOT GOSSIP_SHARED)
     list(FILTER gossip_programs EXCLUDE REGEX "/loading\\.c$")
 endif()
 foreach(source IN LISTS gossip_programs)
-    string(REGEX REPLACE "^.*/([a-z]+)/([^/.]+)\\.[a-z]+$" "gossip-\\1-\\2" name "${source}")
+    string(REGEX REPLACE "^.*/([a-z]+)/([^/.]+)\\.[a-z]+$" "\\1-\\2" file "${source}")
+    # The file has no such prefix, because the tests recognise the library's threads by it.
+    set(name gossip-${file})
     add_executable(${name} EXCLUDE_FROM_ALL "${source}")
     add_dependencies(gossip-test-programs ${name})
-    set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests"
+    set_target_properties(${name} PROPERTIES OUTPUT_NAME ${file} RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests"
         C_STANDARD 11 C_EXTENSIONS OFF CXX_STANDARD 17 CXX_EXTENSIONS OFF)
     if(name STREQUAL gossip-c-loading)
         # It loads the library by itself.

@@ -40,6 +40,8 @@ class Job:
     lane: str = ""
     # Without these programs, the job is skipped.
     needs: Sequence[str] = ()
+    # Its skips are counted, but don't fail the run in CI.
+    may_skip: bool = False
 
 
 @dataclass(frozen=True)

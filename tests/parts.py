@@ -99,7 +99,7 @@ def ci(programs: Sequence[Program], others: Sequence[Program]) -> Iterator[Job]:
         yield Job("compat", "released-rust", [*script, "rust"], seconds=300)
         yield Job("compat", "released", script, stage=1, seconds=300)
     else:
-        print("GOSSIP_RELEASED names no folder with programs of earlier releases, so there are none to run")
+        yield Job("compat", "released", ["echo", "SKIPPED released: needs GOSSIP_RELEASED"], may_skip=True)
     without = {"BENCH_WITHOUT": "foca,al8n,euforia,cmux"}
     short = make("bench", "SHORT=1", "CASE=codec memory idle")
     yield Job("bench", "benchmarks", short, environment=without, stage=1, lane="bench")
@@ -141,7 +141,7 @@ def release(programs: Sequence[Program]) -> Iterator[Job]:
         Job("core", "fresh-seeds", make("promises", "SEEDS=10000", "FIRST=random")),
         Job("core", "planted", make("planted")),
         Job("compat", "former", make("test-compat")),
-        Job("project", "platforms", [PYTHON, "tests/platforms.py"]),
+        Job("project", "platforms", [PYTHON, "tests/platforms.py"], may_skip=True),
         Job("core", "extra", make("test-extra")),
         Job("install", "dist", make("dist", "test-dist"), needs=["debootstrap", "systemd-nspawn"]),
         Job("c", "miri", make("miri"), needs=["cargo-miri"]),

@@ -101,6 +101,11 @@ def build(target: Target) -> Iterator[Job]:
         yield Job("core", name, [programs[name].path, *filters], programs[name].folder)
 
 
+def skip(suite: str, name: str, reason: str) -> Job:
+    """A job that counts as one skipped test."""
+    return Job(suite, name, ["echo", f"SKIPPED {name}: {reason}"])
+
+
 def c_jobs(target: Target, library: Path) -> Iterator[Job]:
     """The test programs in C and C++."""
     skipped = (NOT_EMULATED if target.is_emulated else {}) | (NOT_WITH_MUSL if target.is_musl else {})
@@ -109,7 +114,7 @@ def c_jobs(target: Target, library: Path) -> Iterator[Job]:
         if "int main(" not in source.read_text(encoding="utf-8"):
             continue
         if source.name in skipped:
-            print(f"SKIPPED {source.name}: {skipped[source.name]}")
+            yield skip("c", source.name, skipped[source.name])
             continue
         program = library / source.name.replace(".", "-")
         loads_it = source.name == "loading.c"
@@ -140,7 +145,7 @@ def python_jobs(target: Target, library: Path) -> Iterator[Job]:
     flags = [*compiler(target, False), "--", *compiler(target, True), "--", *link(library)]
     yield Job("manual", "first", [python, "tests/demo/readme.py", *flags], environment={"PYTHONPATH": str(package)})
     if target.is_musl:
-        print("SKIPPED the binding's tests: they need the module ssl, which the Python built for musl lacks")
+        yield skip("python", "binding", "needs the module ssl, which the Python built for musl lacks")
         return
     # pytest is pure Python, so the copy for the local machine works.
     path = os.pathsep.join(map(str, [package, *TARGET.glob("venv/lib/*/site-packages")]))

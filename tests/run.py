@@ -109,9 +109,10 @@ def select(names: Sequence[str], tiers: Sequence[str]) -> dict[str, list[Job]]:
 
 
 def has_failed(result: Result) -> bool:
-    """In CI a skip is a failure, unless the processor lacks an instruction: no installation can mend that."""
+    """In CI a skip is a failure, unless the job expects it or the processor lacks an instruction."""
+    is_strict = os.environ.get("CI") == "true" and not result.job.may_skip
     excused = sum("this processor has no" in line for line in SKIPPED.findall(result.text))
-    return result.count.failed > 0 or (os.environ.get("CI") == "true" and result.count.skipped > excused)
+    return result.count.failed > 0 or (is_strict and result.count.skipped > excused)
 
 
 def arguments() -> argparse.Namespace:

@@ -60,6 +60,11 @@ class Running(unittest.TestCase):
             with patch.dict(os.environ, CI=value):
                 self.assertEqual(has_failed(result), fails)
 
+    def test_an_expected_skip_is_counted_but_passes_in_ci(self) -> None:
+        result = self.result(Job("compat", "optional", ["echo", "SKIPPED"], may_skip=True))
+        with patch.dict(os.environ, CI="true"):
+            self.assertEqual((result.count, has_failed(result)), (Count(0, 0, 1), False))
+
     def test_the_longest_lane_starts_first_and_keeps_its_order(self) -> None:
         alone, later = Job("c", "alone", [], seconds=4), Job("c", "later", [], stage=1)
         lane = [Job("c", "first", [], seconds=2, lane="x"), Job("c", "second", [], seconds=3, lane="x")]
