@@ -20,8 +20,8 @@ use std::time::Duration;
 use super::SharedMap;
 use super::comparison::{Compared, Comparison};
 use super::format::Standing;
+use super::join_state::{Doubter, MapLoaded};
 use super::loading::{Load, start_of};
-use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::{Context, Outlook, TaskKind};
 
@@ -30,26 +30,6 @@ const OWN_DOUBTS: u64 = 3;
 
 /// How often a member that has doubts is asked again.
 const ASK_AGAIN: Duration = Duration::from_millis(250);
-
-/// Whether this node has loaded the map from a member.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum MapLoaded {
-    #[default]
-    No,
-    /// It has all that some nodes have, but none of them was ready.
-    Unconfirmed,
-    Yes,
-    /// The last load has failed at this time, or the node has dropped entries until then.
-    Partly(Time),
-}
-
-/// The member with the strongest doubts.
-#[derive(Debug)]
-pub(super) struct Doubter {
-    name: NodeName,
-    level: u64,
-    pub(super) ask_at: Time,
-}
 
 impl SharedMap {
     pub(crate) fn on_outlook(&mut self, context: &Context, outlook: Outlook) {

@@ -2,63 +2,16 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
-use super::completeness::{Doubter, MapLoaded};
 use super::format::LoadState;
+use super::join_state::{MapLoaded, SEEDS_WAIT};
 use super::loading::{Load, LoadStep};
 use super::{MapEffect, SharedMap};
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
-use crate::base::time::Time;
-use crate::pool::context::{Context, Outlook, Purpose, TaskKind};
+use crate::pool::context::{Context, Purpose, TaskKind};
 use crate::swim::node::{Member, Node};
 use crate::wire::push_pull::RemoteState;
-
-/// Once a joining node has met another node, its first pass waits this long for more seeds.
-const SEEDS_WAIT: Duration = Duration::from_secs(2);
-
-/// If its map is complete by then, the first event waits only for seeds that are a little further away.
-const DISTANT_SEEDS_WAIT: Duration = Duration::from_millis(500);
-
-#[derive(Debug, Default)]
-pub(super) struct Joining {
-    pub(super) loaded: MapLoaded,
-    pub(super) outlook: Outlook,
-    pub(super) doubter: Option<Doubter>,
-    /// Since the node last joined without having members: when it met another node, when a seed first responded, and
-    /// whether a member has sent its retired tombstones.
-    met: Option<Time>,
-    responded: Option<Time>,
-    pub(super) has_old_tombstones: bool,
-    /// A seed that has responded only after the load. Its retired tombstones have yet to be fetched.
-    pub(super) late_seed: Option<NodeName>,
-    /// The node has written, has begun a join or has a member. Until then it may be about to join.
-    pub(super) is_active: bool,
-    /// The application's first join, for which the first event waits.
-    first_called: Option<TaskId>,
-}
-
-impl Joining {
-    /// Whether the first join has ended, however it ended. To be called after each input, until the first event.
-    pub(super) fn has_first_ended(&mut self, context: &Context) -> bool {
-        if self.first_called.is_none() && context.tasks.has(TaskKind::Join) {
-            self.first_called = context.tasks.of(|kind| kind == TaskKind::Join).first().copied();
-        }
-        match self.first_called {
-            _ if self.end_of_seeds_wait().is_some_and(|end| end <= context.now()) => true,
-            Some(task) if context.tasks.kind(task).is_some() => false,
-            Some(_) if context.swim.has_peers() => true,
-            _ if context.config.seeds.is_empty() => self.is_active,
-            _ => self.outlook.has_tried,
-        }
-    }
-
-    /// When the first event stops waiting for silent seeds, because another has responded.
-    pub(super) fn end_of_seeds_wait(&self) -> Option<Time> {
-        Some(self.responded? + if self.loaded == MapLoaded::Yes { DISTANT_SEEDS_WAIT } else { SEEDS_WAIT })
-    }
-}
 
 impl SharedMap {
     /// A join begins.
@@ -192,6 +145,8 @@ impl SharedMap {
     /// For members that know each other from the start.
     #[cfg(feature = "sim")]
     pub(crate) fn skip_loading(&mut self) {
+        use crate::base::time::Time;
+
         (self.joining.is_active, self.joining.met, self.load) = (true, Some(Time::ZERO), None);
         self.joining.loaded = MapLoaded::Yes;
     }

@@ -15,6 +15,7 @@ mod connections;
 mod format;
 mod forwarders;
 mod handover;
+mod join_state;
 mod joining;
 mod loading;
 mod members;
@@ -49,7 +50,7 @@ use connections::KeptConnections;
 use format::MapMessage;
 use forwarders::Forwarders;
 use handover::Handover;
-use joining::Joining;
+use join_state::Joining;
 use loading::Load;
 use table::MapTable;
 

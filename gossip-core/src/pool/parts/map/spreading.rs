@@ -10,10 +10,10 @@ use std::sync::Arc;
 use tracing::debug;
 
 use super::SharedMap;
-use super::completeness::MapLoaded;
 use super::connections::CONNECTIONS_MAX;
 use super::format::{CHECKSUM_LEN, ENTRY_HEAD, MapMessage};
 use super::forwarders::acknowledgement;
+use super::join_state::MapLoaded;
 use super::rules::EntryFate;
 use crate::base::ids::ExchangeId;
 use crate::base::name::NodeName;

@@ -4,22 +4,13 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::Rejoin;
-use super::seeds::{Seed, SeedContact};
+use super::seeds::{RefusedPeer, Seed, SeedContact};
 use crate::base::time::Time;
 use crate::pool::context::{Context, Outlook, SILENT_SEED_WAIT, TaskKind};
 use crate::wire::error::Refused;
 
 /// How long a [`RefusedPeer`] counts. Members try a missing seed several times meanwhile.
 const REFUSED_PEER_KEPT: Duration = Duration::from_secs(90);
-
-/// A node that has connected with another key or label. For a node that is its own only seed, this is the only sign of
-/// the running pool.
-#[derive(Debug)]
-pub(super) struct RefusedPeer {
-    pub(super) addr: SocketAddr,
-    why: Refused,
-    until: Time,
-}
 
 impl Rejoin {
     pub(crate) fn outlook(&self) -> Outlook {

@@ -42,10 +42,9 @@ use crate::pool::exchange::ExchangeError;
 use crate::swim::node::{Member, Node};
 use crate::wire::push_pull::RemoteState;
 use backoff::{Backoff, FIRST_WAIT};
-use evidence::RefusedPeer;
 use isolation::Isolation;
 use lost::LostMembers;
-use seeds::Seeds;
+use seeds::{RefusedPeer, Seeds};
 
 /// The number of lost members that a node tries at once when the network seems to be repaired.
 const LOST_AFTER_REPAIR: usize = 3;

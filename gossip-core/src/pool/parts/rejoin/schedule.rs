@@ -55,8 +55,8 @@ impl Rejoin {
     pub(super) fn try_seeds(&mut self, context: &mut Context) -> Time {
         let now = context.now();
         let urgency = self.urgency(context);
-        let mut due: Vec<_> = self.seeds.table.keys().copied().collect();
-        due.retain(|addr| self.due(context, &urgency, &self.seeds.table[addr]) <= now);
+        let due = self.seeds.table.values().filter(|seed| self.due(context, &urgency, seed) <= now);
+        let due: Vec<_> = due.map(|seed| seed.target.addr).collect();
         for addr in due {
             let Some(seed) = self.seeds.table.get_mut(&addr) else { continue };
             seed.backoff.on_attempt(now);

@@ -13,6 +13,7 @@ use crate::pool::api::joined::family_hint;
 use crate::pool::context::{Context, SILENT_SEED_WAIT};
 use crate::pool::exchange::ExchangeError;
 use crate::swim::node::{Member, State};
+use crate::wire::error::Refused;
 use crate::wire::push_pull::RemoteState;
 
 /// Seeds often start a moment after this node, so failures are only logged once they have lasted this long.
@@ -65,6 +66,15 @@ pub(super) enum SeedContact {
     Responded(Option<NodeName>),
     /// It is another address of this node, or a load balancer that has chosen this node.
     Itself,
+}
+
+/// A node that has connected with another key or label. For a node that is its own only seed, this is the only sign of
+/// the running pool.
+#[derive(Debug)]
+pub(super) struct RefusedPeer {
+    pub(super) addr: SocketAddr,
+    pub(super) why: Refused,
+    pub(super) until: Time,
 }
 
 impl Seed {

@@ -1,0 +1,73 @@
+//! What the map remembers of this node's [joins](super::joining).
+
+use std::time::Duration;
+
+use crate::base::ids::TaskId;
+use crate::base::name::NodeName;
+use crate::base::time::Time;
+use crate::pool::context::{Context, Outlook, TaskKind};
+
+/// Once a joining node has met another node, its first pass waits this long for more seeds.
+pub(super) const SEEDS_WAIT: Duration = Duration::from_secs(2);
+
+/// If its map is complete by then, the first event waits only for seeds that are a little further away.
+const DISTANT_SEEDS_WAIT: Duration = Duration::from_millis(500);
+
+#[derive(Debug, Default)]
+pub(super) struct Joining {
+    pub(super) loaded: MapLoaded,
+    pub(super) outlook: Outlook,
+    pub(super) doubter: Option<Doubter>,
+    /// Since the node last joined without having members: when it met another node, when a seed first responded, and
+    /// whether a member has sent its retired tombstones.
+    pub(super) met: Option<Time>,
+    pub(super) responded: Option<Time>,
+    pub(super) has_old_tombstones: bool,
+    /// A seed that has responded only after the load. Its retired tombstones have yet to be fetched.
+    pub(super) late_seed: Option<NodeName>,
+    /// The node has written, has begun a join or has a member. Until then it may be about to join.
+    pub(super) is_active: bool,
+    /// The application's first join, for which the first event waits.
+    first_called: Option<TaskId>,
+}
+
+/// Whether this node has loaded the map from a member.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum MapLoaded {
+    #[default]
+    No,
+    /// It has all that some nodes have, but none of them was ready.
+    Unconfirmed,
+    Yes,
+    /// The last load has failed at this time, or the node has dropped entries until then.
+    Partly(Time),
+}
+
+/// The member with the strongest doubts.
+#[derive(Debug)]
+pub(super) struct Doubter {
+    pub(super) name: NodeName,
+    pub(super) level: u64,
+    pub(super) ask_at: Time,
+}
+
+impl Joining {
+    /// Whether the first join has ended, however it ended. To be called after each input, until the first event.
+    pub(super) fn has_first_ended(&mut self, context: &Context) -> bool {
+        if self.first_called.is_none() && context.tasks.has(TaskKind::Join) {
+            self.first_called = context.tasks.of(|kind| kind == TaskKind::Join).first().copied();
+        }
+        match self.first_called {
+            _ if self.end_of_seeds_wait().is_some_and(|end| end <= context.now()) => true,
+            Some(task) if context.tasks.kind(task).is_some() => false,
+            Some(_) if context.swim.has_peers() => true,
+            _ if context.config.seeds.is_empty() => self.is_active,
+            _ => self.outlook.has_tried,
+        }
+    }
+
+    /// When the first event stops waiting for silent seeds, because another has responded.
+    pub(super) fn end_of_seeds_wait(&self) -> Option<Time> {
+        Some(self.responded? + if self.loaded == MapLoaded::Yes { DISTANT_SEEDS_WAIT } else { SEEDS_WAIT })
+    }
+}
