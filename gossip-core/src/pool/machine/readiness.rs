@@ -59,7 +59,7 @@ impl Machine {
         }
         let becomes_ready = !self.admission.has_arrivals()
             && self.map.as_ref().is_none_or(|map| map.is_loaded())
-            && self.context.swim.has_peers();
+            && (self.context.swim.has_peers() || self.rejoin.has_lost_members());
         if becomes_ready {
             self.rejoin.on_ready();
             self.serve_rejoin();

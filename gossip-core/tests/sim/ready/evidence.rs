@@ -35,6 +35,11 @@ fn a_refused_call_of_join_counts_too() {
         world.run_for(SECOND * 5);
 
         assert_eq!(wait(world, new, SECOND), Readiness::Incomplete);
+
+        // Nothing would show the end of this refusal, so it doesn't hold up other nodes.
+        world.set_dns("service", &[new]);
+        let next = world.spawn(1, &keyed(2))[0];
+        assert_eq!(wait(world, next, SECOND * 3), Readiness::Joined);
     });
 }
 
@@ -134,5 +139,53 @@ fn a_node_becomes_ready_once_the_last_member_with_a_map_is_declared_dead() {
         let new = world.spawn(1, &pod())[0];
 
         assert_eq!(wait(world, new, DEADLINE), Readiness::Joined);
+    });
+}
+
+#[test]
+fn a_first_node_starts_although_the_only_node_that_it_has_met_crashes() {
+    for_each_seed(3, |world| {
+        let nodes = world.spawn(3, &pod());
+        world.kill(nodes[2]);
+        world.set_dns("service", &nodes);
+        let sibling = nodes[1];
+        world.after(SECOND * 3, move |world| world.kill(sibling));
+
+        assert_eq!(wait(world, nodes[0], DEADLINE), Readiness::Joined);
+    });
+}
+
+#[test]
+fn a_node_that_begins_to_wait_late_does_not_count_as_ready() {
+    for_each_seed(2, |world| {
+        let old = old_pod(world);
+        let silence = world.isolate(old);
+        let first = world.spawn(1, &keyed(2))[0];
+        world.run_for(SECOND * 15);
+        drop(silence);
+        assert_eq!(wait(world, first, SECOND * 5), Readiness::Incomplete);
+
+        let second = world.spawn(1, &keyed(2))[0];
+        world.set_dns("service", &[old, first]);
+
+        assert_eq!(wait(world, second, SECOND * 15), Readiness::Incomplete);
+    });
+}
+
+#[test]
+fn a_node_that_starts_while_the_only_seed_restarts_gets_the_map() {
+    for_each_seed(5, |world| {
+        let seed = old_pod(world);
+        world.spawn(2, &pod());
+        world.run_for(SECOND * 5);
+        world.kill(seed);
+        world.run_for(SECOND * 5);
+
+        world.restart(seed);
+        begin(world, seed, DEADLINE);
+        let new = world.spawn(1, &pod())[0];
+
+        assert_eq!(wait(world, new, DEADLINE), Readiness::Joined);
+        assert!(has_flag(world, new));
     });
 }

@@ -12,6 +12,9 @@ use crate::wire::error::Refused;
 /// How long a [`RefusedPeer`] counts. Members try a missing seed several times meanwhile.
 const REFUSED_PEER_KEPT: Duration = Duration::from_secs(90);
 
+/// A node that is its own only seed may have restarted. The running pool finds it within this time.
+const FOUND_WITHIN: Duration = Duration::from_secs(2);
+
 impl Rejoin {
     pub(crate) fn outlook(&self) -> Outlook {
         self.outlook
@@ -58,6 +61,10 @@ impl Rejoin {
         seed.or_else(|| self.refused_peer.as_ref().map(|peer| (peer.addr, peer.why.to_string())))
     }
 
+    pub(crate) fn has_lost_members(&self) -> bool {
+        !self.lost.is_empty()
+    }
+
     /// Whether another node has responded since the start, and isn't known to have left.
     pub(crate) fn has_met_others(&self) -> bool {
         self.seeds.table.values().any(Seed::has_responded)
@@ -72,7 +79,8 @@ impl Rejoin {
         self.refused_peer.take_if(|peer| {
             peer.until <= now || seeds.refusals().any(|(addr, _)| addr.ip() == peer.addr.ip())
         });
-        let is_refused = self.refused_peer.is_some() || seeds.refusals().next().is_some();
+        let is_refused = self.refused_peer.is_some()
+            || seeds.kept(context).any(|seed| matches!(seed.contact, SeedContact::Refused(_)));
 
         let has_seeds = !context.config.seeds.is_empty();
         let awaits_lookup = has_seeds && seeds.unresolved.is_none();
@@ -92,11 +100,20 @@ impl Rejoin {
         let awaited = seeds.kept(context).filter(|seed| {
             !seeds.is_fallback(context, seed.target.addr) && (wants_responses || !seed.is_member(context))
         });
-        let names_until = if lacks_addresses { self.started + SILENT_SEED_WAIT } else { Time::ZERO };
-        let silent_until = awaited.map(|seed| seed.awaited_until).fold(names_until, Time::max);
+        let is_awaited = context.tasks.has(TaskKind::Ready);
+        let unknown_until = if lacks_addresses {
+            self.started + SILENT_SEED_WAIT
+        } else if is_awaited && !has_others {
+            self.started + FOUND_WITHIN
+        } else {
+            Time::ZERO
+        };
+        let silent_until = awaited.map(|seed| seed.awaited_until).fold(unknown_until, Time::max);
 
         let gives_up_at = self.started + self.patience;
-        let is_waiting = !has_tried || now < gives_up_at || context.tasks.has(TaskKind::Ready);
+        let is_waiting = !has_tried || now < gives_up_at || is_awaited;
+        // A program that waits for the first time hasn't served yet, however long ago it started.
+        self.has_founded &= !is_awaited || self.patience.is_zero();
         self.has_founded |= !is_waiting && !is_refused && !context.swim.has_peers() && !self.has_met_others();
         let is_founder = self.has_founded || !has_seeds && !has_others;
         let has_doubts = !self.is_ready && !is_founder && (is_refused || now < silent_until);
