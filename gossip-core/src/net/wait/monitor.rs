@@ -107,7 +107,7 @@ impl<S: Ready> Monitor<S> {
             held.blocked += 1;
             held = wait_while(&self.ready, held, timeout, |held| {
                 held.is_waking = false;
-                !held.state.is_ready()
+                !held.state.is_ready() || self.is_diverted()
             });
             held.blocked -= 1;
         }

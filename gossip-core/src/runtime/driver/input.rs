@@ -44,6 +44,8 @@ pub(crate) enum Input {
     Frames(ExchangeId, Batch, Traffic, OwnedSemaphorePermit),
     /// The application has responded to a request.
     Response(RequestId, Result<Bytes, Rejection>),
+    /// A request was removed from a queue whose reader had been suspended.
+    Withdrawn(RequestId),
     /// The application serves a topic with this queue, or has stopped serving it.
     Serve(Arc<str>, Option<Box<TopicQueue>>),
     /// The byte counts of an exchange that has ended.

@@ -384,6 +384,7 @@ impl Driver {
                 self.core.machine.handle_exchange(now, id, ExchangeNews::Link(LinkNews::Frames(batch)));
             }
             Input::Response(id, response) => self.core.machine.respond(now, id, response),
+            Input::Withdrawn(id) => self.core.machine.withdrawn(id),
             Input::Serve(topic, server) => self.set_server(topic, server),
             Input::Traffic(traffic) => return self.core.machine.handle_traffic(traffic),
             Input::Watch(signal) => self.core.machine.handle_watch_signal(now, signal),

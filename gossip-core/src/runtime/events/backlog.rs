@@ -21,6 +21,7 @@ pub(crate) struct Backlog {
     pub(super) requests: QueuedRequests,
     /// The number of the first entry. Entries are numbered in the order in which they were appended.
     front: u64,
+    requests_read: u64,
     /// The number of the latest pending entry with each key.
     latest: HashMap<MergeKey, u64>,
     /// The payload bytes of all entries.
@@ -161,11 +162,11 @@ impl Backlog {
             }
             entry => self.queue.push_back(entry),
         }
-        self.depth.peak = self.depth.peak.max(self.len());
+        self.depth.peak = self.depth.peak.max(self.pending());
         true
     }
 
-    fn len(&self) -> usize {
+    fn pending(&self) -> usize {
         self.queue.len() + self.requests.len()
     }
 
@@ -175,18 +176,19 @@ impl Backlog {
             count: self.capacity.saturating_sub(self.droppable),
             bytes: self.bytes_max.saturating_sub(self.bytes - self.map_bytes),
             bytes_max: self.bytes_max,
-            read: self.front,
+            read: self.front + self.requests_read,
         })
     }
 
     /// Returns the overflow report if one is due, otherwise the oldest entry.
     pub(crate) fn pop(&mut self) -> Option<Event> {
         // Never two reports in a row while entries wait, or a slow reader would get nothing else during a flood.
-        self.just_reported = self.dropped > 0 && (!self.just_reported || self.len() == 0);
+        self.just_reported = self.dropped > 0 && (!self.just_reported || self.pending() == 0);
         if self.just_reported {
             return Some(Event::Overflow { dropped: mem::take(&mut self.dropped) });
         }
         if let Some(request) = self.requests.pop_before(self.front) {
+            self.requests_read += 1;
             return Some(request);
         }
         let entry = self.queue.pop_front()?;
@@ -223,12 +225,14 @@ impl Backlog {
             bytes,
             closed: droppable == usize::MAX,
             is_stand_in: true,
+            requests: QueuedRequests::stand_in(),
             ..Self::new(capacity, bytes_max)
         }
     }
 
     /// Moves up to `count` events here from a stand-in, even if this queue has been closed since they were accepted.
     pub(super) fn absorb(&mut self, stand_in: &mut Self, count: usize) {
+        self.requests.catch_up(&mut stand_in.requests);
         let closed = mem::take(&mut self.closed);
         for _ in 0..count {
             let request = stand_in.requests.remove_before(stand_in.front);
@@ -245,7 +249,7 @@ impl Backlog {
 
     /// Drops all entries and returns their number.
     pub(crate) fn clear(&mut self) -> usize {
-        let waiting = self.len();
+        let waiting = self.pending();
         let dropped = self.dropped;
         let states = self.states;
         let depth = self.depth;
@@ -259,7 +263,7 @@ impl Backlog {
     }
 
     pub(crate) fn depth(&self) -> Depth {
-        let queue = QueueStats { pending: self.len(), limit: self.capacity, ..self.depth.queue };
+        let queue = QueueStats { pending: self.pending(), limit: self.capacity, ..self.depth.queue };
         Depth { queue, bytes: self.bytes, ..self.depth }
     }
 
@@ -278,7 +282,7 @@ impl Backlog {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.len() == 0 && self.dropped == 0
+        self.pending() == 0 && self.dropped == 0
     }
 }
 

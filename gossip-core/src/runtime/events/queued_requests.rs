@@ -9,7 +9,11 @@ use crate::runtime::events::responder::Responder;
 
 /// Oldest first. The ids of each subscriber's requests ascend.
 #[derive(Debug, Default)]
-pub(crate) struct QueuedRequests(VecDeque<QueuedRequest>);
+pub(crate) struct QueuedRequests {
+    queue: VecDeque<QueuedRequest>,
+    /// Only in a stand-in: the withdrawals that the real queue has missed. Each request is withdrawn at most once.
+    missed: Option<Vec<(u64, Vec<RequestId>)>>,
+}
 
 #[derive(Debug)]
 pub(super) struct QueuedRequest {
@@ -21,18 +25,29 @@ pub(super) struct QueuedRequest {
 }
 
 impl QueuedRequests {
+    pub(super) fn stand_in() -> Self {
+        Self { missed: Some(Vec::new()), ..Self::default() }
+    }
+
+    /// Repeats the withdrawals of a stand-in.
+    pub(super) fn catch_up(&mut self, stand_in: &mut Self) {
+        for (subscriber, ids) in stand_in.missed.take().into_iter().flatten() {
+            self.withdraw(subscriber, &ids).into_iter().for_each(Responder::report_withdrawn);
+        }
+    }
+
     pub(super) fn len(&self) -> usize {
-        self.0.len()
+        self.queue.len()
     }
 
     pub(super) fn push(&mut self, request: QueuedRequest) {
-        self.0.push_back(request);
+        self.queue.push_back(request);
     }
 
     /// Returns the oldest request if it precedes the other event with this number.
     pub(super) fn pop_before(&mut self, number: u64) -> Option<Event> {
         let QueuedRequest { source, message, mut responder, .. } =
-            self.0.pop_front_if(|first| first.precedes <= number)?;
+            self.queue.pop_front_if(|first| first.precedes <= number)?;
         responder.mark_taken();
         Some(Event::Requested { source, message, responder })
     }
@@ -40,12 +55,12 @@ impl QueuedRequests {
     /// Like `pop_before`, for a request that moves to another queue.
     pub(super) fn remove_before(&mut self, number: u64) -> Option<Event> {
         let QueuedRequest { source, message, responder, .. } =
-            self.0.pop_front_if(|first| first.precedes <= number)?;
+            self.queue.pop_front_if(|first| first.precedes <= number)?;
         Some(Event::Requested { source, message, responder })
     }
 
     pub(super) fn has_any_of(&self, subscriber: u64) -> bool {
-        self.0.iter().any(|request| request.source.subscriber == subscriber)
+        self.queue.iter().any(|request| request.source.subscriber == subscriber)
     }
 
     /// Removes the requests of a subscriber that have these ascending `ids`.
@@ -54,18 +69,21 @@ impl QueuedRequests {
             (request.source.subscriber == subscriber).then(|| request.responder.id())
         };
         let (mut withdrawn, mut kept) = (Vec::new(), 0);
-        for _ in 0..self.0.len() {
-            let Some(request) = self.0.pop_front_if(|first| id_of(first) <= ids.last().copied()) else {
+        for _ in 0..self.queue.len() {
+            let Some(request) = self.queue.pop_front_if(|first| id_of(first) <= ids.last().copied()) else {
                 break;
             };
             if id_of(&request).is_some_and(|id| ids.binary_search(&id).is_ok()) {
                 withdrawn.push(request.responder);
             } else {
-                self.0.push_back(request);
+                self.queue.push_back(request);
                 kept += 1;
             }
         }
-        self.0.rotate_right(kept);
+        self.queue.rotate_right(kept);
+        if let Some(missed) = self.missed.as_mut().filter(|_| withdrawn.len() < ids.len()) {
+            missed.push((subscriber, ids.to_vec()));
+        }
         withdrawn
     }
 }

@@ -19,6 +19,9 @@ pub(crate) trait RequestReceiver: Send + Sync {
 
     /// Returns false if the pool has ended.
     fn respond(&self, id: RequestId, response: Result<Bytes, Rejection>) -> bool;
+
+    /// The request was removed from its queue later than the pool had asked. That never happens in a simulation.
+    fn withdrawn(&self, _: RequestId) {}
 }
 
 /// Responds to one request. You can keep it, and move it to another thread. None of its functions blocks.
@@ -57,6 +60,12 @@ impl Responder {
     pub(crate) fn into_id(mut self) -> RequestId {
         self.pool = None;
         self.id
+    }
+
+    pub(crate) fn report_withdrawn(mut self) {
+        if let Some(pool) = self.pool.take() {
+            pool.withdrawn(self.id);
+        }
     }
 
     /// The topic of the request.

@@ -90,6 +90,10 @@ impl RequestReceiver for PoolResources {
         (!self.inputs.is_closed()).then(|| self.clock.now())
     }
 
+    fn withdrawn(&self, id: RequestId) {
+        let _ = self.inputs.send(Input::Withdrawn(id));
+    }
+
     fn respond(&self, id: RequestId, response: Result<Bytes, Rejection>) -> bool {
         self.inputs.send(Input::Response(id, response)).is_ok()
     }

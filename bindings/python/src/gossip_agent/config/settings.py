@@ -39,7 +39,7 @@ ENVIRONMENT = {
     "GOSSIP_READ_TOKEN_FILE": "a file with this token",
     "GOSSIP_CONTROL": "the control socket",
     "GOSSIP_LOG_LEVEL": "the lowest log level to print",
-    "GOSSIP_READY_TIMEOUT": "how long /readyz waits for the join and the map",
+    "GOSSIP_READY_TIMEOUT": "how long an agent that finds no other node waits until it is ready",
 }
 
 PRESETS = {"lan": PoolConfig.lan, "wan": PoolConfig.wan, "local": PoolConfig.local}

@@ -78,3 +78,18 @@ fn results_and_requests_keep_their_places() {
     seen[2..].sort();
     assert_eq!(seen, ["first", "result 7", "last", "request"]);
 }
+
+#[test]
+fn a_request_is_withdrawn_although_the_reader_has_the_lock() {
+    let events = Events::new(8);
+    let [(_a, a), (_b, b)] = pair(&events);
+    let _server = a.serve("topic", 1, &events, 0).unwrap();
+    let _request = b.call_request("a", "topic", "", PATIENCE, |_| {}).unwrap();
+
+    events.state.take(Some(PATIENCE), |state| {
+        assert!(state.is_ready());
+        a.shutdown(PATIENCE).unwrap();
+    });
+
+    assert_eq!(drain(&events), ["ended"]);
+}
