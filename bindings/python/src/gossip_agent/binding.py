@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from gossip import MapEntry, Member, Pool, _core
-from gossip._address import name_of, split
+from gossip._address import name_of, seconds, split
 from gossip._config import CONFIG_KEYS, POOL_KEYS, Key
 
 __all__ = [
@@ -16,6 +16,7 @@ __all__ = [
     "map_preview",
     "members_by_name",
     "recent_deletion_bytes",
+    "seconds",
     "set_key_file",
     "split",
     "topic_reports",

@@ -10,7 +10,7 @@ from typing import Any
 
 from gossip import Member, NotTakenError, Pool, Refusal
 
-from ..binding import topic_reports
+from ..binding import seconds, topic_reports
 from .formats import now
 
 __all__ = ["Survey", "table"]
@@ -91,7 +91,7 @@ class Survey:
         return answers
 
     def _ask(self, members: list[Member]) -> dict[str, Report | str]:
-        timeout = min(max(4 * self._pool.config.probe_timeout, TIMEOUTS[0]), TIMEOUTS[1])
+        timeout = min(max(4 * seconds(self._pool.config.probe_timeout), TIMEOUTS[0]), TIMEOUTS[1])
         answers: dict[str, Report | str] = {}
         for member, answer in zip(members, topic_reports(self._pool, members, timeout), strict=True):
             match answer:
