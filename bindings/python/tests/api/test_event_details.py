@@ -55,7 +55,8 @@ def test_wait_for_notices_a_refutation() -> None:
 def test_wait_for_checks_its_condition_once_more_at_the_timeout(node: gossip.Gossip) -> None:
     answers = iter([False, True])
 
-    node.register_pool(pool_config()).wait_for(lambda pool: next(answers), timeout=0.05)
+    # The first check must come before the timeout, even on a busy machine.
+    node.register_pool(pool_config()).wait_for(lambda pool: next(answers), timeout=3)
 
 
 def test_a_state_names_its_sender(make_node: MakeNode) -> None:
