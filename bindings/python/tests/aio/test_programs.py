@@ -87,7 +87,7 @@ def test_importing_gossip_does_not_import_asyncio() -> None:
 def test_everything_of_the_synchronous_api_is_here() -> None:
     """No method is forgotten, and each that waits is a coroutine."""
     waits = {"join", "leave", "shutdown", "close", "broadcast", "send", "send_reliable", "ping", "doctor",
-             "rotate_key", "migrate", "update_node", "wait_for", "wait_ready", "request",
+             "rotate_key", "migrate", "update_node", "wait_for", "wait_ready", "request", "request_first",
              "start", "accept", "recv", "recvfrom", "get", "dial"}  # fmt: skip
     renamed = {"recv_many"}
     pairs = [
