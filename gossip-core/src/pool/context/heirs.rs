@@ -17,6 +17,9 @@ use crate::swim::swim::Swim;
 /// A member that was declared dead within this time may only be behind an outage.
 const ABSENCE_MAX: Duration = Duration::from_secs(180);
 
+/// Leaves that are at most this far apart belong to one stop of the pool.
+const STOPPING: Duration = Duration::from_secs(10);
+
 /// Data that one member has confirmed reaches the others within so many probe intervals.
 const SPREADING_PROBES: u32 = 4;
 
@@ -45,9 +48,8 @@ pub(crate) struct Heirs {
     /// When a member first confirmed all data that this node has produced.
     confirmed: Option<Time>,
     standings: HashMap<NodeName, Standing>,
-    /// When this node's latest leave began, and whether another member has been seen leaving since.
+    /// When this node's latest leave began.
     leave_begun: Time,
-    others_leave: bool,
 }
 
 impl Heirs {
@@ -59,7 +61,6 @@ impl Heirs {
             confirmed: None,
             standings: HashMap::new(),
             leave_begun: Time::FAR,
-            others_leave: false,
         }
     }
 
@@ -81,13 +82,11 @@ impl Heirs {
     }
 
     pub(crate) fn note(&mut self, member: &NodeName, standing: Standing) {
-        self.others_leave |= standing == Standing::Leaving;
         self.standings.insert(member.clone(), standing);
     }
 
-    /// A member has joined, restarted, left or failed.
+    /// Notes the arrival of a member that has joined, returned or restarted.
     pub(crate) fn on_member(&mut self, swim: &Swim, now: Time, member: &Member) {
-        self.others_leave |= member.state == State::Left && member.name() != swim.name();
         if !member.state.is_live() || !self.has_produced {
             return;
         }
@@ -100,7 +99,7 @@ impl Heirs {
     }
 
     pub(crate) fn on_leave(&mut self, now: Time) {
-        (self.leave_begun, self.others_leave) = (now, false);
+        self.leave_begun = now;
         self.standings.retain(|_, standing| matches!(standing, Standing::Arrived(_) | Standing::HasData));
     }
 
@@ -124,14 +123,27 @@ impl Heirs {
         others.filter(|record| record.state.is_live() && self.is_heir(record))
     }
 
-    /// The heirs that were declared dead. If others leave too, the whole pool is taken to stop, and only those count
-    /// that were members when the leave began.
+    /// The heirs that were declared dead. One host that was lost before the leave doesn't hold up a pool that stops.
+    /// Several may be the other side of a network partition.
     pub(crate) fn absent<'a>(&'a self, swim: &'a Swim, now: Time) -> impl Iterator<Item = &'a Record> {
-        swim.roster().iter_with_gone().filter(move |record| {
-            let is_silent = record.state == State::Dead && record.death() != Some(Death::Crash);
-            let is_awaited = !self.others_leave || record.since >= self.leave_begun;
-            is_silent && is_awaited && now.since(record.since) < ABSENCE_MAX && self.is_heir(record)
-        })
+        let absent = move || {
+            swim.roster().iter_with_gone().filter(move |record| {
+                let is_silent = record.state == State::Dead && record.death() != Some(Death::Crash);
+                is_silent && now.since(record.since) < ABSENCE_MAX && self.is_heir(record)
+            })
+        };
+        let is_given_up = absent().count() == 1 && self.is_pool_stopping(swim);
+        absent().filter(move |record| !is_given_up || record.since >= self.leave_begun)
+    }
+
+    /// Whether several other members are leaving, or have just left.
+    fn is_pool_stopping(&self, swim: &Swim) -> bool {
+        let others = swim.roster().iter_with_gone().filter(|record| record.node.name != *swim.name());
+        let leaving = others.filter(|record| {
+            (record.state == State::Left && record.since + STOPPING >= self.leave_begun)
+                || self.standing(&record.node.name) == Some(Standing::Leaving)
+        });
+        leaving.count() > 1
     }
 
     fn standing(&self, member: &NodeName) -> Option<Standing> {

@@ -3,7 +3,7 @@
 use gossip_core::{CommandError, Put, State, Time};
 
 use crate::checks::{losses, map, reliable};
-use crate::manual::millis;
+use crate::manual::{millis, secs};
 use crate::process::Pid;
 use crate::run::{Returned, Run, TIMEOUT};
 use crate::table::Promise;
@@ -16,7 +16,7 @@ pub struct Leave {
     pub members: Vec<Pid>,
     /// Whether it listed no others.
     all_respond: bool,
-    /// Whether it had declared a member dead that hasn't returned.
+    /// Whether it had declared a member dead in the last three minutes, and some haven't returned.
     has_lost: bool,
     /// The broadcasts in its queue.
     queued: usize,
@@ -30,7 +30,7 @@ pub fn begin(run: &Run, leaver: Pid) -> Leave {
         leaver,
         begun: run.now(),
         all_respond: process.listed.len() == members.len(),
-        has_lost: !process.lost.is_empty(),
+        has_lost: !process.lost.is_empty() && process.last_death >= Some(run.now() - secs(180)),
         queued: run.world.machine(process.host).broadcasts_waiting(),
         members,
     }

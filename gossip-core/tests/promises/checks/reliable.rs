@@ -32,12 +32,11 @@ pub fn begin(run: &mut Run, sender: Pid, receiver: Pid) -> usize {
     number
 }
 
-/// Until when a message that `sender` began by `time` was held up by the network, or by a receiver that had ended.
+/// Until when a message that `sender` began by `time` was held up by a cut, or by a receiver that had ended.
 pub fn held_up_until(run: &Run, sender: Pid, time: Time) -> Time {
     let earlier = run.reliable.iter().filter(|message| message.sender == sender && message.sent <= time);
     let held_up = earlier.filter(|message| {
-        !run.processes[message.receiver].is_running()
-            || !run.is_perfect(&[sender, message.receiver], message.sent)
+        !run.processes[message.receiver].is_running() || run.is_cut(&[sender, message.receiver], message.sent)
     });
     held_up.map(|message| message.returned.unwrap_or_else(|| run.now())).fold(time, Time::max)
 }

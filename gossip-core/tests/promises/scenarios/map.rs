@@ -31,7 +31,7 @@ scenarios![
     a_writer_leaves_while_most_members_are_silent,
     a_node_returns_while_it_checks_the_move_of_a_seed: 12,
     a_node_joins_a_seed_whose_load_was_cut_short => OneSeedIsEnough,
-    nodes_keep_arriving_while_a_load_waits_for_members_behind_a_cut => FirstEventComes,
+    nodes_keep_arriving_while_a_load_waits_for_members_behind_a_cut,
     one_of_several_joining_nodes_fails => SilentSeedDelaysLittle,
 ];
 

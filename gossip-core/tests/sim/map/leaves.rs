@@ -296,3 +296,22 @@ fn the_last_holder_of_the_map_cannot_leave_it_to_a_member_without_room() {
         });
     }
 }
+
+#[test]
+fn a_stopping_pool_gives_up_one_lost_host_but_not_the_other_side_of_a_partition() {
+    for produce in PRODUCERS {
+        for (lost, at_once, failures) in [(1, 1, 0), (1, 3, 0), (2, 1, 1), (2, 3, 1)] {
+            for_each_seed(2, |world| {
+                let nodes = pool(world, 3 + lost, &config());
+                let _cut = world.partition(&[&nodes[..3], &nodes[3..]]);
+                world.run_for(SECOND * 40);
+                produce(world, nodes[2]);
+                world.run_for(SECOND * 10);
+
+                let failed: usize = nodes[..3].chunks(at_once).map(|some| stop_together(world, some)).sum();
+
+                assert_eq!(failed, failures, "{lost} lost, {at_once} at once");
+            });
+        }
+    }
+}

@@ -33,7 +33,6 @@ impl Broadcast {
             self.absences.contact = None;
         }
         if !member.state.is_live() {
-            self.heirs.on_member(&context.swim, context.now(), member);
             self.on_not_stayed(context, member.name(), since);
         }
     }
