@@ -59,7 +59,8 @@ impl Broadcast {
 
     /// The member at `from` knows this node's last number. That is enough unless it needs this node for the messages.
     pub(super) fn on_number_known(&mut self, context: &Context, from: SocketAddr) {
-        let is_delivered = self.delivery.as_ref().map_or(!self.heirs.is_unconfirmed(), |it| it.is_over());
+        let is_delivered =
+            self.delivery.as_ref().map_or_else(|| !self.heirs.is_unconfirmed(), |it| it.is_over());
         if self.sequence > 0 && (is_delivered || self.store.last_of(self.instance).is_none()) {
             self.on_confirmed(context, from);
         }
