@@ -70,5 +70,5 @@ def pytest_runtest_logreport(report: pytest.TestReport) -> None:
 
 def pytest_terminal_summary(config: pytest.Config) -> None:
     # Each worker of xdist knows only its own tests.
-    if _is_quick and not hasattr(config, "workerinput"):
-        config.getoption("quick").write_text("".join(f"{name}\n" for name in _ran))
+    if _is_quick and not hasattr(config, "workerinput") and (record := config.getoption("quick")):
+        record.write_text("".join(f"{name}\n" for name in _ran))

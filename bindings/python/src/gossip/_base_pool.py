@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from . import _core
 from ._address import Endpoint, Peer, Target, as_bytes, direct, is_address, name_of, split
@@ -240,7 +240,7 @@ class BasePool:
             raise ValueError(f"member is {member!r}, must be a Member, its name, or an IP address with a port")
         return found
 
-    def _callees(self, members: Iterable[Target]) -> list[Peer]:
+    def _callees(self, members: Iterable[Any]) -> list[Peer]:
         if isinstance(members, (str, bytes, Member)):
             raise TypeError(f"members must be a list, not {type(members).__name__}")
         return [self._callee(member) for member in members]

@@ -20,6 +20,7 @@ _MigrationRequest = tuple[str, _Buffer, str, bool, bool, bool]
 _Traffic = tuple[int, int, int, int, int, int, int, int]
 
 __all__ = [
+    "topics",
     "Answer",
     "Calls",
     "Events",

@@ -16,6 +16,7 @@ import gossip
 import pytest
 from conftest import MakeNode
 from gossip import aio
+from gossip.contrib._wind_down import Probes
 from loops import Main, until
 from loops import run as run_loop
 from process.test_signals_and_forks import ENVIRONMENT, run
@@ -150,7 +151,7 @@ def test_gunicorn_has_one_time_limit_for_its_end(node: gossip.Gossip, monkeypatc
     left: list[int] = []
     monkeypatch.setattr(Arbiter, "stop", lambda self, graceful: left.append(self.cfg.graceful_timeout))
     with node.listen_tcp() as listener:
-        arbiter = gunicorn._Arbiter(gunicorn._Application(wsgi, {"graceful_timeout": 30}), listener)
+        arbiter = gunicorn._Arbiter(gunicorn._Application(wsgi, {"graceful_timeout": 30}, Probes(())), listener)
         # The last connections have waited for 25 s until a worker took them.
         arbiter._ended.set()
         arbiter._passed_on.set()
@@ -174,7 +175,7 @@ def test_gunicorn_stops_its_workers_despite_a_default_timeout(
     with node.listen_tcp() as listener:
         socket.setdefaulttimeout(1.0)
         try:
-            arbiter = gunicorn._Arbiter(gunicorn._Application(wsgi, {}), listener)
+            arbiter = gunicorn._Arbiter(gunicorn._Application(wsgi, {}, Probes(())), listener)
         finally:
             socket.setdefaulttimeout(None)
         monkeypatch.setattr(arbiter, "WORKERS", {1: None})

@@ -38,7 +38,7 @@ def _cells(row: dict[str, Any]) -> list[str]:
     rate = "-" if row["rate"] is None else f"{row['rate']:.{2 if 0 < row['rate'] < 1 else 1}f}/s"
     counts = ["-" if row[name] is None else str(row[name]) for name in COUNTS]
     times = [_duration(row["mean_ms"]), _duration(row["longest_ms"])]
-    return [str(row["pool"]), row["member"], topic, row["state"], rate, *counts, *times, row["reason"] or ""]
+    return [str(row["pool"]), row["member"], str(topic), row["state"], rate, *counts, *times, row["reason"] or ""]
 
 
 def _duration(milliseconds: float | None) -> str:
