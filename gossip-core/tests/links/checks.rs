@@ -153,7 +153,8 @@ impl<'a> Judge<'a> {
                     |delivery: &Delivery| delivery.at <= call.ended && delivery.finished >= call.begun;
                 let unfinished =
                     self.deliveries(call.plan.to, Some(topic)).filter(|delivery| is_unfinished(delivery));
-                unfinished.count() >= topic.limit()
+                let ahead = unfinished.count();
+                ahead >= topic.limit() || (ahead > 0 && self.seems_overloaded(call, ahead))
             }),
             Some(CallResult::NotTaken(Refusal::QueueFull)) if call.is_request() => {
                 call.plan.response == Response::Refuse
@@ -178,6 +179,20 @@ impl<'a> Judge<'a> {
             }
         };
         self.findings.check(Check::Cause, is_allowed, || call.to_string());
+    }
+
+    /// Invariant 11 allows a refusal after three late replies, or behind a queue, if replies have been slow.
+    fn seems_overloaded(&self, call: &Call, ahead: usize) -> bool {
+        let is_alike = |other: &&Call| (other.plan.to, other.plan.topic) == (call.plan.to, call.plan.topic);
+        let (mut late, mut is_slow) = (0, false);
+        for other in self.history.calls.iter().filter(is_alike) {
+            for delivery in other.deliveries.iter().filter(|delivery| delivery.finished <= call.ended) {
+                let took = delivery.finished.since(delivery.at);
+                late += usize::from(delivery.finished + other.plan.timeout / 20 > other.deadline());
+                is_slow |= took * (ahead as u32 + 1) > call.deadline().since(call.ended) / 2;
+            }
+        }
+        is_slow && (late >= 3 || ahead >= 3)
     }
 
     /// Invariant 5, second part, and invariant 7: each leg of a call ends when it is due, unless the call has ended

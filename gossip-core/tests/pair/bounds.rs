@@ -122,7 +122,9 @@ fn an_answered_question_leaves_no_timer_behind() {
 
     machine.handle_reply(now, id, Reply::State(Bytes::new()));
 
-    assert_eq!(machine.poll_timeout(), None);
+    // The join is still open, and its seed counts as silent after 10 s.
+    assert_eq!(machine.poll_timeout(), Some(now + Duration::from_secs(10)));
+    assert_ne!(machine.poll_timeout(), Some(deadline));
 }
 
 fn questions(machine: &mut Machine) -> usize {
