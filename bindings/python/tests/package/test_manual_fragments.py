@@ -138,7 +138,7 @@ def test_a_copy_of_a_service(node: gossip.Gossip, monkeypatch: pytest.MonkeyPatc
     async def main() -> None:
         names = scope(name="copy", port=0, seeds=[node.address], key=bytes(32), app=asgi)
         program = asyncio.create_task(execute(fragment("uvicorn.serve"), names))
-        await until(lambda: "listener" in names or program.done())
+        await until(lambda: ("starting" in names and names["starting"].done()) or program.done())
         assert await asyncio.to_thread(get, names["node"].address) == BODY
         assert names["pool"].map["theme"] == b"dark"
         names["node"].stop_accepting()

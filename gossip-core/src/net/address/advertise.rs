@@ -75,7 +75,8 @@ struct Candidate {
 
 /// The usable addresses of this host, best first. There is at least one.
 pub(crate) fn own_addrs(bound: &[SocketAddr], preference: Preference) -> Result<Vec<HostAddr>, NetError> {
-    own_addrs_among(if_addrs::get_if_addrs(), default_sources(), bound, preference)
+    let addrs = own_addrs_among(if_addrs::get_if_addrs(), default_sources(), bound, preference)?;
+    Ok(addrs.into_iter().map(|addr| HostAddr { ip: stable(addr.ip), ..addr }).collect())
 }
 
 fn own_addrs_among(
@@ -154,10 +155,7 @@ fn in_order(candidates: &[Candidate], bound: &[SocketAddr], preference: Preferen
         let is_fallback = preference == Preference::Ipv4 && ip.is_ipv6();
         (is_for_guests, is_fallback, !is_private(ip), !has_default_route, ip.is_ipv6(), prefix_len)
     });
-    usable
-        .into_iter()
-        .map(|addr| HostAddr { ip: stable(addr.ip), is_for_guests: addr.is_for_guests })
-        .collect()
+    usable.into_iter().map(|addr| HostAddr { ip: addr.ip, is_for_guests: addr.is_for_guests }).collect()
 }
 
 /// Whether other hosts may reach the port at `ip`, if this host has it.

@@ -49,10 +49,14 @@ pub(super) fn incompatibility(swim: &Swim, state: &RemoteState) -> Option<String
 /// versions don't count; in Go a single one blocks every push/pull.
 fn find_clash(
     own: Option<Speaker>,
-    all: impl Iterator<Item = Speaker>,
+    speakers: impl Iterator<Item = Speaker>,
 ) -> Option<(Protocol, Speaker, Speaker)> {
-    let mut last = None;
-    let all: Vec<_> = all.filter(|one| one.1.pmax > 0 && last.replace(*one) != Some(*one)).collect();
+    let mut all = Vec::new();
+    for speaker in speakers {
+        if speaker.1.pmax > 0 && all.last() != Some(&speaker) {
+            all.push(speaker);
+        }
+    }
     let alive = || all.iter().copied().filter(|(state, _)| *state == State::Alive);
     PROTOCOLS.into_iter().find_map(|protocol @ (_, of)| {
         let understands = |(state, versions): Speaker, (_, other): Speaker| {
