@@ -175,7 +175,13 @@ impl<'a> Judge<'a> {
                 });
                 let death =
                     Departure { observer: call.caller, member: call.plan.to, at: call.ended, is_death: true };
-                is_lost || (call.is_request() && history.departures.contains(&death)) || is_shut_out
+                // Five seconds of silence from a member that has left count like its death.
+                let is_gone =
+                    history.receivers(call).any(|process| process.began_leave + SECOND * 5 <= call.ended)
+                        && delays.disruptions().any(|disruption| disruption.recovered >= call.ended);
+                is_lost
+                    || (call.is_request() && (is_gone || history.departures.contains(&death)))
+                    || is_shut_out
             }
         };
         self.findings.check(Check::Cause, is_allowed, || call.to_string());

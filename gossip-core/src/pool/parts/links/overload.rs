@@ -56,6 +56,8 @@ struct Recent {
     /// Since when the handlers have owed a response without giving one.
     waiting_since: Option<Time>,
     shedding: Option<Shedding>,
+    /// When a request was last withdrawn because it couldn't begin in time.
+    overflowed: Option<Time>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -207,7 +209,10 @@ impl Load {
         let [newest, older, _] = self.recent.samples;
         self.recent.samples = [sample, newest, older];
         let is_in_order = 2 * (self.ended - place.ended) >= place.ahead as u64;
-        if !self.recent.growth.compare(sample, is_in_order) && !is_late {
+        if self.recent.overflowed >= Some(place.arrived) {
+            // Withdrawals cut the response times off, which would look as if the queue didn't matter.
+            self.recent.growth = Growth::default();
+        } else if !self.recent.growth.compare(sample, is_in_order) && !is_late {
             self.recent.shedding = None;
         }
         if self.recent.samples.iter().all(|sample| sample.is_late) {
@@ -223,6 +228,7 @@ impl Load {
 
     /// A request was withdrawn because it couldn't begin in time.
     pub(super) fn on_overflow(&mut self, now: Time, place: Place) {
+        self.recent.overflowed = Some(now);
         self.shed(now, place.timeout);
     }
 
