@@ -13,8 +13,8 @@
 //!
 //! [`PerProcess`] holds global state that a child must not inherit.
 //!
-//! [`datagrams`], [`defer_accept`], [`was_deferred`] and the [stack](stack_size) of threads are here because they need
-//! unsafe code, too, which the core forbids.
+//! [`datagrams`], [`defer_accept`], [`was_deferred`], [`round_trip`] and the [stack](stack_size) of threads are here
+//! because they need unsafe code, too, which the core forbids.
 
 mod children;
 pub mod datagrams;
@@ -39,7 +39,7 @@ use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
 pub use children::await_children;
 pub use identity::SocketId;
-pub use option::{defer_accept, prefer_stable_source, was_deferred};
+pub use option::{defer_accept, prefer_stable_source, round_trip, was_deferred};
 pub use own::Own;
 pub use parent::await_parent;
 pub use pause::Pause;

@@ -24,20 +24,39 @@ pub fn defer_accept(listener: impl AsFd, span: Duration) {
 pub fn was_deferred(stream: impl AsFd) -> bool {
     #[cfg(target_os = "linux")]
     {
-        let mut info = std::mem::MaybeUninit::<libc::tcp_info>::zeroed();
-        let mut len = size_of_val(&info) as libc::socklen_t;
-        let fd = stream.as_fd().as_raw_fd();
-        // SAFETY: the system writes at most `len` bytes, and integers may have any value.
-        unsafe {
-            let buffer = info.as_mut_ptr().cast();
-            libc::getsockopt(fd, libc::IPPROTO_TCP, libc::TCP_INFO, buffer, &raw mut len) == 0
-                && info.assume_init().tcpi_total_retrans > 0
-        }
+        tcp_info(stream).is_some_and(|info| info.tcpi_total_retrans > 0)
     }
     #[cfg(not(target_os = "linux"))]
     {
         let _ = stream;
         false
+    }
+}
+
+/// The round-trip time of `stream`, if Linux has measured it. It excludes the time that a busy process takes to react.
+pub fn round_trip(stream: impl AsFd) -> Option<Duration> {
+    #[cfg(target_os = "linux")]
+    {
+        let micros = tcp_info(stream)?.tcpi_rtt;
+        (micros > 0).then(|| Duration::from_micros(micros.into()))
+    }
+    #[cfg(not(target_os = "linux"))]
+    {
+        let _ = stream;
+        None
+    }
+}
+
+#[cfg(target_os = "linux")]
+fn tcp_info(stream: impl AsFd) -> Option<libc::tcp_info> {
+    let mut info = std::mem::MaybeUninit::<libc::tcp_info>::zeroed();
+    let mut len = size_of_val(&info) as libc::socklen_t;
+    let fd = stream.as_fd().as_raw_fd();
+    // SAFETY: the system writes at most `len` bytes, and integers may have any value.
+    unsafe {
+        let buffer = info.as_mut_ptr().cast();
+        let status = libc::getsockopt(fd, libc::IPPROTO_TCP, libc::TCP_INFO, buffer, &raw mut len);
+        (status == 0).then(|| info.assume_init())
     }
 }
 

@@ -29,7 +29,12 @@ pub fn frame(wire: &Wire, nonces: &mut Nonces, request: bool, plain: &[u8]) -> V
     add_layers(wire, nonces, request, compresses, plain.len(), |put| put(plain)).0
 }
 
-/// The same for a message of about `likely` bytes that `write` makes in pieces, perhaps twice. The number says how many of the
+/// The same without compression, which takes longer than it saves on a local network.
+pub fn frame_uncompressed(wire: &Wire, nonces: &mut Nonces, request: bool, plain: &[u8]) -> Vec<u8> {
+    add_layers(wire, nonces, request, false, plain.len(), |put| put(plain)).0
+}
+
+/// As [`frame`], for a message of about `likely` bytes that `write` makes in pieces, perhaps twice. The number says how many of the
 /// bytes come before the encrypted payload or the plain message.
 pub fn frame_pieces(
     wire: &Wire,

@@ -30,7 +30,9 @@ use super::step::StepRequest;
 use super::watch::WatchRequest;
 use crate::base::name::NodeName;
 
-pub use super::frame::{encode_map, encode_rows, encode_step, encode_user, frame, frame_pieces};
+pub use super::frame::{
+    encode_map, encode_rows, encode_step, encode_user, frame, frame_pieces, frame_uncompressed,
+};
 
 /// A message on a stream, without layers.
 #[derive(Debug, Clone)]

@@ -165,7 +165,7 @@ impl MapView {
         };
         let apply_to = |tree: &mut EntryTree| match change {
             MapChange::Written(_) => tree.insert(entry.clone()),
-            _ => tree.remove(entry.id()),
+            _ => _ = tree.remove(entry.id()),
         };
         if !entry.is_own() {
             return apply_to(&mut contents.shared);

@@ -174,8 +174,14 @@ impl<'a> EntryFields<'a> {
         })
     }
 
+    /// The number of bytes that [`write`](Self::write) writes.
+    fn size(&self) -> usize {
+        let times = if self.expires == Time::FAR { 0 } else { TIMES };
+        HEAD + self.key.len() + 1 + self.writer.len() + self.value.map_or(0, <[u8]>::len) + times
+    }
+
     /// Key and writer have at most 255 bytes each.
-    pub(crate) fn write(&self, out: &mut Vec<u8>) {
+    pub(crate) fn write(&self, out: &mut impl BufMut) {
         let flag = |flag, is_set| if is_set { flag } else { 0 };
         let has_times = self.expires != Time::FAR;
         let flags = flag(OWN, self.is_own)
@@ -185,12 +191,11 @@ impl<'a> EntryFields<'a> {
             | flag(RETIRES_EARLY, self.value.is_none())
             | flag(MISSED, self.is_missed);
         let parts = [self.key, &[0], self.writer, self.value.unwrap_or_default()];
-        out.reserve(HEAD + parts.iter().map(|part| part.len()).sum::<usize>() + TIMES);
-        out.extend_from_slice(&[flags, self.key.len() as u8, self.writer.len() as u8]);
+        out.put_slice(&[flags, self.key.len() as u8, self.writer.len() as u8]);
         out.put_u64(self.version.stamp);
         out.put_u64(self.version.start);
         for part in parts.iter() {
-            out.extend_from_slice(part);
+            out.put_slice(part);
         }
         if has_times {
             out.put_u64(self.expires.as_nanos());
@@ -205,9 +210,10 @@ impl<'a> EntryFields<'a> {
             self.expires = self.kept.min(self.expires + DELETION_COMPARED);
         }
         self.is_retired = self.expires <= now;
-        let mut bytes = Vec::new();
-        self.write(&mut bytes);
-        MapEntry(bytes.into())
+        // A `Vec` would be copied into a second allocation.
+        let mut bytes: Arc<[u8]> = std::iter::repeat_n(0, self.size()).collect();
+        self.write(&mut Arc::make_mut(&mut bytes));
+        MapEntry(bytes)
     }
 }
 

@@ -141,3 +141,46 @@ fn single_writes_after_a_bulk_load_are_as_fast_as_before() {
         world.run_until(SECOND * 20, |world| all_hold(world, &nodes, 20_001));
     });
 }
+
+/// The datagrams and the bytes over TCP that the nodes have sent.
+fn traffic(world: &World, nodes: &[HostId]) -> (u64, u64) {
+    let stats = nodes.iter().map(|&node| world.machine(node).stats());
+    stats.fold((0, 0), |sum, stats| (sum.0 + stats.packets_sent, sum.1 + stats.stream_bytes_sent))
+}
+
+#[test]
+fn a_fast_writer_sends_batches_even_beside_a_paused_member() {
+    for rate in [900, 400] {
+        for_each_seed(1, |world| {
+            let nodes = pool(world, 10, &config());
+            world.pause(nodes[9]);
+            let before = traffic(world, &nodes);
+
+            for number in 0..1000 {
+                world.put(nodes[0], &format!("key/{number}"), &[1; 100], SHARED).unwrap();
+                world.run_for(SECOND / rate);
+            }
+
+            world.run_until(SECOND / 15, |world| all_hold(world, &nodes[..9], 1000));
+            let datagrams = traffic(world, &nodes).0 - before.0;
+            assert!(datagrams < 1500, "{datagrams} datagrams at {rate} writes per second");
+        });
+    }
+}
+
+#[test]
+fn a_few_writes_at_a_time_are_not_gathered_even_soon_after_a_burst() {
+    for_each_seed(1, |world| {
+        let nodes = pool(world, 4, &config());
+        fill(world, nodes[0], "burst", 1000);
+        let deferred = world.machine(nodes[0]).stats().map_deferred;
+
+        for round in 1..=10 {
+            world.run_for(SECOND / 5);
+            fill(world, nodes[0], &round.to_string(), 30);
+            world.run_until(SECOND / 500, |world| all_hold(world, &nodes, 1000 + 30 * round));
+        }
+
+        assert_eq!(world.machine(nodes[0]).stats().map_deferred, deferred);
+    });
+}

@@ -62,6 +62,16 @@ impl EntryTree {
         self.len
     }
 
+    pub(crate) fn first(&self) -> Option<&MapEntry> {
+        let mut node = &*self.root;
+        loop {
+            match node {
+                TreeNode::Leaf(entries, _) => return entries.first(),
+                TreeNode::Branch(subtrees, _) => node = &subtrees[0].node,
+            }
+        }
+    }
+
     pub(crate) fn get(&self, id: &[u8]) -> Option<&MapEntry> {
         let mut node = &*self.root;
         loop {
@@ -99,13 +109,16 @@ impl EntryTree {
         }
     }
 
-    pub(crate) fn remove(&mut self, id: &[u8]) {
-        self.len -= usize::from(Arc::make_mut(&mut self.root).remove(id));
+    /// Returns whether the id was there.
+    pub(crate) fn remove(&mut self, id: &[u8]) -> bool {
+        let was_there = Arc::make_mut(&mut self.root).remove(id);
+        self.len -= usize::from(was_there);
         if let TreeNode::Branch(subtrees, _) = &*self.root
             && let [only] = subtrees.as_slice()
         {
             self.root = Arc::clone(&only.node);
         }
+        was_there
     }
 }
 

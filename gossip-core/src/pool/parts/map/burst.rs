@@ -5,9 +5,15 @@ use std::time::Duration;
 use crate::base::time::Time;
 use crate::pool::context::{Context, Pace};
 
-/// More writes than this within the pause between two batches cost less in batches than in datagrams.
-const BURST: usize = 32;
-const BURST_PAUSE: Duration = Duration::from_millis(10);
+/// So many writes go at once, by datagram. For fewer, it isn't worth opening a connection to each member.
+const ALLOWANCE: u32 = 32;
+
+/// The allowance grows by one write in this time. A faster writer has ten or more entries for each batch.
+const REFILL: Duration = Duration::from_millis(4);
+
+/// The pause between two batches grows with the age of the burst, so a short burst arrives soon and a long one is cheap.
+const PAUSE_MIN: Duration = Duration::from_millis(10);
+const PAUSE_MAX: Duration = Duration::from_millis(40);
 
 /// A writer on a busy host is often interrupted, so a burst outlasts its writes by this time.
 const BURST_LASTS: Duration = Duration::from_millis(100);
@@ -16,25 +22,32 @@ const BURST_LASTS: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub(super) struct WriteBurst {
     pub(super) pace: Pace,
-    recent_writes: usize,
-    counted_until: Time,
+    /// When the allowance is full again.
+    refilled: Time,
+    /// The beginning and the end of the latest burst.
+    begun: Time,
     until: Time,
 }
 
 impl WriteBurst {
     pub(super) fn new(context: &Context) -> Self {
         let pace = Pace::new(&context.config, context.now());
-        Self { pace, recent_writes: 0, counted_until: Time::ZERO, until: Time::ZERO }
+        Self { pace, refilled: Time::ZERO, begun: Time::ZERO, until: Time::ZERO }
     }
 
     /// Counts a write that would put `bytes` into datagrams, and returns whether a burst is running. `reaches_all`:
     /// batches reach every member, so datagrams have no advantage.
     pub(super) fn includes(&mut self, now: Time, bytes: usize, reaches_all: bool) -> bool {
-        if now >= self.counted_until {
-            (self.counted_until, self.recent_writes) = (now + BURST_PAUSE, 0);
+        let refilled = self.refilled.max(now) + REFILL;
+        let is_too_fast = refilled.since(now) > REFILL * ALLOWANCE;
+        if !is_too_fast {
+            self.refilled = refilled;
         }
-        self.recent_writes += 1;
-        if reaches_all && self.recent_writes > BURST || now >= self.until && !self.pace.spend(now, bytes) {
+        let was_running = now < self.until;
+        if !was_running {
+            self.begun = now;
+        }
+        if reaches_all && is_too_fast || !was_running && !self.pace.spend(now, bytes) {
             self.until = now + BURST_LASTS;
         }
         now < self.until
@@ -42,6 +55,10 @@ impl WriteBurst {
 
     /// For how long entries are gathered into a batch.
     pub(super) fn pause(&self, now: Time) -> Duration {
-        if now < self.until { BURST_PAUSE } else { Duration::ZERO }
+        if now < self.until {
+            (now.since(self.begun) / 4).clamp(PAUSE_MIN, PAUSE_MAX)
+        } else {
+            Duration::ZERO
+        }
     }
 }

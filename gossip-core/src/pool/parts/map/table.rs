@@ -80,7 +80,7 @@ struct MapBucket {
 
 #[derive(Debug, Default)]
 struct OwnEntries {
-    shown: BTreeSet<MapEntry>,
+    shown: EntryTree,
     hidden: BTreeSet<MapEntry>,
     /// `None` while the owner is a live member.
     dropped_at: Option<Time>,
@@ -196,7 +196,9 @@ impl MapTable {
     pub(super) fn store(&mut self, now: Time, old: Option<MapEntry>, new: MapEntry, is_live: bool) {
         let fields = new.fields();
         self.highest_stamp = self.highest_stamp.max(fields.version.stamp);
-        if let Some(owner) = owner_of(&fields).filter(|_| !fields.is_retired) {
+        if let Some(owner) = owner_of(&fields).filter(|_| !fields.is_retired)
+            && self.owners.get(&owner).is_none_or(|own| own.dropped_at.is_some())
+        {
             if !self.owners.contains_key(&owner) {
                 self.owners.insert(owner.clone(), OwnEntries::default());
                 self.set_drop_time(&owner, Some(now + HIDDEN_KEPT));
@@ -334,9 +336,10 @@ impl MapTable {
         }
         let old = old.filter(|old| self.take_out(old, owner.as_ref()));
         let new = new.filter(|new| self.put_in(new, owner.as_ref()));
+        let may_be_empty = new.is_none();
         self.replace_in_bucket(old, new);
-        if let Some(owner) = owner
-            && self.owners.get(&owner).is_some_and(|own| own.shown.is_empty() && own.hidden.is_empty())
+        if let Some(owner) = owner.filter(|_| may_be_empty)
+            && self.owners.get(&owner).is_some_and(|own| own.shown.len() == 0 && own.hidden.is_empty())
         {
             self.set_drop_time(&owner, None);
             self.owners.remove(&owner);
@@ -360,7 +363,7 @@ impl MapTable {
         if own.hidden.remove(entry) {
             self.usage.hidden -= entry.cost();
         }
-        own.shown.remove(entry)
+        own.shown.remove(entry.id())
     }
 
     /// Adds an entry to all but its bucket. Returns whether it belongs there.
