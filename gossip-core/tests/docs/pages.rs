@@ -11,6 +11,8 @@ fn pages() -> Vec<String> {
     let pages = names.filter(|name| name.ends_with(".md")).map(|name| format!("docs/{name}"));
     let readmes = [
         "README.md",
+        "ARCHITECTURE.md",
+        "CHANGELOG.md",
         "CONTRIBUTING.md",
         "SECURITY.md",
         "bench/README.md",

@@ -11,8 +11,9 @@
 //! map from each other. Neither is ready, and `a` refuses both, so they stay incomplete and the update halts. The
 //! rollback starts `d` with the right key. `b` and `c` refuse it, but `a` is ready, so `d` is complete at once.
 //!
-//! A node whose only seed is `b` never meets `a`, so doubts are passed on. They lose one level at each step. Otherwise
-//! two nodes would keep each other's doubts alive after the cause has gone.
+//! A node whose only seed is `b` never meets `a`, so doubts are passed on. They carry a *level*, which begins at
+//! three and falls by one with each node that passes them on. Otherwise two nodes would keep each other's doubts alive
+//! after the cause has gone.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,9 +4,10 @@
 //! halfway. If the join succeeded anyway, the last member with the entries would be stopped next. But a node can't
 //! simply wait until its seeds have loaded: nodes that start together would wait for each other.
 //!
-//! So a load has two passes. In the first, the node compares its map once with each seed, and waits for no other load.
-//! After that it can tell others which nodes it still waits for. In the second, it compares with the nodes that its
-//! seeds have named, instead of waiting for those seeds.
+//! So a load has two passes. In the first, the node compares its map once with each seed, and waits for no other load,
+//! so this pass always ends. After that it can tell others which nodes it still waits for. In the second, it asks each
+//! seed again until the seed's first pass is over. It then compares with the nodes that the seed names, instead of
+//! waiting for the seed's whole load. The seeds and the nodes that they name are the *sources* of the load.
 //!
 //! For example, `a` has the map, `b` joins `a`, and `c` joins `b` a moment later. `b` responds that it is in its first
 //! pass, so `c` asks again. Then the connection from `b` to `a` breaks, and `b` responds that it waits for `a`. `c` now
@@ -19,7 +20,7 @@
 //! | When a source has left and exited, all members are asked again | the entries that it has handed over are missed |
 //! | If a source fails and no other has the whole map, the load fails | a part counts as the whole |
 //! | The load waits a moment for the writers of own entries to become members | their entries are hidden after the join |
-//! | Only entries that move restart the time limit | a load never ends while nodes come and go |
+//! | The time limit restarts when new entries are transferred, not with each comparison | a load never ends while nodes come and go |
 //!
 //! [`completeness`](super::completeness) decides what a load that has ended proves.
 
