@@ -178,6 +178,21 @@ def test_a_read_only_file_stops_a_rotation_until_it_has_the_new_key(agent: Start
     assert ring(a) == ring(b) == [fingerprint(NEW)]
 
 
+def test_a_rotation_follows_a_read_only_secret_step_by_step(agent: StartAgent, tmp_path: Path) -> None:
+    """The steps for Kubernetes in deployment.md."""
+    secret = key_file(folder(tmp_path, "secret"), OLD, mode=0o400)
+    a = agent("a", "--key-file", secret)
+    b = agent("b", "--key-file", secret, "--seed", a.address)
+    a.event("join", name="b")
+    new = key_file(folder(tmp_path, "new"), NEW)
+
+    for keys, status in (((OLD, NEW), 1), ((NEW, OLD), 1), ((NEW,), 0)):
+        Path(key_file(tmp_path, *keys, mode=0o400)).replace(secret)
+
+        assert a.tell("keys", "rotate", new).returncode == status
+        assert ring(a) == ring(b) == [fingerprint(key) for key in keys]
+
+
 def test_a_credential_is_told_of_as_soon_as_members_speak_the_new_key(
     agent: StartAgent, tmp_path: Path, make_node: MakeNode
 ) -> None:
