@@ -255,6 +255,7 @@
 // =================================================================================================
 
 /// The status codes. The numbers never change and are never reused.
+/// "Retriable" means that the same call may succeed later; see `gossip_status_is_retriable`.
 typedef enum {
     /// Success.
     GOSSIP_OK = 0,
@@ -268,11 +269,11 @@ typedef enum {
     GOSSIP_ERR_INVALID_STATE = -4,
     /// The object has been closed or shut down.
     GOSSIP_ERR_CLOSED = -5,
-    /// The call couldn't finish without waiting. It may still have had an effect.
+    /// The call couldn't finish without waiting. It may still have had an effect. Retriable.
     GOSSIP_ERR_AGAIN = -6,
-    /// The timeout expired. The call may still have had an effect.
+    /// The timeout expired. The call may still have had an effect. Retriable.
     GOSSIP_ERR_TIMEOUT = -7,
-    /// The buffer is too small; `len` has the required size.
+    /// The buffer is too small; `len` has the required size. Retriable.
     GOSSIP_ERR_BUFFER_TOO_SMALL = -8,
     /// The data exceeds a limit, which the message names.
     GOSSIP_ERR_TOO_LARGE = -9,
@@ -292,23 +293,23 @@ typedef enum {
     GOSSIP_ERR_UNSUPPORTED = -16,
     /// The program was compiled for an incompatible library.
     GOSSIP_ERR_ABI_MISMATCH = -17,
-    /// Out of memory.
+    /// Out of memory. Retriable.
     GOSSIP_ERR_OUT_OF_MEMORY = -18,
-    /// The system has run out of file descriptors, threads or local ports.
+    /// The system has run out of file descriptors, threads or local ports. Retriable.
     GOSSIP_ERR_RESOURCE_LIMIT = -19,
     /// A system call failed; see `gossip_error_os_errno`.
     GOSSIP_ERR_IO = -20,
-    /// The port is in use.
+    /// The port is in use. Retriable.
     GOSSIP_ERR_ADDR_IN_USE = -21,
     /// The address is invalid, or doesn't belong to this host.
     GOSSIP_ERR_ADDR_INVALID = -22,
-    /// A host name couldn't be resolved.
+    /// A host name couldn't be resolved. Retriable.
     GOSSIP_ERR_RESOLVE = -23,
-    /// A connection was refused or broke.
+    /// A connection was refused or broke. Retriable.
     GOSSIP_ERR_CONNECT = -24,
-    /// No response to a ping.
+    /// No response to a ping. Retriable.
     GOSSIP_ERR_NO_RESPONSE = -25,
-    /// No seed could be joined; see `gossip_error_problem_at`.
+    /// No seed could be joined; see `gossip_error_problem_at`. Retriable.
     GOSSIP_ERR_JOIN_FAILED = -26,
     /// The peer uses another protocol, or an incompatible version.
     GOSSIP_ERR_PROTOCOL = -27,
@@ -326,11 +327,11 @@ typedef enum {
     GOSSIP_ERR_PANIC = -33,
     /// A bug in the library. Please report it.
     GOSSIP_ERR_INTERNAL = -34,
-    /// The receiving program never gets the message or request.
+    /// The receiving program never gets the message or request. Retriable.
     GOSSIP_ERR_NOT_TAKEN = -35,
-    /// Some members didn't complete a migration step; see `gossip_error_problem_at`.
+    /// Some members didn't complete a migration step; see `gossip_error_problem_at`. Retriable.
     GOSSIP_ERR_NOT_MIGRATED = -36,
-    /// The write would make the shared map larger than `map_size`.
+    /// The write would make the shared map larger than `map_size`. Retriable.
     GOSSIP_ERR_MAP_FULL = -37,
     /// The handler refused the request, or dropped it without an answer.
     GOSSIP_ERR_REQUEST_FAILED = -38,

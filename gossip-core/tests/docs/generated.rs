@@ -10,6 +10,8 @@ use gossip_core::runtime::config::KEYS as NODE_KEYS;
 use gossip_core::runtime::metrics::table;
 use gossip_core::{Config, PoolConfig};
 
+use crate::text::read;
+
 /// Fails if the part `name` of the page `docs/FILE` is not `generated`; with `UPDATE_DOCS`
 /// set, rewrites it.
 #[track_caller]
@@ -136,4 +138,25 @@ fn the_metrics_are_those_of_the_source() {
         }
         check("metrics.md", part, &rows);
     }
+}
+
+#[test]
+fn the_statuses_are_those_of_the_header() {
+    let header = read("include/gossip/gossip.h");
+    let (before, _) = header.split_once("} gossip_status_code_t;").unwrap();
+    let (_, enumerators) = before.rsplit_once("typedef enum {\n").unwrap();
+    let mut rows = String::from("| status | number | retriable | meaning |\n| --- | ---: | --- | --- |\n");
+    let mut comment = Vec::new();
+    for line in enumerators.lines().map(str::trim) {
+        if let Some(text) = line.strip_prefix("/// ") {
+            comment.push(text);
+            continue;
+        }
+        let (name, number) = line.trim_end_matches(',').split_once(" = ").unwrap();
+        let text = std::mem::take(&mut comment).join(" ");
+        let (meaning, retriable) = text.strip_suffix(" Retriable.").map_or((&*text, "no"), |it| (it, "yes"));
+        let _ = writeln!(rows, "| `{name}` | {number} | {retriable} | {meaning} |");
+    }
+    assert!(rows.contains("| yes |"), "the header marks no status as retriable");
+    check("statuses.md", "statuses", &rows);
 }

@@ -137,4 +137,13 @@ mod tests {
         }
         assert_eq!(TABLE.len(), 39);
     }
+
+    #[test]
+    fn the_comment_of_each_code_says_whether_it_is_retriable() {
+        let source = include_str!("../boundary/status.rs");
+        for row in TABLE {
+            let (before, _) = source.split_once(&format!("{:?} = ", row.code)).unwrap();
+            assert_eq!(before.trim_end().ends_with("Retriable."), row.is_retriable, "{:?}", row.code);
+        }
+    }
 }
