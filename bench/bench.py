@@ -50,7 +50,7 @@ def run(name: str, options: Options, is_limited: bool) -> Table:
         table.rows.append(Row("the rest of this case", cost(), [], why=repr(error), failed=True))
     finally:
         signal.alarm(0)
-    print(table.markdown(), flush=True)
+    print(table.markdown(with_goals=True), flush=True)
     return table
 
 

@@ -26,7 +26,8 @@ import gossip
 from gossip._events import event
 
 SHORT = "--short" in sys.argv
-ROUNDS = 3 if SHORT else 7
+# `make bench` reads the JSON, and repeats the whole program.
+ROUNDS = 3 if SHORT or "--json" in sys.argv else 7
 CONNECTIONS = 200 if SHORT else 1_000
 MESSAGES = 5_000 if SHORT else 100_000
 MEMBERS = 1_000

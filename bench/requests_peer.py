@@ -1,12 +1,14 @@
-"""A server or a caller of requests, with this library or with Zenoh.
+"""A server or a caller of requests, with this library or with a peer.
 
     requests_peer.py SETTINGS             serves: each reply repeats the request
     requests_peer.py SETTINGS ADDRESS     calls that server; each line of input, `CALLERS SECONDS`, is a measurement
 
 SETTINGS is a list of words with commas. Both run until their input ends.
 
-    gossip, asyncio, zenoh      the API
+    gossip, zenoh, zeromq, grpc the library; this word comes first
+    asyncio                     with its API for asyncio, which Zenoh lacks
     key                         for this library: with a key
+    pipelined                   for ZeroMQ: with `DEALER`, because `REQ` allows only one caller
     tls=FOLDER                  for Zenoh: with TLS, and the files ca.pem, server.pem and server.key of that folder
     direct                      for Zenoh: its network thread calls the handler, instead of a thread of Python
     lowlatency                  for Zenoh: the transport of that name, which writes from the caller's thread
@@ -17,7 +19,8 @@ import json
 import socket
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Coroutine
+from concurrent.futures import ThreadPoolExecutor
 from importlib import import_module
 from pathlib import Path
 from random import Random
@@ -29,6 +32,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "bindings/python/sr
 DATA = Random(0).randbytes(100)
 TOPIC = "echo"
 TIMEOUT = 10.0
+GRPC_METHOD = f"/bench/{TOPIC}"
+GRPC_OPTIONS = [("grpc.enable_http_proxy", 0)]
 
 Settings = dict[str, str]
 
@@ -69,6 +74,23 @@ def measure(call: Callable[[], bytes]) -> None:
         report(sum(counts), begun)
 
 
+async def measure_tasks(call: Callable[[], Awaitable[bytes]]) -> None:
+    """The same with tasks."""
+
+    async def run(end: float) -> int:
+        count = 0
+        while perf_counter() < end:
+            assert await call() == DATA
+            count += 1
+        return count
+
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        callers, seconds = line.split()
+        await call()
+        begun = perf_counter()
+        report(sum(await asyncio.gather(*(run(begun + float(seconds)) for _ in range(int(callers))))), begun)
+
+
 def configs(settings: Settings, server: str | None) -> tuple[Any, Any]:
     """The configurations of a node and its pool."""
     import gossip
@@ -95,19 +117,12 @@ def with_gossip(settings: Settings, server: str | None) -> None:
             measure(lambda: pool.request("server", TOPIC, DATA, timeout=TIMEOUT))
 
 
-async def with_asyncio(settings: Settings, server: str | None) -> None:
+async def with_gossip_asyncio(settings: Settings, server: str | None) -> None:
     """Serves or calls with `gossip.aio`, on asyncio's own loop."""
     from gossip import Message, aio
 
     async def echo(request: Message) -> bytes:
         return request.data
-
-    async def run(end: float) -> int:
-        count = 0
-        while perf_counter() < end:
-            assert await pool.request("server", TOPIC, DATA, timeout=TIMEOUT) == DATA
-            count += 1
-        return count
 
     node_config, pool_config = configs(settings, server)
     async with aio.Gossip(node_config) as node:
@@ -120,11 +135,7 @@ async def with_asyncio(settings: Settings, server: str | None) -> None:
             await pool.join([server], timeout=TIMEOUT)
             await pool.wait_for(2, timeout=TIMEOUT)
             announce(*node.address)
-            while line := await asyncio.to_thread(sys.stdin.readline):
-                callers, seconds = line.split()
-                await pool.request("server", TOPIC, DATA, timeout=TIMEOUT)
-                begun = perf_counter()
-                report(sum(await asyncio.gather(*(run(begun + float(seconds)) for _ in range(int(callers))))), begun)
+            await measure_tasks(lambda: pool.request("server", TOPIC, DATA, timeout=TIMEOUT))
 
 
 def zenoh_config(settings: Settings, listen: str | None, connect: str | None) -> str:
@@ -180,13 +191,146 @@ def with_zenoh(settings: Settings, server: str | None) -> None:
             measure(lambda: querier.get(payload=DATA).recv().ok.payload.to_bytes())
 
 
+def zeromq_socket(module: str, kind: str, server: str | None) -> Any:
+    """A socket that serves or calls. `REP` handles the caller's address in C, which `ROUTER` would leave to Python."""
+    zmq: Any = import_module("zmq")
+    end = import_module(module).Context().socket(getattr(zmq, kind) if server else zmq.REP)
+    if server:
+        end.connect(f"tcp://{server}")
+    else:
+        end.bind("tcp://127.0.0.1:*")
+    announce("127.0.0.1", int(end.last_endpoint.rpartition(b":")[2]))
+    return end
+
+
+def with_zeromq(settings: Settings, server: str | None) -> None:
+    """Serves, or calls on one socket."""
+    end = zeromq_socket("zmq", "DEALER" if "pipelined" in settings else "REQ", server)
+
+    def echo() -> None:
+        while True:
+            end.send(end.recv())
+
+    def call() -> Any:
+        end.send(DATA)
+        return end.recv()
+
+    if server is None:
+        threading.Thread(target=echo, daemon=True).start()
+        sys.stdin.read()
+    elif "pipelined" in settings:
+        measure_pipeline(end)
+    else:
+        measure(call)
+
+
+def measure_pipeline(dealer: Any) -> None:
+    """Threads can't share a socket of ZeroMQ, so one thread keeps a request in flight for each caller."""
+    more = int(import_module("zmq").SNDMORE)
+    for line in sys.stdin:
+        callers, seconds = map(float, line.split())
+        begun, sent, done = perf_counter(), 0, 0
+        while (is_running := perf_counter() < begun + seconds) or done < sent:
+            while is_running and sent - done < callers:
+                dealer.send(b"", more)
+                dealer.send(DATA)
+                sent += 1
+            assert dealer.recv() == b"" and dealer.recv() == DATA
+            done += 1
+        report(done, begun)
+
+
+async def with_zeromq_asyncio(settings: Settings, server: str | None) -> None:
+    """The tasks share a socket. Replies come in the order of the requests."""
+    end = zeromq_socket("zmq.asyncio", "DEALER" if "pipelined" in settings else "REQ", server)
+
+    async def echo() -> None:
+        while True:
+            await end.send(await end.recv())
+
+    async def call() -> Any:
+        await end.send(DATA)
+        return await end.recv()
+
+    async def call_pipelined() -> Any:
+        await end.send_multipart((b"", DATA))
+        return (await end.recv_multipart())[1]
+
+    if server is None:
+        task = asyncio.create_task(echo())
+        await asyncio.to_thread(sys.stdin.read)
+        task.cancel()
+    else:
+        await measure_tasks(call_pipelined if "pipelined" in settings else call)
+
+
+def grpc_listen(server: Any, handler: Callable[[bytes, object], object]) -> int:
+    """Gives a server a unary method without Protocol Buffers, and returns its port."""
+    method = import_module("grpc").unary_unary_rpc_method_handler(handler)
+    server.add_generic_rpc_handlers([import_module("grpc").method_handlers_generic_handler("bench", {TOPIC: method})])
+    server.add_registered_method_handlers("bench", {TOPIC: method})
+    return int(server.add_insecure_port("127.0.0.1:0"))
+
+
+def with_grpc(_: Settings, server: str | None) -> None:
+    """The callers share a channel. The handler never waits, so more threads would only compete for the interpreter."""
+    grpc: Any = import_module("grpc")
+    if server is None:
+        service = grpc.server(ThreadPoolExecutor(1))
+        port = grpc_listen(service, lambda request, _: request)
+        service.start()
+        announce("127.0.0.1", port)
+        sys.stdin.read()
+        service.stop(None).wait()
+    else:
+        with grpc.insecure_channel(f"ipv4:{server}", GRPC_OPTIONS) as channel:
+            call = channel.unary_unary(GRPC_METHOD, _registered_method=True)
+            announce("127.0.0.1", 0)
+            measure(lambda: call(DATA, timeout=TIMEOUT))
+
+
+async def with_grpc_asyncio(_: Settings, server: str | None) -> None:
+    """Serves or calls with `grpc.aio`."""
+    aio: Any = import_module("grpc.aio")
+
+    async def echo(request: bytes, _: object) -> bytes:
+        return request
+
+    if server is None:
+        service = aio.server()
+        port = grpc_listen(service, echo)
+        await service.start()
+        announce("127.0.0.1", port)
+        await asyncio.to_thread(sys.stdin.read)
+        await service.stop(None)
+    else:
+        async with aio.insecure_channel(f"ipv4:{server}", GRPC_OPTIONS) as channel:
+            call = channel.unary_unary(GRPC_METHOD, _registered_method=True)
+            announce("127.0.0.1", 0)
+            await measure_tasks(lambda: call(DATA, timeout=TIMEOUT))
+
+
+BLOCKING: dict[str, Callable[[Settings, str | None], None]] = {
+    "gossip": with_gossip,
+    "zenoh": with_zenoh,
+    "zeromq": with_zeromq,
+    "grpc": with_grpc,
+}
+ASYNCIO: dict[str, Callable[[Settings, str | None], Coroutine[None, None, None]]] = {
+    "gossip": with_gossip_asyncio,
+    "zeromq": with_zeromq_asyncio,
+    "grpc": with_grpc_asyncio,
+}
+
+
 def main(words: str, server: str | None = None) -> None:
     """Runs the API that the settings name."""
     settings = {name: value for name, _, value in (word.partition("=") for word in words.split(","))}
+    library = next(iter(settings))
     if "asyncio" in settings:
-        asyncio.run(with_asyncio(settings, server))
+        asyncio.run(ASYNCIO[library](settings, server))
     else:
-        (with_zenoh if "zenoh" in settings else with_gossip)(settings, server)
+        BLOCKING[library](settings, server)
 
 
 if __name__ == "__main__":

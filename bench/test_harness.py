@@ -224,7 +224,7 @@ class Tables(unittest.TestCase):
     def test_the_difference_is_that_of_the_medians(self) -> None:
         self.verdict("Go", ratio(2))
         row = "| rate | 20 /s (n = 3, −20 +50 %) | Go | 10 /s (n = 3, −50 +50 %) | 2 × faster | at least 2 × faster | met |"
-        self.assertIn(row, self.table.markdown())
+        self.assertIn(row, self.table.markdown(with_goals=True))
 
     def test_a_factor_is_never_below_one(self) -> None:
         words = [unit.compare(each) for unit in (duration(), rate(), cost()) for each in (0.25, 1.2)]
@@ -238,7 +238,7 @@ class Tables(unittest.TestCase):
         for goal in (ratio(2), ratio(1.9), value(20), value(19)):
             self.table.add("time", duration(), self.samples, "x", "Go", goal)
         self.assertEqual([row.verdict() for row in self.table.rows[-4:]], ["met", "missed", "met", "missed"])
-        self.assertIn("| 2 × slower | at most 1.9 × slower | **missed** |", self.table.markdown())
+        self.assertIn("| 2 × slower | at most 1.9 × slower | missed |", self.table.markdown(with_goals=True))
         self.assertEqual(self.verdict("Go", None), "")
 
     def test_a_missing_peer_is_a_row_that_says_why(self) -> None:
@@ -280,6 +280,11 @@ class Documents(unittest.TestCase):
         ]
         self.assertEqual(document.manual([self.result]).splitlines()[2:], [*rows, "", QUIET.measured()])
         self.assertEqual(document.readme([self.result]).splitlines()[2:], rows[::2])
+
+    def test_pages_have_the_losses_but_no_goals(self) -> None:
+        self.assertIn("| 3 × slower |\n", document.everything([self.result]))
+        for page in (document.readme, document.manual, document.everything):
+            self.assertNotRegex(page([self.result]), "goal|missed|no slower")
 
     def test_each_case_names_its_commit_and_day(self) -> None:
         later = store.Result(

@@ -1,41 +1,22 @@
-/* What messages.c and requests.c share: the command line, two nodes, a kept TCP connection, and the measurement.
+/* What messages.c and requests.c share: two nodes, and a kept TCP connection.
  *
- *   PROGRAM MODE DATA IN_FLIGHT SECONDS
- *
- * MODE is `tcp` for a kept TCP connection. For two nodes it is `default`, `key`, `uncompressed`, or `delayed` when the
- * program runs under delay.c. DATA is in hexadecimal, or `@FILE`; its first eight bytes are replaced by the time of
- * sending. A call is in flight until the receiving program has it and the sender has the response. The program prints a
- * line of JSON: the calls per second, and for each the CPU time of both sides and the seconds until it has arrived.
+ * The mode is `tcp` for the connection. For two nodes it is `default`, `key`, or `delayed` when the program runs under
+ * delay.c. measure.h describes the rest of the command line.
  */
+#include "measure.h"
+
 #include <gossip/gossip.h>
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <pthread.h>
-#include <stdatomic.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
-enum { TIMEOUT_MS = 30000, BATCH = 64, DATA_MAX = 1 << 20 };
+#define MODES "tcp|default|key|delayed"
 
-static const char *mode;
-static unsigned char data[DATA_MAX];
-static size_t size;
-static long in_flight;
-static double seconds;
-static atomic_long received;
-static atomic_llong one_way_ns;
-
-static void die(const char *what)
-{
-    perror(what);
-    exit(1);
-}
+enum { BATCH = 64 };
 
 #define OK(call) \
     do { \
@@ -46,50 +27,6 @@ static void die(const char *what)
             exit(1); \
         } \
     } while (0)
-
-static int mode_is(const char *name)
-{
-    return strcmp(mode, name) == 0;
-}
-
-static void read_arguments(int argc, char **argv)
-{
-    if (argc == 5 && argv[2][0] == '@') {
-        FILE *file = fopen(argv[2] + 1, "rb");
-        if (file == NULL)
-            die(argv[2] + 1);
-        size = fread(data, 1, sizeof data, file);
-        fclose(file);
-    } else if (argc == 5) {
-        while (size < strlen(argv[2]) / 2 && size < sizeof data && sscanf(argv[2] + 2 * size, "%2hhx", &data[size]) == 1)
-            size++;
-    }
-    mode = argc == 5 ? argv[1] : "";
-    if (size < sizeof(double) || !(mode_is("tcp") || mode_is("default") || mode_is("key") || mode_is("uncompressed") || mode_is("delayed"))) {
-        fprintf(stderr, "usage: %s tcp|default|key|uncompressed|delayed HEX|@FILE IN_FLIGHT SECONDS\n", argv[0]);
-        exit(2);
-    }
-    in_flight = atol(argv[3]);
-    seconds = atof(argv[4]);
-}
-
-static double seconds_on(clockid_t clock)
-{
-    struct timespec now;
-    clock_gettime(clock, &now);
-    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
-}
-
-static void count_arrival(const unsigned char *bytes, size_t len)
-{
-    double sent;
-
-    if (len != size)
-        return;
-    memcpy(&sent, bytes, sizeof sent);
-    atomic_fetch_add(&one_way_ns, (long long)((seconds_on(CLOCK_MONOTONIC) - sent) * 1e9));
-    atomic_fetch_add(&received, 1);
-}
 
 /* This library */
 
@@ -113,8 +50,6 @@ static gossip_pool_t *start_node(const char *name, const gossip_delegate_t *dele
     OK(gossip_pool_config_new(1, GOSSIP_PRESET_LAN, &lan, &err));
     if (mode_is("key"))
         OK(gossip_pool_config_add_key(lan, "a key of 32 bytes, for AES-256..", 32, &err));
-    if (mode_is("uncompressed"))
-        OK(gossip_pool_config_set(lan, "enable_compression", "false", &err));
     OK(gossip_register_pool(node, lan, delegate, &pool, &err));
     gossip_pool_config_free(lan);
     OK(gossip_start(node, &err));
@@ -209,41 +144,4 @@ static long responses_on_connection(void)
     const size_t total = partial + (size_t)len;
     partial = total % response_size;
     return (long)(total / response_size);
-}
-
-/* Keeps `in_flight` calls in flight for this time, waits for the last, and returns their number. */
-static long run(void (*call)(void), long (*completed)(void), double duration)
-{
-    const double end = seconds_on(CLOCK_MONOTONIC) + duration;
-    long sent = 0, done = 0;
-
-    do {
-        for (; sent - done < in_flight; sent++) {
-            const double now = seconds_on(CLOCK_MONOTONIC);
-            memcpy(data, &now, sizeof now);
-            call();
-        }
-        done += completed();
-    } while (seconds_on(CLOCK_MONOTONIC) < end);
-    while (done < sent)
-        done += completed();
-    return done;
-}
-
-/* Warms up, measures and prints. Returns the exit status. */
-static int measure(void (*call)(void), long (*completed)(void))
-{
-    const long warm_up = run(call, completed, seconds / 5);
-    atomic_store(&one_way_ns, 0);
-    const double begun = seconds_on(CLOCK_MONOTONIC), used = seconds_on(CLOCK_PROCESS_CPUTIME_ID);
-    const long done = run(call, completed, seconds);
-    const double wall = seconds_on(CLOCK_MONOTONIC) - begun, cpu = seconds_on(CLOCK_PROCESS_CPUTIME_ID) - used;
-
-    if (atomic_load(&received) != warm_up + done) {
-        fprintf(stderr, "%ld calls succeeded, but %ld arrived\n", warm_up + done, atomic_load(&received));
-        return 1;
-    }
-    printf("{\"rate\": %f, \"cpu_us\": %f, \"one_way\": %.9f}\n", (double)done / wall, cpu * 1e6 / (double)done,
-           (double)atomic_load(&one_way_ns) / 1e9 / (double)done);
-    return 0;
 }

@@ -22,7 +22,7 @@ int main(int argc, char **argv)
 {
     const gossip_delegate_t delegate = {.struct_size = sizeof delegate, .notify_msg = receive};
 
-    read_arguments(argc, argv);
+    read_arguments(argc, argv, MODES);
     if (mode_is("tcp")) {
         start_connection(1);
         return measure(send_on_connection, responses_on_connection);

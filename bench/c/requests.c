@@ -1,5 +1,5 @@
-/* Requests between two nodes of this process, or over a kept TCP connection. A thread of the receiving program sends each
- * request back as its reply. calls.h describes the command line.
+/* Requests between two nodes of this process, or over a kept TCP connection. A thread of the receiving program replies
+ * to each request with its first bytes. calls.h describes the command line.
  */
 #include "calls.h"
 
@@ -13,7 +13,7 @@ static void *echo(void *requests)
         for (size_t i = 0; i < count; i++) {
             const uint8_t *bytes = gossip_event_data(events[i], &len);
             count_arrival(bytes, len);
-            OK(gossip_event_reply_bytes(events[i], bytes, len));
+            OK(gossip_event_reply_bytes(events[i], bytes, reply_size()));
             gossip_event_free(events[i]);
         }
     }
@@ -37,9 +37,9 @@ int main(int argc, char **argv)
     gossip_queue_t *requests;
     pthread_t thread;
 
-    read_arguments(argc, argv);
+    read_arguments(argc, argv, MODES);
     if (mode_is("tcp")) {
-        start_connection(size);
+        start_connection(reply_size());
         return measure(send_on_connection, responses_on_connection);
     }
     start_nodes(NULL);

@@ -11,38 +11,34 @@ from .codec import codec
 from .crash import crash, outage
 from .datagrams import datagrams
 from .dial import dial
+from .distance import distance
 from .flood import flood
 from .idle import idle
-from .join import big_join, join
-from .links import compression, distance, requests
+from .join import join
 from .map_join import map_join
 from .map_read import map_read
-from .map_write import map_burst, map_write
+from .map_write import map_write
 from .memory import memory
 from .messages import messages
 from .process import process
 from .push_pull import push_pull
 from .python import python
 from .python_requests import python_requests
+from .requests import requests
 from .shared_map import shared_map
-from .steady import steady
 from .sustained import sustained
 
 CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "crash": (crash, 45),
-    "outage": (outage, 190),
-    "process": (process, 100),
+    "process": (process, 90),
     "idle": (idle, 60),
-    "steady": (steady, 100),
-    "memory": (memory, 90),
-    "join": (join, 60),
-    "bigjoin": (big_join, 100),
+    "memory": (memory, 45),
+    "join": (join, 80),
     "pushpull": (push_pull, 20),
     "broadcast": (broadcast, 45),
-    "sustained": (sustained, 190),
+    "sustained": (sustained, 120),
     "map": (shared_map, 45),
     "mapwrite": (map_write, 90),
-    "mapburst": (map_burst, 40),
     "mapread": (map_read, 15),
     "mapjoin": (map_join, 70),
     "dial": (dial, 2),
@@ -51,14 +47,15 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "flood": (flood, 27),
     "codec": (codec, 20),
     "python": (python, 55),
-    "pyrequests": (python_requests, 45),
-    "requests": (requests, 8),
-    "compression": (compression, 6),
-    "distance": (distance, 60),
-    # Last, because it leaves thousands of sockets in TIME_WAIT.
+    "pyrequests": (python_requests, 50),
+    "requests": (requests, 30),
+    "distance": (distance, 25),
+    # Late, because it leaves thousands of sockets in TIME_WAIT.
     "messages": (messages, 36),
+    # The longest comes last, so that a run that is stopped early has all others.
+    "outage": (outage, 190),
 }
 """For each name: the case, and about how many seconds it takes on two idle CPUs."""
 
-HEADLINES = ("crash", "process", "join", "broadcast", "map", "mapwrite", "mapread", "dial", "messages")
+HEADLINES = ("crash", "process", "join", "broadcast", "map", "mapwrite", "mapread", "dial", "requests", "messages")
 """The cases that have a row in the manual."""

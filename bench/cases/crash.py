@@ -130,6 +130,7 @@ def kill_in_turn(name: str, members: int, times: int, options: Options) -> list[
     samples = []
     with running(name, members) as local:
         for _ in range(times):
+            local.wait_until(Cluster.is_whole)
             time.sleep(options.of(REST, 0.5))
             samples += local.lose("killed", 1)()
             local.grow(1)
@@ -146,8 +147,15 @@ def side_by_side(failures: Sequence[Failure], options: Options) -> None:
             clusters.append((failure, stack.enter_context(running(failure.contender, failure.members))))
             return []
 
+        def complete(local: Local) -> list[Figures]:
+            local.wait_until(Cluster.is_whole)
+            return []
+
         for failure in failures:
             attempt(failure.samples, failure.contender, partial(start, failure))
+        # Only now, because a Go member that has missed a join waits for its next push/pull.
+        for failure, local in clusters:
+            attempt(failure.samples, failure.contender, partial(complete, local))
         time.sleep(options.of(2 * REST, 0.5))
         outcomes = [(failure, local.lose(failure.how, failure.victims)) for failure, local in clusters]
         for failure, outcome in outcomes:
@@ -164,7 +172,7 @@ class Local:
         self.seed = ""
 
     def grow(self, members: int) -> None:
-        """Starts members, and returns when all list each other."""
+        """Starts members, and returns when each has joined."""
         for _ in range(members):
             port = free_port()
             address = f"127.0.0.1:{port}"
@@ -179,7 +187,6 @@ class Local:
                 self.wait_until(lambda _: is_listening(self.seed))
             else:
                 self.wait_until(partial(has_joined, name))
-        self.wait_until(Cluster.is_whole)
 
     def wait_until(self, is_done: Callable[[Cluster], bool]) -> None:
         """Waits for members to list each other."""

@@ -8,7 +8,7 @@ from time import monotonic, sleep
 from harness.case import Options
 from harness.peers import AL8N, GO
 from harness.runs import Figures, interleaved
-from harness.tables import HEADLINE_SAMPLES, SAMPLES, Table, ratio
+from harness.tables import HEADLINE_SAMPLES, Table, ratio
 from harness.units import cost, duration
 
 from .processes import JOIN_LIMIT, started
@@ -18,21 +18,13 @@ POLL, RETRY = 0.01, 0.1
 
 def join(table: Table, options: Options) -> None:
     """one node in each process; all join one seed at once, until each lists all members, LAN preset"""
-    storms(table, options.count(50, 5), options.of(3, 0.2), options.rounds(HEADLINE_SAMPLES))
-    table.rows[0].in_manual = True
-
-
-def big_join(table: Table, options: Options) -> None:
-    """the same with more nodes"""
-    storms(table, options.count(100, 6), options.of(6, 0.2), options.rounds(SAMPLES))
-
-
-def storms(table: Table, count: int, span: float, rounds: int) -> None:
-    """Compares the joins of `count` nodes. The CPU time in `span` seconds includes the gossip that follows."""
+    count, span, rounds = options.count(50, 5), options.of(3, 0.2), options.rounds(HEADLINE_SAMPLES)
     samples = interleaved({name: partial(storm, name, count, span) for name in ("gossip", GO, AL8N)}, rounds)
     where = f"{count} nodes join at once"
     for peer, goal in ((GO, ratio(1 / 4)), (AL8N, None)):
         table.add(where, duration(), samples, "seconds", peer, goal, limit=JOIN_LIMIT)
+        if peer == GO:
+            table.headline()
     for peer, goal in ((GO, ratio(1 / 4)), (AL8N, ratio(1))):
         table.add(f"{where}: CPU time", cost("s"), samples, "cpu", peer, goal)
     for peer in (GO, AL8N):

@@ -7,7 +7,7 @@ from time import monotonic, sleep
 from harness.case import Options
 from harness.peers import GO
 from harness.programs import Missing, gossip_bench
-from harness.runs import Figures, Server, interleaved, serving
+from harness.runs import Figures, Server, in_series, serving
 from harness.tables import SAMPLES, Table, ratio, value
 from harness.units import cost
 
@@ -25,12 +25,16 @@ def memory(table: Table, options: Options) -> None:
     """the memory that a node needs for each member"""
     few, many = options.count(FEW, 100), options.count(MANY, 600)
 
-    def measure(name: str, rest: float) -> Figures:
-        small, large = settled(name, (few, many), rest)
-        return {kind: (large[kind] - small[kind]) / (many - few) for kind in ("held", "resident")}
+    def measure(name: str, rest: float) -> list[Figures]:
+        # Memory doesn't depend on the speed of the machine, so the nodes of all samples rest together.
+        nodes = settled(name, (few, many) * options.rounds(SAMPLES), rest)
+        return [
+            {kind: (large[kind] - small[kind]) / (many - few) for kind in ("held", "resident")}
+            for small, large in zip(nodes[::2], nodes[1::2], strict=True)
+        ]
 
     contenders = {"gossip": lambda: measure("gossip", options.of(REST, 0)), GO: lambda: measure(GO, 0)}
-    samples = interleaved(contenders, options.rounds(SAMPLES))
+    samples = in_series(contenders, 1)
     table.add("memory per member: allocated", cost("bytes"), samples, "held", GO, value(200))
     table.add("memory per member: resident", cost("bytes"), samples, "resident", GO, ratio(1.1))
     table.note(

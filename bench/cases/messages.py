@@ -1,6 +1,9 @@
 """Reliable messages."""
 
 import json
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
 from random import Random
 
@@ -28,6 +31,15 @@ def records(count: int) -> list[dict[str, int | str]]:
 JSON = json.dumps(records(7)).encode()[:400]
 
 
+@contextmanager
+def as_argument(data: bytes) -> Iterator[str]:
+    """The argument of bench/c/calls.h for data that may be too long for a command line."""
+    with tempfile.NamedTemporaryFile() as file:
+        file.write(data)
+        file.flush()
+        yield f"@{file.name}"
+
+
 def calls(command: Command, data: str, in_flight: int, seconds: float) -> Figures:
     """One sample of a program with the arguments of bench/c/calls.h."""
     figures = lines([*command, data, str(in_flight), str(seconds)])[0]
@@ -52,9 +64,9 @@ def messages(table: Table, options: Options) -> None:
     samples = measure(RANDOM, 1, KEYED, TCP, GO)
     table.add("reliable message: one way", duration(), samples, "one_way", GO)
     table.headline(readme=True)
-    table.add("reliable message: round trip", duration(), samples, "round trip", TCP, ratio(3.5))
+    table.add("reliable message: round trip", duration(), samples, "round trip", TCP)
     table.headline(readme=True)
-    table.add("reliable message with a key: round trip", duration(), samples, "round trip", TCP, ratio(3.5), own=KEYED)
+    table.add("reliable message with a key: round trip", duration(), samples, "round trip", TCP, own=KEYED)
     for peer in (GO, TCP):
         table.add("reliable message: CPU time", cost("µs"), samples, "cpu_us", peer)
 

@@ -10,7 +10,7 @@ from harness.case import Options
 from harness.peers import AL8N, FOCA, GO
 from harness.programs import Missing
 from harness.runs import Figures, Server, in_series
-from harness.tables import HEADLINE_SAMPLES, Table, ratio
+from harness.tables import HEADLINE_SAMPLES, Table, ratio, value
 from harness.units import cost, duration
 
 from .clusters import PINGS
@@ -29,6 +29,7 @@ FIGURES = {
     "start": ("start-up time", duration()),
 }
 GOALS = {("cpu", PINGS): ratio(2)} | {(key, peer): ratio(1) for key in ("cpu", "private") for peer in (GO, FOCA, AL8N)}
+GOALS["resident", GO] = value(4.95)
 ENCRYPTED = ", encrypted"
 
 

@@ -1,19 +1,29 @@
-"""Requests in Python, beside Zenoh's queries."""
+"""Requests in Python, beside ZeroMQ, gRPC and Zenoh's queries."""
 
 import sys
-from collections.abc import Callable
 from contextlib import ExitStack
 from functools import cache, partial
 from pathlib import Path
 
 from harness.case import Options
-from harness.programs import BENCH, OUT, Missing, check_wanted, last_line, python_binding, run
+from harness.programs import (
+    BENCH,
+    OUT,
+    PYTHON_PEERS,
+    Missing,
+    check_wanted,
+    last_line,
+    python_binding,
+    python_peer,
+    run,
+)
 from harness.runs import Figures, Server, serving, with_best
 from harness.tables import HEADLINE_SAMPLES, Table, ratio
 from harness.units import duration, rate
 
-ZENOH_VERSION = "1.10.2"
-ASYNCIO = "asyncio"
+ZENOH = f"Zenoh {PYTHON_PEERS['zenoh'][1]}"
+PYZMQ, GRPCIO = (" ".join(PYTHON_PEERS[name]) for name in ("zeromq", "grpc"))
+ASYNCIO = ", asyncio"
 CALLERS = 16
 TUNINGS = {
     "default transport": "",
@@ -22,24 +32,6 @@ TUNINGS = {
     "low-latency transport, direct callback": ",lowlatency,direct",
 }
 """The settings of Zenoh that are tried for each row, and their words for requests_peer.py."""
-
-
-@cache
-def zenoh_python() -> Path:
-    """An interpreter like this one, with Zenoh."""
-    check_wanted("zenoh")
-    folder = OUT / f"zenoh-{ZENOH_VERSION}"
-    python = folder / "bin" / "python"
-    if not python.exists() or run([python, "-c", "import zenoh"], BENCH).returncode != 0:
-        install: list[str | Path] = [python, "-m", "pip", "install", "--only-binary", ":all:"]
-        steps: list[list[str | Path]] = [
-            [sys.executable, "-m", "venv", folder],
-            [*install, f"eclipse-zenoh=={ZENOH_VERSION}"],
-        ]
-        for step in steps:
-            if (ended := run(step, BENCH)).returncode != 0:
-                raise Missing(f"it could not be installed: {last_line(ended.stderr)}")
-    return python
 
 
 @cache
@@ -65,53 +57,38 @@ class Pairs:
     def __init__(self, stack: ExitStack, seconds: float, is_encrypted: bool) -> None:
         self._stack = stack
         self._seconds = seconds
-        self._is_encrypted = is_encrypted
+        self.is_encrypted = is_encrypted
         self._callers: dict[str, Server] = {}
 
     def measure(self, settings: str, callers: int) -> Figures:
         """One sample."""
         if settings not in self._callers:
             self._callers[settings] = self._start(settings)
+            # A warm-up.
+            self._callers[settings].ask(f"{callers} {self._seconds / 4}")
         return self._callers[settings].ask(f"{callers} {self._seconds}")
 
     def _start(self, settings: str) -> Server:
-        is_zenoh = settings.startswith("zenoh")
-        if self._is_encrypted:
-            settings += f",tls={certificates()}" if is_zenoh else ",key"
+        library = settings.partition(",")[0]
+        if self.is_encrypted:
+            settings += f",tls={certificates()}" if library == "zenoh" else ",key"
         command: list[str | Path] = [
-            zenoh_python() if is_zenoh else sys.executable,
+            sys.executable if library == "gossip" else python_peer(library),
             BENCH / "requests_peer.py",
             settings,
         ]
         server = self._stack.enter_context(serving(command))
-        caller = self._stack.enter_context(serving([*command, server.address]))
-        # A warm-up.
-        caller.ask(f"{CALLERS} {self._seconds / 4}")
-        return caller
+        return self._stack.enter_context(serving([*command, server.address]))
 
 
 def python_requests(table: Table, options: Options) -> None:
     """requests between two Python processes"""
     python_binding()
     for is_encrypted in (False, True):
-        condition, zenoh = (", with a key", "with TLS, ") if is_encrypted else ("", "")
         with ExitStack() as stack:
-            pairs = Pairs(stack, options.of(0.4, 0.05), is_encrypted)
-            for callers, figure, unit, key, goal in (
-                (1, "round trip of a request", duration(), "round trip", ratio(0.7)),
-                (CALLERS, f"requests of {CALLERS} callers", rate(), "rate", ratio(1.5)),
-            ):
-                own: dict[str, Callable[[], Figures]] = {
-                    "gossip": partial(pairs.measure, "gossip", callers),
-                    ASYNCIO: partial(pairs.measure, "asyncio", callers),
-                }
-                tunings: dict[str, Callable[[], Figures]] = {
-                    f"Zenoh {ZENOH_VERSION} ({zenoh}{name})": partial(pairs.measure, f"zenoh{words}", callers)
-                    for name, words in TUNINGS.items()
-                }
-                samples, best = with_best(own, tunings, "rate", options.rounds(HEADLINE_SAMPLES))
-                table.add(f"Python: {figure}{condition}", unit, samples, key, best, goal)
-                table.add(f"Python, asyncio: {figure}{condition}", unit, samples, key, best, own=ASYNCIO)
+            pairs = Pairs(stack, options.of(0.3, 0.05), is_encrypted)
+            for callers in (1, CALLERS):
+                compare(table, pairs, callers, options.rounds(HEADLINE_SAMPLES))
     table.note(
         "Caller and server are separate processes on loopback. Request and reply have 100 random bytes, and the handler "
         "is a Python function that returns the request. Each caller is a thread, or with asyncio a task, and waits for "
@@ -122,3 +99,34 @@ def python_requests(table: Table, options: Options) -> None:
         "each row, four settings are tried, and the fastest is measured. Its direct callback runs the handler on a "
         "network thread, and its low-latency transport writes from the program's thread; this library does neither."
     )
+    table.note(
+        f"pyzmq serves with `REP`, and calls with `REQ`. For {CALLERS} callers it uses one `DEALER`; without asyncio, a single "
+        "thread then keeps all requests in flight, which saves it the switches between threads. It has no deadlines, and "
+        "doesn't match replies to requests. grpcio makes unary calls with a deadline on one channel, without Protocol Buffers."
+    )
+
+
+def compare(table: Table, pairs: Pairs, callers: int, rounds: int) -> None:
+    """Adds the rows for this number of callers."""
+    condition, tls = (", with a key", "with TLS, ") if pairs.is_encrypted else ("", "")
+    zeromq = {PYZMQ: "zeromq"} if callers == 1 else {f"{PYZMQ}, pipelined": "zeromq,pipelined"}
+    peers = {} if pairs.is_encrypted else {**zeromq, GRPCIO: "grpc"}
+    settings = {"gossip": "gossip", **peers}
+    settings |= {name + ASYNCIO: f"{words},asyncio" for name, words in settings.items()}
+    samples, zenoh = with_best(
+        {name: partial(pairs.measure, words, callers) for name, words in settings.items()},
+        {f"{ZENOH} ({tls}{name})": partial(pairs.measure, f"zenoh{words}", callers) for name, words in TUNINGS.items()},
+        "rate",
+        rounds,
+    )
+    if callers == 1:
+        figure, unit, key = "round trip of a request", duration(), "round trip"
+        goals = {"": {PYZMQ: ratio(0.8), zenoh: ratio(0.7)}, ASYNCIO: {PYZMQ + ASYNCIO: ratio(0.55)}}
+    else:
+        figure, unit, key = f"requests of {callers} callers", rate(), "rate"
+        goals = {"": {zenoh: ratio(1.5)}, ASYNCIO: {}}
+    for api in ("", ASYNCIO):
+        for peer in (*(name + api for name in peers), zenoh):
+            table.add(
+                f"Python{api}: {figure}{condition}", unit, samples, key, peer, goals[api].get(peer), "gossip" + api
+            )

@@ -4,13 +4,13 @@ from statistics import median
 
 from . import pages, plot
 from .machine import NOT_IDLE
-from .programs import BENCH, ROOT
+from .programs import BENCH
 from .store import Result
 from .tables import HEADLINE_SAMPLES, THIS_LIBRARY, Row, Table, grouped, line
 
 DOCUMENT = BENCH / "results.md"
 INTRO = BENCH / "harness" / "results_intro.txt"
-PICTURES = ROOT / "docs" / "performance"
+PICTURES = BENCH / "results"
 
 
 def write(results: list[Result]) -> None:
@@ -56,7 +56,7 @@ def readme(results: list[Result]) -> str:
 
 
 def listing(rows: list[Row]) -> str:
-    """Rows without their goals."""
+    """Rows with only their medians."""
     lines = ["| | this library | compared with | its figure | difference |", "| --- | ---: | --- | ---: | --- |"]
     for row, is_first in grouped(rows):
         own = [row.figure, row.middle(row.ours) or "no result"] if is_first else ["", ""]
@@ -80,5 +80,5 @@ def everything(results: list[Result]) -> str:
     for result in results:
         table = result.table
         parts += [f"## {table.case}: {table.about}", result.machine.measured(), table.markdown()]
-        parts += [f"![{figure}](../docs/performance/{name}.svg)" for name, figure in table.plots.items()]
+        parts += [f"![{figure}](results/{name}.svg)" for name, figure in table.plots.items()]
     return "\n\n".join(parts) + "\n"

@@ -5,7 +5,7 @@ import re
 import shutil
 from functools import cache
 
-from .programs import BENCH, JGROUPS_VERSION, ROOT, run
+from .programs import BENCH, C_PEERS, JGROUPS_VERSION, ROOT, run
 
 
 def locked(file: str, pattern: str) -> str:
@@ -35,6 +35,18 @@ FORMER_COMMIT = os.environ.get("BENCH_FORMER", "").strip()
 FORMER = f"this library at {FORMER_COMMIT}"
 OWN = ("gossip", FORMER) if FORMER_COMMIT else ("gossip",)
 """The versions of this library that take turns in the cases of broadcasts and of the map."""
+
+
+def former_of(own: str) -> str:
+    """The name of a contender of this library when it runs with the former commit."""
+    return FORMER if own == "gossip" else f"{own} at {FORMER_COMMIT}"
+
+
+def installed(title: str, peer: str) -> str:
+    """The name of a peer in bench/c, with the version of its installed library."""
+    if not shutil.which("pkg-config"):
+        return title
+    return f"{title} {run(['pkg-config', '--modversion', C_PEERS[peer][0]], ROOT).stdout}".strip()
 
 
 @cache

@@ -3,9 +3,10 @@
 import os
 import shutil
 import subprocess
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent.parent
@@ -14,6 +15,10 @@ TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
 OUT = TARGET / "bench"
 CARGO = os.environ.get("CARGO", "cargo")
 JGROUPS_VERSION = "5.5.7"
+C_PEERS = {"zeromq": ("libzmq", "libzmq3-dev"), "grpc": ("grpc++", "libgrpc++-dev")}
+"""For each peer in bench/c, the name of its library in pkg-config and in Debian."""
+PYTHON_PEERS = {"zenoh": ("eclipse-zenoh", "1.10.2"), "zeromq": ("pyzmq", "27.3.0"), "grpc": ("grpcio", "1.86.1")}
+"""For each peer in Python, its package and version."""
 
 
 @dataclass
@@ -109,6 +114,36 @@ def c_with_former_library(name: str, commit: str) -> Path:
     return link_c(name, library, library.parent.parent / "bench")
 
 
+@cache
+def c_peer(name: str) -> Path:
+    """A program of bench/c against another library, which must be installed."""
+    check_wanted(name, "pkg-config")
+    library, package = C_PEERS[name]
+    flags = run(["pkg-config", "--cflags", "--libs", library], ROOT)
+    if flags.returncode != 0:
+        raise Missing(f"{library} is not installed ({package} in Debian)")
+    return compile_c(name, [*flags.stdout.split()])
+
+
+@cache
+def python_peer(name: str) -> Path:
+    """An interpreter like this one, with the package of a peer."""
+    check_wanted(name)
+    package, version = PYTHON_PEERS[name]
+    folder = OUT / f"{package}-{version}-{sys.implementation.cache_tag}"
+    python, complete = folder / "bin" / "python", folder / "complete"
+    if not (python.exists() and complete.exists()):
+        steps: list[list[str | Path]] = [
+            [sys.executable, "-m", "venv", "--clear", folder],
+            [python, "-m", "pip", "install", "--only-binary", ":all:", f"{package}=={version}"],
+        ]
+        for step in steps:
+            if (ended := run(step, BENCH)).returncode != 0:
+                raise Missing(f"it could not be installed: {last_line(ended.stderr)}")
+        complete.touch()
+    return python
+
+
 def link_c(name: str, library: Path, folder: Path) -> Path:
     """Compiles `bench/c/NAME.c` into `folder`, where it finds `library`."""
     header = run(["readelf", "-d", library], ROOT).stdout
@@ -123,12 +158,15 @@ def link_c(name: str, library: Path, folder: Path) -> Path:
 
 
 def compile_c(name: str, more: list[str | Path], folder: Path = OUT) -> Path:
-    """Compiles `bench/c/NAME.c`."""
+    """Compiles `bench/c/NAME.c` or `bench/c/NAME.cpp`."""
     folder.mkdir(parents=True, exist_ok=True)
     out = folder / name
-    compiler = os.environ.get("CC", "cc")
-    flags = ["-std=c11", "-D_GNU_SOURCE", "-O2", "-Wall", "-Wextra", "-Werror"]
-    built = run([compiler, *flags, BENCH / "c" / f"{name}.c", "-o", out, "-pthread", *more], ROOT)
+    source, compiler, standard = BENCH / "c" / f"{name}.c", os.environ.get("CC", "cc"), "-std=c11"
+    if not source.exists():
+        source, compiler, standard = source.with_suffix(".cpp"), os.environ.get("CXX", "c++"), "-std=c++17"
+        check_wanted(name, compiler)
+    flags = [standard, "-D_GNU_SOURCE", "-O2", "-Wall", "-Wextra", "-Werror"]
+    built = run([compiler, *flags, source, "-o", out, "-pthread", *more], ROOT)
     if built.returncode != 0:
         raise Broken(built.stderr)
     return out
@@ -165,6 +203,8 @@ def peers() -> None:
     builds: dict[str, Callable[[], object]] = {"jgroups": jgroups_classes, "erlang": erlang_modules}
     for folder in [*BENCH.glob("go/*/go.mod"), *BENCH.glob("peers/*/Cargo.toml")]:
         builds[folder.parent.name] = Peer(folder.parent.name).path
+    builds |= {name: partial(c_peer, name) for name in C_PEERS}
+    builds |= {package: partial(python_peer, name) for name, (package, _) in PYTHON_PEERS.items()}
     for name, build in builds.items():
         try:
             build()

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from statistics import median, median_high
 
-from .peers import FORMER
+from .peers import former_of
 from .programs import Missing
 from .runs import Samples
 from .units import Unit
@@ -22,7 +22,7 @@ CLOSE = 1.5
 
 @dataclass(frozen=True)
 class Goal:
-    """The worst figure that is acceptable. bench/README.md says when a goal may change."""
+    """The worst figure that is acceptable. It is only printed, and is never changed because it was missed."""
 
     limit: float
     is_ratio: bool
@@ -168,10 +168,11 @@ class Table:
             return row
 
         self.rows.append(compared(peer, f"{peer} ({settings})" if settings else peer, goal))
-        if (FORMER in samples.rounds or FORMER in samples.missing) and all(
+        former = former_of(own)
+        if (former in samples.rounds or former in samples.missing) and all(
             row.figure != figure for row in self.changes
         ):
-            self.changes.append(compared(FORMER, FORMER, None))
+            self.changes.append(compared(former, former, None))
 
     def headline(self, readme: bool = False) -> None:
         """Shows the last row in the manual whatever its result, and perhaps in the README."""
@@ -182,16 +183,18 @@ class Table:
         """Adds a note below the table."""
         self.notes.append(text)
 
-    def markdown(self) -> str:
-        """The table and its notes."""
+    def markdown(self, with_goals: bool = False) -> str:
+        """The table and its notes. Goals are for the terminal, not for pages."""
         text = [
-            "| figure | this library | compared with | its figure | this library is | goal | |",
-            "| --- | ---: | --- | ---: | --- | --- | --- |",
+            "| figure | this library | compared with | its figure | this library is |" + " goal | |" * with_goals,
+            "| --- | ---: | --- | ---: | --- |" + " --- | --- |" * with_goals,
         ]
         for row, is_first in grouped([*self.rows, *self.changes]):
             own = [row.figure, row.spread(row.ours)] if is_first else ["", ""]
-            goal = row.goal.text(row.unit) if row.goal else ""
-            text.append(line([*own, row.peer, row.spread(row.theirs), row.comparison(), goal, outcome(row)]))
+            cells = [*own, row.peer, row.spread(row.theirs), outcome(row)]
+            if with_goals:
+                cells += [row.goal.text(row.unit), row.verdict()] if row.goal else ["", ""]
+            text.append(line(cells))
         if self.notes:
             text += ["", *(f"- {note}" for note in self.notes)]
         return "\n".join(text)
@@ -211,12 +214,9 @@ def label(contender: str) -> str:
 
 
 def outcome(row: Row) -> str:
-    """The verdict, and why a figure is missing."""
-    verdict = "**missed**" if row.verdict() == "missed" else row.verdict()
-    if not row.why:
-        return verdict
+    """The difference, or why a figure is missing."""
     why = row.why.replace("|", "/").replace("\n", " ")[:300]
-    return f"{verdict}: {why}" if verdict == "not run" else f"{verdict}; {why}"
+    return f"not run: {why}" if why else row.comparison()
 
 
 def line(cells: Iterable[str]) -> str:

@@ -83,21 +83,6 @@ func (c *cluster) end() {
 	}
 }
 
-func steady(arguments []string) {
-	count, span := number(arguments[0]), seconds(arguments[1])
-	before := resident()
-	c := settled(count, io.Discard, nil)
-	begun := now()
-	time.Sleep(span)
-	wall, cpu := begun.wall(), begun.cpu()
-	each := func(total float64) float64 { return total / float64(count) }
-	tell("steady", fields{
-		"cpu_ms": each(cpu / wall * 1e3),
-		"memory": each(resident() - before),
-	})
-	c.end()
-}
-
 func name(number int) string { return fmt.Sprintf("node-%04d", number) }
 
 type since struct {

@@ -19,7 +19,6 @@ func main() {
 		"listener":  listener,
 		"node":      node,
 		"quiet":     quiet,
-		"steady":    steady,
 		"sustained": sustained,
 	}
 	if len(os.Args) > 1 {

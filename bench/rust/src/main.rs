@@ -27,7 +27,6 @@ fn main() -> ExitCode {
     }
     match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["codec"] => codec::run(),
-        ["steady", count, seconds] => cluster::steady::run(number(count), span(seconds)),
         ["listener", name] => listener::run(name),
         ["sustained", count] => cluster::sustained::run(number(count)),
         ["member", name, addr, seed] => member::run(name, number(addr), seed),
@@ -35,7 +34,9 @@ fn main() -> ExitCode {
             map::cluster(number(count), span(seconds), number(periods), number(changes))
         }
         ["map-read", entries, reads] => map::read(number(entries), number(reads)),
-        ["map-write", count, writers, entries] => map::write(number(count), number(writers), number(entries)),
+        ["map-write", count, writers, entries, batch] => {
+            map::write(number(count), number(writers), number(entries), number(batch))
+        }
         ["map-seed", entries] => map::seed(number(entries)),
         ["map-join", seed, entries] => map::join(seed, number(entries)),
         ["port"] => serve::port(),

@@ -2,7 +2,6 @@
 //! `go/memberlist` and the one in `peers` do the same with others' nodes: LAN preset, all
 //! join through the first.
 
-pub(crate) mod steady;
 pub(crate) mod sustained;
 
 use std::net::Ipv4Addr;

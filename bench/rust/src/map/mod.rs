@@ -18,12 +18,24 @@ use workload::{ENTRIES_EACH, LIMIT, PAUSE, READER, key, poll_after, read_at, val
 /// The threads that fill a seed. If `put` waits for the pool, as it may with `BENCH_FORMER`, one thread takes a minute.
 const FILLERS: usize = 32;
 
+const OWN: Put = Put { own: true, ttl: None };
+
+/// Lets this program compile with a `BENCH_FORMER` that has no batches. The pool's own method takes precedence.
+#[allow(dead_code, reason = "only a former library needs it")]
+trait WithoutBatches {
+    fn put_many(&self, _: &[(&str, &[u8], Put)]) -> Result<(), &'static str> {
+        Err("this commit has no put_many")
+    }
+}
+
+impl WithoutBatches for Pool {}
+
 fn config() -> PoolConfig {
     PoolConfig { map_size: 512 << 20, ..PoolConfig::lan(1) }
 }
 
 fn put(pool: &Pool, number: usize) {
-    pool.put(&key(number), value(number).as_bytes(), Put { own: true, ttl: None }).expect("the map has room");
+    pool.put(&key(number), value(number).as_bytes(), OWN).expect("the map has room");
 }
 
 fn has(pool: &Pool, writer: &str, number: usize) -> bool {
@@ -81,8 +93,8 @@ pub(crate) fn cluster(count: usize, span: Duration, periods: usize, changes: usi
     cluster.end();
 }
 
-/// The first `writers` of `count` members write `entries` together, as fast as they can.
-pub(crate) fn write(count: usize, writers: usize, entries: usize) {
+/// The first `writers` of `count` members write `entries` together, as fast as they can, and `batch` in each call.
+pub(crate) fn write(count: usize, writers: usize, entries: usize, batch: usize) {
     let cluster = Cluster::start(count, &config(), |_| None);
     cluster.settle();
     let pools = &cluster.pools;
@@ -93,8 +105,12 @@ pub(crate) fn write(count: usize, writers: usize, entries: usize) {
         for (writer, pool) in pools[..writers].iter().enumerate() {
             let own = data.iter().skip(writer).step_by(writers);
             scope.spawn(move || {
-                for (key, value) in own {
-                    pool.put(key, value.as_bytes(), Put { own: true, ttl: None }).expect("the map has room");
+                let own: Vec<_> = own.map(|(key, value)| (key.as_str(), value.as_bytes(), OWN)).collect();
+                for part in own.chunks(batch) {
+                    match *part {
+                        [(key, value, put)] => pool.put(key, value, put).expect("the map has room"),
+                        _ => pool.put_many(part).expect("the map has room"),
+                    }
                 }
             });
         }

@@ -1,0 +1,125 @@
+/* The command line and the measurement of calls, for this library and its peers. It is valid C and C++.
+ *
+ *   PROGRAM MODE DATA IN_FLIGHT SECONDS
+ *
+ * DATA is in hexadecimal, or `@FILE`; its first eight bytes are replaced by the time of sending. A call is in flight until
+ * the receiving program has it and the sender has the response. The program prints a line of JSON: the calls per second,
+ * and for each the CPU time of both sides and the seconds until it has arrived.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#ifdef __cplusplus
+#include <atomic>
+using std::atomic_llong, std::atomic_long;
+#else
+#include <stdatomic.h>
+#endif
+
+enum { TIMEOUT_MS = 30000, DATA_MAX = 1 << 20, REPLY_MAX = 100 };
+
+static const char *mode;
+static unsigned char data[DATA_MAX];
+static size_t size;
+static long in_flight;
+static double seconds;
+static atomic_long received;
+static atomic_llong one_way_ns;
+
+static void die(const char *what)
+{
+    perror(what);
+    exit(1);
+}
+
+/* The reply to a request repeats its first bytes. */
+static inline size_t reply_size(void)
+{
+    return size < REPLY_MAX ? size : (size_t)REPLY_MAX;
+}
+
+/* Whether the mode is among these, which are separated by `|`. */
+static int mode_is(const char *modes)
+{
+    const size_t len = strcspn(modes, "|");
+
+    return (len == strlen(mode) && strncmp(modes, mode, len) == 0) || (modes[len] != 0 && mode_is(modes + len + 1));
+}
+
+static void read_arguments(int argc, char **argv, const char *modes)
+{
+    if (argc == 5 && argv[2][0] == '@') {
+        FILE *file = fopen(argv[2] + 1, "rb");
+        if (file == NULL)
+            die(argv[2] + 1);
+        size = fread(data, 1, sizeof data, file);
+        fclose(file);
+    } else if (argc == 5) {
+        while (size < strlen(argv[2]) / 2 && size < sizeof data && sscanf(argv[2] + 2 * size, "%2hhx", &data[size]) == 1)
+            size++;
+    }
+    mode = argc == 5 ? argv[1] : "";
+    if (size < sizeof(double) || !mode_is(modes)) {
+        fprintf(stderr, "usage: %s %s HEX|@FILE IN_FLIGHT SECONDS\n", argv[0], modes);
+        exit(2);
+    }
+    in_flight = atol(argv[3]);
+    seconds = atof(argv[4]);
+}
+
+static double seconds_on(clockid_t clock)
+{
+    struct timespec now;
+    clock_gettime(clock, &now);
+    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+}
+
+static void count_arrival(const unsigned char *bytes, size_t len)
+{
+    double sent;
+
+    if (len != size)
+        return;
+    memcpy(&sent, bytes, sizeof sent);
+    atomic_fetch_add(&one_way_ns, (long long)((seconds_on(CLOCK_MONOTONIC) - sent) * 1e9));
+    atomic_fetch_add(&received, 1);
+}
+
+/* Keeps `in_flight` calls in flight for this time, waits for the last, and returns their number. */
+static long run(void (*call)(void), long (*completed)(void), double duration)
+{
+    const double end = seconds_on(CLOCK_MONOTONIC) + duration;
+    long sent = 0, done = 0;
+
+    do {
+        for (; sent - done < in_flight; sent++) {
+            const double now = seconds_on(CLOCK_MONOTONIC);
+            memcpy(data, &now, sizeof now);
+            call();
+        }
+        done += completed();
+    } while (seconds_on(CLOCK_MONOTONIC) < end);
+    while (done < sent)
+        done += completed();
+    return done;
+}
+
+/* Warms up, measures and prints. Returns the exit status. */
+static int measure(void (*call)(void), long (*completed)(void))
+{
+    const long warm_up = run(call, completed, seconds / 5);
+    atomic_store(&one_way_ns, 0);
+    const double begun = seconds_on(CLOCK_MONOTONIC), used = seconds_on(CLOCK_PROCESS_CPUTIME_ID);
+    const long done = run(call, completed, seconds);
+    const double wall = seconds_on(CLOCK_MONOTONIC) - begun, cpu = seconds_on(CLOCK_PROCESS_CPUTIME_ID) - used;
+
+    if (atomic_load(&received) != warm_up + done) {
+        fprintf(stderr, "%ld calls succeeded, but %ld arrived\n", warm_up + done, atomic_load(&received));
+        return 1;
+    }
+    printf("{\"rate\": %f, \"cpu_us\": %f, \"one_way\": %.9f}\n", (double)done / wall, cpu * 1e6 / (double)done,
+           (double)atomic_load(&one_way_ns) / 1e9 / (double)done);
+    return 0;
+}

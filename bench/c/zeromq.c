@@ -1,0 +1,63 @@
+/* The work of requests.c with ZeroMQ: a DEALER calls a ROUTER over TCP. Each has a context, and so a network thread, of
+ * its own. measure.h describes the command line; the mode is `default`.
+ */
+#include "measure.h"
+
+#include <pthread.h>
+#include <zmq.h>
+
+/* From this size on, a request is sent without a copy. */
+enum { LARGE = 1 << 16 };
+
+static void *dealer;
+
+static void *respond(void *router)
+{
+    zmq_msg_t caller, request;
+
+    zmq_msg_init(&caller);
+    zmq_msg_init(&request);
+    while (zmq_msg_recv(&caller, router, 0) >= 0 && zmq_msg_recv(&request, router, 0) >= 0) {
+        count_arrival(zmq_msg_data(&request), zmq_msg_size(&request));
+        if (zmq_msg_send(&caller, router, ZMQ_SNDMORE) < 0 || zmq_send(router, zmq_msg_data(&request), reply_size(), 0) < 0)
+            break;
+    }
+    die("respond");
+    return NULL;
+}
+
+static void call(void)
+{
+    /* The next call changes the data, so only a single request can borrow it. */
+    const int borrows = size >= LARGE && in_flight == 1;
+
+    if ((borrows ? zmq_send_const(dealer, data, size, 0) : zmq_send(dealer, data, size, 0)) < 0)
+        die("zmq_send");
+}
+
+static long await_reply(void)
+{
+    unsigned char reply[REPLY_MAX];
+
+    if (zmq_recv(dealer, reply, sizeof reply, 0) != (int)reply_size())
+        die("zmq_recv");
+    return 1;
+}
+
+int main(int argc, char **argv)
+{
+    char endpoint[64];
+    size_t len = sizeof endpoint;
+    pthread_t thread;
+
+    read_arguments(argc, argv, "default");
+    void *router = zmq_socket(zmq_ctx_new(), ZMQ_ROUTER);
+    if (zmq_bind(router, "tcp://127.0.0.1:*") < 0 || zmq_getsockopt(router, ZMQ_LAST_ENDPOINT, endpoint, &len) < 0)
+        die("zmq_bind");
+    dealer = zmq_socket(zmq_ctx_new(), ZMQ_DEALER);
+    if (zmq_connect(dealer, endpoint) < 0)
+        die("zmq_connect");
+    if (pthread_create(&thread, NULL, respond, router) != 0)
+        die("pthread_create");
+    return measure(call, await_reply);
+}
