@@ -12,6 +12,7 @@ use bytes::Bytes;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::exchange::error::{ExchangeError, Refusal, Verdict};
+use crate::pool::exchange::link::DISTANT;
 use crate::pool::exchange::news::{ExchangeInput, ExchangeNews, Opening};
 use crate::pool::exchange::own_state::OwnState;
 use crate::pool::exchange::stage::{AckFor, ExchangeStage, Expected, IDLE_TIMEOUT_INBOUND};
@@ -50,6 +51,10 @@ pub struct Exchange {
     gave_up: bool,
     /// The latest request was a message of the shared map.
     is_map: bool,
+    /// When an outbound exchange began to connect.
+    begun: Time,
+    /// The peer is on the local network, so requests of the shared map aren't compressed.
+    is_near: bool,
     /// The host can keep an inbound connection as a watch.
     allows_watch: bool,
     /// The host has links.
@@ -73,7 +78,7 @@ impl Exchange {
     /// `deadline` is for connecting and writing. A push/pull then gets another `timeout`
     /// for its answer (Go: `sendAndReceiveState`); a ping does not.
     pub fn outbound(
-        _now: Time,
+        now: Time,
         wire: Arc<Wire>,
         nonces: Nonces,
         opening: Opening,
@@ -81,7 +86,8 @@ impl Exchange {
         timeout: Duration,
     ) -> Self {
         let reader = FrameReader::response(wire);
-        Self::new(nonces, reader, "".into(), ExchangeStage::Connecting(opening), deadline, timeout)
+        let stage = ExchangeStage::Connecting(opening);
+        Self { begun: now, ..Self::new(nonces, reader, "".into(), stage, deadline, timeout) }
     }
 
     /// An exchange that a peer opened, after the prefix has been read. `name` is this node's.
@@ -103,6 +109,15 @@ impl Exchange {
     pub(crate) fn set_source_port(&mut self, port: impl FnOnce() -> u16) {
         if let ExchangeStage::Connecting(Opening::Watch { request, .. }) = &mut self.stage {
             request.port = port();
+        }
+    }
+
+    /// Likewise for the round-trip time that the kernel has measured. Without it, the time to connect counts, which is
+    /// too long on a busy host.
+    #[cfg(feature = "net")]
+    pub(crate) fn set_round_trip(&mut self, rtt: impl FnOnce() -> Option<Duration>) {
+        if let ExchangeStage::Connecting(Opening::Map { .. }) = self.stage {
+            self.is_near = rtt().is_some_and(|rtt| rtt < DISTANT);
         }
     }
 
@@ -132,6 +147,7 @@ impl Exchange {
             other => return self.stage = other,
         };
         self.traffic.connected = true;
+        self.is_near |= now.since(self.begun) < DISTANT;
         let expected = match opening {
             Opening::PushPull { join, state } => {
                 self.queue_state(Position::Opening, join, &state);
@@ -481,6 +497,8 @@ impl Exchange {
             is_idle: false,
             gave_up: false,
             is_map: false,
+            begun: Time::ZERO,
+            is_near: false,
             allows_watch: false,
             allows_link: false,
             is_watch: false,
@@ -505,7 +523,8 @@ impl Exchange {
 
     /// Wraps a message in the layers and queues it for writing.
     fn put(&mut self, position: Position, plain: &[u8]) {
-        let frame = stream::frame(self.reader.wire(), &mut self.nonces, position == Position::Opening, plain);
+        let wrap = if self.is_map && self.is_near { stream::frame_uncompressed } else { stream::frame };
+        let frame = wrap(self.reader.wire(), &mut self.nonces, position == Position::Opening, plain);
         self.send(frame);
     }
 

@@ -13,7 +13,7 @@ use crate::wire::layers::Wire;
 use crate::wire::link::{Batch, Direction, FrameCipher, Hello, LinkReader, LinkWriter, Random};
 
 /// From this round-trip time on, a peer isn't on the local network, and long records are compressed.
-const DISTANT: Duration = Duration::from_millis(2);
+pub(super) const DISTANT: Duration = Duration::from_millis(2);
 
 /// The receiver closes a connection after this time without a frame. A caller that is idle closes it earlier, and one
 /// that is waiting sends frames.

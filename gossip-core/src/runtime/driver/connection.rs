@@ -183,6 +183,7 @@ impl ConnectionTask {
                 // A failure only costs time, and the exchange has a deadline.
                 let _ = set_stream_options(&stream);
                 self.exchange.set_source_port(|| stream.local_addr().map_or(0, |addr| addr.port()));
+                self.exchange.set_round_trip(|| gossip_os::round_trip(&stream));
                 Some((stream, now.since(begun)))
             }
             Err(error) => {

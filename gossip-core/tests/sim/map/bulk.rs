@@ -184,3 +184,21 @@ fn a_few_writes_at_a_time_are_not_gathered_even_soon_after_a_burst() {
         assert_eq!(world.machine(nodes[0]).stats().map_deferred, deferred);
     });
 }
+
+#[test]
+fn batches_are_compressed_only_for_distant_members() {
+    for (quality, bytes_each) in [(Quality::lan(), 120..160), (Quality::wan().with_loss(0.0), 1..80)] {
+        for_each_seed(1, |world| {
+            let nodes = pool(world, 2, &config());
+            world.set_quality(quality.clone());
+
+            fill(world, nodes[0], "burst", 1000);
+
+            world.run_until(SECOND * 2, |world| all_hold(world, &nodes, 1000));
+            // A connection's bytes are counted when it ends.
+            world.run_for(SECOND * 3);
+            let sent = world.machine(nodes[0]).stats().stream_bytes_sent / 1000;
+            assert!(bytes_each.contains(&sent), "{sent} bytes for each entry");
+        });
+    }
+}
