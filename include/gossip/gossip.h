@@ -2124,7 +2124,7 @@ gossip_status_t gossip_pool_put(const gossip_pool_t *pool,
 ///
 /// It isn't a transaction. Readers may see a part of the batch, and it stops at the first entry that
 /// fails. `written` may be NULL. Otherwise it receives the number of entries that were written, even
-/// after a failure; they stay in the map. If an argument can't be read, none is written.
+/// after a failure; they stay in the map.
 ///
 /// Memory: copies keys and values. Threads: any. Blocks: no.
 /// Status: as gossip_pool_put.

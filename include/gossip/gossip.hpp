@@ -3479,21 +3479,24 @@ public:
         std::vector<const char *> keys;
         std::vector<const void *> values;
         std::vector<std::size_t> lens;
-        bool has_nul = false;
         // `keys` points into these strings, so they must not move.
         texts.reserve(batch.size());
         for (const auto &pair : batch) {
-            has_nul = has_nul || pair.first.find('\0') != std::string_view::npos;
+            if (pair.first.find('\0') != std::string_view::npos)
+                break;
             keys.push_back(texts.emplace_back(pair.first).c_str());
             values.push_back(pair.second.data());
             lens.push_back(pair.second.size());
         }
         std::size_t written = 0;
-        if (has_nul || (ttl != no_limit && ttl.count() <= 0))
-            fail.ok(GOSSIP_ERR_INVALID_ARG, has_nul ? detail::nul_in_text : "ttl must be positive");
-        else
-            fail.ok(gossip_pool_put_many(c_handle(), keys.data(), values.data(), lens.data(), keys.size(), static_cast<std::int32_t>(kind),
-                                         ttl == no_limit ? 0 : ttl.count(), &written, fail.c_handle()));
+        if (ttl != no_limit && ttl.count() <= 0) {
+            fail.ok(GOSSIP_ERR_INVALID_ARG, "ttl must be positive");
+            return 0;
+        }
+        const auto status = gossip_pool_put_many(c_handle(), keys.data(), values.data(), lens.data(), keys.size(), static_cast<std::int32_t>(kind),
+                                                 ttl == no_limit ? 0 : ttl.count(), &written, fail.c_handle());
+        if (fail.ok(status) && written < batch.size())
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
         return written;
     }
 

@@ -39,6 +39,12 @@ int main()
     CHECK(pool.put_many({{"a", "1"}, {"b", gossip::bytes()}, {"a", "2"}}) == 3 && pool.get("a") == "2" && pool.get("b") == "");
     CHECK(pool.put_many({{"c", "3"}, {"d", large}, {"e", "5"}}, gossip::entry_kind::own, 1h, full) == 1 && full == gossip::errc::map_full);
     CHECK(pool.each("c").size() == 1 && pool.each("e").empty());
+    std::error_code refused;
+    const std::string too_large(GOSSIP_MAP_VALUE_MAX + 1, 'x');
+    CHECK(pool.put_many({{"f", "6"}, {"g", too_large}, {"h", "8"}}, gossip::entry_kind::shared, 1h, refused) == 1);
+    CHECK(refused == gossip::errc::too_large && pool.get("f") == "6" && !pool.get("h"));
+    CHECK(pool.put_many({{"f", "7"}, {binary, "x"}, {"h", "8"}}, gossip::entry_kind::shared, 1h, refused) == 1);
+    CHECK(refused == gossip::errc::invalid_arg && pool.get("f") == "7" && !pool.get("h"));
     THROWS(gossip::errc::invalid_arg, pool.put_many({{binary, "x"}}));
     THROWS(gossip::errc::map_full, pool.put("second", large));
     THROWS(gossip::errc::invalid_arg, pool.put(binary, "x"));

@@ -75,7 +75,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_put(
 ///
 /// It isn't a transaction. Readers may see a part of the batch, and it stops at the first entry that
 /// fails. `written` may be NULL. Otherwise it receives the number of entries that were written, even
-/// after a failure; they stay in the map. If an argument can't be read, none is written.
+/// after a failure; they stay in the map.
 ///
 /// Memory: copies keys and values. Threads: any. Blocks: no.
 /// Status: as gossip_pool_put.
@@ -99,17 +99,20 @@ pub unsafe extern "C-unwind" fn gossip_pool_put_many(
             (list(keys, count, "keys")?, list(values, count, "values")?, list(lens, count, "lens")?)
         };
         let mut entries = Vec::with_capacity(count);
-        for ((&key, &value), &len) in keys.iter().zip(values).zip(lens) {
+        // An entry that can't be read ends the batch like one that the map refuses.
+        let read = keys.iter().zip(values).zip(lens).try_for_each(|((&key, &value), &len)| {
             // SAFETY: the header's rules for texts and bytes.
             entries.push(unsafe {
                 (text(key, "keys")?, bytes_up_to(MAP_VALUE_MAX, value, len, "values")?, put)
             });
-        }
+            Ok(())
+        });
         let result = pool.put_many(&entries);
         if let Some(written) = written {
-            *written = result.as_ref().map_or_else(|batch| batch.written, |()| count);
+            *written = result.as_ref().map_or_else(|batch| batch.written, |()| entries.len());
         }
-        Ok(result.map_err(|batch| batch.error)?)
+        result.map_err(|batch| batch.error)?;
+        read
     })
 }
 
