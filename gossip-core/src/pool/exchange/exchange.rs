@@ -15,7 +15,7 @@ use crate::pool::exchange::error::{ExchangeError, Refusal, Verdict};
 use crate::pool::exchange::link::DISTANT;
 use crate::pool::exchange::news::{ExchangeInput, ExchangeNews, Opening};
 use crate::pool::exchange::own_state::OwnState;
-use crate::pool::exchange::stage::{AckFor, ExchangeStage, Expected, IDLE_TIMEOUT_INBOUND};
+use crate::pool::exchange::stage::{AckFor, ExchangeStage, Expected, IDLE_TIMEOUT_INBOUND, PushPullKind};
 use crate::pool::exchange::traffic::Traffic;
 use crate::wire::encode::{encode, encode_watch};
 use crate::wire::layers::Wire;
@@ -70,6 +70,13 @@ enum Position {
     /// The dialler's first message, which carries the prefix and the label.
     Opening,
     Later,
+}
+
+/// What happens to a connection once its ack is written.
+#[derive(Clone, Copy)]
+enum AfterAck {
+    KeepOpen,
+    Close,
 }
 
 impl Exchange {
@@ -150,7 +157,8 @@ impl Exchange {
         self.is_near |= now.since(self.begun) < DISTANT;
         let expected = match opening {
             Opening::PushPull { join, state } => {
-                self.queue_state(Position::Opening, join, &state);
+                let kind = if join { PushPullKind::Join } else { PushPullKind::Routine };
+                self.queue_state(Position::Opening, kind, &state);
                 Expected::State
             }
             Opening::Ping { seq, node } => {
@@ -219,7 +227,7 @@ impl Exchange {
     /// Sends the application's verdict on the received message. If `keep_open` is set, the connection then stays open.
     pub fn handle_verdict(&mut self, now: Time, verdict: Verdict, keep_open: bool) {
         let why = verdict.err().map(Refusal::encode);
-        self.acknowledge(now, why.as_deref(), keep_open);
+        self.acknowledge(now, why.as_deref(), if keep_open { AfterAck::KeepOpen } else { AfterAck::Close });
     }
 
     /// Responds to a migration step, which ends the exchange, to a map message or to a request for a watch. For a
@@ -237,7 +245,7 @@ impl Exchange {
             return self.send_error(answer, Ok(()));
         }
         self.message_due = now + self.timeout;
-        self.acknowledge(now, Some(answer), self.is_map);
+        self.acknowledge(now, Some(answer), if self.is_map { AfterAck::KeepOpen } else { AfterAck::Close });
     }
 
     fn begin_watch(&mut self) {
@@ -246,11 +254,14 @@ impl Exchange {
         self.deadline = Time::FAR;
     }
 
-    fn acknowledge(&mut self, now: Time, payload: Option<&[u8]>, keep_open: bool) {
+    fn acknowledge(&mut self, now: Time, payload: Option<&[u8]>, after: AfterAck) {
         if let ExchangeStage::AwaitingVerdict { seq } = self.stage {
             self.deadline = now + self.timeout;
             self.put(Position::Later, &encode_ack(seq, payload));
-            self.stage = if keep_open { ExchangeStage::Acknowledging } else { ExchangeStage::Ending(Ok(())) };
+            self.stage = match after {
+                AfterAck::KeepOpen => ExchangeStage::Acknowledging,
+                AfterAck::Close => ExchangeStage::Ending(Ok(())),
+            };
         }
     }
 
@@ -351,10 +362,10 @@ impl Exchange {
         if let ExchangeStage::AwaitingVerdict { .. } = self.stage {
             return self.handle_reply(now, &state.relay);
         }
-        if let ExchangeStage::Parked { join } = self.stage {
+        if let ExchangeStage::Parked { kind } = self.stage {
             self.deadline = now + self.timeout;
             self.message_due = now + self.timeout;
-            self.queue_state(Position::Later, join, &state);
+            self.queue_state(Position::Later, kind, &state);
             self.stage = ExchangeStage::Ending(Ok(()));
         }
     }
@@ -536,9 +547,9 @@ impl Exchange {
         Expected::Ack { seq: ticket.seq(), of: AckFor::Map }
     }
 
-    fn queue_state(&mut self, position: Position, join: bool, state: &OwnState) {
+    fn queue_state(&mut self, position: Position, kind: PushPullKind, state: &OwnState) {
         let wire = self.reader.wire();
-        let write = |put: &mut dyn FnMut(&[u8])| state.write(join, put);
+        let write = |put: &mut dyn FnMut(&[u8])| state.write(kind == PushPullKind::Join, put);
         let (frame, front) = stream::frame_pieces(
             wire,
             &mut self.nonces,

@@ -19,7 +19,7 @@ pub(super) enum ExchangeStage {
     /// Inbound, the request is being read.
     Reading,
     /// Inbound, the machine must answer a push/pull.
-    Parked { join: bool },
+    Parked { kind: PushPullKind },
     /// Inbound, the response to a message is outstanding.
     AwaitingVerdict { seq: u32 },
     /// Inbound, that response is being written.
@@ -38,6 +38,13 @@ pub(super) enum ExchangeStage {
     Ending(Result<(), ExchangeError>),
     /// It has ended.
     Over,
+}
+
+/// Whether a push/pull is part of a join. The response is of the same kind as the request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum PushPullKind {
+    Join,
+    Routine,
 }
 
 /// The expected response.

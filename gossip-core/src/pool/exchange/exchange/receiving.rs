@@ -6,7 +6,9 @@ use super::{Exchange, encode_ack};
 use crate::base::time::Time;
 use crate::pool::exchange::error::{ExchangeError, Refusal};
 use crate::pool::exchange::news::ExchangeNews;
-use crate::pool::exchange::stage::{AckFor, ExchangeStage, Expected, IDLE_TIMEOUT, VERDICT_WAIT_MAX};
+use crate::pool::exchange::stage::{
+    AckFor, ExchangeStage, Expected, IDLE_TIMEOUT, PushPullKind, VERDICT_WAIT_MAX,
+};
 use crate::wire::encode::encode_error_reply;
 use crate::wire::message::{ErrorReply, MessageType, Ticket};
 use crate::wire::stream::{Frame, StreamRefused};
@@ -31,7 +33,8 @@ impl Exchange {
         match frame {
             Frame::PushPull(state) => {
                 self.deadline = now + self.timeout;
-                self.stage = ExchangeStage::Parked { join: state.join };
+                let kind = if state.join { PushPullKind::Join } else { PushPullKind::Routine };
+                self.stage = ExchangeStage::Parked { kind };
                 self.news.push_back(ExchangeNews::RemoteState(state));
             }
             Frame::Watch { seq, node, request } if self.allows_watch && node == self.name => {
