@@ -147,6 +147,11 @@ impl Process {
         self.listed.get(&other.host).is_some_and(|listing| listing.addr == other.addr)
     }
 
+    /// Whether it lists this very process. A member that has missed both a leave and the return gets no event for them.
+    pub fn knows(&self, other: &Self) -> bool {
+        self.lists(other) && self.listed[&other.host].since >= other.started
+    }
+
     /// Since when it has listed this very process, and not an earlier one of the same name.
     pub fn knows_since(&self, other: &Self) -> Option<Time> {
         let listing = self.listed.get(&other.host)?;

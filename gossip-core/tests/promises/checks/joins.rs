@@ -230,8 +230,8 @@ fn expect_mutual_listing(run: &mut Run, join: &Join) {
             Deadline { promise, concerned, begun: run.now(), limit },
             move |run| {
                 let (joiner_process, other) = (&run.processes[joiner], &run.processes[member]);
-                let is_listed = other.knows_since(joiner_process).is_some()
-                    && joiner_process.listed.contains_key(&other.host);
+                let is_listed =
+                    other.knows(joiner_process) && joiner_process.listed.contains_key(&other.host);
                 // Unlike the setting, a call of `join` doesn't try an unreachable seed again.
                 let is_given_up = run.mix.joining == Joining::Call
                     && !joiner_process.met.contains(&seed)
@@ -239,7 +239,7 @@ fn expect_mutual_listing(run: &mut Run, join: &Join) {
                 (run.have_stayed(&[member, joiner, seed], begun) && !is_given_up).then_some(is_listed)
             },
             move |run| {
-                let is_known = run.processes[member].knows_since(&run.processes[joiner]).is_some();
+                let is_known = run.processes[member].knows(&run.processes[joiner]);
                 let (one, other) = if is_known { (joiner, member) } else { (member, joiner) };
                 format!("{} doesn't know {}", run.processes[one], run.processes[other])
             },
