@@ -32,6 +32,8 @@ scenarios![
     the_only_seed_leaves_and_restarts_without_udp: 40,
     the_last_member_leaves_during_an_outage: 40,
     all_leave_while_packets_are_lost: 40,
+    a_sender_leaves_many_members_without_udp,
+    a_member_misses_a_leave_and_the_return,
     a_node_joins_during_a_leave_and_is_suspended => LeaveIsQuick,
     a_node_leaves_while_its_acknowledgement_is_lost => LeaveIsQuick,
 ];
@@ -227,6 +229,23 @@ fn all_leave_while_packets_are_lost(run: &mut Run) {
         let delay = run.rng.up_to(millis(3));
         run.pass(delay);
     }
+}
+
+fn a_sender_leaves_many_members_without_udp(run: &mut Run) {
+    let [others @ .., leaver] = settle::<24>(run, Mix::plain());
+    let count = run.rng.below(6);
+    for &pid in &others[..count] {
+        run.stop(pid, Ending::Silence);
+    }
+    run.limit_datagrams(None, 0, secs(3));
+    traffic::broadcast_steadily(run, leaver, secs(1), 1);
+    run.leave(leaver, move |run| run.stop(leaver, Ending::Crash));
+}
+
+fn a_member_misses_a_leave_and_the_return(run: &mut Run) {
+    let [_, member, leaver] = settle(run, Mix { joining: Joining::Call, ..Mix::plain() });
+    run.outage(member, secs(3));
+    run.leave(leaver, move |run| run.rejoin(leaver));
 }
 
 fn a_node_joins_during_a_leave_and_is_suspended(run: &mut Run) {

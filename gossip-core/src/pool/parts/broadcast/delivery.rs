@@ -30,8 +30,9 @@ const SILENT_ROUNDS: [u32; 2] = [2, 10];
 /// After so many silent rounds, a member is also tried by a push/pull.
 const ROUNDS_BEFORE_STREAM: u32 = 4;
 
-/// Such push/pulls begun in a round.
-const STREAMS_MAX: usize = 4;
+/// Such push/pulls begun in a round. Each response allows two more in the next round, so crashed hosts cost few
+/// connections, while a pool without UDP is soon covered.
+const STREAMS_AT_FIRST: usize = 4;
 
 /// Entries that a receipt has besides those of the digest: the membership, and how far the digest went.
 const RECEIPT_ENTRIES: usize = 2;
@@ -113,13 +114,18 @@ impl Broadcast {
         delivery.asked.retain(|addr, member| {
             context.record_at(*addr).is_some() && !(has_holder && member.silent_rounds >= silent_max)
         });
+        let responses = std::mem::take(&mut delivery.stream_responses);
         for member in delivery.asked.values_mut() {
-            member.silent_rounds += 1;
+            // While TCP reaches others, a member that waits for its turn doesn't count as silent.
+            if !member.awaits_stream || responses == 0 {
+                member.silent_rounds += 1;
+            }
             self.ask_for_receipt(context, member);
             // Fewer and fewer, because each one to a crashed host lasts until its timeout.
-            let is_stream_due =
+            member.awaits_stream |=
                 member.silent_rounds >= ROUNDS_BEFORE_STREAM && member.silent_rounds.is_power_of_two();
-            if is_stream_due && delivery.unreached.len() < STREAMS_MAX {
+            if member.awaits_stream && delivery.unreached.len() < STREAMS_AT_FIRST + 2 * responses {
+                member.awaits_stream = false;
                 delivery.unreached.push(Arc::clone(&member.node));
             }
         }
@@ -131,7 +137,13 @@ impl Broadcast {
             let Some(node) = delivery.unasked.pop() else { return };
             let addr = node.addr.socket_addr();
             if context.record_at(addr).is_some() {
-                let member = Addressed { node, confirmed: 0, silent_rounds: 0, responds_on_streams: false };
+                let member = Addressed {
+                    node,
+                    confirmed: 0,
+                    silent_rounds: 0,
+                    awaits_stream: false,
+                    responds_on_streams: false,
+                };
                 self.ask_for_receipt(context, &member);
                 delivery.asked.insert(addr, member);
             }
@@ -175,6 +187,7 @@ impl Broadcast {
         let last = digest.join_marks.first();
         let Some(last) = last.filter(|last| last.instance == self.instance) else { return };
         member.silent_rounds = 0;
+        member.awaits_stream = false;
         let first_sent = self.answer(context, from, digest);
         self.confirm(context, from, first_sent.map_or(last.sequence, |id| id.sequence - 1));
     }
@@ -206,6 +219,7 @@ impl Broadcast {
             return;
         }
         member.responds_on_streams = true;
+        delivery.stream_responses += 1;
         if !context.swim.has_announced_leave() {
             member.silent_rounds = ROUNDS_BEFORE_STREAM - 1;
         }

@@ -95,6 +95,8 @@ pub(super) struct FinalDelivery {
     pub(super) asked: BTreeMap<SocketAddr, Addressed>,
     /// Members that are to be tried by a push/pull.
     pub(super) unreached: Vec<Arc<Node>>,
+    /// Responses to such push/pulls since the last round.
+    pub(super) stream_responses: usize,
 }
 
 /// A member that has not confirmed all messages yet.
@@ -104,6 +106,8 @@ pub(super) struct Addressed {
     /// It has confirmed the messages up to this sequence number.
     pub(super) confirmed: u64,
     pub(super) silent_rounds: u32,
+    /// A push/pull with it is due, but other members have had their turn first.
+    pub(super) awaits_stream: bool,
     pub(super) responds_on_streams: bool,
 }
 
