@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip_core::Put;
+use gossip_core::{Put, Time};
 
 use crate::checks::{failures, map};
 use crate::manual::{millis, secs};
@@ -49,6 +49,8 @@ pub enum Episode {
     LongCut,
     /// Packets from some hosts to others are lost, but not those in the other direction.
     OneWayCut,
+    /// One member is cut off from the others until it is declared dead. Then nodes join that reach both sides.
+    DisputedDeath,
     /// UDP is blocked, or the MTU is small.
     NoDatagrams,
     /// One host is cut off.
@@ -58,7 +60,8 @@ pub enum Episode {
 }
 
 impl Episode {
-    pub const ALL: &[Self] = &[
+    /// Those that seeds choose at random.
+    pub const RANDOM: &[Self] = &[
         Self::ScaleUp,
         Self::RollingUpdate,
         Self::Restart,
@@ -172,6 +175,10 @@ pub fn begin(run: &mut Run, episode: Episode) {
             run.cut_one_way(from, to, time);
             work_meanwhile(run, time);
         }
+        Episode::DisputedDeath => {
+            run.partition(&[one], &members[1..], secs(20));
+            scale_up_after_death(run, one, run.now() + secs(20));
+        }
         Episode::NoDatagrams => {
             let time = secs(5) + run.rng.up_to(secs(30));
             let whose = pick(&[None, members.last().copied()], &mut run.rng);
@@ -245,6 +252,15 @@ pub fn scale_up(run: &mut Run) {
     for host in hosts {
         let delay = run.rng.up_to(spread);
         run.after(delay, move |run| _ = run.start(host, false));
+    }
+}
+
+/// The new nodes arrive while the death of `pid` is still being gossiped.
+fn scale_up_after_death(run: &mut Run, pid: Pid, latest: Time) {
+    if !run.processes[pid].deaths.is_empty() {
+        scale_up(run);
+    } else if run.now() < latest {
+        run.after(millis(50), move |run| scale_up_after_death(run, pid, latest));
     }
 }
 

@@ -70,10 +70,14 @@ impl Mix {
             _ => 17 + rng.below(34),
         };
         let activities = some_of(Activity::ALL, 4, rng);
-        let kinds = some_of(Episode::ALL, 3, rng);
+        let kinds = some_of(Episode::RANDOM, 3, rng);
         let mut episodes = Vec::new();
         for _ in 0..=rng.below(4) {
             episodes.push(pick(&kinds, rng));
+        }
+        // Few other episodes make a node hear of the death of a member that it can reach.
+        if seed % 20 == 7 {
+            episodes.insert(0, Episode::DisputedDeath);
         }
         let has_name = size <= 16 && rng.chance(0.5);
         let is_wan = rng.chance(0.1);
