@@ -8,7 +8,7 @@
 //! `scenarios` are scripted runs under the same checks.
 //!
 //! `GOSSIP_SIM_SEEDS` and `GOSSIP_SIM_FIRST` select the seeds. `GOSSIP_SEED` replays one, and prints all that happens.
-//! `GOSSIP_SIM_STOP_AFTER` ends the campaign once so many seeds have failed, and `GOSSIP_SIM_SKIP` lists seeds to omit.
+//! `GOSSIP_SIM_STOP_AFTER` ends the campaign once so many seeds have failed.
 
 #![allow(unreachable_pub, reason = "a test program exports nothing")]
 
@@ -57,8 +57,6 @@ fn deployments_keep_the_promises() {
 fn campaign(seeds: Range<u64>) -> Summary {
     let is_replay = seeds.end - seeds.start == 1;
     let enough = env::var("GOSSIP_SIM_STOP_AFTER").map_or(usize::MAX, |text| text.trim().parse().unwrap());
-    let skipped = env::var("GOSSIP_SIM_SKIP").unwrap_or_default();
-    let skipped: Vec<u64> = skipped.split_whitespace().map(|seed| seed.parse().unwrap()).collect();
     let next = AtomicU64::new(seeds.start);
     let summary = Mutex::new(Summary::default());
     let work = || {
@@ -66,9 +64,6 @@ fn campaign(seeds: Range<u64>) -> Summary {
             let seed = next.fetch_add(1, Ordering::Relaxed);
             if seed >= seeds.end || summary.lock().unwrap().failed(&Kind::ALL).len() >= enough {
                 return;
-            }
-            if skipped.contains(&seed) {
-                continue;
             }
             let findings = run::play(seed, is_replay, episodes::plan);
             summary.lock().unwrap().add(findings);

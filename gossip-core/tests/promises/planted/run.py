@@ -89,10 +89,8 @@ class Bug:
 @dataclass
 class Result:
     seeds: int
-    caught: int
+    failed: set[int]
     promises: list[str]
-    has_passed: bool
-    failed_seeds: str
 
 
 def write(path: str, content: bytes) -> None:
@@ -148,23 +146,47 @@ def build(name: str) -> str:
     return str(next(program for program in programs if program))
 
 
-def campaign(program: str, bug: str, first: int, seeds: int, skipped: str = "") -> Result:
+@functools.cache
+def campaign(program: str, bug: str, first: int, seeds: int, enough: int = 1) -> Result:
     settings = {
         "GOSSIP_PLANTED": bug,
         "GOSSIP_SIM_FIRST": first,
         "GOSSIP_SIM_SEEDS": seeds,
-        "GOSSIP_SIM_SKIP": skipped,
-        "GOSSIP_SIM_STOP_AFTER": CATCHES,
+        "GOSSIP_SIM_STOP_AFTER": enough,
+        "RUST_BACKTRACE": 0,
     }
     environment = os.environ | {name: str(value) for name, value in settings.items()}
     environment.pop("GOSSIP_SEED", None)
     command = [build(program), "deployments", "--nocapture"]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
-    counts = re.search(r"(\d+) of (\d+) seeds failed(?:: \{(.*)\})?", done.stdout)
+    counts = re.search(r"\d+ of (\d+) seeds failed", done.stdout)
     if counts is None:
         sys.exit(f"the campaign has ended without a result:\n{done.stdout}{done.stderr}")
     promises = list(dict.fromkeys(re.findall(r"^BROKEN (\w+)", done.stdout, re.MULTILINE)))
-    return Result(int(counts[2]), int(counts[1]), promises, done.returncode == 0, (counts[3] or "").replace(",", ""))
+    failed = {int(seed) for seed in re.findall(r"^ +seed (\d+),", done.stdout, re.MULTILINE)}
+    return Result(int(counts[1]), failed, promises)
+
+
+def catch(bug: Bug, seeds: range) -> tuple[list[int], list[str]]:
+    """Returns seeds that fail only with the bug, and the promises that they break. Those of the last run come first."""
+    caught: dict[int, list[str]] = {}
+
+    def attempt(first: int, count: int) -> int:
+        result = campaign(bug.program, bug.name, first, count, CATCHES - len(caught))
+        for seed in result.failed:
+            if not campaign(bug.program, "", seed, 1).failed:
+                caught[seed] = result.promises
+        return result.seeds
+
+    memory = COPY / f"{bug.name}.seeds"
+    for seed in map(int, memory.read_text().split() if memory.exists() else []):
+        if seed in seeds and len(caught) < CATCHES:
+            attempt(seed, 1)
+    first = seeds.start
+    while first < seeds.stop and len(caught) < CATCHES:
+        first += attempt(first, seeds.stop - first)
+    memory.write_text(" ".join(map(str, caught)))
+    return sorted(caught), sorted({promise for promises in caught.values() for promise in promises})
 
 
 def main() -> None:
@@ -173,28 +195,20 @@ def main() -> None:
     parser.add_argument("--first", type=int, default=0, help="the first seed")
     parser.add_argument("--seeds", type=int, default=400, help="the most seeds for each bug; by default those of CI")
     arguments = parser.parse_args()
-    bugs = [Bug.read(patch) for patch in sorted(HERE.glob("*.patch"))]
-    bugs = [bug for bug in bugs if not arguments.names or any(name in bug.name for name in arguments.names)]
+    all_bugs = [Bug.read(patch) for patch in sorted(HERE.glob("*.patch"))]
+    bugs = [bug for bug in all_bugs if not arguments.names or any(name in bug.name for name in arguments.names)]
     if not bugs:
         parser.error("no patch has such a name")
 
-    copy_sources(bugs)
-    # A seed that is late without any bug catches nothing.
-    late = {}
-    for program in sorted({bug.program for bug in bugs}):
-        result = campaign(program, "", arguments.first, arguments.seeds)
-        late[program] = result.failed_seeds
-        if not result.has_passed:
-            sys.exit(f"these seeds of {program} fail without any planted bug, so their failures would prove nothing")
-    print(f"| bug | seeds until {CATCHES} have failed | broken promises |\n| --- | ---: | --- |", flush=True)
+    # With all of them, another selection needs no new build.
+    copy_sources(all_bugs)
+    print("| bug | seeds that catch it | broken promises |\n| --- | --- | --- |", flush=True)
     survivors = []
     for bug in bugs:
-        result = campaign(bug.program, bug.name, arguments.first, arguments.seeds, late[bug.program])
-        seeds = str(result.seeds)
-        if result.caught < CATCHES:
+        seeds, promises = catch(bug, range(arguments.first, arguments.first + arguments.seeds))
+        if len(seeds) < CATCHES:
             survivors.append(bug.name)
-            seeds = f"only {result.caught} of {result.seeds}"
-        print(f"| {bug.title} | {seeds} | {', '.join(result.promises)} |", flush=True)
+        print(f"| {bug.title} | {', '.join(map(str, seeds))} | {', '.join(promises)} |", flush=True)
     if survivors:
         sys.exit(f"not caught by {CATCHES} seeds: {', '.join(survivors)}")
 
