@@ -28,6 +28,10 @@ const SAMPLES: usize = 3;
 /// Fewer requests than this say little, because the times of handlers vary.
 const MANY: u32 = 8;
 
+/// Growth is no evidence any more once the queue has been worked off about so many times without it. Parallel handlers
+/// that slow down look like a growing queue too, but their times level off.
+const STEADY_TURNS: usize = 4;
+
 /// A result gets a twentieth of the timeout for its way to the caller, up to this long.
 const RETURN_MAX: Duration = Duration::from_millis(250);
 
@@ -74,19 +78,28 @@ struct Growth {
     anchor: Sample,
     /// How often in a row both have risen.
     steps: usize,
+    /// The responses since the anchor.
+    steady: usize,
 }
 
 impl Growth {
     /// Returns false if the response time has stayed the same although a large number has doubled or halved.
     fn compare(&mut self, sample: Sample, is_in_order: bool) -> bool {
         let Sample { took, ahead, .. } = self.anchor;
-        let (is_slower, is_faster) = (sample.took > took + took / 4, sample.took < took - took / 4);
-        let is_flat = !is_slower && !is_faster && sample.ahead.max(ahead) > 2 * sample.ahead.min(ahead);
+        let (is_slower, is_faster) = (sample.took > took + took / 5, sample.took < took - took / 4);
+        let (fewer, more) = (sample.ahead.min(ahead), sample.ahead.max(ahead));
+        let is_flat = !is_slower && !is_faster && more > 2 * fewer && more >= 2 * MANY as usize;
         if is_slower || is_faster || is_flat || !is_in_order {
-            self.steps = if is_slower && sample.ahead > ahead && is_in_order { self.steps + 1 } else { 0 };
-            self.anchor = sample;
+            // Equal numbers say nothing, because the first request ahead may have just begun or be almost done.
+            let fits_queue = is_slower && sample.ahead >= ahead && is_in_order;
+            let steps = if fits_queue { self.steps + usize::from(sample.ahead > ahead) } else { 0 };
+            *self = Self { anchor: sample, steps, steady: 0 };
+        } else if self.steady < STEADY_TURNS * (ahead + 2) {
+            self.steady += 1;
+        } else {
+            self.steps = 0;
         }
-        !is_flat || sample.ahead.max(ahead) < 2 * MANY as usize
+        !is_flat
     }
 }
 
@@ -254,4 +267,32 @@ fn times(time: Duration, count: usize) -> Duration {
 
 fn divided(time: Duration, count: u64) -> Duration {
     time / u32::try_from(count.max(1)).unwrap_or(u32::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Whether responses show a growing queue. Each has its milliseconds, and the number of requests ahead.
+    fn has_grown(responses: &[(u64, usize)]) -> bool {
+        let mut growth = Growth::default();
+        for &(took, ahead) in responses {
+            growth.compare(Sample { took: Duration::from_millis(took), ahead, ..Sample::default() }, true);
+        }
+        growth.steps >= SAMPLES
+    }
+
+    #[test]
+    fn a_slower_response_from_the_same_place_counts_neither_way() {
+        assert!(has_grown(&[(110, 0), (160, 1), (240, 2), (320, 2), (430, 3)]));
+        assert!(!has_grown(&[(110, 0), (160, 1), (240, 1), (320, 1), (430, 1)]));
+    }
+
+    #[test]
+    fn growth_that_has_levelled_off_is_forgotten() {
+        let rise = [(100, 0), (200, 1), (300, 2), (400, 3)];
+
+        assert!(has_grown(&[&rise[..], &[(400, 3); 5]].concat()));
+        assert!(!has_grown(&[&rise[..], &[(400, 3); 50]].concat()));
+    }
 }
