@@ -20,11 +20,13 @@ pub(crate) mod named_enum;
 pub mod networks;
 pub(crate) mod printable;
 #[cfg_attr(doc, doc(hidden))]
+pub(crate) mod queue_map;
 pub mod rng;
 pub(crate) mod rows;
 #[cfg_attr(doc, doc(hidden))]
 pub mod seed;
 pub mod settings;
+pub mod short_bytes;
 #[cfg_attr(doc, doc(hidden))]
 pub mod time;
 

@@ -4,29 +4,17 @@ use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
-use std::sync::Arc;
+
+use crate::base::short_bytes::ShortBytes;
 
 /// The name of a node, unique in its pool. Cheap to clone.
 #[derive(Clone, PartialEq, Eq)]
-pub struct NodeName(Form);
-
-/// Most names fit into three words, with the tag and the length, and so need no allocation.
-const SHORT_MAX: usize = 22;
-
-/// The length decides the form, and unused bytes are zero. So equal names have equal forms.
-#[derive(Clone, PartialEq, Eq)]
-enum Form {
-    Short { len: u8, bytes: [u8; SHORT_MAX] },
-    Long(Arc<[u8]>),
-}
+pub struct NodeName(ShortBytes);
 
 impl NodeName {
     /// The bytes of the name.
     pub fn as_bytes(&self) -> &[u8] {
-        match &self.0 {
-            Form::Short { len, bytes } => bytes.get(..usize::from(*len)).unwrap_or_default(),
-            Form::Long(bytes) => bytes,
-        }
+        &self.0
     }
 
     /// Pings with an empty name are for any node.
@@ -43,14 +31,7 @@ impl Default for NodeName {
 
 impl From<&[u8]> for NodeName {
     fn from(name: &[u8]) -> Self {
-        let mut bytes = [0; SHORT_MAX];
-        Self(match bytes.get_mut(..name.len()) {
-            Some(front) => {
-                front.copy_from_slice(name);
-                Form::Short { len: name.len() as u8, bytes }
-            }
-            None => Form::Long(name.into()),
-        })
+        Self(name.into())
     }
 }
 
@@ -117,7 +98,7 @@ mod tests {
 
     /// Names of every length up to a little beyond `SHORT_MAX`.
     fn names() -> impl Iterator<Item = Vec<u8>> {
-        (0..=SHORT_MAX + 3).map(|len| vec![b'n'; len])
+        (0..=crate::base::short_bytes::INLINE_MAX + 3).map(|len| vec![b'n'; len])
     }
 
     #[test]

@@ -30,6 +30,14 @@ impl Time {
     }
 }
 
+/// The earlier of two deadlines, where `None` means never.
+pub(crate) fn earlier(one: Option<Time>, other: Option<Time>) -> Option<Time> {
+    match (one, other) {
+        (Some(one), Some(other)) => Some(one.min(other)),
+        _ => one.or(other),
+    }
+}
+
 /// Nanoseconds of a duration, at most what a `u64` holds (584 years).
 fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)

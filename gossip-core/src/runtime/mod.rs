@@ -14,6 +14,7 @@
 //!
 //! Only `clock` and `entropy` ask the operating system for the time and for random numbers.
 
+pub mod buffers;
 pub mod call;
 mod clock;
 pub mod config;

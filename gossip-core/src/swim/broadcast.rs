@@ -206,6 +206,10 @@ impl BroadcastQueue {
         }
     }
 
+    pub(crate) fn has_finished(&self) -> bool {
+        !self.finished.is_empty()
+    }
+
     /// Takes a task whose message has left the queue.
     pub fn poll_finished(&mut self) -> Option<TaskId> {
         self.finished.pop()

@@ -13,7 +13,7 @@ use crate::base::addr::{NodeAddr, WireIp};
 use crate::base::ids::TaskId;
 use crate::base::name::NodeName;
 use crate::base::rng::Rng;
-use crate::base::time::Time;
+use crate::base::time::{Time, earlier};
 use crate::swim::arrivals::Arrivals;
 use crate::swim::awareness::Awareness;
 use crate::swim::broadcast::{BroadcastQueue, Room, Subject};
@@ -178,10 +178,7 @@ impl Swim {
 
     /// When something is due next; a round of gossip only if it `gossips`.
     pub fn poll_timeout(&self, gossips: bool) -> Option<Time> {
-        [self.timers.first(), self.pings.first_timeout(), self.gossip_due.filter(|_| gossips)]
-            .into_iter()
-            .flatten()
-            .min()
+        earlier(earlier(self.timers.first(), self.pings.first_timeout()), self.gossip_due.filter(|_| gossips))
     }
 
     /// Postpones a due round of gossip, because nothing is queued. The next update is then sent at once.
@@ -212,6 +209,10 @@ impl Swim {
             self.packets.shrink_to(PACKETS_KEPT);
         }
         self.packets.pop_front()
+    }
+
+    pub(crate) fn has_effects(&self) -> bool {
+        self.broadcasts.has_finished() || !self.effects.is_empty()
     }
 
     /// The next request of the rules to their host.

@@ -7,6 +7,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
+use bytes::Bytes;
+
 use super::limits::STREAMS_HELD_MAX;
 
 /// Bytes that each message may take without the budget. More is taken in pieces of this size.
@@ -14,7 +16,19 @@ pub const FREE: usize = 64 * 1024;
 
 /// The remaining bytes. Clones share them.
 #[derive(Debug, Clone)]
-pub struct Budget(Arc<AtomicUsize>);
+pub struct Budget {
+    left: Arc<AtomicUsize>,
+    pub(crate) buffers: Buffers,
+}
+
+/// How the records of links get their memory. A host can reuse it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Buffers {
+    /// An empty buffer with at least this capacity.
+    pub(crate) allocate: fn(usize) -> Vec<u8>,
+    /// Makes a full buffer immutable.
+    pub(crate) share: fn(Vec<u8>) -> Bytes,
+}
 
 impl Default for Budget {
     fn default() -> Self {
@@ -25,24 +39,30 @@ impl Default for Budget {
 impl Budget {
     /// A budget of so many bytes.
     pub fn new(bytes: usize) -> Self {
-        Self(Arc::new(AtomicUsize::new(bytes)))
+        let buffers = Buffers { allocate: Vec::with_capacity, share: Bytes::from };
+        Self { left: Arc::new(AtomicUsize::new(bytes)), buffers }
+    }
+
+    #[cfg(feature = "net")]
+    pub(crate) fn with_buffers(self, buffers: Buffers) -> Self {
+        Self { buffers, ..self }
     }
 
     /// The bytes that aren't reserved.
     pub fn left(&self) -> usize {
-        self.0.load(Relaxed)
+        self.left.load(Relaxed)
     }
 
     /// An empty reservation in this budget.
     pub fn share(&self) -> Reservation {
-        Reservation { budget: self.clone(), bytes: 0 }
+        Reservation { left: Arc::clone(&self.left), bytes: 0 }
     }
 }
 
 /// Bytes taken from a budget. They return when it is dropped.
 #[derive(Debug)]
 pub struct Reservation {
-    budget: Budget,
+    left: Arc<AtomicUsize>,
     bytes: usize,
 }
 
@@ -50,7 +70,7 @@ impl Reservation {
     /// Takes or returns bytes, as a message of `size` bytes needs. False, and unchanged, if too few are left.
     pub fn cover(&mut self, size: usize) -> bool {
         let bytes = if size <= FREE { 0 } else { size.div_ceil(FREE) * FREE };
-        let left = &self.budget.0;
+        let left = &self.left;
         let covered = match bytes.checked_sub(self.bytes) {
             Some(more) => {
                 more == 0 || left.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(more)).is_ok()
@@ -69,7 +89,7 @@ impl Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.budget.0.fetch_add(self.bytes, Relaxed);
+        self.left.fetch_add(self.bytes, Relaxed);
     }
 }
 

@@ -5,6 +5,7 @@ use std::mem::MaybeUninit;
 
 use bytes::Bytes;
 use gossip_core::Request;
+use gossip_core::runtime::buffers;
 
 use crate::boundary::entry::{cancellable, uncancellable};
 use crate::boundary::failure::{Failure, gossip_error_t};
@@ -141,7 +142,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_send_reliable_async(
         start(pool, timeout_ms, queue, tag, || {
             // SAFETY: the header's rule for texts and bytes.
             let (to, data) = unsafe { (text(to, "to")?, bytes(data, len, "data")?) };
-            Ok(Request::SendReliableTo(to.into(), Bytes::copy_from_slice(data)))
+            Ok(Request::SendReliableTo(to.into(), buffers::copy(data)))
         })
     })
 }

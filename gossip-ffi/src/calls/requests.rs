@@ -4,6 +4,7 @@ use std::ffi::{c_char, c_void};
 use std::mem::MaybeUninit;
 
 use bytes::Bytes;
+use gossip_core::runtime::buffers;
 use gossip_core::{MAX_REQUEST_LEN, Target};
 
 use crate::boundary::entry::cancellable;
@@ -41,7 +42,7 @@ unsafe fn arguments<'a>(
     // SAFETY: this function's contract is the same.
     let (to, topic, data) =
         unsafe { (text(to, "to")?, text(topic, "topic")?, bytes_up_to(MAX_REQUEST_LEN, data, len, "data")?) };
-    Ok((to, topic, Bytes::copy_from_slice(data)))
+    Ok((to, topic, buffers::copy(data)))
 }
 
 /// Sends a request to a member, which may be this node, and waits for the reply of its handler for
@@ -135,7 +136,7 @@ unsafe fn list_arguments<'a>(
         // SAFETY: it is NULL or valid.
         targets.push(required(unsafe { member.as_ref() }, "members")?.member().into());
     }
-    Ok((targets, topic, Bytes::copy_from_slice(data)))
+    Ok((targets, topic, buffers::copy(data)))
 }
 
 /// Like `gossip_pool_request`, for the first of `count` members that takes the request, such as the

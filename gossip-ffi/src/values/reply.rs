@@ -4,6 +4,7 @@ use std::ffi::{c_char, c_void};
 use std::sync::PoisonError;
 
 use bytes::Bytes;
+use gossip_core::runtime::buffers;
 use gossip_core::{Answer, MAX_REQUEST_LEN, Reply};
 
 use crate::boundary::entry::{or_on_panic, uncancellable};
@@ -130,7 +131,7 @@ pub unsafe extern "C-unwind" fn gossip_event_reply_bytes(
         if let Some(request) = event.incoming_request()? {
             // SAFETY: the header's rule for bytes.
             let data = unsafe { bytes_up_to(MAX_REQUEST_LEN, data, len, "data") }?;
-            return request.answer(|responder| responder.reply(Bytes::copy_from_slice(data)));
+            return request.answer(|responder| responder.reply(buffers::copy(data)));
         }
         // SAFETY: the header's rule for bytes.
         let data = unsafe { bytes(data, len, "data") }?;

@@ -98,7 +98,7 @@ impl InboxReceiver {
         self.len() == 0
     }
 
-    fn poll_recv(&mut self, cx: &mut Context<'_>) -> Poll<Option<Datagram>> {
+    pub(crate) fn poll_recv(&mut self, cx: &mut Context<'_>) -> Poll<Option<Datagram>> {
         // Yields to other tasks even if the queue is never empty.
         let budget = ready!(coop::poll_proceed(cx));
         if self.batch.is_empty() {

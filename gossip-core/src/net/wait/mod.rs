@@ -7,3 +7,4 @@ pub(crate) mod readable;
 pub(super) mod ready_fd;
 pub(crate) mod stand_in;
 pub(crate) mod timer_fd;
+pub(crate) mod wake_ups;

@@ -198,6 +198,10 @@ impl<S: Ready> Monitor<S> {
         }
     }
 
+    pub(super) fn wake_one(&self) {
+        self.ready.notify_one();
+    }
+
     pub(super) fn try_lock(&self) -> Option<Locked<'_, S>> {
         let held = match self.held.try_lock() {
             Ok(held) => held,
@@ -239,6 +243,12 @@ impl<S: Ready> Locked<'_, S> {
 
     /// See [`Monitor::put`].
     pub(super) fn put<T>(self, put: impl FnOnce(&mut S) -> T) -> T {
+        let monitor = self.monitor;
+        self.put_with(put, || monitor.wake_one())
+    }
+
+    /// Like `put`. If a thread is blocked, `wake_one` must cause a call of [`Monitor::wake_one`].
+    pub(super) fn put_with<T>(self, put: impl FnOnce(&mut S) -> T, wake_one: impl FnOnce()) -> T {
         let Self { monitor, mut held } = self;
         let done = put(&mut held.state);
         monitor.publish(&held);
@@ -246,7 +256,7 @@ impl<S: Ready> Locked<'_, S> {
         let tasks = mem::take(&mut held.tasks);
         drop(held);
         if is_awaited {
-            monitor.ready.notify_one();
+            wake_one();
         }
         wake(tasks);
         done

@@ -8,11 +8,13 @@ use std::fmt::Debug;
 use std::hint::spin_loop;
 use std::ops::Deref;
 use std::sync::{Arc, Mutex};
+use std::task::Wake;
 use std::thread;
 use std::time::Duration;
 
 use crate::base::lock::lock;
 use crate::net::wait::monitor::{Level, Locked, Monitor, Ready};
+use crate::net::wait::wake_ups::wake_soon;
 
 /// A reader that is running releases the lock within these attempts.
 const SPINS: usize = 100;
@@ -55,7 +57,7 @@ impl<S: StandIn> NetMonitor<S> {
     /// Like [`Monitor::put`], but it may change the stand-in.
     pub(crate) fn put_promptly<T>(&self, put: impl FnOnce(&mut S) -> T) -> T {
         match self.lock_promptly() {
-            Some(locked) => locked.put(put),
+            Some(locked) => locked.put_with(put, || wake_soon(&self.shared)),
             None => self.with_stand_in(put),
         }
     }
@@ -104,6 +106,12 @@ impl<S: StandIn> Shared<S> {
         drop(stand_in);
         locked.put(|_| ());
         drop(rest);
+    }
+}
+
+impl<S: StandIn> Wake for Shared<S> {
+    fn wake(self: Arc<Self>) {
+        self.monitor.wake_one();
     }
 }
 

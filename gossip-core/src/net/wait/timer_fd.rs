@@ -1,7 +1,9 @@
 //! A timer of Linux, see timerfd_create(2). Unlike tokio's, it is exact to microseconds and wakes a thread only once.
 
+use std::future::poll_fn;
 use std::io;
 use std::os::fd::OwnedFd;
+use std::task::{Context, Poll, ready};
 
 use gossip_os::Own;
 use tokio::io::unix::AsyncFd;
@@ -58,13 +60,27 @@ impl TimerFd {
         if due <= now {
             return Ok(());
         }
+        poll_fn(|cx| self.poll_until(cx, due, || now)).await
+    }
+
+    /// Like `until`, but it reads the clock only if it must set the timer.
+    pub(crate) fn poll_until(
+        &mut self,
+        cx: &mut Context<'_>,
+        due: Time,
+        now: impl FnOnce() -> Time,
+    ) -> Poll<io::Result<()>> {
         if self.set != due {
+            let now = now();
+            if due <= now {
+                return Poll::Ready(Ok(()));
+            }
             self.start(due, now)?;
             self.set = due;
         }
         // The timer is never read: setting it again clears it.
-        self.descriptor.readable().await?.clear_ready();
+        ready!(self.descriptor.poll_read_ready(cx))?.clear_ready();
         self.set = Time::FAR;
-        Ok(())
+        Poll::Ready(Ok(()))
     }
 }

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use crate::base::addr::Target;
 use crate::base::name::NodeName;
 use crate::base::printable::Line;
+use crate::base::short_bytes::ShortBytes;
 use crate::base::time::Time;
 use crate::pool::api::action::UserMessage;
 use crate::pool::api::error::{CommandError, fits};
@@ -30,7 +31,7 @@ pub const DEFAULT_SERVE_LIMIT: usize = 1024;
 #[derive(Debug, Clone)]
 pub struct OutgoingRequest {
     pub(crate) to: Callees,
-    pub(crate) topic: Bytes,
+    pub(crate) topic: ShortBytes,
     pub(crate) data: Bytes,
 }
 
@@ -75,7 +76,7 @@ pub struct RequestEnd<E = RequestError> {
 /// What the error of a request is about. It prints as `topic "orders" at bob`.
 #[derive(Debug, Clone)]
 pub struct RequestSubject {
-    pub(crate) topic: Bytes,
+    pub(crate) topic: ShortBytes,
     /// The member that was tried last, or else the first of the list. `None` for an empty list.
     pub(crate) member: Option<Callee>,
 }
@@ -125,7 +126,7 @@ impl OutgoingRequest {
     fn checked(to: Callees, topic: &str, data: Bytes) -> Result<Self, CommandError> {
         check_topic(topic)?;
         fits("request", data.len(), MAX_REQUEST_LEN)?;
-        Ok(Self { to, topic: Bytes::copy_from_slice(topic.as_bytes()), data })
+        Ok(Self { to, topic: topic.into(), data })
     }
 }
 

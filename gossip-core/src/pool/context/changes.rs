@@ -9,6 +9,10 @@ use crate::swim::effect::Effect;
 use crate::swim::node::{Member, Node};
 
 impl Context {
+    pub(crate) fn has_effects(&self) -> bool {
+        self.swim.has_effects() || !self.effects.is_empty()
+    }
+
     /// The next effect of `swim` for the parts of the machine.
     pub(crate) fn poll_effect(&mut self) -> Option<Effect> {
         self.queue_events();

@@ -1,10 +1,10 @@
 //! Commands, questions and exchanges that are in progress.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use crate::base::ids::TaskId;
+use crate::base::queue_map::QueueMap;
 use crate::base::time::Time;
 use crate::pool::api::action::Question;
 use crate::wire::layers::Wire;
@@ -30,7 +30,7 @@ pub(crate) enum TaskKind {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Tasks(BTreeMap<TaskId, TaskKind>);
+pub(crate) struct Tasks(QueueMap<TaskId, TaskKind>);
 
 impl Tasks {
     pub(crate) fn insert(&mut self, id: TaskId, kind: TaskKind) {

@@ -21,7 +21,7 @@ use bytes::Bytes;
 
 use crate::base::config_error::ConfigError;
 use crate::base::ids::TaskId;
-use crate::base::time::Time;
+use crate::base::time::{Time, earlier};
 use crate::pool::api::action::{Action, Notice, Outcome};
 use crate::pool::api::check::CheckedPool;
 use crate::pool::api::error::CommandError;
@@ -85,7 +85,7 @@ impl PoolCore {
 
     /// When the machine's `handle_timeout` or [`retry_broadcasts`](Self::retry_broadcasts) has something to do.
     pub fn poll_timeout(&self) -> Option<Time> {
-        [self.machine.poll_timeout(), self.broadcasts.first_deadline()].into_iter().flatten().min()
+        earlier(self.machine.poll_timeout(), self.broadcasts.first_deadline())
     }
 
     // Commands

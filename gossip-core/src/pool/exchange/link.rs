@@ -10,7 +10,7 @@ use crate::base::time::Time;
 use crate::wire::error::Refused;
 use crate::wire::keyring::Key;
 use crate::wire::layers::Wire;
-use crate::wire::link::{Batch, Direction, FrameCipher, Hello, LinkReader, LinkWriter, Random};
+use crate::wire::link::{Batch, Direction, FrameCipher, Hello, LinkReader, LinkWriter, Random, WriteBuffer};
 
 /// From this round-trip time on, a peer isn't on the local network, and long records are compressed.
 pub(super) const DISTANT: Duration = Duration::from_millis(2);
@@ -21,6 +21,9 @@ const SILENCE_MAX: Duration = Duration::from_secs(20);
 
 /// While a frame takes longer than this to arrive, its progress is reported at this interval.
 const SLOW_FRAME: Duration = Duration::from_millis(100);
+
+/// The progress of a long record is reported at most this often. A caller's patience is at least ten times as long.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(2);
 
 /// An instruction from the machine to the connection of a link.
 #[derive(Debug)]
@@ -92,6 +95,9 @@ pub(super) struct Channel {
     is_writing: bool,
     /// Since when the bytes of an incomplete frame have been arriving without the caller learning of it.
     unreported_since: Option<Time>,
+    /// When frames were last reported, and whether one has asked for a response since then.
+    reported: Option<Time>,
+    is_asked: bool,
     /// The time of the latest input.
     now: Time,
     deadline: Time,
@@ -136,6 +142,8 @@ impl Channel {
             lingers: false,
             is_writing: false,
             unreported_since: None,
+            reported: None,
+            is_asked: false,
             now,
             deadline: if is_caller { Time::FAR } else { now + timeout },
             timeout,
@@ -180,7 +188,25 @@ impl Channel {
             self.deadline = now + self.timeout;
             self.end_after_record();
         }
-        Ok(Some(LinkNews::Frames(batch)))
+        Ok(self.report(batch).map(LinkNews::Frames))
+    }
+
+    /// Holds back frames from the middle of a record, because each report causes a response.
+    fn report(&mut self, mut batch: Batch) -> Option<Batch> {
+        self.is_asked |= batch.asks;
+        let is_progress =
+            batch.records.is_empty() && batch.cancelled.is_empty() && self.reader.is_within_record();
+        if is_progress && self.reported.is_some_and(|reported| self.now < reported + PROGRESS_INTERVAL) {
+            return None;
+        }
+        self.reported = Some(self.now);
+        batch.asks = std::mem::take(&mut self.is_asked);
+        Some(batch)
+    }
+
+    #[cfg(feature = "net")]
+    pub(super) fn spare(&mut self) -> bytes::buf::Limit<&mut Vec<u8>> {
+        self.reader.spare()
     }
 
     #[cfg(any(feature = "net", feature = "sim"))]
@@ -219,14 +245,20 @@ impl Channel {
         !self.is_writing && (has_ended || self.writer.is_exhausted())
     }
 
-    pub(super) fn next_frame(&mut self) -> Option<Vec<u8>> {
-        let frame = self.writer.next_frame(self.now)?;
+    /// Appends the next frame, if there is one. Further frames of its record follow until `out` has `enough` bytes.
+    pub(super) fn write_frames(&mut self, out: &mut WriteBuffer, enough: usize) {
+        if !self.writer.has_frame() {
+            return;
+        }
+        self.writer.write_frame(self.now, out);
+        while out.len() < enough && self.writer.continues_cheaply() && self.writer.has_frame() {
+            self.writer.write_frame(self.now, out);
+        }
         self.is_writing = true;
         // Full frames belong to the record in transit. Others only respond to the peer, which could go on for ever.
         if self.is_closing && self.writer.is_within_record() {
             self.deadline = self.now + self.timeout;
         }
-        Some(frame)
     }
 
     pub(super) fn deadline(&self) -> Time {

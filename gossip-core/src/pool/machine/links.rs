@@ -44,6 +44,14 @@ impl Machine {
         self.with_links(|links, context| links.serve(context, topic, limit));
     }
 
+    /// Like `handle_exchange`, for the frames of a link.
+    #[cfg(feature = "net")]
+    pub(crate) fn handle_frames(&mut self, now: Time, id: ExchangeId, batch: crate::wire::link::Batch) {
+        self.at(now);
+        let news = crate::pool::exchange::link::LinkNews::Frames(batch);
+        self.with_links(|links, context| links.on_news(context, id, news));
+    }
+
     /// Reports the application's response to a [`LinkAction::Requested`].
     pub(crate) fn respond(&mut self, now: Time, id: RequestId, response: Result<Bytes, Rejection>) {
         self.at(now);

@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::base::time::Time;
+use crate::base::time::{Time, earlier};
 use crate::pool::api::action::{Action, Asks, Outcome};
 use crate::pool::api::check::CheckedPool;
 pub use crate::pool::api::config::Identity;
@@ -217,7 +217,7 @@ impl Machine {
     /// When `handle_timeout` is to be called next.
     pub fn poll_timeout(&self) -> Option<Time> {
         let rules = self.context.swim.poll_timeout(self.gossips());
-        [rules, self.context.timers.first()].into_iter().flatten().min()
+        earlier(rules, self.context.timers.first())
     }
 
     /// Whether a round of gossip would send anything. An idle pool doesn't wake up for it.
@@ -244,20 +244,25 @@ impl Machine {
         let action = match &mut self.crashes {
             Some(crashes) => crashes.poll_action(&mut self.context),
             None => self.context.poll_action(),
-        };
-        match action {
-            // Another part may have closed a connection on which only a hello has arrived.
-            Some(Action::Drop { id }) => {
-                self.with_links(|links, context| links.on_end(context, id, None));
-                Some(Action::Drop { id })
-            }
-            action => action,
+        }?;
+        // Another part may have closed a connection on which only a hello has arrived.
+        if let Action::Drop { id } = action {
+            self.with_links(|links, context| links.on_end(context, id, None));
         }
+        Some(action)
     }
 
     /// Passes on what the parts have queued for each other. It runs before every input, timer and output, so the code
     /// that handles those never has to call it.
+    #[inline]
     fn route_effects(&mut self) {
+        if self.context.has_effects() || self.admission.has_arrivals() || self.push_pull.has_requests() {
+            self.route_queued_effects();
+        }
+    }
+
+    #[inline(never)]
+    fn route_queued_effects(&mut self) {
         loop {
             while let Some(effect) = self.context.poll_effect() {
                 self.perform(effect);

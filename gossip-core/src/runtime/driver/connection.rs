@@ -3,6 +3,7 @@
 //! It opens a connection or gets an accepted one, moves bytes between the socket and its `Exchange`, and reports to the
 //! driver.
 
+use std::future::poll_fn;
 use std::io;
 use std::mem::MaybeUninit;
 use std::net::{Shutdown, SocketAddr};
@@ -10,11 +11,11 @@ use std::ops::ControlFlow::{self, Break, Continue};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::{Buf, Bytes};
 use socket2::SockRef;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -32,7 +33,9 @@ use crate::runtime::config::Config;
 use crate::runtime::driver::deadline::Deadline;
 use crate::runtime::driver::first_request::FirstRequest;
 use crate::runtime::driver::input::Input;
+use crate::runtime::driver::writing::{poll_write, try_write};
 use crate::runtime::node::resources::PoolResources;
+use crate::wire::link::WriteBuffer;
 
 /// Programs filter by log target, so it does not follow the module path.
 const LOG: &str = "gossip_core::runtime::stream";
@@ -43,6 +46,9 @@ pub(crate) const LONG_TURN: Duration = Duration::from_micros(500);
 /// The read buffer starts small and grows while reads fill it.
 const CHUNK: usize = 1024;
 const CHUNK_MAX: usize = 64 * 1024;
+
+/// One write has up to about this many bytes of a long record.
+const WRITE_MAX: usize = 512 * 1024;
 
 /// Processing this many bytes at once would delay other tasks.
 const BLOCKING_BYTES: usize = 64 * 1024;
@@ -91,7 +97,9 @@ struct OpenSocket {
     /// How long connecting took; zero for an accepted connection.
     rtt: Duration,
     chunk: Vec<u8>,
-    unwritten: Bytes,
+    unwritten: WriteBuffer,
+    /// The source of events that is polled first. The sources take turns, so that none starves.
+    next_source: usize,
     at_eof: bool,
     resets_on_close: bool,
     /// The peer would interpret a FIN as the end of this process.
@@ -201,13 +209,21 @@ impl ConnectionTask {
             opened: self.resources.clock.now(),
             rtt,
             chunk: vec![0; CHUNK],
-            unwritten: self.request.repeated(),
+            unwritten: WriteBuffer::default(),
+            next_source: 0,
             at_eof: false,
             resets_on_close: false,
             is_watch: false,
             worked: Duration::ZERO,
             resources: Arc::clone(&self.resources),
         };
+        socket.unwritten.share(self.request.repeated());
+        if socket.unwritten.is_empty()
+            && let Some(first) = self.exchange.poll_write()
+        {
+            self.request.begin(&first);
+            socket.unwritten.share(first);
+        }
         let end = loop {
             socket.is_watch = self.exchange.is_watch();
             if socket.resets_on_close != self.exchange.ends_by_reset() {
@@ -218,7 +234,9 @@ impl ConnectionTask {
             if self.exchange.is_over() {
                 break SocketEnd::Over;
             }
-            let event = self.next_event(&mut socket).await;
+            self.refill(&mut socket);
+            socket.unwritten.trim();
+            let event = poll_fn(|cx| self.poll_event(cx, &mut socket)).await;
             if let Break(end) = self.handle(&mut socket, event).await {
                 break end;
             }
@@ -230,19 +248,33 @@ impl ConnectionTask {
         end
     }
 
-    async fn next_event(&mut self, socket: &mut OpenSocket) -> SocketEvent {
-        let OpenSocket { stream, chunk, unwritten, at_eof, .. } = socket;
-        if unwritten.is_empty() {
-            *unwritten = self.exchange.poll_write().unwrap_or_default();
-            self.request.begin(unwritten);
+    /// Fetches the next bytes to write, if the earlier ones are written.
+    fn refill(&mut self, socket: &mut OpenSocket) {
+        if socket.unwritten.is_empty() {
+            self.exchange.poll_write_into(&mut socket.unwritten, WRITE_MAX);
         }
-        let (mut reader, mut writer) = stream.split();
-        tokio::select! {
-            input = self.instructions.recv() => input.map_or(SocketEvent::Released, SocketEvent::Instruction),
-            written = writer.write(unwritten), if !unwritten.is_empty() => SocketEvent::Written(written),
-            read = reader.read(chunk), if !*at_eof => SocketEvent::Read(read),
-            () = self.deadline.wait(self.exchange.poll_timeout()) => SocketEvent::Timeout,
+    }
+
+    fn poll_event(&mut self, cx: &mut Context<'_>, socket: &mut OpenSocket) -> Poll<SocketEvent> {
+        const SOURCES: usize = 4;
+        let OpenSocket { stream, chunk, unwritten, at_eof, next_source, .. } = socket;
+        for _ in 0..SOURCES {
+            let event = match std::mem::replace(next_source, (*next_source + 1) % SOURCES) {
+                0 => (self.instructions.poll_recv(cx))
+                    .map(|input| input.map_or(SocketEvent::Released, SocketEvent::Instruction)),
+                1 if !unwritten.is_empty() => poll_write(cx, stream, unwritten).map(SocketEvent::Written),
+                2 if !*at_eof => match self.exchange.link_buffer() {
+                    Some(mut buffer) => pin!(stream.read_buf(&mut buffer)).poll(cx).map(SocketEvent::Read),
+                    None => pin!(stream.read(chunk)).poll(cx).map(SocketEvent::Read),
+                },
+                3 => self.deadline.poll_wait(cx, self.exchange.poll_timeout()).map(|()| SocketEvent::Timeout),
+                _ => Poll::Pending,
+            };
+            if event.is_ready() {
+                return event;
+            }
         }
+        Poll::Pending
     }
 
     async fn handle(&mut self, socket: &mut OpenSocket, event: SocketEvent) -> ControlFlow<SocketEnd> {
@@ -275,6 +307,14 @@ impl ConnectionTask {
                 }
             }
             SocketEvent::Read(Ok(0)) => self.on_eof(socket, now).await,
+            SocketEvent::Read(Ok(count)) if self.exchange.is_link() => {
+                self.read_frames(now, count).await;
+                while self.exchange.has_unread_frames() {
+                    yield_now().await;
+                    self.read_frames(now, 0).await;
+                }
+                self.share_thread(socket, now).await;
+            }
             SocketEvent::Read(Ok(count)) => self.on_read(socket, now, count).await?,
             SocketEvent::Written(Err(error)) | SocketEvent::Read(Err(error)) => {
                 self.exchange.handle_failure(now, ExchangeError::Reset(broken(&error)));
@@ -287,9 +327,10 @@ impl ConnectionTask {
     /// Writes a verdict or a frame at once. The driver may end the exchange next, and the sender would then not learn
     /// that its message was accepted.
     fn write_at_once(&mut self, socket: &mut OpenSocket, now: Time) {
-        let Some(bytes) = self.exchange.poll_write() else { return };
-        socket.unwritten = bytes;
-        if let Ok(count) = socket.stream.try_write(&socket.unwritten) {
+        self.refill(socket);
+        if !socket.unwritten.is_empty()
+            && let Ok(count) = try_write(&socket.stream, &socket.unwritten)
+        {
             self.on_written(socket, now, count);
         }
     }
@@ -298,7 +339,7 @@ impl ConnectionTask {
     fn flush_link(&mut self, socket: &mut OpenSocket, now: Time) {
         while self.exchange.is_link()
             && !socket.unwritten.is_empty()
-            && let Ok(count @ 1..) = socket.stream.try_write(&socket.unwritten)
+            && let Ok(count @ 1..) = try_write(&socket.stream, &socket.unwritten)
         {
             self.on_written(socket, now, count);
         }
@@ -308,10 +349,10 @@ impl ConnectionTask {
         socket.unwritten.advance(count);
         self.exchange.note_time(now);
         if !socket.unwritten.is_empty() {
-            self.exchange.handle_partly_written(now, socket.unwritten.len());
-        } else if let Some(next) = self.exchange.poll_write() {
-            socket.unwritten = next;
-        } else {
+            return self.exchange.handle_partly_written(now, socket.unwritten.len());
+        }
+        self.refill(socket);
+        if socket.unwritten.is_empty() {
             self.exchange.handle_written(now);
         }
     }
@@ -338,18 +379,10 @@ impl ConnectionTask {
             return Continue(());
         }
         self.request = FirstRequest::Settled;
-        if self.exchange.is_link() {
-            self.read_frames(now, bytes).await;
-            while self.exchange.has_unread_frames() {
-                yield_now().await;
-                self.read_frames(now, &[]).await;
-            }
-        } else {
-            run_blocking(&self.resources.blocking_permits, self.exchange.decoded_len(bytes), || {
-                self.exchange.handle_bytes(now, bytes)
-            })
-            .await;
-        }
+        run_blocking(&self.resources.blocking_permits, self.exchange.decoded_len(bytes), || {
+            self.exchange.handle_bytes(now, bytes)
+        })
+        .await;
         if count == socket.chunk.len() && count < CHUNK_MAX {
             socket.chunk = vec![0; 4 * count];
         }
@@ -358,10 +391,10 @@ impl ConnectionTask {
     }
 
     /// Passes the frames of a link to the driver, as soon as it has room for them.
-    async fn read_frames(&mut self, now: Time, bytes: &[u8]) {
+    async fn read_frames(&mut self, now: Time, count: usize) {
         // The semaphore is never closed, so this can't fail.
         let Ok(permit) = Arc::clone(&self.link_reads).acquire_owned().await else { return };
-        self.exchange.handle_bytes(now, bytes);
+        self.exchange.handle_link_read(now, count);
         if let Some(batch) = self.exchange.poll_frames() {
             let _ = self.resources.inputs.send(Input::Frames(
                 self.id,

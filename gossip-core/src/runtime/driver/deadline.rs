@@ -3,8 +3,9 @@
 //! The deadline of an exchange moves with every message. Setting tokio's timer takes a lock, and may wake another
 //! thread. So the timer stays as it is unless the deadline is earlier, and is set again if it fires too early.
 
-use std::future::pending;
+use std::future::poll_fn;
 use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 
 use tokio::time::{Sleep, sleep_until};
 
@@ -24,18 +25,22 @@ impl Deadline {
 
     /// Waits until `time`, or for ever. Cancel-safe.
     pub(super) async fn wait(&mut self, time: Option<Time>) {
+        poll_fn(|cx| self.poll_wait(cx, time)).await;
+    }
+
+    pub(super) fn poll_wait(&mut self, cx: &mut Context<'_>, time: Option<Time>) -> Poll<()> {
         let Some(time) = time else {
             self.timer = None;
-            return pending().await;
+            return Poll::Pending;
         };
         loop {
             self.timer.take_if(|(fires, _)| time < *fires);
             let clock = self.clock;
             let (fires, timer) =
                 self.timer.get_or_insert_with(|| (time, Box::pin(sleep_until(clock.moment(time)))));
-            timer.await;
+            ready!(timer.as_mut().poll(cx));
             if *fires == time {
-                return;
+                return Poll::Ready(());
             }
             self.timer = None;
         }
@@ -44,7 +49,6 @@ impl Deadline {
 
 #[cfg(test)]
 mod tests {
-    use std::future::ready;
     use std::time::Duration;
 
     use super::*;
@@ -61,7 +65,7 @@ mod tests {
             tokio::select! {
                 biased;
                 () = deadline.wait(Some(begun + former)) => {}
-                () = ready(()) => {}
+                () = std::future::ready(()) => {}
             }
             let waited =
                 tokio::time::timeout(Duration::from_secs(60), deadline.wait(Some(begun + 20 * MS))).await;

@@ -44,7 +44,9 @@ impl Doorbell {
         cx: &mut Context<'_>,
         inputs: &mut UnboundedReceiver<T>,
     ) -> Poll<Option<T>> {
-        let Some(eventfd) = &self.eventfd else { return inputs.poll_recv(cx) };
+        let Some(eventfd) = self.eventfd.as_ref().filter(|_| inputs.is_empty()) else {
+            return inputs.poll_recv(cx);
+        };
         // The eventfd is never read: tokio uses EPOLLET, so each write is a new event.
         while let Poll::Ready(ready) = eventfd.poll_read_ready(cx) {
             let Ok(mut ready) = ready else { return inputs.poll_recv(cx) };

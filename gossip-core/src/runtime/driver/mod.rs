@@ -27,16 +27,18 @@ mod seeds;
 mod sleep;
 pub(crate) mod streams;
 mod waiting;
+mod writing;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::mem;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
+use tokio::task::coop;
 use tracing::debug;
 
 use crate::base::limit::{Limiter, warn_limited};
@@ -45,15 +47,16 @@ use crate::net::inbound::InboundStream;
 use crate::net::port::PoolPort;
 use crate::net::udp::UdpSender;
 use crate::net::udp::pool_inbox::InboxReceiver;
+use crate::net::wait::wake_ups::wake_after;
 use crate::pool::api::action::kinds::EventKinds;
 use crate::pool::core::PoolCore;
 use crate::pool::exchange::ExchangeNews;
-use crate::pool::exchange::link::LinkNews;
 use crate::pool::machine::{Machine, Received};
+use crate::runtime::buffers;
 use crate::runtime::driver::connection::LONG_TURN;
 use crate::runtime::driver::doorbell::Doorbell;
 use crate::runtime::driver::held_messages::HeldMessages;
-use crate::runtime::driver::input::{CallId, Input, Requester, TopicQueue};
+use crate::runtime::driver::input::{CallId, Command, Input, Requester, TopicQueue};
 use crate::runtime::driver::sleep::Sleep;
 use crate::runtime::driver::streams::Streams;
 use crate::runtime::driver::waiting::WaitingCalls;
@@ -87,7 +90,7 @@ const CATCH_UPS: usize = 2;
 /// After a stall this long, other members may have declared this node dead.
 const LONG_STALL: Duration = Duration::from_millis(500);
 
-/// How often the driver checks for callbacks that don't return.
+/// How often the driver checks for callbacks that don't return, and frees spare buffers.
 const CALLBACK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Notices are delivered before the end of the turn once they reach one of these limits.
@@ -207,29 +210,37 @@ impl Driver {
         self.drain(self.now());
         self.publish(self.now());
         self.deliver();
+        let mut ended = self.now();
         while !self.stopping {
             let due = self.due();
-            let first = self.wait(due).await;
+            let first = poll_fn(|cx| self.poll_first(cx, due, ended)).await;
             let mut begun = self.now();
             let waiting = self.packets.len();
             if let Some(input) = first {
-                self.handle(input);
+                self.handle(begun, input);
             }
             if let Some(held) = self.held.take() {
-                self.handle(Input::Stream(held));
+                self.handle(self.now(), Input::Stream(held));
             }
             let mut full = self.handle_up_to(PER_TURN, Self::next_input);
-            full |= self.handle_packets(PER_TURN);
-            full |= self.handle_up_to(PER_TURN, Self::next_stream);
-            let worked = self.now().since(begun);
+            full |= waiting > 0 && self.handle_packets(PER_TURN);
+            full |= !self.inbound.is_empty() && self.handle_up_to(PER_TURN, Self::next_stream);
+            let mut now = self.now();
+            let worked = now.since(begun);
             if worked >= LONG_TURN {
                 // Let other tasks send the responses before the timers add more work. Their time doesn't count towards
                 // this turn.
                 tokio::task::yield_now().await;
-                begun = self.now() - worked;
+                now = self.now();
+                begun = now - worked;
             }
-            self.fire_timers(due).await;
-            let took = self.end_turn().since(begun);
+            if now.since(due) > STALL || self.core.machine.poll_timeout().is_some_and(|due| due <= now) {
+                self.fire_timers(now, due).await;
+                now = self.now();
+            }
+            wake_after(|| self.end_turn(now));
+            ended = self.now();
+            let took = ended.since(begun);
             self.turns.note(took, waiting);
             // The next turn may be due already, so first let the tasks run that this turn has woken.
             if full || took >= LONG_TURN {
@@ -245,21 +256,31 @@ impl Driver {
     /// Saves the final counters, and counts the inputs that will not be handled.
     #[cold]
     fn end(&mut self) {
+        buffers::release();
         let abandoned = self.packets.len() + self.inbound.len() + usize::from(self.held.is_some());
         self.shared.resources.counters.packets_abandoned.add(abandoned as u64);
         self.shared.resources.counters.notices_abandoned.add(self.held_messages.len() as u64);
         *self.shared.last_stats.lock() = self.driver_stats();
     }
 
-    /// Waits for the first input of a turn, or until `due`.
-    async fn wait(&mut self, due: Time) -> Option<Input> {
-        tokio::select! {
-            biased;
-            Some(input) = poll_fn(|cx| self.doorbell.poll_recv(cx, &mut self.control)) => Some(input),
-            Some(packet) = self.packets.recv() => Some(Input::Packet(packet)),
-            Some(stream) = self.inbound.recv(), if self.held.is_none() => Some(Input::Stream(stream)),
-            () = self.sleep.until(due) => None,
+    /// Waits for the first input of a turn, or until `due`. The latest turn has `ended` at that time.
+    fn poll_first(&mut self, cx: &mut Context<'_>, due: Time, ended: Time) -> Poll<Option<Input>> {
+        if let ready @ Poll::Ready(Some(_)) = self.doorbell.poll_recv(cx, &mut self.control) {
+            return ready;
         }
+        if let Poll::Ready(Some(packet)) = self.packets.poll_recv(cx) {
+            return Poll::Ready(Some(Input::Packet(packet)));
+        }
+        if self.held.is_none()
+            && let Poll::Ready(Some(stream)) = self.inbound.poll_recv(cx)
+        {
+            return Poll::Ready(Some(Input::Stream(stream)));
+        }
+        if due <= ended {
+            ready!(coop::poll_proceed(cx)).made_progress();
+            return Poll::Ready(None);
+        }
+        self.sleep.poll_until(cx, due).map(|()| None)
     }
 
     /// When the next turn must begin even without an input.
@@ -284,7 +305,7 @@ impl Driver {
     fn handle_up_to(&mut self, bound: usize, next: impl Fn(&mut Self) -> Option<Input>) -> bool {
         for _ in 0..bound {
             let Some(input) = next(self) else { return false };
-            self.handle(input);
+            self.handle(self.now(), input);
         }
         true
     }
@@ -306,12 +327,8 @@ impl Driver {
 
     /// Fires the machine's due timers, after handling queued packets. `due` is when the turn should have begun. Stalls
     /// are measured against it, because an ack that arrived meanwhile may have cancelled the timer.
-    async fn fire_timers(&mut self, mut due: Time) {
-        let mut now = self.now();
+    async fn fire_timers(&mut self, mut now: Time, mut due: Time) {
         if now.since(due) <= STALL {
-            if self.core.machine.poll_timeout().is_none_or(|due| due > now) {
-                return;
-            }
             // Only a gap between two packets counts as a stall, not the total time for all of them.
             for _ in 0..BEFORE_TIMER {
                 let took_one = self.handle_packets(1);
@@ -355,8 +372,7 @@ impl Driver {
         }
     }
 
-    fn handle(&mut self, input: Input) {
-        let now = self.now();
+    fn handle(&mut self, now: Time, input: Input) {
         match input {
             Input::Packet(mut packet) => {
                 let from = packet.from;
@@ -377,13 +393,17 @@ impl Driver {
                 }
                 self.core.machine.handle_exchange(now, id, news);
             }
+            // These three are frequent and only concern links, so the flush at the end of the turn drains the machine.
             Input::Frames(id, batch, traffic, _permit) => {
                 self.doorbell.open();
                 self.core.machine.handle_traffic(traffic);
                 self.streams.exempt_inbound(id);
-                self.core.machine.handle_exchange(now, id, ExchangeNews::Link(LinkNews::Frames(batch)));
+                return self.core.machine.handle_frames(now, id, batch);
             }
-            Input::Response(id, response) => self.core.machine.respond(now, id, response),
+            Input::Response(id, response) => return self.core.machine.respond(now, id, response),
+            Input::Command(call, request @ Command::Request { .. }) => {
+                return self.command(now, call, request);
+            }
             Input::Withdrawn(id) => self.core.machine.withdrawn(id),
             Input::Serve(topic, server) => self.set_server(topic, server),
             Input::Traffic(traffic) => return self.core.machine.handle_traffic(traffic),
@@ -423,12 +443,12 @@ impl Driver {
         }
     }
 
-    /// Publishes the view, delivers notices, and returns the time at the end of the turn.
-    fn end_turn(&mut self) -> Time {
-        let now = self.now();
+    /// Publishes the view, and delivers notices.
+    fn end_turn(&mut self, now: Time) {
         if now.since(self.callbacks_checked) >= CALLBACK_CHECK_INTERVAL {
             self.callbacks_checked = now;
             self.shared.callbacks.watch(now);
+            buffers::release();
         }
         if self.address.check(now, &mut self.core.machine) {
             self.drain(now);
@@ -463,7 +483,6 @@ impl Driver {
             self.publish(now);
         }
         self.deliver();
-        self.now()
     }
 
     fn now(&self) -> Time {

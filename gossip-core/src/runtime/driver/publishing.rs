@@ -46,7 +46,9 @@ impl Driver {
             let PoolInner { subscribers, callbacks, .. } = &*self.shared;
             subscribers.emit(self.shared.id(), &mut self.pending_notices, callbacks);
         }
-        self.calls.send_outcomes();
+        if self.calls.are_done() {
+            self.calls.send_outcomes();
+        }
         if self.pending_notices.capacity() > PENDING_KEPT && count < self.pending_notices.capacity() / 4 {
             self.pending_notices.shrink_to(PENDING_KEPT);
         }

@@ -5,38 +5,46 @@
 //! per second, so on Linux it uses a timerfd, which wakes only once. On other systems, or if no timerfd can be created,
 //! it uses tokio's timer.
 
+use std::task::{Context, Poll, ready};
+
 use crate::base::time::Time;
 use crate::net::wait::timer_fd::TimerFd;
 use crate::runtime::clock::Clock;
+use crate::runtime::driver::deadline::Deadline;
 
 /// A one-shot timer that can be reset.
-#[derive(Debug)]
 pub(crate) struct Sleep {
     clock: Clock,
     timer: Option<TimerFd>,
+    fallback: Deadline,
 }
 
 impl Sleep {
     /// Creates the best timer that the system has. Call it in the runtime whose task will wait for it.
     pub(crate) fn new(clock: Clock) -> Self {
-        Self { clock, timer: TimerFd::new() }
+        Self { clock, timer: TimerFd::new(), fallback: Deadline::new(clock) }
     }
 
     /// Creates a timer that uses tokio.
     #[cfg(test)]
     fn portable(clock: Clock) -> Self {
-        Self { clock, timer: None }
+        Self { clock, timer: None, fallback: Deadline::new(clock) }
     }
 
-    /// Waits until `due`, but may return a little earlier. It is cancel-safe.
-    pub(crate) async fn until(&mut self, due: Time) {
+    /// Waits until `due`, but may be ready a little earlier.
+    pub(crate) fn poll_until(&mut self, cx: &mut Context<'_>, due: Time) -> Poll<()> {
         if let Some(timer) = &mut self.timer {
-            match timer.until(due, self.clock.now()).await {
-                Ok(()) => return,
+            match ready!(timer.poll_until(cx, due, || self.clock.now())) {
+                Ok(()) => return Poll::Ready(()),
                 Err(_) => self.timer = None,
             }
         }
-        tokio::time::sleep_until(self.clock.moment(due)).await;
+        self.fallback.poll_wait(cx, Some(due))
+    }
+
+    #[cfg(test)]
+    async fn until(&mut self, due: Time) {
+        std::future::poll_fn(|cx| self.poll_until(cx, due)).await;
     }
 }
 

@@ -1,11 +1,11 @@
 //! The channels to callers that wait for the end of a command, or for room for a broadcast.
 
 use std::collections::BTreeMap;
-use std::mem;
 
 use tokio::sync::oneshot::Sender;
 
 use crate::base::ids::TaskId;
+use crate::base::queue_map::QueueMap;
 use crate::pool::api::action::Outcome;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::migration::MigrationProgress;
@@ -14,6 +14,9 @@ use crate::pool::core::{BroadcastId, PoolCore};
 use crate::runtime::driver::input::{CallId, Progress};
 use crate::runtime::driver::reply::ReplyTo;
 
+/// The lists of outcomes keep at most this capacity.
+const KEPT: usize = 64;
+
 pub(crate) type TaskReply = ReplyTo<Result<Outcome, CommandError>>;
 pub(crate) type RequestReply = ReplyTo<RequestEnd>;
 pub(crate) type BroadcastReply = Sender<Result<(), CommandError>>;
@@ -21,10 +24,10 @@ pub(crate) type BroadcastReply = Sender<Result<(), CommandError>>;
 /// The calls that wait for a pool. The pool reports the end of each exactly once.
 #[derive(Default)]
 pub(crate) struct WaitingCalls {
-    calls: BTreeMap<CallId, Awaited>,
-    tasks: BTreeMap<TaskId, TaskCaller>,
+    calls: QueueMap<CallId, Awaited>,
+    tasks: QueueMap<TaskId, TaskCaller>,
     broadcasts: BTreeMap<BroadcastId, (CallId, BroadcastReply)>,
-    requests: BTreeMap<TaskId, (CallId, RequestReply)>,
+    requests: QueueMap<TaskId, (CallId, RequestReply)>,
     /// Held back until the member list shows the outcome.
     done: Vec<(TaskReply, Outcome)>,
     replied: Vec<(RequestReply, RequestEnd)>,
@@ -105,11 +108,13 @@ impl WaitingCalls {
 
     /// Sends the outcomes that were held back.
     pub(crate) fn send_outcomes(&mut self) {
-        for (reply, outcome) in mem::take(&mut self.done) {
+        for (reply, outcome) in self.done.drain(..) {
             reply.send(Ok(outcome));
         }
-        for (reply, result) in mem::take(&mut self.replied) {
+        for (reply, result) in self.replied.drain(..) {
             reply.send(result);
         }
+        self.done.shrink_to(KEPT);
+        self.replied.shrink_to(KEPT);
     }
 }

@@ -1,6 +1,5 @@
 //! The results of calls in an event queue. Each call reserves a slot, so that its result is never dropped.
 
-use std::collections::{BTreeSet, HashMap};
 use std::net::TcpStream;
 use std::sync::Arc;
 
@@ -8,6 +7,7 @@ use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::base::ids::PoolId;
+use crate::base::queue_map::{QueueMap, QueueSet};
 use crate::pool::api::readiness::Readiness;
 use crate::pool::api::request::{Chosen, RequestEnd, RequestSubject};
 use crate::runtime::call::{Call, Response};
@@ -45,9 +45,9 @@ pub struct CallResult {
 #[derive(Debug)]
 pub(crate) struct OpenCalls {
     last: u64,
-    calls: HashMap<u64, OpenCall>,
+    calls: QueueMap<u64, OpenCall>,
     /// The tag and the number of each call, so that cancelling one doesn't visit all.
-    tags: BTreeSet<(u64, u64)>,
+    tags: QueueSet<(u64, u64)>,
     /// One for each running call and each result that has not been dropped.
     slots: Arc<Semaphore>,
     limit: usize,
@@ -81,8 +81,8 @@ impl OpenCalls {
         let limit = capacity.min(Semaphore::MAX_PERMITS);
         Self {
             last: 0,
-            calls: HashMap::new(),
-            tags: BTreeSet::new(),
+            calls: QueueMap::default(),
+            tags: QueueSet::default(),
             slots: Arc::new(Semaphore::new(limit)),
             limit,
         }
@@ -93,7 +93,7 @@ impl OpenCalls {
         let slot = Arc::clone(&self.slots).try_acquire_owned().map_err(|_| Error::QueueFull(self.limit))?;
         self.last += 1;
         self.calls.insert(self.last, OpenCall { tag, pool, slot, call: None });
-        self.tags.insert((tag, self.last));
+        self.tags.insert((tag, self.last), ());
         Ok(self.last)
     }
 
@@ -116,8 +116,9 @@ impl OpenCalls {
 
     /// Cancels the calls with this tag, or all.
     pub(crate) fn cancel(&mut self, tag: Option<u64>) -> Vec<Ended> {
-        let range = (tag.unwrap_or(0), 0)..=(tag.unwrap_or(u64::MAX), u64::MAX);
-        let numbers: Vec<u64> = self.tags.range(range).map(|(_, number)| *number).collect();
+        let calls = self.tags.iter_from((tag.unwrap_or(0), 0)).map(|(call, ())| *call);
+        let meant = calls.take_while(|(other, _)| tag.is_none_or(|tag| tag == *other));
+        let numbers: Vec<u64> = meant.map(|(_, number)| number).collect();
         let mut ended = Vec::new();
         for number in numbers {
             ended.extend(self.end(number, Err(Error::Cancelled), false));

@@ -218,14 +218,13 @@ impl Events {
             if state.queue.is_stand_in {
                 let place = state.queue.depth().queue.pending;
                 state.outcomes.push(KeptOutcome { place, number, outcome, is_late });
-                return (Vec::new(), !state.queue.is_closed());
+                return (None, !state.queue.is_closed());
             }
-            let tasks = put_results(
-                &mut state.queue,
-                state.calls.end(number, outcome, is_late).into_iter().collect(),
-            );
-            let is_queued = !tasks.is_empty();
-            (tasks, is_queued)
+            let Some((result, task)) = state.calls.end(number, outcome, is_late) else {
+                return (None, false);
+            };
+            state.queue.push(Event::Result(result));
+            (task, true)
         });
         self.with_waker(ended).1
     }

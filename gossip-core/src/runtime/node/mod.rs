@@ -46,6 +46,7 @@ use crate::pool::api::action::kinds::EventKinds;
 use crate::pool::api::check::CheckedPool;
 use crate::pool::api::config::PoolConfig;
 use crate::pool::machine::{Identity, Machine};
+use crate::runtime::buffers;
 use crate::runtime::clock::Clock;
 use crate::runtime::config::Config;
 use crate::runtime::driver::input::Input;
@@ -148,7 +149,7 @@ impl NodeInner {
             blocking_permits: Arc::new(Semaphore::new(config.threads)),
             watches: Arc::default(),
             key_files: Arc::default(),
-            budget: Budget::default(),
+            budget: Budget::default().with_buffers(buffers::REUSED),
             latest_check,
             exposure: (is_default && has_ipv6).then(|| Exposure::new(&port)),
             phase_seed,

@@ -14,10 +14,12 @@ mod reader;
 mod record;
 #[cfg(test)]
 mod tests;
+mod write_buffer;
 mod writer;
 
 pub use cipher::{Direction, FrameCipher};
 pub use handshake::{Hello, Random, Welcome};
 pub use reader::LinkReader;
 pub use record::{Batch, Head, LinkRecord, REQUEST_MAX, Status, TOPIC_MAX};
+pub use write_buffer::WriteBuffer;
 pub use writer::LinkWriter;

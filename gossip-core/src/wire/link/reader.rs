@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::BufMut;
+use bytes::buf::Limit;
 
 use crate::base::time::Time;
-use crate::wire::budget::{Budget, Reservation};
+use crate::wire::budget::{Budget, Buffers, Reservation};
 use crate::wire::compress::Coder;
 use crate::wire::error::Refused;
 use crate::wire::limits::{TAG_LEN, USER_MESSAGE_MAX};
@@ -15,7 +16,13 @@ use crate::wire::link::record::{
 };
 
 /// The buffer of a record begins with at most this capacity. Beyond that, it grows with the bytes that arrive.
-const RESERVED_MAX: usize = 256 * 1024;
+const RESERVED_MAX: usize = REQUEST_MAX;
+
+/// The room for a read starts small, and grows while reads fill it.
+const READ_MIN: usize = 1024;
+
+/// Within a long record, a read may have this many frames. Frames of short records cause much more work.
+const LONG_READ_FRAMES: usize = 4;
 
 /// One read stops after the frame that brings its decompressed bytes to this number.
 const UNPACKED_MAX: usize = 256 * 1024;
@@ -26,6 +33,8 @@ pub struct LinkReader {
     cipher: Option<FrameCipher>,
     /// The bytes of frames that haven't been read.
     buffer: Vec<u8>,
+    /// How full the next read may make it.
+    room: usize,
     records: Records,
 }
 
@@ -36,6 +45,7 @@ struct Records {
     partial: Option<Partial>,
     /// The memory of `partial`.
     memory: Reservation,
+    buffers: Buffers,
     accepts_new: bool,
     /// The flags of all frames so far.
     flags: u8,
@@ -60,17 +70,32 @@ impl LinkReader {
             direction,
             partial: None,
             memory: budget.share(),
+            buffers: budget.buffers,
             accepts_new: true,
             flags: 0,
             unpacked: 0,
         };
-        Self { cipher, buffer: Vec::new(), records }
+        Self { cipher, buffer: Vec::new(), room: READ_MIN, records }
+    }
+
+    /// The room into which a host can receive directly. It then calls [`push`](Self::push) without bytes.
+    pub fn spare(&mut self) -> Limit<&mut Vec<u8>> {
+        let missing = self.records.partial.as_ref().map_or(0, |partial| partial.len - partial.data.len());
+        let frames = missing.div_ceil(BODY_MAX).clamp(1, LONG_READ_FRAMES);
+        // A read that ends with a frame leaves nothing to move to the front of the buffer.
+        let frame_len = size_of::<u32>() + BODY_MAX + if self.cipher.is_some() { TAG_LEN } else { 0 };
+        let len = self.room.min(frames * frame_len).saturating_sub(self.buffer.len()).max(1);
+        self.buffer.reserve_exact(len);
+        (&mut self.buffer).limit(len)
     }
 
     /// Adds received bytes, and returns the contents of the frames that they complete. Call it again while it
     /// [has unread frames](Self::has_unread_frames).
     pub fn push(&mut self, now: Time, chunk: &[u8]) -> Result<Option<Batch>, Refused> {
         self.buffer.extend_from_slice(chunk);
+        if self.buffer.len() >= self.room {
+            self.room = 4 * self.buffer.len();
+        }
         self.records.unpacked = 0;
         let mut batch = None;
         let mut rest = self.buffer.as_mut_slice();
@@ -163,16 +188,17 @@ impl Records {
             if !self.memory.cover(if is_complete { 0 } else { have }) {
                 return Err(Refused::TooMuchHeld);
             }
-            if have > partial.data.capacity() {
-                let capacity = (2 * have).max(RESERVED_MAX).min(partial.len);
-                partial.data.reserve_exact(capacity - partial.data.len());
+            if partial.data.is_empty() {
+                partial.data = (self.buffers.allocate)(partial.len.min(RESERVED_MAX));
+            } else if have > partial.data.capacity() {
+                partial.data.reserve_exact((2 * have).min(partial.len) - partial.data.len());
             }
             partial.data.extend_from_slice(piece);
             if is_complete && partial.number == NO_CALL && self.direction == Direction::Calls {
                 batch.cancelled.extend(partial.data.as_chunks().0.iter().copied().map(u64::from_be_bytes));
             } else if is_complete {
                 let Partial { number, head, data, .. } = partial;
-                batch.records.push(LinkRecord { number, head, data: data.into() });
+                batch.records.push(LinkRecord { number, head, data: (self.buffers.share)(data) });
             } else {
                 self.partial = Some(partial);
             }
@@ -202,7 +228,7 @@ impl Records {
             let deadline = now + Duration::from_millis(u32::from_be_bytes(body.array()?).into());
             let topic = if kind == kind::REQUEST {
                 let [len] = body.array()?;
-                Some(Bytes::copy_from_slice(body.take(len.into())?))
+                Some(body.take(len.into())?.into())
             } else {
                 None
             };

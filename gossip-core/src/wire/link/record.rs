@@ -4,6 +4,7 @@ use std::fmt;
 
 use bytes::Bytes;
 
+use crate::base::short_bytes::ShortBytes;
 use crate::base::time::Time;
 
 /// The longest request or reply, in bytes.
@@ -70,7 +71,7 @@ pub enum Head {
     /// A call. On the wire, the deadline is the time that is left.
     Call {
         /// The topic of a request; `None` for a message.
-        topic: Option<Bytes>,
+        topic: Option<ShortBytes>,
         /// When the caller stops waiting.
         deadline: Time,
     },

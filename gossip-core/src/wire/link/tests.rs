@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{BufMut, Bytes};
 
 use super::record::BODY_MAX;
 use super::*;
@@ -27,7 +27,7 @@ fn reader(cipher: Option<FrameCipher>) -> LinkReader {
 }
 
 fn call(number: u64, topic: Option<&'static str>, data: impl Into<Bytes>) -> LinkRecord {
-    let head = Head::Call { topic: topic.map(Bytes::from), deadline: Time::ZERO + Duration::from_secs(1) };
+    let head = Head::Call { topic: topic.map(Into::into), deadline: Time::ZERO + Duration::from_secs(1) };
     LinkRecord { number, head, data: data.into() }
 }
 
@@ -35,9 +35,15 @@ fn batch(records: Vec<LinkRecord>) -> Batch {
     Batch { records, ..Batch::default() }
 }
 
+fn next_frame(writer: &mut LinkWriter) -> Option<Vec<u8>> {
+    let mut out = WriteBuffer::default();
+    writer.has_frame().then(|| writer.write_frame(Time::ZERO, &mut out))?;
+    Some(out.into_vec())
+}
+
 fn frames(writer: &mut LinkWriter, batch: Batch) -> Vec<Vec<u8>> {
     writer.push(batch);
-    std::iter::from_fn(|| writer.next_frame(Time::ZERO)).collect()
+    std::iter::from_fn(|| next_frame(writer)).collect()
 }
 
 /// The numbers of the records that are read until the first error, and whether there was one.
@@ -163,7 +169,7 @@ fn a_key_protects_no_more_than_its_limit() {
 fn the_rest_of_a_cancelled_call_is_not_written() {
     let mut writer = LinkWriter::new(None, false);
     writer.push(batch(vec![call(1, None, vec![0; 1 << 20]), call(2, None, "x"), call(3, None, "y")]));
-    let first = writer.next_frame(Time::ZERO).unwrap();
+    let first = next_frame(&mut writer).unwrap();
 
     writer.cancel(1);
     writer.cancel(3);
@@ -178,12 +184,12 @@ fn the_reader_learns_that_a_call_was_cancelled_without_another_call() {
     let mut writer = LinkWriter::new(None, false);
     let mut reader = reader(None);
     writer.push(batch(vec![call(1, None, vec![0; 1 << 20])]));
-    reader.push(Time::ZERO, &writer.next_frame(Time::ZERO).unwrap()).unwrap();
+    reader.push(Time::ZERO, &next_frame(&mut writer).unwrap()).unwrap();
     assert!(reader.is_within_record());
 
     writer.cancel(1);
 
-    reader.push(Time::ZERO, &writer.next_frame(Time::ZERO).unwrap()).unwrap();
+    reader.push(Time::ZERO, &next_frame(&mut writer).unwrap()).unwrap();
     assert!(!reader.is_within_record());
 }
 
@@ -260,10 +266,46 @@ fn one_read_decompresses_a_limited_amount() {
 fn cancellations_follow_the_record_in_transit_and_pass_the_others() {
     let (mut writer, mut reader) = (LinkWriter::new(None, false), reader(None));
     writer.push(batch([3, 4].map(|number| call(number, None, vec![0; BODY_MAX])).into()));
-    reader.push(Time::ZERO, &writer.next_frame(Time::ZERO).unwrap()).unwrap();
+    reader.push(Time::ZERO, &next_frame(&mut writer).unwrap()).unwrap();
 
     writer.push(Batch { cancelled: vec![2, 1], ..Batch::default() });
 
-    let read = reader.push(Time::ZERO, &writer.next_frame(Time::ZERO).unwrap()).unwrap().unwrap();
+    let read = reader.push(Time::ZERO, &next_frame(&mut writer).unwrap()).unwrap().unwrap();
     assert_eq!((read.records.len(), read.cancelled), (1, vec![2, 1]));
+}
+
+#[test]
+fn records_arrive_whole_when_the_host_receives_into_the_reader() {
+    for seed in 0..8 {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let cipher = || cipher(Direction::Calls).filter(|_| seed % 2 == 0);
+        let record = |number| call(number, None, vec![number as u8; rng.usize(..1 << (4 * number))]);
+        let records: Vec<_> = [1, 5, 2, 4, 3].map(record).into();
+        let sent = frames(&mut LinkWriter::new(cipher(), false), batch(records.clone())).concat();
+
+        let (mut reader, mut rest, mut received) = (reader(cipher()), &*sent, Vec::new());
+        while !rest.is_empty() {
+            let mut spare = reader.spare();
+            assert!((1..5 * BODY_MAX).contains(&spare.remaining_mut()));
+            let len = spare.remaining_mut().min(rest.len()).min(rng.usize(1..400_000));
+            spare.put_slice(rest.split_off(..len).unwrap());
+            received.extend(reader.push(Time::ZERO, &[]).unwrap().unwrap_or_default().records);
+        }
+
+        assert!(received == records, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_long_record_without_a_key_is_written_from_its_own_memory() {
+    let data = Bytes::from(vec![7; 200_000]);
+    let (mut writer, mut out) = (LinkWriter::new(None, true), WriteBuffer::default());
+    writer.push(batch(vec![call(1, None, data.clone())]));
+
+    while writer.has_frame() {
+        writer.write_frame(Time::ZERO, &mut out);
+    }
+
+    let copied = out.slices().filter(|slice| !data.as_ptr_range().contains(&slice.as_ptr()));
+    assert!(copied.map(<[u8]>::len).sum::<usize>() < 5000 && out.len() > data.len());
 }

@@ -2,13 +2,12 @@
 
 use std::collections::VecDeque;
 
-use bytes::Bytes;
-
 use crate::base::time::Time;
 use crate::wire::compress::Coder;
 use crate::wire::limits::TAG_LEN;
 use crate::wire::link::cipher::FrameCipher;
 use crate::wire::link::record::{BODY_MAX, Batch, Head, LinkRecord, NO_CALL, TOPIC_MAX, flag, kind};
+use crate::wire::link::write_buffer::WriteBuffer;
 use crate::wire::lzw::may_shrink;
 
 /// The bytes of a frame's length field.
@@ -22,6 +21,9 @@ const HEAD_MAX: usize = 22;
 
 /// Shorter pieces aren't compressed.
 const COMPRESSED_MIN: usize = 1024;
+
+/// Shorter pieces are copied into their frame, which costs less than another slice for `writev`.
+const SHARED_MIN: usize = 4096;
 
 /// An empty queue keeps at most this capacity.
 const QUEUE_KEPT: usize = 256;
@@ -63,7 +65,11 @@ impl LinkWriter {
         self.is_due = true;
         self.asks |= batch.asks;
         self.confirmed = batch.confirmed;
-        self.queue.extend(batch.records);
+        if self.queue.is_empty() {
+            self.queue = batch.records.into();
+        } else {
+            self.queue.extend(batch.records);
+        }
         self.cancelled.extend(batch.cancelled);
     }
 
@@ -92,7 +98,7 @@ impl LinkWriter {
         if self.begun.is_none() && !self.cancelled.is_empty() {
             let count = self.cancelled.len().min(BODY_MAX / size_of::<u64>());
             let data = self.cancelled.drain(..count).flat_map(u64::to_be_bytes).collect();
-            let head = Head::Call { topic: Some(Bytes::new()), deadline: now };
+            let head = Head::Call { topic: Some("".into()), deadline: now };
             self.queue.push_front(LinkRecord { number: NO_CALL, head, data });
         }
     }
@@ -134,16 +140,20 @@ impl LinkWriter {
         self.framed
     }
 
-    /// The next frame, with as much of the queue as fits.
-    pub fn next_frame(&mut self, now: Time) -> Option<Vec<u8>> {
+    /// Whether there is a frame to write.
+    pub fn has_frame(&self) -> bool {
+        let is_needed = self.is_due || !self.queue.is_empty() || !self.cancelled.is_empty();
+        is_needed && !self.has_ended && !self.is_exhausted()
+    }
+
+    /// Appends the next frame, with as much of the queue as fits. There must be one.
+    pub fn write_frame(&mut self, now: Time, out: &mut WriteBuffer) {
+        debug_assert!(self.has_frame());
         self.queue_cancelled(now);
-        if self.has_ended || self.is_exhausted() || (!self.is_due && self.queue.is_empty()) {
-            return None;
-        }
-        let mut frame = Vec::with_capacity(self.frame_len_at_most());
-        frame.extend([0; LENGTH_LEN + 1]);
-        frame.extend(self.confirmed.to_be_bytes());
-        let is_full = self.append_pieces(now, &mut frame);
+        let (start, len_before) = (out.copied().len(), out.len());
+        out.copied().extend([0; LENGTH_LEN + 1]);
+        out.copied().extend(self.confirmed.to_be_bytes());
+        let is_full = self.append_pieces(now, out);
         self.is_due = false;
         self.has_ended = self.is_ending && self.queue.is_empty();
         if self.queue.is_empty() {
@@ -153,30 +163,30 @@ impl LinkWriter {
         let asks = std::mem::take(&mut self.asks) || is_full;
         let flags = [(asks, flag::ASKS), (self.has_ended, flag::LAST), (self.is_distant, flag::DISTANT)];
         let tag_len = if self.cipher.is_some() { TAG_LEN } else { 0 };
-        let (length, body) = frame.split_first_chunk_mut::<LENGTH_LEN>()?;
-        *length = ((body.len() + tag_len) as u32).to_be_bytes();
-        *body.first_mut()? = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, bit)| bit).sum();
+        let len = out.len() - len_before - LENGTH_LEN + tag_len;
+        let frame = out.copied().get_mut(start..).unwrap_or_default();
+        let Some((length, body)) = frame.split_first_chunk_mut::<LENGTH_LEN>() else { return };
+        *length = (len as u32).to_be_bytes();
+        if let Some(first) = body.first_mut() {
+            *first = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, bit)| bit).sum();
+        }
         if let Some(cipher) = &mut self.cipher {
             let tag = cipher.seal(length, body);
-            frame.extend(tag);
+            out.copied().extend(tag);
         }
-        Some(frame)
     }
 
-    fn frame_len_at_most(&self) -> usize {
-        let mut body = FRONT_LEN;
-        for record in &self.queue {
-            body += HEAD_MAX + topic_of(record).len() + record.data.len();
-            if body >= BODY_MAX {
-                break;
-            }
-        }
-        LENGTH_LEN + body.min(BODY_MAX) + TAG_LEN
+    /// Whether the next frame continues a record without any work on its bytes.
+    pub fn continues_cheaply(&self) -> bool {
+        self.is_within_record() && self.cipher.is_none() && !self.compresses()
+    }
+
+    fn compresses(&self) -> bool {
+        self.allows_compression && self.is_distant
     }
 
     /// Appends pieces of the queued records, and returns whether the frame is full.
-    fn append_pieces(&mut self, now: Time, frame: &mut Vec<u8>) -> bool {
-        let compresses = self.allows_compression && self.is_distant;
+    fn append_pieces(&mut self, now: Time, out: &mut WriteBuffer) -> bool {
         let mut coder = None;
         // Pieces count with their length before compression, which limits the reader's work for a frame.
         let mut room = BODY_MAX - FRONT_LEN;
@@ -184,6 +194,7 @@ impl LinkWriter {
             if room <= HEAD_MAX + TOPIC_MAX {
                 return true;
             }
+            let frame = out.copied();
             let start = frame.len();
             match self.begun {
                 Some(_) => frame.push(kind::MORE),
@@ -196,7 +207,7 @@ impl LinkWriter {
             room -= piece.len();
             // Each piece is compressed on its own, so that its length says nothing about another call's data.
             let mut packed = Vec::new();
-            let is_packed = compresses
+            let is_packed = self.compresses()
                 && piece.len() > COMPRESSED_MIN
                 && may_shrink(piece)
                 && coder.get_or_insert_with(Coder::default).compress(piece, piece.len() - 1, &mut packed);
@@ -205,7 +216,12 @@ impl LinkWriter {
             }
             let data = if is_packed { &packed } else { piece };
             frame.extend((data.len() as u16).to_be_bytes());
-            frame.extend_from_slice(data);
+            if is_packed || self.cipher.is_some() || data.len() < SHARED_MIN {
+                frame.reserve(data.len() + TAG_LEN);
+                frame.extend_from_slice(data);
+            } else {
+                out.share(record.data.slice(offset..end));
+            }
             self.begun = Some(end).filter(|end| *end < record.data.len());
             if self.begun.is_none() {
                 self.queue.pop_front();
@@ -214,13 +230,6 @@ impl LinkWriter {
             }
         }
         false
-    }
-}
-
-fn topic_of(record: &LinkRecord) -> &[u8] {
-    match &record.head {
-        Head::Call { topic: Some(topic), .. } => topic,
-        _ => &[],
     }
 }
 

@@ -13,7 +13,7 @@ use crate::pool::exchange::news::ExchangeNews;
 use crate::pool::exchange::stage::{ExchangeStage, Expected, Greeting};
 use crate::wire::encode::encode_hello;
 use crate::wire::error::Refused;
-use crate::wire::link::{Hello, Random, Welcome};
+use crate::wire::link::{Hello, Random, Welcome, WriteBuffer};
 
 impl Exchange {
     /// Lets the peer of an inbound exchange open a link. Otherwise its hello gets an ordinary ack.
@@ -130,11 +130,39 @@ impl Exchange {
     }
 
     pub(super) fn next_link_frame(&mut self) -> Option<Bytes> {
-        let ExchangeStage::Linked(channel) = &mut self.stage else { return None };
-        let frame = channel.next_frame()?;
+        let mut frame = WriteBuffer::default();
+        self.write_frames(&mut frame, 0);
+        (!frame.is_empty()).then(|| frame.into_vec().into())
+    }
+
+    /// Like `poll_write`, into an empty buffer and without a copy of long records.
+    #[cfg(feature = "net")]
+    pub(crate) fn poll_write_into(&mut self, out: &mut WriteBuffer, enough: usize) {
+        match self.outgoing.take() {
+            Some(message) => out.share(message),
+            None => self.write_frames(out, enough),
+        }
+    }
+
+    fn write_frames(&mut self, out: &mut WriteBuffer, enough: usize) {
+        let ExchangeStage::Linked(channel) = &mut self.stage else { return };
+        channel.write_frames(out, enough);
         self.deadline = channel.deadline();
-        self.traffic.sent += frame.len() as u64;
-        Some(frame.into())
+        self.traffic.sent += out.len() as u64;
+    }
+
+    /// For a link, the room into which the host can receive directly.
+    #[cfg(feature = "net")]
+    pub(crate) fn link_buffer(&mut self) -> Option<bytes::buf::Limit<&mut Vec<u8>>> {
+        let ExchangeStage::Linked(channel) = &mut self.stage else { return None };
+        Some(channel.spare())
+    }
+
+    /// Like `handle_bytes`, for `count` bytes in the [`link_buffer`](Self::link_buffer).
+    #[cfg(feature = "net")]
+    pub(crate) fn handle_link_read(&mut self, now: Time, count: usize) {
+        self.traffic.received += count as u64;
+        self.handle_link_bytes(now, &[]);
     }
 
     /// Notes the time at which a frame of a link was written, before the host polls the next one.

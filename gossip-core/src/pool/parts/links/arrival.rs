@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::base::ids::TaskId;
+use crate::base::short_bytes::ShortBytes;
 use crate::base::time::Time;
 use crate::pool::api::action::UserMessage;
 use crate::pool::context::Context;
@@ -36,7 +37,7 @@ impl Source {
 pub(super) struct Arrival {
     pub(super) source: Source,
     /// `None` for a message.
-    pub(super) topic: Option<Bytes>,
+    pub(super) topic: Option<ShortBytes>,
     pub(super) deadline: Time,
     pub(super) message: UserMessage,
 }

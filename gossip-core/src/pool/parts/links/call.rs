@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::base::addr::Target;
+use crate::base::short_bytes::ShortBytes;
 use crate::base::time::Time;
 use crate::pool::parts::links::route::Route;
 use crate::wire::link::{Head, LinkRecord};
@@ -16,7 +17,7 @@ pub(super) const OVERHEAD: usize = 256;
 pub(crate) struct Call {
     pub(crate) to: Target,
     /// `None` for a message.
-    pub(super) topic: Option<Bytes>,
+    pub(super) topic: Option<ShortBytes>,
     pub(crate) data: Bytes,
     pub(super) begun: Time,
     pub(crate) deadline: Time,
@@ -29,7 +30,13 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    pub(super) fn new(now: Time, to: Target, topic: Option<Bytes>, data: Bytes, timeout: Duration) -> Self {
+    pub(super) fn new(
+        now: Time,
+        to: Target,
+        topic: Option<ShortBytes>,
+        data: Bytes,
+        timeout: Duration,
+    ) -> Self {
         Self {
             to,
             topic,

@@ -1,11 +1,12 @@
 //! The open calls of a pool, and the result that a caller gets when one ends.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use bytes::Bytes;
 
 use crate::base::ids::TaskId;
+use crate::base::queue_map::{QueueMap, QueueSet};
+use crate::base::short_bytes::ShortBytes;
 use crate::base::time::Time;
 use crate::pool::api::action::{Delivery, Outcome};
 use crate::pool::api::request::{RequestEnd, RequestError, RequestSubject};
@@ -44,10 +45,10 @@ impl Ending {
 
 #[derive(Debug)]
 pub(super) struct Calls {
-    open: BTreeMap<TaskId, Call>,
-    deadlines: BTreeSet<(Time, TaskId)>,
+    open: QueueMap<TaskId, Call>,
+    deadlines: QueueSet<(Time, TaskId)>,
     /// The memory of the requests to each address and topic.
-    requests: Shares<(SocketAddr, Bytes)>,
+    requests: Shares<(SocketAddr, ShortBytes)>,
     message_bytes: usize,
     last_number: u64,
 }
@@ -55,8 +56,8 @@ pub(super) struct Calls {
 impl Calls {
     pub(super) fn new(limit: usize) -> Self {
         Self {
-            open: BTreeMap::new(),
-            deadlines: BTreeSet::new(),
+            open: QueueMap::default(),
+            deadlines: QueueSet::default(),
             requests: Shares::new(limit),
             message_bytes: 0,
             last_number: 0,
@@ -65,7 +66,8 @@ impl Calls {
 
     /// A message always has room: its sender would otherwise hold the same bytes while it waits.
     pub(super) fn has_room_for(&self, call: &Call) -> bool {
-        call.topic.clone().is_none_or(|topic| self.requests.has_room_for(&(call.to.addr, topic)))
+        !self.requests.is_full()
+            || call.topic.clone().is_none_or(|topic| self.requests.has_room_for(&(call.to.addr, topic)))
     }
 
     pub(super) fn insert(&mut self, task: TaskId, call: Call) {
@@ -73,7 +75,7 @@ impl Calls {
             Some(topic) => self.requests.add((call.to.addr, topic), call.bytes()),
             None => self.message_bytes += call.bytes(),
         }
-        self.deadlines.insert((call.deadline, task));
+        self.deadlines.insert((call.deadline, task), ());
         self.open.insert(task, call);
     }
 

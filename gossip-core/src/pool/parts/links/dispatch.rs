@@ -3,13 +3,13 @@
 //! Only the host knows whether a handler has begun a request. So the machine asks it to *withdraw* a request that
 //! should no longer run, and the host does so if the request is still queued.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use tracing::debug;
 
+use crate::base::queue_map::{QueueMap, QueueSet};
 use crate::base::time::Time;
 use crate::pool::api::request::{IncomingRequest, MAX_REQUEST_LEN, Rejection, RequestId};
 use crate::pool::api::stats::Stats;
@@ -35,11 +35,11 @@ pub(super) struct Dispatch {
     /// The topics that are served, or still have unfinished requests.
     topics: BTreeMap<Arc<str>, Service>,
     /// The requests that the application has, whether they are queued or begun.
-    requests: BTreeMap<RequestId, OpenRequest>,
+    requests: QueueMap<RequestId, OpenRequest>,
     /// Those that their callers haven't cancelled.
-    awaited: BTreeMap<Source, RequestId>,
+    awaited: QueueMap<Source, RequestId>,
     /// The field `due` of each request that hasn't been withdrawn.
-    reviews: BTreeSet<(Time, RequestId)>,
+    reviews: QueueSet<(Time, RequestId)>,
     memory: Shares<Holder>,
 }
 
@@ -81,9 +81,9 @@ impl Dispatch {
     pub(super) fn new(limit: usize) -> Self {
         Self {
             topics: BTreeMap::new(),
-            requests: BTreeMap::new(),
-            awaited: BTreeMap::new(),
-            reviews: BTreeSet::new(),
+            requests: QueueMap::default(),
+            awaited: QueueMap::default(),
+            reviews: QueueSet::default(),
             memory: Shares::new(limit),
         }
     }
@@ -101,7 +101,7 @@ impl Dispatch {
     /// `replies` is the memory of the replies that callers have not confirmed.
     pub(super) fn on_request(&mut self, env: &mut Env<'_>, mut request: Arrival, replies: &Shares<Holder>) {
         let (source, topic) = (request.source, request.topic.take().unwrap_or_default());
-        if topic == REPORT_TOPIC {
+        if *topic == *REPORT_TOPIC.as_bytes() {
             self.answer_with_report(env, &request, replies);
         } else if let Err(refusal) = self.admit(env, &topic, request, replies) {
             debug!(%refusal, "a request was not taken");
@@ -143,7 +143,7 @@ impl Dispatch {
         let due = now + deadline.since(now) / 2;
         let earlier = self.awaited.insert(source, id);
         debug_assert!(earlier.is_none(), "a request is delivered twice");
-        self.reviews.insert((due, id));
+        self.reviews.insert((due, id), ());
         let request = IncomingRequest { id, topic: Arc::clone(&topic), message, deadline };
         env.output.actions.push_back(LinkAction::Requested(request));
         let (stage, delays_leave) = (Stage::Early, !has_left);
@@ -200,13 +200,13 @@ impl Dispatch {
             if due > now {
                 return due;
             }
-            self.reviews.pop_first();
+            self.reviews.remove(&(due, id));
             let Some(request) = self.requests.get_mut(&id) else { continue };
             match self.topics.get(&request.topic) {
                 Some(service) if request.stage == Stage::Early => {
                     request.stage = Stage::Reviewed;
                     request.due = service.load.latest_start(now, request.place);
-                    self.reviews.insert((request.due, id));
+                    self.reviews.insert((request.due, id), ());
                 }
                 _ => self.withdraw(env, id, Refusal::TopicFull),
             }
@@ -272,7 +272,7 @@ impl Dispatch {
             }
         }
         let (now, (status, data)) = (env.context.now(), encode(response));
-        let is_awaited = self.awaited.contains_key(&request.source) && now < request.deadline;
+        let is_awaited = self.awaited.get(&request.source).is_some() && now < request.deadline;
         counting::responded(
             env.context,
             &request.topic,
@@ -314,17 +314,14 @@ impl Dispatch {
 
     /// Whether the caller of a link awaits a response of the application.
     pub(super) fn has_requests_of(&self, link: u64) -> bool {
-        self.awaited.range(calls_of(link)).next().is_some()
+        let first = self.awaited.iter_from(Source::Link { link, number: 0 }).next();
+        first.is_some_and(|(source, _)| source.link() == Some(link))
     }
 
     pub(super) fn fill_gauges(&self, stats: &mut Stats) {
         stats.requests_open = self.requests.len() as u64;
         stats.call_bytes_inbound += self.memory.total() as u64;
     }
-}
-
-fn calls_of(link: u64) -> RangeInclusive<Source> {
-    Source::Link { link, number: 0 }..=Source::Link { link, number: u64::MAX }
 }
 
 fn encode(response: Result<Bytes, Rejection>) -> (Status, Bytes) {

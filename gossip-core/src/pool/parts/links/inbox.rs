@@ -1,12 +1,13 @@
 //! Passes the reliable messages that have arrived to the application, in order, and lets the others wait.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
 use tracing::debug;
 
 use crate::base::ids::ExchangeId;
+use crate::base::queue_map::QueueMap;
 use crate::base::time::Time;
 use crate::pool::api::action::Action;
 use crate::pool::api::stats::Stats;
@@ -25,7 +26,7 @@ pub(crate) const READS_WITHIN: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub(super) struct Inbox {
     /// The messages that the application has.
-    delivered: BTreeMap<ExchangeId, Delivered>,
+    delivered: QueueMap<ExchangeId, Delivered>,
     waiting: VecDeque<Arrival>,
     /// The bytes of both, for each link.
     memory: Shares<Option<u64>>,
@@ -43,7 +44,7 @@ struct Delivered {
 impl Inbox {
     pub(super) fn new(limit: usize) -> Self {
         Self {
-            delivered: BTreeMap::new(),
+            delivered: QueueMap::default(),
             waiting: VecDeque::new(),
             memory: Shares::new(limit),
             unread_since: Time::ZERO,

@@ -1,10 +1,11 @@
 //! One link at its caller: the order of its calls, and the frames that its connection gets.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::base::ids::{ExchangeId, TaskId};
 use crate::base::name::NodeName;
+use crate::base::queue_map::{QueueMap, QueueSet};
 use crate::base::time::Time;
 use crate::pool::exchange::link::{LinkInput, Welcomed};
 use crate::pool::exchange::{ExchangeError, Refusal};
@@ -52,12 +53,12 @@ pub(super) struct Link {
     pub(super) contact: Contact,
     cancellations: Cancellations,
     /// The calls that haven't been written, in the order in which they were made.
-    messages: BTreeSet<TaskId>,
-    requests: BTreeSet<TaskId>,
+    messages: QueueSet<TaskId>,
+    requests: QueueSet<TaskId>,
     /// The field `moves_at` of those requests.
     movable: BTreeSet<(Time, TaskId)>,
     /// The calls that have been written, by number.
-    written: BTreeMap<u64, TaskId>,
+    written: QueueMap<u64, TaskId>,
     written_messages: Amount,
 }
 
@@ -126,9 +127,9 @@ impl Link {
             contact: Contact::default(),
             cancellations: Cancellations::default(),
             movable: BTreeSet::new(),
-            messages: BTreeSet::new(),
-            requests: BTreeSet::new(),
-            written: BTreeMap::new(),
+            messages: QueueSet::default(),
+            requests: QueueSet::default(),
+            written: QueueMap::default(),
             written_messages: Amount::default(),
         }
     }
@@ -150,7 +151,9 @@ impl Link {
 
     /// The calls that haven't been written.
     pub(super) fn waiting(&self) -> Vec<TaskId> {
-        self.messages.union(&self.requests).copied().collect()
+        let mut tasks: Vec<_> = self.messages.keys().chain(self.requests.keys()).copied().collect();
+        tasks.sort_unstable();
+        tasks
     }
 
     pub(super) fn written(&self) -> Vec<TaskId> {
@@ -159,10 +162,10 @@ impl Link {
 
     pub(super) fn add(&mut self, task: TaskId, call: &Call) {
         if call.is_request() {
-            self.requests.insert(task);
+            self.requests.insert(task, ());
             self.movable.extend(call.moves_at.map(|at| (at, task)));
         } else {
-            self.messages.insert(task);
+            self.messages.insert(task, ());
         }
     }
 
@@ -341,6 +344,7 @@ impl Link {
                 self.repeat(env, calls, first, &mut batch);
             }
             batch.cancelled = self.cancellations.take_new();
+            batch.records.reserve(self.requests.len().min(WINDOW.count));
             while let Some(task) = self.next_call(now, calls) {
                 self.write_call(env, calls, task, connection.since, &mut batch);
             }
@@ -381,7 +385,7 @@ impl Link {
 
     /// Writes the calls from the number `first` on again.
     fn repeat(&self, env: &mut Env<'_>, calls: &Calls, first: u64, batch: &mut Batch) {
-        for (number, task) in self.written.range(first..) {
+        for (number, task) in self.written.iter_from(first) {
             if let Some(call) = calls.get(*task) {
                 env.context.stats.sends_retried += u64::from(!call.is_request());
                 batch.records.push(call.record(*number));

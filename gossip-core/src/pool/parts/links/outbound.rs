@@ -280,9 +280,25 @@ impl Outbound {
             let connected = link.is_some_and(|link| link.connection.is_some());
             self.end(env, task, Ending::TimedOut { connected });
         }
-        self.changed.extend(self.timers.iter().take_while(|(due, _)| *due <= now).map(|(_, addr)| *addr));
+        if self.timers.first().is_some_and(|(due, _)| *due <= now) {
+            self.changed.extend(self.timers.iter().take_while(|(due, _)| *due <= now).map(|(_, addr)| *addr));
+        }
         let was_crowded = self.is_crowded();
         self.advance_changed(env);
+        let stalled_at = if self.queue.is_empty() && self.waiting_since.is_none() {
+            Time::FAR
+        } else {
+            self.serve_queue(env, taken, was_crowded)
+        };
+        self.waiting_since = (!self.queue.is_empty()).then(|| self.waiting_since.unwrap_or(now));
+        self.descriptors.report(self.connections.len() + taken);
+        let deadline = self.calls.first_deadline().map_or(Time::FAR, |(deadline, _)| deadline);
+        let deadline = if self.queue.is_empty() { deadline } else { deadline.min(stalled_at) };
+        self.timers.first().map_or(deadline, |(due, _)| deadline.min(*due))
+    }
+
+    /// Finds file descriptors for the links that wait for one. Returns when to look again.
+    fn serve_queue(&mut self, env: &mut Env<'_>, taken: usize, was_crowded: bool) -> Time {
         let stalled_at = self.abort_stalled(env);
         // Links get a part of the descriptors in any case, because nothing would wake them when the others are free.
         let allowed = self.descriptors.allowed();
@@ -299,11 +315,7 @@ impl Outbound {
             self.make_room(env);
             self.advance_changed(env);
         }
-        self.waiting_since = (!self.queue.is_empty()).then(|| self.waiting_since.unwrap_or(now));
-        self.descriptors.report(self.connections.len() + taken);
-        let deadline = self.calls.first_deadline().map_or(Time::FAR, |(deadline, _)| deadline);
-        let deadline = if self.queue.is_empty() { deadline } else { deadline.min(stalled_at) };
-        self.timers.first().map_or(deadline, |(due, _)| deadline.min(*due))
+        stalled_at
     }
 
     /// Takes the file descriptors from members that don't respond, if other links have been waiting for one. Returns

@@ -22,8 +22,12 @@ impl<K: Ord> Shares<K> {
 
     /// Whether `holder` may add another call, of any size.
     pub(super) fn has_room_for(&self, holder: &K) -> bool {
-        let share = self.limit / self.held.len().clamp(1, SHARES_MAX);
-        self.total < self.limit || self.held.get(holder).is_none_or(|held| *held < share)
+        let share = || self.limit / self.held.len().clamp(1, SHARES_MAX);
+        !self.is_full() || self.held.get(holder).is_none_or(|held| *held < share())
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.total >= self.limit
     }
 
     /// Whether `holder` would have no more than the smallest share after adding `bytes`.

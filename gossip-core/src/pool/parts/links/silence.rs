@@ -111,10 +111,9 @@ impl Silence {
 
     /// When [`must_ask`](Self::must_ask) has something to do.
     pub(super) fn due(&self) -> Time {
-        let patience = self.patience();
         match self.stage {
-            Stage::Waiting(since) => since + patience / 2,
-            Stage::Asked(since) => since + patience / 2 * (1 << self.replacements.min(DOUBLINGS_MAX)),
+            Stage::Waiting(since) => since + self.patience() / 2,
+            Stage::Asked(since) => since + self.patience() / 2 * (1 << self.replacements.min(DOUBLINGS_MAX)),
             Stage::Idle | Stage::Silent => Time::FAR,
         }
     }

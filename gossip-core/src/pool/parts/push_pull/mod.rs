@@ -119,6 +119,10 @@ pub(crate) enum PushPullNeed {
 }
 
 impl PushPull {
+    pub(crate) fn has_requests(&self) -> bool {
+        !self.requests.is_empty()
+    }
+
     pub(crate) fn poll_request(&mut self) -> Option<PushPullNeed> {
         self.requests.pop_front()
     }
