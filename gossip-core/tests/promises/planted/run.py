@@ -71,7 +71,7 @@ class Bug:
             old, new = arms
             guard = f"if !{is_on} && ({old[2]})" if old[2] else ""
             return f"{new[1]} if {is_on} && ({new[2] or 'true'}) {new[3]} {old[1]} {guard} {old[3]}"
-        if values := both(r"((?:\} else )?if )(.+)( \{)") or both(r"(let .+? = )(.+)(;)"):
+        if values := both(r"((?:\} else )?if )(.+)( \{)") or both(r"(let .+? = (?:\|\| )?)(.+)(;)"):
             old, new = values
             return f"{old[1]}(if {is_on} {{ {new[2]} }} else {{ {old[2]} }}){old[3]}"
         return f"if {is_on} {{ {self.new} }} else {{ {self.old} }}"
@@ -133,7 +133,7 @@ def build(name: str) -> str:
         "CARGO_INCREMENTAL": "1",
     }
     done = subprocess.run(
-        [*command, "--message-format", "json-render-diagnostics"],
+        [*command, "--message-format", "json-render-diagnostics,json-diagnostic-short"],
         cwd=COPY,
         env=os.environ | settings,
         capture_output=True,
