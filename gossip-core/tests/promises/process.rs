@@ -32,6 +32,8 @@ pub struct Process {
     pub last_listing: Time,
     /// The processes that it has listed since both became members.
     pub met: BTreeSet<Pid>,
+    /// The processes that it had met, and when they called `leave`.
+    pub parted: BTreeMap<Pid, Time>,
     /// The members that it has declared dead, and that haven't returned.
     pub lost: BTreeSet<HostId>,
     /// The processes that it has declared dead: when, and under which incarnation.
@@ -97,6 +99,7 @@ impl Process {
             listed: BTreeMap::new(),
             last_listing: Time::ZERO,
             met: BTreeSet::new(),
+            parted: BTreeMap::new(),
             lost: BTreeSet::new(),
             declared_dead: BTreeMap::new(),
             last_incarnations: BTreeMap::new(),

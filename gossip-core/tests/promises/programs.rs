@@ -207,7 +207,9 @@ impl Run {
         self.last_change = self.now();
         self.processes[pid].met.clear();
         for other in &mut self.processes {
-            other.met.remove(&pid);
+            if other.met.remove(&pid) {
+                other.parted.insert(pid, self.world.now());
+            }
         }
         let task = self.world.leave_within(self.processes[pid].host, TIMEOUT);
         self.on_return(pid, task, move |run, returned| {

@@ -37,6 +37,8 @@ pub struct Broadcast {
     pub holders: BTreeMap<Pid, Time>,
     /// The processes that were notified of its loss.
     pub reported: BTreeSet<Pid>,
+    /// Those that got the event while still cut off, because a member had brought the number and left.
+    pub reported_early: BTreeSet<Pid>,
     /// Those of them that its number could reach, so that they can pass it on, and since when.
     pub informed: BTreeMap<Pid, Time>,
     /// When its loss last justified an event of each process.
@@ -80,6 +82,7 @@ fn record(run: &mut Run, author: Pid, name: &'static str, size: usize) {
         bytes_before,
         holders: BTreeMap::from([(author, run.now())]),
         reported: BTreeSet::new(),
+        reported_early: BTreeSet::new(),
         informed: BTreeMap::new(),
         justified: BTreeMap::new(),
         heirs: BTreeMap::new(),

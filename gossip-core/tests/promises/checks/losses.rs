@@ -1,5 +1,6 @@
 //! Every member gets every broadcast, or is notified that it hasn't, and only then.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use gossip_core::Time;
@@ -7,7 +8,7 @@ use gossip_core::sim::HostId;
 
 use crate::checks::broadcasts::Broadcast;
 use crate::checks::leaves::Leave;
-use crate::process::Pid;
+use crate::process::{Pid, Process};
 use crate::run::Run;
 use crate::table::Promise;
 
@@ -33,26 +34,36 @@ pub fn on_event(run: &mut Run, pid: Pid) {
     check_need(run, pid);
     for (number, _) in run.broadcasts.missing.clone().into_iter().filter(|&(_, owed)| owed == pid) {
         let broadcast = &run.broadcasts.sent[number];
+        let Process { met, parted, .. } = &run.processes[pid];
         // A program that reloads its data while it is still cut off doesn't get what the broadcast has changed.
-        let is_reported =
-            is_in_reach(run, broadcast, pid, |hosts| run.network.is_cut_throughout(hosts, broadcast.at, now));
+        let is_cut = |hosts: &[HostId]| run.network.is_cut_throughout(hosts, broadcast.at, now);
+        let is_reported = is_in_reach(run, broadcast, pid, met, is_cut);
+        let visitors = parted.iter().filter(|(_, left)| **left > broadcast.at).map(|(visitor, _)| *visitor);
+        let is_reported_early = is_in_reach(run, broadcast, pid, &visitors.collect(), is_cut);
         // Behind a cut in one direction, the event may be about another broadcast.
-        let is_informed = is_in_reach(run, broadcast, pid, |hosts| {
+        let is_informed = is_in_reach(run, broadcast, pid, met, |hosts| {
             run.network.is_broken_throughout(hosts, broadcast.at, now)
         });
         let broadcast = &mut run.broadcasts.sent[number];
         broadcast.reported.extend(is_reported.then_some(pid));
+        broadcast.reported_early.extend(is_reported_early.then_some(pid));
         broadcast.informed.extend(is_informed.then_some((pid, now)));
     }
 }
 
-/// Whether the number of a broadcast had a way to `pid`.
-fn is_in_reach(run: &Run, broadcast: &Broadcast, pid: Pid, is_cut: impl Fn(&[HostId]) -> bool) -> bool {
+/// Whether the number of a broadcast had a way to `pid`, directly or through one of `members`.
+fn is_in_reach(
+    run: &Run,
+    broadcast: &Broadcast,
+    pid: Pid,
+    members: &BTreeSet<Pid>,
+    is_cut: impl Fn(&[HostId]) -> bool,
+) -> bool {
     let is_linked = |one: Pid, other: Pid| one == other || !is_cut(&run.hosts_of(&[one, other]));
     // A member that reaches both sides passes the number on.
     knowers(broadcast).any(|(&knower, _)| {
-        let mut members = run.processes[pid].met.iter();
-        is_linked(pid, knower) || members.any(|&member| is_linked(pid, member) && is_linked(member, knower))
+        is_linked(pid, knower)
+            || members.iter().any(|&member| is_linked(pid, member) && is_linked(member, knower))
     })
 }
 
@@ -164,7 +175,10 @@ fn is_settled(run: &mut Run, number: usize, pid: Pid) -> bool {
     let holder = holder.filter(|&(since, holder)| {
         !is_outdated && is_stored(run, broadcast, since + delay(run, [pid, holder], since))
     });
-    if holder.is_none() && broadcast.reported.contains(&pid) {
+    // limits.md#messages: the event can repeat when the sender returns
+    let is_reported = broadcast.reported.contains(&pid)
+        || broadcast.reported_early.contains(&pid) && !run.processes[author].has_stayed_since(at);
+    if holder.is_none() && is_reported {
         run.arm(Promise::LossesAreReported);
         return true;
     }
