@@ -49,7 +49,7 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "python": (python, 55),
     "pyrequests": (python_requests, 50),
     "requests": (requests, 30),
-    "distance": (distance, 25),
+    "distance": (distance, 15),
     # Late, because it leaves thousands of sockets in TIME_WAIT.
     "messages": (messages, 36),
     # The longest comes last, so that a run that is stopped early has all others.

@@ -25,15 +25,19 @@ def memory(table: Table, options: Options) -> None:
     """the memory that a node needs for each member"""
     few, many = options.count(FEW, 100), options.count(MANY, 600)
 
-    def measure(name: str, rest: float) -> list[Figures]:
-        # Memory doesn't depend on the speed of the machine, so the nodes of all samples rest together.
-        nodes = settled(name, (few, many) * options.rounds(SAMPLES), rest)
+    def measure(name: str, rest: float, samples: int) -> list[Figures]:
+        nodes = settled(name, (few, many) * samples, rest)
         return [
             {kind: (large[kind] - small[kind]) / (many - few) for kind in ("held", "resident")}
             for small, large in zip(nodes[::2], nodes[1::2], strict=True)
         ]
 
-    contenders = {"gossip": lambda: measure("gossip", options.of(REST, 0)), GO: lambda: measure(GO, 0)}
+    rounds = options.rounds(SAMPLES)
+    contenders = {
+        # The nodes of all samples rest together, which saves time.
+        "gossip": lambda: measure("gossip", options.of(REST, 0), rounds),
+        GO: lambda: [measure(GO, 0, 1)[0] for _ in range(rounds)],
+    }
     samples = in_series(contenders, 1)
     table.add("memory per member: allocated", cost("bytes"), samples, "held", GO, value(200))
     table.add("memory per member: resident", cost("bytes"), samples, "resident", GO, ratio(1.1))
