@@ -140,7 +140,14 @@ fn check_loaded(run: &mut Run, promise: Promise, pid: Pid, load: &Load, reached:
         let is_steady = |source: &Pid| run.processes[*source].has_stayed_since(load.begun);
         let is_visible =
             owner.is_none_or(|owner| run.processes[pid].knows_since(&run.processes[owner]).is_some());
-        if sources.iter().chain(&owner).all(is_steady) && is_visible {
+        // A seed that has declared the owner dead meanwhile no longer has the entry.
+        let has_dropped = |source: &Pid| {
+            let source = &run.processes[*source];
+            source.last_death >= Some(load.begun)
+                && owner
+                    .is_some_and(|owner| source.last_incarnations.contains_key(&run.processes[owner].host))
+        };
+        if sources.iter().chain(&owner).all(is_steady) && is_visible && !sources.iter().any(has_dropped) {
             check_has(run, promise, pid, *id);
         }
     }
