@@ -76,7 +76,8 @@ impl Calls {
             None => self.message_bytes += call.bytes(),
         }
         self.deadlines.insert((call.deadline, task), ());
-        self.open.insert(task, call);
+        let earlier = self.open.insert(task, call);
+        debug_assert!(earlier.is_none(), "a call is open at two members");
     }
 
     pub(super) fn remove(&mut self, task: TaskId) -> Option<Call> {
@@ -86,6 +87,8 @@ impl Calls {
             None => self.message_bytes -= call.bytes(),
         }
         self.deadlines.remove(&(call.deadline, task));
+        debug_assert_eq!(self.open.len(), self.deadlines.len());
+        debug_assert_eq!(self.open.is_empty(), self.bytes() == 0);
         Some(call)
     }
 
@@ -96,6 +99,7 @@ impl Calls {
     /// Gives the pool's next number to a call that is written for the first time.
     pub(super) fn number(&mut self, task: TaskId) -> Option<(u64, &Call)> {
         let call = self.open.get_mut(&task)?;
+        debug_assert!(call.number.is_none(), "a call with a second number can run twice");
         self.last_number += 1;
         call.number = Some(self.last_number);
         Some((self.last_number, call))

@@ -293,6 +293,7 @@ impl Dispatch {
         if let Some(service) = self.topics.get_mut(&topic) {
             service.load.on_end(env.context.now());
             service.bytes -= bytes;
+            debug_assert_eq!(service.load.unfinished() == 0, service.bytes == 0);
             if service.limit == 0 && service.load.unfinished() == 0 {
                 self.topics.remove(&topic);
             }
@@ -303,6 +304,7 @@ impl Dispatch {
                 .push_back((source, LinkResult { status, data, request: Some((topic, deadline)) }));
         }
         debug_assert!(self.awaited.len().max(self.reviews.len()) <= self.requests.len());
+        debug_assert_eq!(self.requests.is_empty(), self.memory.total() == 0);
     }
 
     /// The callers and the deadlines of the requests for which a leave waits.

@@ -359,6 +359,10 @@ impl Link {
             connection.frame_due = Time::FAR;
             let bytes = batch.records.iter().map(|record| record.data.len()).sum();
             connection.bytes = connection.bytes.saturating_add(bytes);
+            debug_assert!(
+                batch.records.is_sorted_by_key(|record| record.number),
+                "calls overtake each other"
+            );
             env.give(connection.id, LinkInput::Send(batch));
         }
         let due = connection.frame_due.min(self.silence.due());

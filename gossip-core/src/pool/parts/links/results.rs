@@ -124,6 +124,8 @@ impl Results {
         self.confirmed += count as u64;
         self.handed -= count;
         self.remove_first(count, memory);
+        debug_assert!(self.handed <= self.stored.len());
+        debug_assert!(memory.count > 0 || memory.replies.total() == 0);
     }
 
     pub(super) fn discard(mut self, memory: &mut ResultMemory) {
