@@ -19,13 +19,14 @@ pub(crate) mod named_enum;
 #[cfg_attr(doc, doc(hidden))]
 pub mod networks;
 pub(crate) mod printable;
-#[cfg_attr(doc, doc(hidden))]
 pub(crate) mod queue_map;
+#[cfg_attr(doc, doc(hidden))]
 pub mod rng;
 pub(crate) mod rows;
 #[cfg_attr(doc, doc(hidden))]
 pub mod seed;
 pub mod settings;
+#[cfg_attr(doc, doc(hidden))]
 pub mod short_bytes;
 #[cfg_attr(doc, doc(hidden))]
 pub mod time;

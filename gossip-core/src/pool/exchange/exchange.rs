@@ -373,7 +373,10 @@ impl Exchange {
     /// `left` of the polled bytes are still to be written. This call is optional; without it, the peer has less time to
     /// read a large state.
     pub fn handle_partly_written(&mut self, now: Time, left: usize) {
-        if self.is_map
+        if let ExchangeStage::Linked(channel) = &mut self.stage {
+            channel.handle_partly_written(now);
+            self.deadline = channel.deadline();
+        } else if self.is_map
             || matches!(
                 self.stage,
                 ExchangeStage::Asking(Expected::State | Expected::Ack { of: AckFor::Rows, .. })

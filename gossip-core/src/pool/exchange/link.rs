@@ -93,6 +93,8 @@ pub(super) struct Channel {
     lingers: bool,
     /// The host has taken a frame, and hasn't written all of it.
     is_writing: bool,
+    /// The frames that it took last contain a part of a long record.
+    is_writing_record: bool,
     /// Since when the bytes of an incomplete frame have been arriving without the caller learning of it.
     unreported_since: Option<Time>,
     /// When frames were last reported, and whether one has asked for a response since then.
@@ -141,6 +143,7 @@ impl Channel {
             is_closing: false,
             lingers: false,
             is_writing: false,
+            is_writing_record: false,
             unreported_since: None,
             reported: None,
             is_asked: false,
@@ -250,14 +253,26 @@ impl Channel {
         if !self.writer.has_frame() {
             return;
         }
+        let (was_within_record, framed) = (self.writer.is_within_record(), self.writer.framed());
         self.writer.write_frame(self.now, out);
-        while out.len() < enough && self.writer.continues_cheaply() && self.writer.has_frame() {
+        // Later records stay in the queue, where they can still be cancelled.
+        while out.len() < enough
+            && self.writer.framed() == framed
+            && self.writer.continues_cheaply()
+            && self.writer.has_frame()
+        {
             self.writer.write_frame(self.now, out);
         }
         self.is_writing = true;
-        // Full frames belong to the record in transit. Others only respond to the peer, which could go on for ever.
-        if self.is_closing && self.writer.is_within_record() {
-            self.deadline = self.now + self.timeout;
+        self.is_writing_record = was_within_record || self.writer.is_within_record();
+        self.handle_partly_written(self.now);
+    }
+
+    /// Progress on the record in transit gives a closing connection more time. Other frames only respond to the peer,
+    /// which could go on for ever.
+    pub(super) fn handle_partly_written(&mut self, now: Time) {
+        if self.is_closing && self.is_writing_record {
+            self.deadline = now + self.timeout;
         }
     }
 
@@ -280,6 +295,74 @@ impl Channel {
             self.writer.stop();
         } else if !self.reader.is_within_record() {
             self.writer.end();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::pool::api::config::PoolConfig;
+    use crate::wire::link::{Head, LinkRecord};
+
+    const TIMEOUT: Duration = Duration::from_secs(10);
+
+    fn channel(rtt: Option<Duration>) -> Box<Channel> {
+        let wire = PoolConfig::lan(1).wire();
+        Channel::new(
+            Time::ZERO,
+            &Handshake { wire: &wire, peer_key: None, randoms: Default::default(), rtt },
+            TIMEOUT,
+        )
+        .unwrap()
+    }
+
+    fn caller_with(count: u64, len: usize) -> Box<Channel> {
+        let head = Head::Call { topic: None, deadline: Time::FAR };
+        let records = (1..=count)
+            .map(|number| LinkRecord { number, head: head.clone(), data: vec![0; len].into() })
+            .collect();
+        let mut caller = channel(Some(Duration::ZERO));
+        caller.handle_input(Time::ZERO, LinkInput::Send(Batch { records, ..Batch::default() }));
+        caller
+    }
+
+    fn take(channel: &mut Channel, enough: usize) -> Vec<u8> {
+        let mut out = WriteBuffer::default();
+        channel.write_frames(&mut out, enough);
+        out.into_vec()
+    }
+
+    #[test]
+    fn only_the_frames_of_one_record_are_taken_together() {
+        assert!(take(&mut caller_with(1, 1 << 20), 500_000).len() >= 500_000);
+        assert!(take(&mut caller_with(100, 10_000), 500_000).len() < 70_000);
+    }
+
+    #[test]
+    fn a_closing_connection_lasts_while_its_record_makes_progress() {
+        let mut caller = caller_with(1, 1 << 20);
+        take(&mut caller, 0);
+        caller.handle_input(Time::ZERO, LinkInput::Close { lingers: true });
+        take(&mut caller, usize::MAX);
+
+        caller.handle_partly_written(Time::ZERO + TIMEOUT / 2);
+
+        assert_eq!(caller.deadline(), Time::ZERO + TIMEOUT / 2 + TIMEOUT);
+    }
+
+    #[test]
+    fn the_frames_of_a_long_record_share_responses_unless_they_are_slow() {
+        for (gap, expected) in [(Duration::ZERO, 2), (PROGRESS_INTERVAL, 16)] {
+            let (mut caller, mut receiver) = (caller_with(1, 1 << 20), channel(None));
+
+            let news = (0..17)
+                .map(|step| receiver.handle_bytes(Time::ZERO + gap * step, &take(&mut caller, 0)).unwrap());
+
+            assert_eq!(
+                news.filter(|news| matches!(news, Some(LinkNews::Frames(batch)) if batch.asks)).count(),
+                expected
+            );
         }
     }
 }

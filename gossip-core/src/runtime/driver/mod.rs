@@ -466,11 +466,12 @@ impl Driver {
         if self.core.retry_broadcasts(now) {
             self.drain(now);
         }
+        self.flush_links(now);
         while self.core.machine.has_crash_work() {
             self.watches.with_table(|table| self.core.machine.serve_crashes(now, table));
             self.drain(now);
+            self.flush_links(now);
         }
-        self.flush_links(now);
         if self.stopping {
             self.core.machine.close_links();
             self.flush_links(now);
