@@ -185,8 +185,10 @@ test-dist:
 # between them and the library is detected.
 version:
 	sed -i 's/^version = ".*"/version = "$(or $(VERSION),$(error VERSION is missing))"/' Cargo.toml
+	sed -i '/^gossip-[a-z]* = { path/s/version = "[^"]*"/version = "$(VERSION)"/' Cargo.toml
 	sed -i 's/^__version__ = ".*"/__version__ = "$(VERSION)"/' bindings/python/src/gossip/__init__.py
 	$(CARGO) update --quiet --offline --workspace
+	$(CARGO) update --quiet --workspace --manifest-path gossip-core/fuzz/Cargo.toml
 	$(MAKE) header
 
 # Checks that programs and nodes of a release work with the current library. RELEASE is its tag or commit.
@@ -195,14 +197,15 @@ test-compat former: built
 	sh tests/abi/former.sh $(RELEASE)
 	sh tests/interop/former/run.sh $(RELEASE)
 
-# Checks the manual's guarantees in simulated deployments. Measure a failure rate on fresh seeds:
+# Checks the manual's guarantees in simulated deployments. It uses the build of the tests, which has the debug assertions.
+# Measure a failure rate on fresh seeds:
 # make promises SEEDS=10000 FIRST=random
 ifeq ($(FIRST),random)
 override FIRST := $(strip $(shell od -An -N4 -tu4 /dev/urandom))
 endif
 promises:
-	$(CARGO) test --release --locked -p gossip-core --test promises --no-run
-	GOSSIP_SIM_FIRST=$(FIRST) GOSSIP_SIM_SEEDS=$(SEEDS) $(CARGO) test --quiet --release --locked -p gossip-core --test promises \
+	$(CARGO) test --locked -p gossip-core --test promises --no-run
+	GOSSIP_SIM_FIRST=$(FIRST) GOSSIP_SIM_SEEDS=$(SEEDS) $(CARGO) test --quiet --locked -p gossip-core --test promises \
 		deployments -- --nocapture > $(BUILD)/promises.txt 2>&1; status=$$?; \
 		cat $(BUILD)/promises.txt; grep -E '^seeds |^worst delay|^(safety|eventually|timeliness): ' $(BUILD)/promises.txt; exit $$status
 
@@ -217,10 +220,10 @@ SCENARIO ?= survives_everything_at_once a_host_that_was_away members_that_reach_
 # These have targets of their own.
 MEASUREMENTS = crowd::thousands each_part_of_lifeguard relay_table::
 seeds: promises
-	$(CARGO) test --release --locked -p gossip-core --test sim --no-run
+	$(CARGO) test --locked -p gossip-core --test sim --no-run
 	awk 'BEGIN { for (at = $(FIRST); (left = $(FIRST) + $(SEEDS) - at) > 0; at += 20) print at, left < 20 ? left : 20 }' | \
 		xargs -P "$$(nproc)" -n 2 sh -c 'GOSSIP_SIM_FIRST=$$0 GOSSIP_SIM_SEEDS=$$1 \
-		$(CARGO) test --quiet --release --locked -p gossip-core --test sim -- --include-ignored $(MEASUREMENTS:%=--skip %) $(SCENARIO)'
+		$(CARGO) test --quiet --locked -p gossip-core --test sim -- --include-ignored $(MEASUREMENTS:%=--skip %) $(SCENARIO)'
 
 # Simulates a pool of thousands, whose members join, crash and restart. 3000 members take some minutes and 1.1 GB, and 10,000
 # take half an hour and 13 GB. The glibc setting returns freed memory to the system.
@@ -247,7 +250,7 @@ RELAY_LOSS ?= 0,0.05,0.2
 relay-table:
 	CARGO=$(CARGO) $(PYTHON) bench/relay.py $(RELAY_NODES) $(RELAY_LOSS)
 
-# Compares the library with others, in about 25 minutes, and writes bench/results.md, docs/performance.md and the README's table.
+# Compares the library with others, in about 20 minutes, and writes bench/results.md, docs/performance.md and the README's table.
 # A single case only prints its figures, unless PUBLISH is set: make bench CASE=codec ROUNDS=9 PUBLISH=1
 MODE = $(if $(SHORT),--short) $(if $(PUBLISH),--publish)
 bench:

@@ -124,7 +124,7 @@
 
 #define GOSSIP_VERSION_MAJOR 0
 #define GOSSIP_VERSION_MINOR 1
-#define GOSSIP_VERSION_PATCH 0
+#define GOSSIP_VERSION_PATCH 1
 
 /* Marks results that must be checked. */
 #if defined(__GNUC__)
