@@ -45,8 +45,8 @@ fn alive(number: usize) -> Vec<u8> {
         addr: Some(Cow::Owned(v4.ip().octets().to_vec())),
         port: 7946,
         meta: None,
-        relay: 0,
-        start: 0,
+        features: 0,
+        boot_id: 0,
         versions: Some(Cow::Borrowed(&VERSIONS)),
     };
     encoded(&Message::Alive(alive))
@@ -125,7 +125,7 @@ fn a_packet_that_changes_nothing_allocates_nothing() {
     let source = Source { addr: Some(Cow::Borrowed(&[10, 1, 0, 1])), port: 7946, node: Cow::Borrowed(known) };
     let idle = [
         encoded(&Message::Ping(Ping { seq: 7, node: Cow::Borrowed(b"self"), source, ..Ping::default() })),
-        encoded(&Message::Ack(Ack { seq: 99, payload: None, start: 0, sum: 0 })),
+        encoded(&Message::Ack(Ack { seq: 99, payload: None, boot_id: 0, sum: 0 })),
         encoded(&Message::Suspect(Suspect {
             incarnation: 0,
             node: Cow::Borrowed(known),

@@ -79,7 +79,7 @@ fn inode_of(socket: &OwnedFd) -> io::Result<u64> {
 fn epolls_of(number: RawFd, inode: u64) -> Vec<RawFd> {
     let mut epolls = Vec::new();
     let mut watched = Vec::new();
-    let mut look = |fd: RawFd| {
+    let mut inspect = |fd: RawFd| {
         let about = fs::read_to_string(format!("/proc/self/fdinfo/{fd}")).unwrap_or_default();
         let targets: Vec<_> = about.lines().filter_map(target).collect();
         if targets.contains(&(number, inode)) && !epolls.contains(&fd) {
@@ -88,10 +88,10 @@ fn epolls_of(number: RawFd, inode: u64) -> Vec<RawFd> {
         }
         epolls.len() >= EPOLLS
     };
-    if !(number + 1..=number + NEAR).any(&mut look)
+    if !(number + 1..=number + NEAR).any(&mut inspect)
         && let Ok(all) = fs::read_dir("/proc/self/fd")
     {
-        all.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok()).any(look);
+        all.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok()).any(inspect);
     }
     epolls.into_iter().chain(watched).collect()
 }

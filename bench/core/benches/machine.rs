@@ -37,8 +37,8 @@ fn alive(number: usize, incarnation: u32) -> Vec<u8> {
         addr: Some(Cow::Borrowed(&ip)),
         port: 7946,
         meta: None,
-        relay: 0,
-        start: 0,
+        features: 0,
+        boot_id: 0,
         versions: Some(Cow::Borrowed(&[1, 5, 2, 0, 0, 0])),
     }))
 }
@@ -113,8 +113,12 @@ fn rounds(criterion: &mut Criterion) {
                 }
             });
             assert!(opened.is_ok() && to.is_some());
-            let mut ack =
-                encoded(&Message::Ack(Ack { seq: seq.unwrap_or_default(), payload: None, start: 0, sum: 0 }));
+            let mut ack = encoded(&Message::Ack(Ack {
+                seq: seq.unwrap_or_default(),
+                payload: None,
+                boot_id: 0,
+                sum: 0,
+            }));
             probing.hear(&mut ack, 1);
         });
     });

@@ -42,8 +42,8 @@ fn alive_of(name: &str) -> Alive<'_> {
         addr: Some(Cow::Borrowed(&[10, 0, 0, 42])),
         port: 7946,
         meta: Some(Cow::Borrowed(b"role=worker,zone=a")),
-        relay: 0,
-        start: 0,
+        features: 0,
+        boot_id: 0,
         versions: Some(Cow::Borrowed(&[1, 5, 2, 0, 0, 0])),
     }
 }

@@ -366,7 +366,7 @@ impl Port {
         if let PortState::Running { accepts, kept, .. } = &mut *self.state.lock() {
             let kept = if accepts.is_some() { self.kept() } else { kept.take() };
             if let Some(socket) = kept {
-                self.port_routes.handover.expect(socket);
+                self.port_routes.parked.expect(socket);
             }
         }
         self.release();

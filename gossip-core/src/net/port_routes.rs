@@ -19,7 +19,7 @@ use crate::net::error::NetError;
 pub use crate::net::inbound::Datagram;
 use crate::net::inbound::{Accepted, InboundStream};
 use crate::net::stats::PoolCounters;
-use crate::net::tcp::handover::Handover;
+use crate::net::tcp::parked::ParkedConnections;
 use crate::net::udp::buffers::Account;
 use crate::net::udp::pool_inbox::InboxSender;
 use crate::net::wait::queue::Queue;
@@ -32,7 +32,7 @@ pub(super) struct PortRoutes {
     /// Held while a new table is made.
     writing: Mutex<()>,
     /// Keeps the connections that are still pending when the port closes.
-    pub(super) handover: Handover,
+    pub(super) parked: ParkedConnections,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -70,7 +70,7 @@ impl PortRoutes {
             addrs,
             table: ArcSwap::default(),
             writing: Mutex::default(),
-            handover: Handover::default(),
+            parked: ParkedConnections::default(),
         })
     }
 
@@ -91,7 +91,7 @@ impl PortRoutes {
         let _writing = self.writing.lock();
         let table = self.table.swap(Arc::new(Table { closed: true, ..Table::default() }));
         for (name, queue) in &table.listeners {
-            queue.close_with(|connection| self.handover.keep(connection, Some(name)));
+            queue.close_with(|connection| self.parked.keep(connection, Some(name)));
         }
         if let Some(inbox) = &table.packets {
             inbox.queue.close();

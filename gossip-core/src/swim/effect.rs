@@ -95,8 +95,8 @@ pub enum Body {
         node: NodeName,
         /// The incarnation that the message is about.
         incarnation: u32,
-        /// The start number of the process that has ended.
-        start: u64,
+        /// The boot id of the process that has ended.
+        boot_id: u64,
     },
     /// A ping and the message that its receiver was declared dead, without broadcasts.
     WasDead {
@@ -106,8 +106,8 @@ pub enum Body {
         node: NodeName,
         /// The incarnation that the message is about.
         incarnation: u32,
-        /// The start number of the process that was declared dead; 0 if unknown.
-        start: u64,
+        /// The boot id of the process that was declared dead; 0 if unknown.
+        boot_id: u64,
     },
     /// A ping and the message that `forgotten` has left, without broadcasts, so that both fit.
     Forget {
@@ -133,15 +133,15 @@ pub enum Body {
         seq: u32,
         /// The bytes of the application.
         payload: Option<Bytes>,
-        /// This node's start number.
-        start: u64,
+        /// This node's boot id.
+        boot_id: u64,
     },
     /// The ack of a greeting, without broadcasts: the greeting node has just received a whole member list.
     Welcome {
         /// The sequence number of the greeting.
         seq: u32,
-        /// This node's start number.
-        start: u64,
+        /// This node's boot id.
+        boot_id: u64,
     },
     /// The node that was to be pinged does not answer.
     Nack {

@@ -33,9 +33,9 @@ pub struct Record {
     /// The highest incarnation that this node has accepted.
     pub incarnation: u32,
     /// Its [`feature`] bits; 0 for none or unknown.
-    pub relay: u8,
+    pub features: u8,
     /// The random number of its start; 0 if the announcement of this incarnation came without one.
-    pub start: u64,
+    pub boot_id: u64,
     /// Whether it is alive, suspect or dead, or has left.
     pub state: State,
     /// When it entered that state.
@@ -56,17 +56,17 @@ impl Record {
         let heard = Time::ZERO;
         let acked = Time::ZERO;
         let rtt = Rtt::default();
-        Self { node, incarnation, relay: 0, start: 0, state, since, heard, acked, rtt, history: None }
+        Self { node, incarnation, features: 0, boot_id: 0, state, since, heard, acked, rtt, history: None }
     }
 
     /// Whether it is known to relay broadcasts.
     pub fn relays(&self) -> bool {
-        self.relay & feature::RELAY != 0
+        self.features & feature::RELAY != 0
     }
 
     /// Whether it is known to take part in comparisons of broadcasts.
     pub fn compares_broadcasts(&self) -> bool {
-        self.relay & feature::ROWS != 0
+        self.features & feature::BROADCAST_SYNC != 0
     }
 
     /// Whether it relays broadcasts, but doesn't take part in comparisons.
@@ -76,22 +76,22 @@ impl Record {
 
     /// Whether it is known to take part in the shared map.
     pub fn has_map(&self) -> bool {
-        self.relay & feature::MAP != 0
+        self.features & feature::MAP != 0
     }
 
-    /// Its start number, or the last one known while Go nodes pass on its announcement without one.
-    pub fn last_start(&self) -> u64 {
-        self.start.max(self.history.as_ref().map_or(0, |history| history.former_start))
+    /// Its boot id, or the last one known while Go nodes pass on its announcement without one.
+    pub fn last_boot_id(&self) -> u64 {
+        self.boot_id.max(self.history.as_ref().map_or(0, |history| history.former_boot_id))
     }
 
     /// Whether it runs this library, but its latest announcement came through a Go node.
     pub(crate) fn is_stripped(&self) -> bool {
-        self.start == 0 && self.last_start() != 0
+        self.boot_id == 0 && self.last_boot_id() != 0
     }
 
     /// Whether it is known to run this library.
     pub fn runs_this_library(&self) -> bool {
-        self.relay != 0 || self.start != 0
+        self.features != 0 || self.boot_id != 0
     }
 
     /// The running suspicion of the node.

@@ -58,7 +58,7 @@ pub struct Swim {
     pub(super) tuning: Tuning,
     pub(super) name: NodeName,
     pub(super) addr: NodeAddr,
-    pub(super) start: u64,
+    pub(super) boot_id: u64,
     pub(super) roster: Roster,
     pub(super) awareness: Awareness,
     pub(super) broadcasts: BroadcastQueue,
@@ -87,7 +87,14 @@ pub struct Swim {
 
 impl Swim {
     /// A node without members. [`announce`](Self::announce) adds the node itself.
-    pub fn new(tuning: Tuning, name: NodeName, addr: NodeAddr, start: u64, mut rng: Rng, now: Time) -> Self {
+    pub fn new(
+        tuning: Tuning,
+        name: NodeName,
+        addr: NodeAddr,
+        boot_id: u64,
+        mut rng: Rng,
+        now: Time,
+    ) -> Self {
         // Random, so that nodes that start together do not send at the same time.
         let mut first =
             |period: Duration| (!period.is_zero()).then(|| now + rng.up_to(period) + Duration::from_nanos(1));
@@ -100,7 +107,7 @@ impl Swim {
             tuning,
             name,
             addr,
-            start,
+            boot_id,
             broadcasts: BroadcastQueue::default(),
             encoded: Vec::new(),
             timers: Timers::default(),

@@ -67,8 +67,8 @@ impl Tuning {
     pub(super) fn features(&self) -> u8 {
         match (self.relay, self.map) {
             (false, _) => 0,
-            (true, false) => feature::RELAY | feature::ROWS,
-            (true, true) => feature::RELAY | feature::ROWS | feature::MAP,
+            (true, false) => feature::RELAY | feature::BROADCAST_SYNC,
+            (true, true) => feature::RELAY | feature::BROADCAST_SYNC | feature::MAP,
         }
     }
 }

@@ -35,7 +35,7 @@ fn decode_death(bytes: &[u8]) -> Result<Message<'_>, Refused> {
         Ok(())
     })?;
     Ok(match crashed {
-        Some(start) => Message::Crashed(dead, start),
+        Some(boot_id) => Message::Crashed(dead, boot_id),
         None => Message::Dead(dead),
     })
 }
@@ -92,16 +92,17 @@ fn split_sorted_node_record(bytes: &[u8]) -> Option<(NodeRecord<'_>, &[u8])> {
     let name = reader.value_of(b"\xa4Name")?.short_string()?;
     let port = reader.value_of(b"\xa4Port")?.fast_u32()?.try_into().ok()?;
     let features = reader.value_of(b"\xa5Relay").map(Reader::fast_u32);
-    let start = reader.value_of(b"\xa5Start").map(Reader::fast_u32);
+    let boot_id = reader.value_of(b"\xa5Start").map(Reader::fast_u32);
     let state = reader.value_of(b"\xa5State")?.fast_u32()?.into();
     let versions = reader.value_of(b"\xa3Vsn")?.short_string()?;
-    let count = 7 + u8::from(features.is_some()) + u8::from(start.is_some());
-    let relay = features.unwrap_or(Some(0))? as u8;
-    let start = start.unwrap_or(Some(0))?.into();
+    let count = 7 + u8::from(features.is_some()) + u8::from(boot_id.is_some());
+    let features = features.unwrap_or(Some(0))? as u8;
+    let boot_id = boot_id.unwrap_or(Some(0))?.into();
     let addr = Some(addr.into());
     let meta = meta.map(Into::into);
     let versions = Some(versions.into());
-    let node = NodeRecord { name: name.into(), addr, port, meta, incarnation, state, relay, start, versions };
+    let node =
+        NodeRecord { name: name.into(), addr, port, meta, incarnation, state, features, boot_id, versions };
     (head == 0x80 | count).then_some((node, reader.rest()))
 }
 
@@ -152,7 +153,7 @@ records! {
         b"SourcePort": source.port = unsigned,
         b"SourceNode": source.node = text,
     }
-    decode_ack -> Ack<'a> { b"SeqNo": seq = unsigned, b"Payload": payload = blob, ; b"Start": start = unsigned, b"Sum": sum = unsigned, }
+    decode_ack -> Ack<'a> { b"SeqNo": seq = unsigned, b"Payload": payload = blob, ; b"Start": boot_id = unsigned, b"Sum": sum = unsigned, }
     decode_envelope -> Compressed<'a> { b"Algo": algo = unsigned, b"Buf": buf = blob, }
     decode_nack -> Nack { b"SeqNo": seq = unsigned, }
     decode_error_reply -> ErrorReply<'a> { b"Error": text = text, }
@@ -168,7 +169,7 @@ records! {
         b"Port": port = unsigned,
         b"Meta": meta = blob,
         b"Vsn": versions = blob,
-        ; b"Relay": relay = bits, b"Start": start = unsigned,
+        ; b"Relay": features = bits, b"Start": boot_id = unsigned,
     }
     decode_dead -> Dead<'a> {
         b"Incarnation": incarnation = unsigned,
@@ -189,7 +190,7 @@ records! {
         b"Incarnation": incarnation = unsigned,
         b"State": state = int,
         b"Vsn": versions = blob,
-        ; b"Relay": relay = bits, b"Start": start = unsigned,
+        ; b"Relay": features = bits, b"Start": boot_id = unsigned,
     }
     decode_user_header -> UserHeader<'a> {
         b"UserMsgLen": len = int,

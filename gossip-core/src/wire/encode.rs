@@ -18,7 +18,7 @@ pub fn encode(message: &Message<'_>, out: &mut Vec<u8>) {
         Message::Suspect(suspect) => encode_suspect(suspect, out),
         Message::Alive(alive) => encode_alive(alive, out),
         Message::Dead(dead) => encode_dead(dead, out),
-        Message::Crashed(dead, start) => encode_crashed(dead, *start, out),
+        Message::Crashed(dead, boot_id) => encode_crashed(dead, *boot_id, out),
         Message::Map(payload) => {
             out.push(MessageType::Map as u8);
             out.extend_from_slice(payload);
@@ -53,10 +53,10 @@ pub fn encode_indirect_ping(ping: &IndirectPing<'_>, out: &mut Vec<u8>) {
 /// Appends an ack.
 pub fn encode_ack(ack: &Ack<'_>, out: &mut Vec<u8>) {
     out.push(MessageType::Ack as u8);
-    Writer::record(out, 2 + u8::from(ack.start != 0) + u8::from(ack.sum != 0))
+    Writer::record(out, 2 + u8::from(ack.boot_id != 0) + u8::from(ack.sum != 0))
         .blob("Payload", &ack.payload)
         .unsigned("SeqNo", ack.seq)
-        .start(ack.start)
+        .boot_id(ack.boot_id)
         .only_if(ack.sum != 0, |record| record.long("Sum", ack.sum));
 }
 
@@ -84,14 +84,14 @@ pub fn encode_suspect(suspect: &Suspect<'_>, out: &mut Vec<u8>) {
 /// Appends an alive message.
 pub fn encode_alive(alive: &Alive<'_>, out: &mut Vec<u8>) {
     out.push(MessageType::Alive as u8);
-    Writer::record(out, 6 + u8::from(alive.relay > 0) + u8::from(alive.start != 0))
+    Writer::record(out, 6 + u8::from(alive.features > 0) + u8::from(alive.boot_id != 0))
         .blob("Addr", &alive.addr)
         .unsigned("Incarnation", alive.incarnation)
         .blob("Meta", &alive.meta)
         .text("Node", &alive.node)
         .unsigned("Port", alive.port.into())
-        .only_if(alive.relay > 0, |record| record.unsigned("Relay", alive.relay.into()))
-        .start(alive.start)
+        .only_if(alive.features > 0, |record| record.unsigned("Relay", alive.features.into()))
+        .boot_id(alive.boot_id)
         .blob("Vsn", &alive.versions);
 }
 
@@ -114,11 +114,11 @@ pub fn encode_receiver(node: &[u8], out: &mut Vec<u8>) {
 /// The most bytes that [`encode_receiver`] writes, apart from the name.
 pub const RECEIVER_OVERHEAD: usize = 10;
 
-/// Appends a dead message that reports the end of the process with this start number.
-pub fn encode_crashed(dead: &Dead<'_>, start: u64, out: &mut Vec<u8>) {
+/// Appends a dead message that reports the end of the process with this boot id.
+pub fn encode_crashed(dead: &Dead<'_>, boot_id: u64, out: &mut Vec<u8>) {
     out.push(MessageType::Dead as u8);
     Writer::record(out, 4)
-        .long("Crashed", start)
+        .long("Crashed", boot_id)
         .text("From", &dead.from)
         .unsigned("Incarnation", dead.incarnation)
         .text("Node", &dead.node);
@@ -148,14 +148,14 @@ pub fn encode_push_pull_header(header: &PushPullHeader<'_>, out: &mut Vec<u8>) {
 
 /// Without a type byte.
 pub fn encode_node_record(node: &NodeRecord<'_>, out: &mut Vec<u8>) {
-    Writer::record(out, 7 + u8::from(node.relay > 0) + u8::from(node.start != 0))
+    Writer::record(out, 7 + u8::from(node.features > 0) + u8::from(node.boot_id != 0))
         .blob("Addr", &node.addr)
         .unsigned("Incarnation", node.incarnation)
         .blob("Meta", &node.meta)
         .text("Name", &node.name)
         .unsigned("Port", node.port.into())
-        .only_if(node.relay > 0, |record| record.unsigned("Relay", node.relay.into()))
-        .start(node.start)
+        .only_if(node.features > 0, |record| record.unsigned("Relay", node.features.into()))
+        .boot_id(node.boot_id)
         .int("State", node.state)
         .blob("Vsn", &node.versions);
 }

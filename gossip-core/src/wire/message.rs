@@ -129,8 +129,8 @@ pub struct Ack<'a> {
     pub seq: u32,
     /// Bytes of the application.
     pub payload: Blob<'a>,
-    /// The start number of a sender that doesn't know the node that pinged it; otherwise 0, and left out.
-    pub start: u64,
+    /// The boot id of a sender that doesn't know the node that pinged it; otherwise 0, and left out.
+    pub boot_id: u64,
     /// The checksum of the sender's table of broadcasts; left out if 0.
     pub sum: u64,
 }
@@ -168,7 +168,7 @@ pub mod feature {
     /// The node takes part in the shared map.
     pub const MAP: u8 = 2;
     /// The node takes part in comparisons of broadcasts.
-    pub const ROWS: u8 = 4;
+    pub const BROADCAST_SYNC: u8 = 4;
 }
 
 /// The address, metadata and versions of a node.
@@ -185,9 +185,9 @@ pub struct Alive<'a> {
     /// Bytes of the application.
     pub meta: Blob<'a>,
     /// The [features](feature) of the node. memberlist ignores them and does not pass them on.
-    pub relay: u8,
+    pub features: u8,
     /// A random number that the node drew when it started; 0 if unknown. memberlist drops it, too.
-    pub start: u64,
+    pub boot_id: u64,
     /// Six bytes: pmin, pmax, pcur, dmin, dmax, dcur.
     pub versions: Blob<'a>,
 }
@@ -202,8 +202,8 @@ impl Alive<'_> {
             addr: own(self.addr),
             port: self.port,
             meta: own(self.meta),
-            relay: self.relay,
-            start: self.start,
+            features: self.features,
+            boot_id: self.boot_id,
             versions: own(self.versions),
         }
     }
@@ -249,9 +249,9 @@ pub struct NodeRecord<'a> {
     /// 0 alive, 1 suspect, 2 dead, 3 left.
     pub state: i64,
     /// The node's feature bits; 0 for none or unknown.
-    pub relay: u8,
-    /// The node's start number; 0 if unknown.
-    pub start: u64,
+    pub features: u8,
+    /// The node's boot id; 0 if unknown.
+    pub boot_id: u64,
     /// The six protocol versions.
     pub versions: Blob<'a>,
 }
@@ -298,7 +298,7 @@ pub struct Ticket {
 /// Binds a reliable message to one process, so that a recording of it is useless.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Addressee {
-    /// The receiver's start number, or the number that it last asked for; 0 if unknown.
+    /// The receiver's boot id, or the number that it last asked for; 0 if unknown.
     pub epoch: u64,
     /// The sender has one message at a time in each slot, with rising sequence numbers.
     pub slot: u32,
@@ -361,7 +361,7 @@ pub enum Message<'a> {
     Alive(Alive<'a>),
     /// A node is dead or has left.
     Dead(Dead<'a>),
-    /// A `Dead` with the key `Crashed`: the process with this start number has ended. 0 is an unknown number.
+    /// A `Dead` with the key `Crashed`: the process with this boot id has ended. 0 is an unknown number.
     Crashed(Dead<'a>, u64),
     /// Bytes of the application.
     User(&'a [u8]),

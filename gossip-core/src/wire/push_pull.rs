@@ -91,9 +91,9 @@ impl RemoteState {
         self.record_at(*self.starts.get(i)?)
     }
 
-    /// The sender's own record, if the state identifies it. Nodes that pass on start numbers put theirs first.
+    /// The sender's own record, if the state identifies it. Nodes that pass on boot ids put theirs first.
     pub fn sender(&self) -> Option<NodeRecord<'_>> {
-        self.node(0).filter(|first| first.start != 0 || self.len() == 1)
+        self.node(0).filter(|first| first.boot_id != 0 || self.len() == 1)
     }
 
     fn record_at(&self, start: u32) -> Option<NodeRecord<'_>> {

@@ -22,7 +22,7 @@ pub(crate) struct RowsMessage {
     pub(crate) will_forget: bool,
     /// The response had no room for further messages.
     pub(crate) has_more: bool,
-    /// The start number of the process that a request is for. A recording is useless against a later process.
+    /// The boot id of the process that a request is for. A recording is useless against a later process.
     pub(crate) receiver: u64,
     /// The response leaves out messages that are older than this.
     pub(crate) age_max: Duration,

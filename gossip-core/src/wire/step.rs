@@ -169,7 +169,7 @@ pub struct StepAnswer {
     /// The latest step that the node took.
     pub reached: Option<Step>,
     /// Whether the step was taken.
-    pub result: Result<Took, StepRefusal>,
+    pub result: Result<StepStatus, StepRefusal>,
     /// The [`members_hash`] of the live members that the node knows, itself included.
     pub members_hash: u64,
 }
@@ -186,13 +186,13 @@ pub fn members_hash<'a>(names: impl Iterator<Item = &'a [u8]>) -> u64 {
 
 /// The result of a request that was not refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Took {
+pub enum StepStatus {
     /// The node took the step.
     Done,
     /// The node took the step, but older streams are still open.
     Draining,
     /// The request had no valid token. The answer has one.
-    Told,
+    TokenIssued,
 }
 
 /// Why a node does not take a step.
@@ -271,10 +271,10 @@ impl StepAnswer {
 
 const ANSWER_VERSION: u8 = 1;
 
-const RESULTS: [(u8, Result<Took, StepRefusal>); 10] = [
-    (0, Ok(Took::Done)),
-    (1, Ok(Took::Draining)),
-    (2, Ok(Took::Told)),
+const RESULTS: [(u8, Result<StepStatus, StepRefusal>); 10] = [
+    (0, Ok(StepStatus::Done)),
+    (1, Ok(StepStatus::Draining)),
+    (2, Ok(StepStatus::TokenIssued)),
     (16, Err(StepRefusal::Forbidden)),
     (17, Err(StepRefusal::Clear)),
     (18, Err(StepRefusal::NoKey)),

@@ -12,8 +12,8 @@ pub(super) const NAME_MAX: usize = 1024;
 pub struct WatchRequest {
     /// The source port of the connection. If the receiver sees another one, there may be a proxy between the two.
     pub port: u16,
-    /// The sender's start number.
-    pub start: u64,
+    /// The sender's boot id.
+    pub boot_id: u64,
     /// The sender's advertised address.
     pub addr: SocketAddr,
     /// The sender's name.
@@ -29,7 +29,7 @@ impl WatchRequest {
         };
         let mut bytes = Vec::new();
         bytes.extend(self.port.to_be_bytes());
-        bytes.extend(self.start.to_be_bytes());
+        bytes.extend(self.boot_id.to_be_bytes());
         bytes.extend(ip.octets());
         bytes.extend(self.addr.port().to_be_bytes());
         bytes.extend(self.from.as_bytes());
@@ -39,7 +39,7 @@ impl WatchRequest {
     /// Reads what [`encode`](Self::encode) has written.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (port, rest) = bytes.split_first_chunk()?;
-        let (start, rest) = rest.split_first_chunk()?;
+        let (boot_id, rest) = rest.split_first_chunk()?;
         let (ip, rest) = rest.split_first_chunk::<16>()?;
         let (advertised_port, from) = rest.split_first_chunk()?;
         if from.is_empty() || from.len() > NAME_MAX {
@@ -48,7 +48,7 @@ impl WatchRequest {
         let addr = SocketAddr::new(Ipv6Addr::from(*ip).to_canonical(), u16::from_be_bytes(*advertised_port));
         Some(Self {
             port: u16::from_be_bytes(*port),
-            start: u64::from_be_bytes(*start),
+            boot_id: u64::from_be_bytes(*boot_id),
             addr,
             from: from.into(),
         })
@@ -91,9 +91,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_has_a_port_a_start_number_an_address_and_a_name() {
+    fn a_request_has_a_port_a_boot_id_an_address_and_a_name() {
         let request =
-            WatchRequest { port: 0x9c41, start: 7, addr: ([10, 0, 0, 1], 7946).into(), from: "ada".into() };
+            WatchRequest { port: 0x9c41, boot_id: 7, addr: ([10, 0, 0, 1], 7946).into(), from: "ada".into() };
         let bytes = request.encode();
 
         assert_eq!(bytes, b"\x9c\x41\0\0\0\0\0\0\0\x07\0\0\0\0\0\0\0\0\0\0\xff\xff\x0a\0\0\x01\x1f\x0aada");

@@ -60,8 +60,8 @@ fn impossible_facts_are_not_put_to_the_application() {
         addr: Some([10, 0, 0, 9].as_slice().into()),
         port: 7946,
         meta: None,
-        relay: 0,
-        start: 0,
+        features: 0,
+        boot_id: 0,
         versions: Some([1, 5, 2, 0, 0, 0].as_slice().into()),
     };
 

@@ -78,8 +78,8 @@ impl Lone {
             addr: Some(octets.as_slice().into()),
             port: 7946,
             meta: None,
-            relay: 0,
-            start: 0,
+            features: 0,
+            boot_id: 0,
             versions: Some([1, 5, 2, 0, 0, 0].as_slice().into()),
         };
         self.hear_from(from, &Message::Alive(alive));
@@ -248,7 +248,7 @@ fn a_ping_for_another_is_not_reported_to_an_address_that_only_the_request_names(
     lone.hear_from(addr(9), &Message::IndirectPing(request));
     let relayed = lone.sent();
     let (seq, _) = relayed[0].pings[0];
-    lone.hear_from(addr(2), &Message::Ack(Ack { seq, payload: None, start: 0, sum: 0 }));
+    lone.hear_from(addr(2), &Message::Ack(Ack { seq, payload: None, boot_id: 0, sum: 0 }));
 
     let [answer] = &lone.sent()[..] else { panic!("one answer") };
     assert_eq!((relayed[0].to, answer.to, &answer.acks[..]), (addr(2), addr(9), &[5][..]));
@@ -296,7 +296,10 @@ fn answers_without_a_question_are_counted_and_change_nothing() {
     let ping = lone.until(|sent| !sent.pings.is_empty());
     let (seq, _) = ping[0].pings[0];
 
-    lone.hear_from(addr(9), &Message::Ack(Ack { seq: seq.wrapping_add(1), payload: None, start: 0, sum: 0 }));
+    lone.hear_from(
+        addr(9),
+        &Message::Ack(Ack { seq: seq.wrapping_add(1), payload: None, boot_id: 0, sum: 0 }),
+    );
     lone.hear_from(addr(9), &Message::Nack(Nack { seq: seq.wrapping_sub(1) }));
     assert_eq!(lone.machine.stats().swim.acks_unmatched, 2);
 
@@ -314,7 +317,7 @@ fn numbers_of_pings_are_not_to_be_guessed() {
         let (seq, name) = &ping[0].pings[0];
         seqs.push(*seq);
         let number: usize = name[1..].parse().unwrap();
-        lone.hear_from(addr(number), &Message::Ack(Ack { seq: *seq, payload: None, start: 0, sum: 0 }));
+        lone.hear_from(addr(number), &Message::Ack(Ack { seq: *seq, payload: None, boot_id: 0, sum: 0 }));
     }
 
     let close = seqs.windows(2).filter(|pair| pair[0].abs_diff(pair[1]) < 1000).count();
@@ -368,7 +371,7 @@ fn every_tick_probes_a_member_while_there_is_one() {
         let (seq, name) = &ping[0].pings[0];
         assert_eq!(name, "n1");
         assert_eq!(lone.now.since(start).as_secs_f64().ceil() as u64, tick, "a tick was wasted");
-        lone.hear_from(addr(1), &Message::Ack(Ack { seq: *seq, payload: None, start: 0, sum: 0 }));
+        lone.hear_from(addr(1), &Message::Ack(Ack { seq: *seq, payload: None, boot_id: 0, sum: 0 }));
     }
 }
 
@@ -442,7 +445,7 @@ fn an_ended_command_and_a_refuted_suspicion_leave_no_timer() {
     let seq = lone.sent()[0].pings[0].0;
     lone.hear_from(
         addr(1),
-        &Message::Ack(Ack { seq, payload: Some(Bytes::new().to_vec().into()), start: 0, sum: 0 }),
+        &Message::Ack(Ack { seq, payload: Some(Bytes::new().to_vec().into()), boot_id: 0, sum: 0 }),
     );
     let done = std::iter::from_fn(|| lone.machine.poll_action());
     let mut done = done.filter(|action| matches!(action, Action::Done { id, .. } if *id == ping));
@@ -452,15 +455,15 @@ fn an_ended_command_and_a_refuted_suspicion_leave_no_timer() {
 }
 
 /// What n1 says of itself, and whether it supports relayed broadcasts.
-fn alive_with(incarnation: u32, relay: u8) -> Message<'static> {
+fn alive_with(incarnation: u32, features: u8) -> Message<'static> {
     Message::Alive(Alive {
         incarnation,
         node: b"n1".as_slice().into(),
         addr: Some([10, 0, 0, 1].as_slice().into()),
         port: 7946,
         meta: None,
-        relay,
-        start: 0,
+        features,
+        boot_id: 0,
         versions: Some([1, 5, 2, 0, 0, 0].as_slice().into()),
     })
 }
@@ -468,8 +471,8 @@ fn alive_with(incarnation: u32, relay: u8) -> Message<'static> {
 #[test]
 fn support_for_relaying_is_learnt_late_and_reset_by_a_new_announcement() {
     let mut lone = Lone::new(PoolConfig::lan(1));
-    let mut deaf_after = |incarnation, relay| {
-        lone.hear_from(addr(1), &alive_with(incarnation, relay));
+    let mut deaf_after = |incarnation, features| {
+        lone.hear_from(addr(1), &alive_with(incarnation, features));
         lone.machine.stats().relay_deaf
     };
 
@@ -537,10 +540,10 @@ fn a_member_can_refute_the_highest_incarnation_that_is_accepted() {
 }
 
 #[test]
-fn a_member_that_is_replaced_by_a_program_without_start_numbers_has_restarted() {
+fn a_member_that_is_replaced_by_a_program_without_boot_ids_has_restarted() {
     let mut lone = Lone::new(PoolConfig::lan(1));
     let Message::Alive(alive) = alive_with(1, 1) else { unreachable!() };
-    lone.hear_from(addr(1), &Message::Alive(Alive { start: 7, ..alive }));
+    lone.hear_from(addr(1), &Message::Alive(Alive { boot_id: 7, ..alive }));
     for (from, expected) in [(2, 0), (2, 0), (1, 1), (1, 0)] {
         lone.hear_from(addr(from), &alive_with(2, 0));
         let actions = std::iter::from_fn(|| lone.machine.poll_action());

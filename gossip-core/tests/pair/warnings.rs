@@ -40,8 +40,8 @@ fn alive(name: &str, number: u8) -> Message<'_> {
         addr: Some(Cow::Owned(vec![10, 0, 0, number])),
         port: 7946,
         meta: None,
-        relay: 0,
-        start: 0,
+        features: 0,
+        boot_id: 0,
         versions: Some(Cow::Borrowed(&[1, 5, 2, 0, 0, 0])),
     })
 }
@@ -70,7 +70,7 @@ fn answer_pings(machine: &mut Machine, now: Time) {
         bytes.clear();
     }
     for seq in pings {
-        hear(machine, now, &Message::Ack(Ack { seq, payload: None, start: 0, sum: 0 }));
+        hear(machine, now, &Message::Ack(Ack { seq, payload: None, boot_id: 0, sum: 0 }));
     }
 }
 

@@ -12,7 +12,7 @@ use gossip_core::pool::machine::Received;
 use gossip_core::wire::compound;
 use gossip_core::wire::encode::encode;
 use gossip_core::wire::message::{Alive, Message};
-use gossip_core::wire::step::{StepAnswer, Took, members_hash};
+use gossip_core::wire::step::{StepAnswer, StepStatus, members_hash};
 use gossip_core::{Migration, MigrationOptions};
 
 use crate::hosts::{Host, Hosts, addr, joined};
@@ -38,8 +38,8 @@ fn alive(number: u32, incarnation: u32) -> Vec<u8> {
         addr: Some(ip.as_slice().into()),
         port: 7946,
         meta: None,
-        relay: 1,
-        start: 0,
+        features: 1,
+        boot_id: 0,
         versions: Some([1, 5, 2, 0, 0, 0].as_slice().into()),
     };
     let mut bytes = Vec::new();
@@ -172,9 +172,10 @@ fn an_answer_in_a_migration_costs_no_more_where_many_are_asked() {
         match action {
             Action::Open { id, to, opening: Opening::Step { request, .. }, .. } => {
                 // The first request has no token, and is answered with one.
-                let result = Ok(if request.token == [0; 12] { Took::Told } else { Took::Done });
+                let result =
+                    Ok(if request.token == [0; 12] { StepStatus::TokenIssued } else { StepStatus::Done });
                 let reached = taken.entry(to.addr).or_insert(None);
-                *reached = if result == Ok(Took::Done) { Some(request.step) } else { *reached };
+                *reached = if result == Ok(StepStatus::Done) { Some(request.step) } else { *reached };
                 let answer = StepAnswer { token: [7; 12], reached: *reached, result, members_hash };
                 machine.handle_exchange(now, id, ExchangeNews::StepAnswered(answer.encode().into()));
                 machine.handle_exchange(now, id, ExchangeNews::Finished);

@@ -480,8 +480,8 @@ fn state(names: &[&str], user_state: &'static [u8]) -> OwnState {
         }),
         incarnation: 1,
         state: State::Alive,
-        relay: 0,
-        start: 0,
+        features: 0,
+        boot_id: 0,
     });
     OwnState { known: known.collect(), user_state: user_state.into(), ..OwnState::default() }
 }

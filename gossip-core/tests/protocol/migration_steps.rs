@@ -11,7 +11,7 @@ use gossip_core::pool::migration::{MigrationKind, RemoteMigration, Step, StepRef
 use gossip_core::wire::keyring::{Key, Keyring};
 use gossip_core::wire::message::Ticket;
 use gossip_core::wire::nonce::Nonces;
-use gossip_core::wire::step::{StepAnswer, StepRequest, Token, Took, seal_token};
+use gossip_core::wire::step::{StepAnswer, StepRequest, StepStatus, Token, seal_token};
 use gossip_core::wire::stream;
 use zeroize::Zeroizing;
 
@@ -87,7 +87,7 @@ fn a_key_is_taken_step_by_step_with_the_token_of_the_latest_answer() {
     let mut node = Node::with_key(1);
 
     let survey = node.ask(key_request(Step::Accept, UNKNOWN), true);
-    assert_eq!((survey.reached, survey.result), (None, Ok(Took::Told)));
+    assert_eq!((survey.reached, survey.result), (None, Ok(StepStatus::TokenIssued)));
     assert_eq!(node.keys(), [key(1)]);
     let mut token = survey.token;
     for (step, keys) in [
@@ -96,7 +96,7 @@ fn a_key_is_taken_step_by_step_with_the_token_of_the_latest_answer() {
         (Step::Require, vec![key(2)]),
     ] {
         let answer = node.ask(key_request(step, token), true);
-        assert_eq!((answer.reached, answer.result), (Some(step), Ok(Took::Done)));
+        assert_eq!((answer.reached, answer.result), (Some(step), Ok(StepStatus::Done)));
         assert_eq!(node.keys(), keys);
         assert_ne!(answer.token, token);
         token = answer.token;
@@ -108,12 +108,12 @@ fn a_request_that_was_recorded_is_of_no_use() {
     let mut node = Node::with_key(1);
     let token = node.ask(key_request(Step::Accept, UNKNOWN), true).token;
     let recorded = key_request(Step::Accept, token);
-    assert_eq!(node.ask(recorded.clone(), true).result, Ok(Took::Done));
+    assert_eq!(node.ask(recorded.clone(), true).result, Ok(StepStatus::Done));
     node.machine.remove_key(&key(2)).unwrap();
 
     let again = node.ask(recorded, true);
 
-    assert_eq!(again.result, Ok(Took::Told));
+    assert_eq!(again.result, Ok(StepStatus::TokenIssued));
     assert_eq!(node.keys(), [key(1)]);
 }
 
@@ -153,7 +153,7 @@ fn one_migration_is_obeyed_at_a_time() {
 
     assert_eq!(node.ask(other(token), true).result, Err(StepRefusal::Busy));
     node.now += Duration::from_secs(61);
-    assert_eq!(node.ask(other(token), true).result, Ok(Took::Done));
+    assert_eq!(node.ask(other(token), true).result, Ok(StepStatus::Done));
 
     assert_eq!(node.keys(), [key(1), key(2), key(3)]);
 }
@@ -174,7 +174,7 @@ fn only_a_holder_of_the_key_can_enable_encryption_and_nobody_can_disable_it() {
     let mut token = node.ask(ask(Step::Accept, UNKNOWN), false).token;
     for step in [Step::Speak, Step::Require, Step::Accept, Step::Speak] {
         let answer = node.ask(ask(step, token), false);
-        assert_eq!(answer.result, Ok(Took::Done), "{step}");
+        assert_eq!(answer.result, Ok(StepStatus::Done), "{step}");
         token = answer.token;
     }
 
@@ -200,7 +200,7 @@ fn steps_that_the_configuration_forbids_are_refused_and_counted() {
     let mut node = Node::of(PoolConfig { remote_migration: RemoteMigration::Always, ..PoolConfig::lan(1) });
     let token = node.ask(label(UNKNOWN), false).token;
     let answer = node.ask(label(token), false);
-    assert_eq!((answer.reached, answer.result), (Some(Step::Accept), Ok(Took::Done)));
+    assert_eq!((answer.reached, answer.result), (Some(Step::Accept), Ok(StepStatus::Done)));
     assert_eq!(node.machine.stats().steps_taken, 1);
 }
 
@@ -235,7 +235,7 @@ fn a_request_is_in_the_header_of_an_empty_user_message() {
     let answer = StepAnswer {
         token: [5; 12],
         reached: Some(Step::Accept),
-        result: Ok(Took::Draining),
+        result: Ok(StepStatus::Draining),
         members_hash: 7,
     };
     assert_eq!(answer.encode(), [&[1][..], &[5; 12], &[1, 1], &[0, 0, 0, 0, 0, 0, 0, 7]].concat());

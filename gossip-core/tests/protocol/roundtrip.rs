@@ -201,10 +201,10 @@ fn record_message() -> impl Strategy<Value = Message<'static>> {
                 Message::IndirectPing(IndirectPing { seq, target, port, node, nack, source })
             }
         ),
-        (any::<u32>(), blob(), start(), start()).prop_map(|(seq, payload, start, sum)| Message::Ack(Ack {
+        (any::<u32>(), blob(), start(), start()).prop_map(|(seq, payload, boot_id, sum)| Message::Ack(Ack {
             seq,
             payload,
-            start,
+            boot_id,
             sum
         })),
         any::<u32>().prop_map(|seq| Message::Nack(Nack { seq })),
@@ -214,8 +214,8 @@ fn record_message() -> impl Strategy<Value = Message<'static>> {
             from
         })),
         (any::<u32>(), text(), blob(), any::<u16>(), blob(), any::<u8>(), start(), blob()).prop_map(
-            |(incarnation, node, addr, port, meta, relay, start, versions)| {
-                Message::Alive(Alive { incarnation, node, addr, port, meta, relay, start, versions })
+            |(incarnation, node, addr, port, meta, features, boot_id, versions)| {
+                Message::Alive(Alive { incarnation, node, addr, port, meta, features, boot_id, versions })
             }
         ),
         (any::<u32>(), text(), text()).prop_map(|(incarnation, node, from)| Message::Dead(Dead {
@@ -237,15 +237,15 @@ fn start() -> impl Strategy<Value = u64> {
 
 fn node() -> impl Strategy<Value = NodeRecord<'static>> {
     (text(), blob(), any::<u16>(), blob(), any::<u32>(), any::<i64>(), any::<u8>(), start(), blob()).prop_map(
-        |(name, addr, port, meta, incarnation, state, relay, start, versions)| NodeRecord {
+        |(name, addr, port, meta, incarnation, state, features, boot_id, versions)| NodeRecord {
             name,
             addr,
             port,
             meta,
             incarnation,
             state,
-            relay,
-            start,
+            features,
+            boot_id,
             versions,
         },
     )

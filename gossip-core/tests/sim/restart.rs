@@ -164,7 +164,7 @@ fn a_broadcast_is_unwrapped_even_if_a_go_node_has_just_stripped_the_record_of_it
 }
 
 #[test]
-fn a_member_with_two_start_numbers_for_one_incarnation_is_asked_to_announce_itself_again() {
+fn a_member_with_two_boot_ids_for_one_incarnation_is_asked_to_announce_itself_again() {
     for_each_seed(3, |world| {
         let silent = PoolConfig { gossip_nodes: 0, probe_interval: Duration::ZERO, ..PoolConfig::lan(1) };
         let nodes = world.spawn(2, &silent);
@@ -172,13 +172,13 @@ fn a_member_with_two_start_numbers_for_one_incarnation_is_asked_to_announce_itse
         let member = world.belief(nodes[0], nodes[1]).unwrap();
         world.update(nodes[1], "");
 
-        for start in [7, 8] {
+        for boot_id in [7, 8] {
             let alive = Alive {
                 incarnation: member.incarnation + 1,
                 node: member.name().as_bytes().into(),
                 addr: Some(member.node.addr.ip.as_bytes().into()),
                 port: member.addr().port(),
-                start,
+                boot_id,
                 ..Alive::default()
             };
             let mut bytes = Vec::new();
@@ -273,7 +273,7 @@ fn a_member_that_only_others_reach_is_not_reported_as_restarted() {
         world.acquaint(&nodes);
         let observer = nodes[0];
         let subject = nodes[1];
-        // The observer misses an announcement, and later gets a copy without the start number.
+        // The observer misses an announcement, and later gets a copy without the boot id.
         let missed = world.isolate(observer);
         world.update(subject, "new");
         world.run_for(2 * SECOND);

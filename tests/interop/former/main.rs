@@ -58,7 +58,7 @@ fn main() {
     assert_eq!(old.pool().stats().unwrap().machine.messages_received, 3, "the map reaches no older program");
     assert_eq!(old.all_refused(), []);
 
-    // A rollback: the same name, address and incarnation, but no start number.
+    // A rollback: the same name, address and incarnation, but no boot id.
     one.wait_member("two");
     let addr = two.addr();
     two.crash();

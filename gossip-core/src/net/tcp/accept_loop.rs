@@ -21,7 +21,7 @@ use crate::net::bind::{set_stream_options, unmapped};
 use crate::net::inbound::Accepted;
 use crate::net::scope::Scope;
 use crate::net::tcp::connection_limit::{ConnectionLimit, Full};
-use crate::net::tcp::handover::{self, KeptConnection};
+use crate::net::tcp::parked::{self, KeptConnection};
 use crate::net::tcp::sniff::Sniffer;
 use crate::net::wait::readable::readable;
 
@@ -92,7 +92,7 @@ impl AcceptLoop {
     pub(in crate::net) async fn run(mut self, socket: AcceptSocket, adopted: Option<SocketId>) {
         let mut backoff = Backoff::default();
         let mut sniffing = JoinSet::new();
-        for KeptConnection { connection, listener, .. } in adopted.iter().flat_map(handover::take) {
+        for KeptConnection { connection, listener, .. } in adopted.iter().flat_map(parked::take) {
             if let Some(connection) = self.sniffer.return_to(listener.as_ref(), connection) {
                 self.admit(&mut sniffing, connection);
             }
@@ -142,7 +142,7 @@ impl AcceptLoop {
 
     fn admit(&mut self, sniffing: &mut JoinSet<()>, connection: Accepted) {
         self.sniffer.counters.connections_accepted.raise();
-        let Some(connection) = self.sniffer.port_routes.handover.keep(connection, None) else { return };
+        let Some(connection) = self.sniffer.port_routes.parked.keep(connection, None) else { return };
         let Some((connection, time_left)) = self.sniffer.admit_at_once(connection) else { return };
         let mut permit = match self.limit.enter(connection.peer.ip()) {
             Ok((permit, None)) => permit,
@@ -257,9 +257,9 @@ mod tests {
         let mut sniffing = JoinSet::new();
 
         accepting.admit(&mut sniffing, Accepted { stream, peer, is_silent: false });
-        port_routes.handover.expect(socket);
+        port_routes.parked.expect(socket);
         sniffing.shutdown().await;
 
-        assert_eq!(handover::take(&socket).len(), 1);
+        assert_eq!(parked::take(&socket).len(), 1);
     }
 }

@@ -4,6 +4,6 @@ pub(super) mod accept_loop;
 pub mod async_listener;
 pub(super) mod connection_limit;
 pub mod dial;
-pub(super) mod handover;
 pub mod listener;
+pub(super) mod parked;
 pub(super) mod sniff;

@@ -243,7 +243,7 @@ impl Sniffer {
             return self.hand_over(connection, owner, skip);
         }
         // The port may have been closed meanwhile.
-        let Some(connection) = self.port_routes.handover.keep(connection, None) else { return Ok(()) };
+        let Some(connection) = self.port_routes.parked.keep(connection, None) else { return Ok(()) };
         match routing {
             Routing::Stray(Stray::UnknownPool(id)) => {
                 debug!(target: LOG, peer = %connection.peer, pool = %id, "connection for an unknown pool");
@@ -326,7 +326,7 @@ impl Sniffer {
                 );
             }
             Err(Refused::Closed) => {
-                let left = connection.and_then(|left| self.port_routes.handover.keep(left, Some(name)));
+                let left = connection.and_then(|left| self.port_routes.parked.keep(left, Some(name)));
                 if left.is_some() {
                     self.counters.connections_no_listener.raise();
                 }
@@ -353,12 +353,12 @@ impl Unrouted {
 
 impl Drop for Unrouted {
     fn drop(&mut self) {
-        let handover = &self.port_routes.handover;
-        if let Some(stream) = self.stream.take().filter(|_| handover.is_expected())
+        let parked = &self.port_routes.parked;
+        if let Some(stream) = self.stream.take().filter(|_| parked.is_expected())
             && let Ok(stream) = stream.into_std()
             && stream.set_nonblocking(false).is_ok()
         {
-            handover.keep(Accepted { stream, peer: self.peer, is_silent: false }, None);
+            parked.keep(Accepted { stream, peer: self.peer, is_silent: false }, None);
         }
     }
 }

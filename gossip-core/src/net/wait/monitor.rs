@@ -155,8 +155,8 @@ impl<S: Ready> Monitor<S> {
         polled
     }
 
-    pub(crate) fn look<T>(&self, look: impl FnOnce(&S) -> T) -> T {
-        look(&self.lock().state)
+    pub(crate) fn inspect<T>(&self, inspect: impl FnOnce(&S) -> T) -> T {
+        inspect(&self.lock().state)
     }
 
     /// A file descriptor that is readable exactly while the state is ready and no thread is blocked.
@@ -419,7 +419,7 @@ mod tests {
                         }
                         match take(Some(Duration::ZERO)) {
                             Some(item) => taken.push(item),
-                            None if monitor.look(|numbers| numbers.ended) => return taken,
+                            None if monitor.inspect(|numbers| numbers.ended) => return taken,
                             // Another thread was quicker.
                             None => {}
                         }
@@ -430,7 +430,7 @@ mod tests {
                 for number in 0..4 * EACH {
                     // The race occurs when the queue changes between empty and not empty, so it mostly has at most one
                     // item.
-                    while number % 7 != 0 && monitor.look(|numbers| numbers.waiting.len() > 1) {
+                    while number % 7 != 0 && monitor.inspect(|numbers| numbers.waiting.len() > 1) {
                         // A thread that yields would lose a whole time slice on a busy machine.
                         thread::park();
                     }

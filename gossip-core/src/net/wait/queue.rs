@@ -154,14 +154,14 @@ impl<T: Send + 'static> Queue<T> {
     }
 
     pub(in crate::net) fn is_closed(&self) -> bool {
-        self.state.look(|state| state.closed)
+        self.state.inspect(|state| state.closed)
     }
 
     pub(in crate::net) fn stats(&self) -> QueueStats {
         QueueStats {
             accepted: self.offered.load(Relaxed),
             dropped: self.dropped.load(Relaxed),
-            pending: self.state.look(|state| state.items.len()),
+            pending: self.state.inspect(|state| state.items.len()),
             limit: self.limit.load(Relaxed),
         }
     }
@@ -359,7 +359,7 @@ mod tests {
         queue.offer_all(&mut vec![1]).unwrap();
         let (network, (done, refused)) = (queue.clone(), std::sync::mpsc::channel());
 
-        queue.state.look(|_| {
+        queue.state.inspect(|_| {
             thread::spawn(move || {
                 let mut items = vec![3, 4];
                 network.offer(&mut Some(2), None).unwrap();

@@ -62,11 +62,11 @@ impl<S: StandIn> NetMonitor<S> {
         }
     }
 
-    /// Like [`Monitor::look`], but it may show the stand-in.
-    pub(crate) fn look_promptly<T>(&self, look: impl FnOnce(&S) -> T) -> T {
+    /// Like [`Monitor::inspect`], but it may show the stand-in.
+    pub(crate) fn inspect_promptly<T>(&self, inspect: impl FnOnce(&S) -> T) -> T {
         match self.lock_promptly() {
-            Some(locked) => look(locked.state()),
-            None => self.with_stand_in(|state| look(state)),
+            Some(locked) => inspect(locked.state()),
+            None => self.with_stand_in(|state| inspect(state)),
         }
     }
 

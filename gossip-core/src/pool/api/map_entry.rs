@@ -51,7 +51,7 @@ pub(crate) struct EntryVersion {
     /// Microseconds since 1970 by the writer's clock, or one more than the stamp that it replaced if that is higher.
     pub(crate) stamp: u64,
     /// The random number of the writer's start.
-    pub(crate) start: u64,
+    pub(crate) boot_id: u64,
 }
 
 /// An entry, taken apart.
@@ -145,7 +145,7 @@ pub(crate) fn own_id(key: &[u8], member: &[u8]) -> Vec<u8> {
 impl<'a> EntryFields<'a> {
     pub(crate) fn read(mut bytes: &'a [u8]) -> Option<Self> {
         let &[flags, key, writer] = bytes.split_off(..3)? else { return None };
-        let version = EntryVersion { stamp: bytes.try_get_u64().ok()?, start: bytes.try_get_u64().ok()? };
+        let version = EntryVersion { stamp: bytes.try_get_u64().ok()?, boot_id: bytes.try_get_u64().ok()? };
         let key = bytes.split_off(..key.into())?;
         let writer = bytes.split_off(..=writer.into())?.get(1..)?;
         let mut expires = Time::FAR;
@@ -193,7 +193,7 @@ impl<'a> EntryFields<'a> {
         let parts = [self.key, &[0], self.writer, self.value.unwrap_or_default()];
         out.put_slice(&[flags, self.key.len() as u8, self.writer.len() as u8]);
         out.put_u64(self.version.stamp);
-        out.put_u64(self.version.start);
+        out.put_u64(self.version.boot_id);
         for part in parts.iter() {
             out.put_slice(part);
         }

@@ -61,14 +61,14 @@ impl Tasks {
 
 /// What a question is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Topic {
+pub(crate) enum QuestionKind {
     LocalState,
     Merge,
     Alive,
     TcpPing,
 }
 
-impl Topic {
+impl QuestionKind {
     pub(super) const fn of(question: &Question) -> Self {
         match question {
             Question::LocalState { .. } => Self::LocalState,

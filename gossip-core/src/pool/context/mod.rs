@@ -46,7 +46,7 @@ pub(crate) use calls::{CallResult, Unfinished};
 use calls::{SentCalls, ServedTopics};
 pub(crate) use heirs::{Heirs, Standing};
 use in_progress::Tasks;
-pub(crate) use in_progress::{Purpose, Stream, TaskKind, Topic};
+pub(crate) use in_progress::{Purpose, QuestionKind, Stream, TaskKind};
 use layers::Layers;
 pub(crate) use outlook::{Outlook, SILENT_SEED_WAIT};
 pub(crate) use pace::Pace;
@@ -73,7 +73,7 @@ pub(crate) struct Context {
     pub(crate) streams: BTreeMap<ExchangeId, Stream>,
     pub(crate) tasks: Tasks,
     /// Questions that the application has not answered yet, and how much time it was given for each.
-    pub(crate) questions: BTreeMap<AskId, (Topic, Duration)>,
+    pub(crate) questions: BTreeMap<AskId, (QuestionKind, Duration)>,
     pub(crate) peers: PeerIndex,
     /// Nodes that are never pinged over TCP.
     pub(crate) tcp_pings_disabled: BTreeSet<NodeName>,
@@ -112,8 +112,8 @@ impl Context {
         let CheckedPool { config, tuning } = pool;
         let Identity { name, addr } = identity;
         // 32 bits are enough to distinguish the starts of one name. More would only make member lists longer.
-        let start = (instance >> 32).max(1);
-        let mut swim = Swim::new(tuning, name, addr, start, Rng::from_seed(seed), now);
+        let boot_id = (instance >> 32).max(1);
+        let mut swim = Swim::new(tuning, name, addr, boot_id, Rng::from_seed(seed), now);
         if !swim.allows(addr.ip) {
             return Err(CommandError::OwnAddressNotAllowed(addr.socket_addr()));
         }
@@ -280,13 +280,13 @@ impl Context {
     pub(crate) fn ask_until(&mut self, question: Question, deadline: Time) -> AskId {
         let id = AskId(self.next_id());
         self.timers.set(deadline, Timer::QuestionEnd(id));
-        self.questions.insert(id, (Topic::of(&question), deadline.since(self.now)));
+        self.questions.insert(id, (QuestionKind::of(&question), deadline.since(self.now)));
         self.act(Action::Ask { id, question, deadline });
         id
     }
 
     /// Settles a question; `None` if it is settled already.
-    pub(crate) fn settle_question(&mut self, id: AskId) -> Option<(Topic, Duration)> {
+    pub(crate) fn settle_question(&mut self, id: AskId) -> Option<(QuestionKind, Duration)> {
         self.timers.cancel(Timer::QuestionEnd(id));
         self.questions.remove(&id)
     }
@@ -298,7 +298,7 @@ impl Context {
 
     /// The live member at an address, and whether it supports relayed broadcasts.
     pub(crate) fn peer_at(&self, addr: SocketAddr) -> Option<(&Arc<Node>, bool)> {
-        self.record_at(addr).map(|record| (&record.node, record.relay > 0))
+        self.record_at(addr).map(|record| (&record.node, record.features > 0))
     }
 
     /// The record of the live member at an address, unless that is this node.

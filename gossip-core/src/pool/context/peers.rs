@@ -85,7 +85,7 @@ impl PeerIndex {
             swim.roster().iter().filter(|record| record.state.is_live() && record.node.name != *swim.name());
         for record in others {
             let node = &record.node;
-            let understands = record.relay > 0;
+            let understands = record.features > 0;
             if record.has_map() {
                 self.with_map.hashes.push((hash(node.name.as_bytes()), Arc::clone(node)));
             }

@@ -588,6 +588,6 @@ fn encode_ping(seq: u32, node: &NodeName) -> Vec<u8> {
 
 fn encode_ack(seq: u32, payload: Option<&[u8]>) -> Vec<u8> {
     let mut plain = Vec::new();
-    encode(&Message::Ack(Ack { seq, payload: payload.map(Into::into), start: 0, sum: 0 }), &mut plain);
+    encode(&Message::Ack(Ack { seq, payload: payload.map(Into::into), boot_id: 0, sum: 0 }), &mut plain);
     plain
 }

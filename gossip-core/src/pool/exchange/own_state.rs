@@ -43,15 +43,15 @@ pub struct Known {
     /// Its state.
     pub state: State,
     /// Its feature bits, as in [`Record`].
-    pub relay: u8,
-    /// Its start number; 0 if unknown.
-    pub start: u64,
+    pub features: u8,
+    /// Its boot id; 0 if unknown.
+    pub boot_id: u64,
 }
 
 impl From<&Record> for Known {
     fn from(record: &Record) -> Self {
-        let &Record { incarnation, state, relay, start, .. } = record;
-        Self { node: Arc::clone(&record.node), incarnation, state, relay, start }
+        let &Record { incarnation, state, features, boot_id, .. } = record;
+        Self { node: Arc::clone(&record.node), incarnation, state, features, boot_id }
     }
 }
 
@@ -93,8 +93,8 @@ impl Known {
             meta: node.meta.as_blob().map(Cow::Borrowed),
             incarnation: self.incarnation,
             state: self.state as i64,
-            relay: self.relay,
-            start: self.start,
+            features: self.features,
+            boot_id: self.boot_id,
             versions: Some(Cow::Borrowed(&node.versions.to_bytes())),
         };
         encode_node_record(&record, out);

@@ -11,7 +11,7 @@ use crate::base::limit::warn_limited;
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::api::action::{Action, Notice, PeerState, Reply};
-use crate::pool::context::{Purpose, Stream, TaskKind, Topic};
+use crate::pool::context::{Purpose, QuestionKind, Stream, TaskKind};
 use crate::pool::exchange::traffic::Traffic;
 use crate::pool::exchange::{ExchangeError, ExchangeNews, Opening, Verdict};
 use crate::pool::machine::Machine;
@@ -277,7 +277,7 @@ impl Machine {
         let sender = find_sender(state, |record| record.port == seed.port() && addr(record) == Some(seed));
         sender.is_some_and(|record| {
             *record.name == *swim.name().as_bytes()
-                && record.start != swim.start()
+                && record.boot_id != swim.start()
                 && addr(&record) != Some(swim.addr().socket_addr())
         })
     }
@@ -368,16 +368,16 @@ impl Machine {
     fn answered(&mut self, now: Time, ask: AskId, reply: Reply, reason: &str) {
         self.at(now);
         match self.context.settle_question(ask) {
-            Some((topic, _)) => self.resume(ask, topic, reply, reason),
+            Some((kind, _)) => self.resume(ask, kind, reply, reason),
             None => self.context.stats.replies_late += 1,
         }
     }
 
     pub(super) fn question_expired(&mut self, id: AskId) {
-        let Some((topic, waited)) = self.context.settle_question(id) else { return };
+        let Some((kind, waited)) = self.context.settle_question(id) else { return };
         self.context.stats.asks_expired += 1;
-        let question = topic.name();
-        let hint = if topic == Topic::TcpPing && waited < self.context.config.query_timeout {
+        let question = kind.name();
+        let hint = if kind == QuestionKind::TcpPing && waited < self.context.config.query_timeout {
             "answer faster, or raise probe_interval"
         } else {
             "answer faster, or raise query_timeout"
@@ -388,22 +388,24 @@ impl Machine {
             "the delegate did not answer in time, the default was used",
             hint: hint, question, ?waited
         );
-        let reply = if topic == Topic::TcpPing { Reply::Admit } else { Reply::Refuse };
-        self.resume(id, topic, reply, "it did not answer in time");
+        let reply = if kind == QuestionKind::TcpPing { Reply::Admit } else { Reply::Refuse };
+        self.resume(id, kind, reply, "it did not answer in time");
     }
 
     /// Resumes the work that waited for the answer. `reason` explains a refusal.
-    fn resume(&mut self, id: AskId, topic: Topic, reply: Reply, reason: &str) {
+    fn resume(&mut self, id: AskId, kind: QuestionKind, reply: Reply, reason: &str) {
         let context = &mut self.context;
-        match topic {
-            Topic::Alive => self.admission.on_reply(context, id, reply == Reply::Admit),
-            Topic::TcpPing => {
+        match kind {
+            QuestionKind::Alive => self.admission.on_reply(context, id, reply == Reply::Admit),
+            QuestionKind::TcpPing => {
                 self.tcp_pings.on_reply(context, id, reply == Reply::Admit);
                 if let Some(crashes) = &mut self.crashes {
                     crashes.on_reply(context, id, reply == Reply::Admit);
                 }
             }
-            Topic::LocalState | Topic::Merge => self.push_pull.on_reply(context, id, reply, reason),
+            QuestionKind::LocalState | QuestionKind::Merge => {
+                self.push_pull.on_reply(context, id, reply, reason)
+            }
         }
     }
 }

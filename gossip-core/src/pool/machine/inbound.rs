@@ -113,11 +113,11 @@ impl Machine {
                     self.rejoin.on_leave_message(context, &dead.node, dead.incarnation);
                 }
             }
-            Message::Crashed(dead, start) => {
+            Message::Crashed(dead, boot_id) => {
                 if let Some(crashes) = &mut self.crashes {
-                    crashes.on_report(context, &dead, start);
+                    crashes.on_report(context, &dead, boot_id);
                 }
-                context.swim.note_dead_process(&dead, start);
+                context.swim.note_dead_process(&dead, boot_id);
                 // The usual rules apply too, in case the check comes to no conclusion.
                 self.on_message(now, received, from, Message::Dead(dead));
             }

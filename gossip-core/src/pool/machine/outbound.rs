@@ -122,14 +122,19 @@ impl Machine {
                     encode(&ping(seq, node.into()), out);
                 }
             }),
-            Body::Ack { seq, start, .. } | Body::Welcome { seq, start } => {
+            Body::Ack { seq, boot_id, .. } | Body::Welcome { seq, boot_id } => {
                 if self.context.swim.has_announced_leave() {
                     // The ack must not be taken as proof that this node is still a member.
                     say(left());
                 }
                 let payload = if let Body::Ack { payload, .. } = body { payload.as_deref() } else { None };
                 let sum = self.broadcast.checksum();
-                say(Message::Ack(Ack { seq: *seq, payload: payload.map(Into::into), start: *start, sum }));
+                say(Message::Ack(Ack {
+                    seq: *seq,
+                    payload: payload.map(Into::into),
+                    boot_id: *boot_id,
+                    sum,
+                }));
             }
             Body::Nack { seq } => say(Message::Nack(Nack { seq: *seq })),
             Body::Check { seq, node, full } => {
@@ -180,13 +185,13 @@ impl Machine {
                     from: own(),
                 }));
             }
-            Body::Crashed { node, incarnation, start } => {
+            Body::Crashed { node, incarnation, boot_id } => {
                 let dead = Dead { incarnation: *incarnation, node: node.as_bytes().into(), from: own() };
-                say(Message::Crashed(dead, *start));
+                say(Message::Crashed(dead, *boot_id));
             }
-            Body::WasDead { seq, node, incarnation, start } => {
+            Body::WasDead { seq, node, incarnation, boot_id } => {
                 let dead = Dead { incarnation: *incarnation, node: node.as_bytes().into(), from: own() };
-                say(if *start == 0 { Message::Dead(dead) } else { Message::Crashed(dead, *start) });
+                say(if *boot_id == 0 { Message::Dead(dead) } else { Message::Crashed(dead, *boot_id) });
                 say(ping(*seq, node.as_bytes().into()));
             }
             Body::Forget { seq, forgotten, incarnation } => {

@@ -11,10 +11,10 @@ use crate::swim::node::Node;
 use crate::swim::roster::Record;
 
 impl Machine {
-    /// The start number of the process that this node last knew under a name, so that a check can tell processes apart.
+    /// The boot id of the process that this node last knew under a name, so that a check can tell processes apart.
     #[doc(hidden)]
-    pub fn start_number(&self, name: &[u8]) -> Option<u64> {
-        Some(self.context.swim.roster().last_known(name)?.last_start()).filter(|start| *start != 0)
+    pub fn boot_id(&self, name: &[u8]) -> Option<u64> {
+        Some(self.context.swim.roster().last_known(name)?.last_boot_id()).filter(|boot_id| *boot_id != 0)
     }
 
     /// This node's own record, for `preload_members` of other machines.
@@ -34,8 +34,8 @@ impl Machine {
                 continue;
             }
             let mut record = Record::alive(Arc::clone(&known.node), known.incarnation, now);
-            record.relay = known.relay;
-            record.start = known.start;
+            record.features = known.features;
+            record.boot_id = known.boot_id;
             records.push(record);
             if notifies {
                 names.push(known.node.name.clone());

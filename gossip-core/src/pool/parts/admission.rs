@@ -122,7 +122,7 @@ impl Admission {
             return;
         }
         if context.swim.speaks_for_itself(from, &alive) {
-            context.swim.check_announced_start(&alive);
+            context.swim.check_announced_boot_id(&alive);
             self.consider(context, alive);
         } else {
             self.on_alive(context, alive);
@@ -206,14 +206,14 @@ impl Admission {
     }
 }
 
-/// Adds the features and the start number that a Go node has dropped, if `copy` is the same announcement with them.
+/// Adds the features and the boot id that a Go node has dropped, if `copy` is the same announcement with them.
 fn complete_announcement(known: &mut Alive<'_>, copy: &Alive<'_>) {
-    if known.start == 0
+    if known.boot_id == 0
         && known.incarnation == copy.incarnation
         && (blob_bytes(&known.addr), known.port) == (blob_bytes(&copy.addr), copy.port)
     {
-        known.relay = known.relay.max(copy.relay);
-        known.start = copy.start;
+        known.features = known.features.max(copy.features);
+        known.boot_id = copy.boot_id;
     }
 }
 

@@ -99,7 +99,7 @@ pub(crate) enum Command {
     /// A broadcast that waits up to `timeout` for room.
     Broadcast { name: Bytes, message: Bytes, timeout: Duration, reply: Sender<Result<(), CommandError>> },
     /// A function to run on the machine. It sends its own reply.
-    Machine(AtOnce),
+    Machine(MachineFn),
     /// A step towards another label, done at once.
     Relabel { step: Step, label: Bytes, reply: Sender<Result<(), Error>> },
     /// A change of the keys.
@@ -121,7 +121,7 @@ pub(crate) enum Requester {
 pub(crate) struct CallId(pub(crate) u64);
 
 /// A command that completes at once.
-pub(crate) type AtOnce = Box<dyn FnOnce(&mut Machine, Time) + Send>;
+pub(crate) type MachineFn = Box<dyn FnOnce(&mut Machine, Time) + Send>;
 
 /// Receives the progress reports of a migration.
 pub(crate) type Progress = Box<dyn Fn(MigrationProgress) + Send>;

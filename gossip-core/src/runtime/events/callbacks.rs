@@ -203,12 +203,12 @@ impl Callbacks {
     }
 
     pub(crate) fn room(&self) -> Option<Room> {
-        self.notices.look(Backlog::room)
+        self.notices.inspect(Backlog::room)
     }
 
     /// Waits until the delegate has merged the remote states queued so far, or the pool has ended.
     pub(crate) async fn states_merged(&self) {
-        let queued = self.notices.look(Backlog::states);
+        let queued = self.notices.inspect(Backlog::states);
         loop {
             // Created first, so that no change is missed.
             let changed = self.state_merged.notified();
@@ -221,7 +221,7 @@ impl Callbacks {
 
     /// The depth of the queue of events, and the number of queued questions.
     pub(crate) fn depth(&self) -> (Depth, usize) {
-        (self.notices.look(Backlog::depth), self.questions.look(VecDeque::len))
+        (self.notices.inspect(Backlog::depth), self.questions.inspect(VecDeque::len))
     }
 
     /// The depth of the delegate's own queue, if it has one.

@@ -149,13 +149,13 @@ impl Events {
 
     /// The counters of the queue.
     pub fn stats(&self) -> QueueStats {
-        self.state.look(|state| state.queue.depth().queue)
+        self.state.inspect(|state| state.queue.depth().queue)
     }
 
     /// How many remote states have been queued so far, so that a join can wait until they are handled.
     #[doc(hidden)]
     pub fn states(&self) -> u64 {
-        self.state.look(|state| state.queue.states())
+        self.state.inspect(|state| state.queue.states())
     }
 
     /// Closes the queue and wakes all readers. Queued events can still be taken. New questions get their default
@@ -175,7 +175,7 @@ impl Events {
 
     /// Whether the queue has been closed.
     pub fn is_closed(&self) -> bool {
-        self.state.look(|state| state.queue.is_closed())
+        self.state.inspect(|state| state.queue.is_closed())
     }
 
     /// A file descriptor for `poll` and event loops. It is readable while the queue has events or is closed, unless a
@@ -191,7 +191,7 @@ impl Events {
     pub fn set_waker(&self, waker: impl Fn() + Send + Sync + 'static) {
         let waker = Waker::new(waker);
         self.waker.store(Some(Arc::clone(&waker)));
-        if self.state.look(EventsState::is_ready) {
+        if self.state.inspect(EventsState::is_ready) {
             waker.call();
         }
     }
@@ -204,7 +204,7 @@ impl Events {
     }
 
     pub(crate) fn inspect<T>(&self, inspect: impl FnOnce(&Backlog) -> T) -> T {
-        self.state.look_promptly(|state| inspect(&state.queue))
+        self.state.inspect_promptly(|state| inspect(&state.queue))
     }
 
     /// Changes the queue under one lock. Call the returned waker afterwards, on a thread that may run application code.

@@ -45,8 +45,8 @@ impl<Q> SerialQueue<Q> {
         self.change(true, change)
     }
 
-    pub(crate) fn look<T>(&self, look: impl FnOnce(&Q) -> T) -> T {
-        look(&self.state.lock().queue)
+    pub(crate) fn inspect<T>(&self, inspect: impl FnOnce(&Q) -> T) -> T {
+        inspect(&self.state.lock().queue)
     }
 
     /// Changes the queue for the last time. Later changes are ignored.

@@ -71,7 +71,7 @@ impl Expiries {
     /// Whether `entry` may appear although `gone`, which has the same or a higher version, has disappeared.
     fn allow(&self, now: Time, entry: &MapEntry, gone: &MapEntry) -> bool {
         // map.md: "their clocks decide, and all members keep the same value until it expires"
-        if version(entry).start != version(gone).start && self.expired(now, gone).is_some() {
+        if version(entry).boot_id != version(gone).boot_id && self.expired(now, gone).is_some() {
             return true;
         }
         // map.md: "If a member was suspended or a connection stalled, an expired entry can appear again"

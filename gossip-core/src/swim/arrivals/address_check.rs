@@ -28,7 +28,7 @@ const CLAIM_PINGS: u32 = 4;
 impl About {
     /// Whether the pings carry this node's announcement, which only nodes running this library read.
     fn greets(&self) -> bool {
-        matches!(self, Self::PendingMember(claim, _) if claim.start != 0 || claim.relay != 0)
+        matches!(self, Self::PendingMember(claim, _) if claim.boot_id != 0 || claim.features != 0)
     }
 }
 

@@ -122,7 +122,9 @@ impl Swim {
     /// Whether the process that sent this announcement has left or failed since.
     pub(crate) fn is_outdated(&self, alive: &Alive<'_>) -> bool {
         self.roster.last_known(&alive.node).is_some_and(|record| {
-            !record.state.is_live() && record.start == alive.start && record.incarnation >= alive.incarnation
+            !record.state.is_live()
+                && record.boot_id == alive.boot_id
+                && record.incarnation >= alive.incarnation
         })
     }
 
@@ -224,7 +226,7 @@ impl Swim {
     pub(super) fn pending_answered(&mut self, now: Time, node: &Node, claim: Claimed, number: u64) {
         self.note_answer(now, node.addr.socket_addr(), Some(node.name.clone()));
         // Its record may have come through a Go node, and it may send relay envelopes as soon as it knows this node.
-        if claim.start == 0 {
+        if claim.boot_id == 0 {
             self.request_announcement(node);
         }
         self.effects.push_back(Effect::HearAgain(claim));
@@ -264,7 +266,7 @@ impl Swim {
         }
     }
 
-    /// The ack of the address check `seq` has a start number, which a node only sends to nodes that it doesn't know.
+    /// The ack of the address check `seq` has a boot id, which a node only sends to nodes that it doesn't know.
     pub(in crate::swim) fn announce_to_new_member(&mut self, seq: u32) {
         if !self.has_announced_leave()
             && let Some(AddressCheck { node, about: About::PendingMember(..), .. }) = self.pings.check(seq)

@@ -53,10 +53,10 @@ pub struct SuspicionHistory {
     pub(in crate::swim) death: Death,
     /// How often it refuted a suspicion, and when it last did.
     pub(in crate::swim) refuted: (u32, Time),
-    /// Its last known start number, for as long as its record has none.
-    pub(in crate::swim) former_start: u64,
+    /// Its last known boot id, for as long as its record has none.
+    pub(in crate::swim) former_boot_id: u64,
     /// Probes that it has acknowledged since then.
-    pub(in crate::swim) acks_without_start: u8,
+    pub(in crate::swim) acks_without_boot_id: u8,
 }
 
 impl SuspicionHistory {

@@ -42,7 +42,7 @@ impl Swim {
         let node = Node { name, addr, meta: meta.into(), versions };
         self.accept(
             now,
-            &alive_of(&node, self.own.incarnation, self.tuning.features(), self.start),
+            &alive_of(&node, self.own.incarnation, self.tuning.features(), self.boot_id),
             addr,
             waiter,
         );
@@ -58,7 +58,7 @@ impl Swim {
     /// An unknown node that gossips its own announcement becomes a member without a ping. It may have meant the gossip for
     /// this node's predecessor, so it gets the same greeting as all other members.
     pub(crate) fn greet_if_unknown(&mut self, now: Time, from: SocketAddr, alive: &Alive<'_>) {
-        let is_unknown = alive.start != 0
+        let is_unknown = alive.boot_id != 0
             && alive.port == from.port()
             && WireIp::from_bytes(blob_bytes(&alive.addr)).is_some_and(|ip| ip.ip() == from.ip())
             && self.roster.get(&alive.node).is_none();
@@ -91,7 +91,7 @@ impl Swim {
         if alive.incarnation < record.incarnation {
             return;
         }
-        if alive.start != 0 && alive.start != self.start {
+        if alive.boot_id != 0 && alive.boot_id != self.boot_id {
             // It describes an earlier process, which says nothing about the health of this one.
             self.note_earlier_process(alive.incarnation);
             self.raise_incarnation(alive.incarnation);
@@ -120,10 +120,10 @@ impl Swim {
         let Some(record) = self.roster.get_mut(name.as_bytes()) else { return };
         record.incarnation = incarnation;
         let node = record.node.clone();
-        let relay = record.relay;
+        let features = record.features;
         self.version += 1;
         // Queued under the name, it replaces the earlier announcement. Go queues it under the address.
-        let alive = alive_of(&node, incarnation, relay, self.start);
+        let alive = alive_of(&node, incarnation, features, self.boot_id);
         self.broadcast(&alive.node, None, |out| encode_alive(&alive, out));
     }
 }

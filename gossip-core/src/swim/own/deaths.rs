@@ -1,7 +1,7 @@
 //! Lets a node know that it was declared dead while it kept running, because others may have taken over its work.
 //!
 //! The node usually receives the message of its death. After a long absence it doesn't, so each member that lists it
-//! again sends it that message, until it is acknowledged. The message has the start number of the process if the member
+//! again sends it that message, until it is acknowledged. The message has the boot id of the process if the member
 //! knows it. Without that number, a new member can't tell whether it is meant or its predecessor, and ignores the message.
 
 use crate::base::time::Time;
@@ -44,12 +44,12 @@ impl Swim {
         }
     }
 
-    /// The message of a death has the `start` number of the process that is meant, or 0.
-    pub(crate) fn note_dead_process(&mut self, dead: &Dead<'_>, start: u64) {
-        if *dead.node != *self.name.as_bytes() || dead.node == dead.from || start == 0 {
+    /// The message of a death has the `boot_id` number of the process that is meant, or 0.
+    pub(crate) fn note_dead_process(&mut self, dead: &Dead<'_>, boot_id: u64) {
+        if *dead.node != *self.name.as_bytes() || dead.node == dead.from || boot_id == 0 {
             return;
         }
-        if start == self.start {
+        if boot_id == self.boot_id {
             self.report_own_death(dead.incarnation);
         } else {
             self.note_earlier_process(dead.incarnation.min(self.own.incarnation));
@@ -77,17 +77,17 @@ impl Swim {
             return;
         }
         let Some(node) = self.described(alive) else { return };
-        let is_same = if record.last_start() == 0 || alive.start == 0 {
-            // A state without start numbers has brought one of the two.
+        let is_same = if record.last_boot_id() == 0 || alive.boot_id == 0 {
+            // A state without boot ids has brought one of the two.
             (record.runs_this_library() || record.is_stripped()) && node.addr == record.node.addr
         } else {
-            record.last_start() == alive.start
+            record.last_boot_id() == alive.boot_id
         };
         if is_same {
             let notice = DeathNotice {
                 node: node.into(),
                 incarnation: record.incarnation,
-                start: record.start,
+                boot_id: record.boot_id,
                 tries: 0,
             };
             self.own.deaths.notifying += 1;
@@ -101,8 +101,8 @@ impl Swim {
             return self.end_death_notice(seq);
         }
         notice.tries += 1;
-        let DeathNotice { incarnation, start, .. } = notice;
-        let body = Body::WasDead { seq, node: notice.node.name.clone(), incarnation, start };
+        let DeathNotice { incarnation, boot_id, .. } = notice;
+        let body = Body::WasDead { seq, node: notice.node.name.clone(), incarnation, boot_id };
         self.post_to(&notice.node, body);
         self.pings.insert(seq, PingFor::DeathNotice(notice), Some(now + self.tuning.probe_timeout));
     }

@@ -26,7 +26,7 @@ impl Swim {
             Some(PingFor::Report(name)) => self.report_answered(now, &name.clone()),
             Some(PingFor::Sweep(_)) => self.sweep_answered(ack.seq),
             Some(PingFor::AddressCheck(_)) => {
-                if ack.start != 0 {
+                if ack.boot_id != 0 {
                     self.announce_to_new_member(ack.seq);
                 }
                 self.check_answered(now, ack.seq, Some(from));
@@ -37,7 +37,7 @@ impl Swim {
             Some(PingFor::BeforeLeave(..)) => _ = self.pings.remove(ack.seq),
             Some(&PingFor::Member { requester, seq, .. }) => {
                 self.pings.remove(ack.seq);
-                self.post(requester, false, Body::Ack { seq, payload: None, start: 0 });
+                self.post(requester, false, Body::Ack { seq, payload: None, boot_id: 0 });
             }
             Some(&PingFor::Application { task, sent }) => {
                 self.pings.remove(ack.seq);

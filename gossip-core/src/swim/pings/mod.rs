@@ -176,8 +176,8 @@ pub(super) enum About {
 pub(super) struct DeathNotice {
     pub(super) node: Arc<Node>,
     pub(super) incarnation: u32,
-    /// The start number of the process that was declared dead; 0 if unknown.
-    pub(super) start: u64,
+    /// The boot id of the process that was declared dead; 0 if unknown.
+    pub(super) boot_id: u64,
     pub(super) tries: u32,
 }
 

@@ -204,9 +204,9 @@ impl Swim {
     ) {
         let Some(probe) = self.probes.running.take() else { return };
         self.pings.remove(probe.seq);
-        // If only helpers reach the member, it can't respond to requests for its start number.
+        // If only helpers reach the member, it can't respond to requests for its boot id.
         if probe.indirect.as_ref().is_none_or(|indirect| indirect.helpers.at(from).is_none()) {
-            self.check_probed_start(&probe.node, ack.start);
+            self.check_probed_boot_id(&probe.node, ack.boot_id);
         }
         self.change_health(-1);
         self.alarms.on_probe_answered(now, self.addr);

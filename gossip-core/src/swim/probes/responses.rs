@@ -42,16 +42,16 @@ impl Swim {
             self.note_reached();
         }
         let to = self.reply_address(from, &ping.source);
-        let start = if state.is_some() || ping.node.is_empty() || ping.source.node.is_empty() {
+        let boot_id = if state.is_some() || ping.node.is_empty() || ping.source.node.is_empty() {
             0
         } else {
-            self.start
+            self.boot_id
         };
         let seq = ping.seq;
         let ack = if ping.alive.is_empty() {
-            Body::Ack { seq, payload, start }
+            Body::Ack { seq, payload, boot_id }
         } else {
-            Body::Welcome { seq, start }
+            Body::Welcome { seq, boot_id }
         };
         self.post(to, false, ack);
         if state == Some(State::Suspect) {

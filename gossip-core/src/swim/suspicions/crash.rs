@@ -14,14 +14,14 @@ use crate::wire::encode::encode_crashed;
 use crate::wire::message::{Alive, Dead};
 
 impl Swim {
-    /// The live member that a report of a crash is about. The start number identifies the process, so the incarnation
+    /// The live member that a report of a crash is about. The boot id identifies the process, so the incarnation
     /// matters only if that number is unknown.
-    pub(crate) fn reported_process(&self, dead: &Dead<'_>, start: u64) -> Option<&Record> {
+    pub(crate) fn reported_process(&self, dead: &Dead<'_>, boot_id: u64) -> Option<&Record> {
         let record = self.roster.get(&dead.node)?;
-        let is_meant = if start == 0 || record.last_start() == 0 {
+        let is_meant = if boot_id == 0 || record.last_boot_id() == 0 {
             dead.incarnation >= record.incarnation
         } else {
-            start == record.last_start()
+            boot_id == record.last_boot_id()
         };
         (is_meant && record.state.is_live() && record.node.name != self.name).then_some(record)
     }
@@ -45,8 +45,8 @@ impl Swim {
         let Some(record) = self.roster.get_mut(name.as_bytes()) else { return };
         record.history_mut().death = Death::Crash;
         // This replaces the ordinary message, so that a member that missed the report checks at once too.
-        let start = record.last_start();
-        self.broadcast(name.as_bytes(), None, |out| encode_crashed(&dead, start, out));
+        let boot_id = record.last_boot_id();
+        self.broadcast(name.as_bytes(), None, |out| encode_crashed(&dead, boot_id, out));
     }
 
     /// Whether a new process at the address of a crashed member has come so soon that probes would have missed the
@@ -55,7 +55,7 @@ impl Swim {
         let Some(record) = self.roster.get(&alive.node) else { return false };
         record.death() == Some(Death::Crash)
             && addr == record.node.addr
-            && alive.start != record.last_start()
+            && alive.boot_id != record.last_boot_id()
             && now.since(record.since) <= self.suspicion_terms().min + self.tuning.probe_interval
     }
 }

@@ -164,9 +164,9 @@ impl Swim {
         let incarnation = record.incarnation;
         let node = Cow::Borrowed(&*record.name);
         if record.state == State::Dead as i64 && *node == *self.name.as_bytes() {
-            // Some nodes store the start number of a new process in its predecessor's record, so only another number
+            // Some nodes store the boot id of a new process in its predecessor's record, so only another number
             // proves that the death was that of an earlier process.
-            if [0, self.start].contains(&record.start) {
+            if [0, self.boot_id].contains(&record.boot_id) {
                 self.handle_own_death(now, incarnation);
             } else {
                 self.note_earlier_process(incarnation);

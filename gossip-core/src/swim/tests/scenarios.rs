@@ -46,8 +46,8 @@ fn record(fields: &Value) -> NodeRecord<'static> {
         meta: blob(&fields["Meta"]),
         incarnation: number(&fields["Incarnation"]),
         state: fields["State"].as_i64().unwrap_or_default(),
-        relay: 0,
-        start: 0,
+        features: 0,
+        boot_id: 0,
         versions: blob(&fields["Vsn"]),
     }
 }

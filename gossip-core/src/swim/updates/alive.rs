@@ -85,8 +85,8 @@ impl Swim {
     pub(crate) fn is_repetition(&self, alive: &Alive<'_>) -> bool {
         self.roster.get(&alive.node).is_some_and(|record| {
             record.incarnation == alive.incarnation
-                && record.relay == alive.relay
-                && [0, record.start].contains(&alive.start)
+                && record.features == alive.features
+                && [0, record.boot_id].contains(&alive.boot_id)
                 && record.node.addr.port == self.port_or_own(alive.port)
                 && record.node.addr.ip.as_bytes() == blob_bytes(&alive.addr)
                 && record.node.name != self.name
@@ -129,8 +129,8 @@ impl Swim {
             return;
         };
         let stored = record.incarnation;
-        let brings_start = alive.start != 0 && record.state != State::Dead;
-        let completes = record.start == 0 && (brings_start || alive.relay > record.relay);
+        let brings_boot_id = alive.boot_id != 0 && record.state != State::Dead;
+        let completes = record.boot_id == 0 && (brings_boot_id || alive.features > record.features);
         let takeover = match self.claim(now, record, addr) {
             Claim::Same => false,
             Claim::Takeover => true,
@@ -147,7 +147,7 @@ impl Swim {
         } else if alive.incarnation == stored && completes {
             self.complete_record(&alive);
         } else if alive.incarnation == stored {
-            self.check_reported_start(&alive.node, alive.start);
+            self.check_reported_boot_id(&alive.node, alive.boot_id);
         }
     }
 
@@ -180,11 +180,12 @@ impl Swim {
         let announced = Versions::from_bytes(blob_bytes(&alive.versions));
         let meta = Meta::from(alive.meta.as_deref());
         let incarnation = alive.incarnation;
-        let relay = alive.relay;
+        let features = alive.features;
         let Some(record) = self.roster.get_mut(&alive.node) else {
             let name = alive.node.as_ref().into();
             let node = Node { name, addr, meta, versions: announced.unwrap_or_default() };
-            let record = Record { relay, start: alive.start, ..Record::alive(node.into(), incarnation, now) };
+            let record =
+                Record { features, boot_id: alive.boot_id, ..Record::alive(node.into(), incarnation, now) };
             self.roster.insert(record, &mut self.rng);
             if self.roster.len() > 1 {
                 self.wake_tickers(now);
@@ -197,9 +198,9 @@ impl Swim {
         let has_moved = addr != record.node.addr;
         let node = if new == *record.node { Arc::clone(&record.node) } else { new.into() };
         record.incarnation = incarnation;
-        record.relay = relay;
-        let is_stripped = record.start != 0 && alive.start == 0;
-        let has_restarted = record.set_start(alive.start);
+        record.features = features;
+        let is_stripped = record.boot_id != 0 && alive.boot_id == 0;
+        let has_restarted = record.set_boot_id(alive.boot_id);
         let was_live = record.state.is_live();
         let was_suspect = record.state == State::Suspect;
         if record.state != State::Alive {
@@ -237,18 +238,18 @@ impl Swim {
 
 /// The alive message that announces a record.
 pub fn announcement(record: &Record) -> Alive<'_> {
-    alive_of(&record.node, record.incarnation, record.relay, record.start)
+    alive_of(&record.node, record.incarnation, record.features, record.boot_id)
 }
 
-pub(in crate::swim) fn alive_of(node: &Node, incarnation: u32, relay: u8, start: u64) -> Alive<'_> {
+pub(in crate::swim) fn alive_of(node: &Node, incarnation: u32, features: u8, boot_id: u64) -> Alive<'_> {
     Alive {
         incarnation,
         node: Cow::Borrowed(node.name.as_bytes()),
         addr: Some(Cow::Borrowed(node.addr.ip.as_bytes())),
         port: node.addr.port,
         meta: node.meta.as_blob().map(Cow::Borrowed),
-        relay,
-        start,
+        features,
+        boot_id,
         versions: Some(Cow::Owned(node.versions.to_bytes().to_vec())),
     }
 }
@@ -261,8 +262,8 @@ pub fn alive_from<'r>(record: &'r NodeRecord<'_>) -> Alive<'r> {
         addr: record.addr.as_deref().map(Cow::Borrowed),
         port: record.port,
         meta: record.meta.as_deref().map(Cow::Borrowed),
-        relay: record.relay,
-        start: record.start,
+        features: record.features,
+        boot_id: record.boot_id,
         versions: record.versions.as_deref().map(Cow::Borrowed),
     }
 }

@@ -50,7 +50,8 @@ impl Swim {
         sender: Option<NodeRecord<'_>>,
         records: impl Iterator<Item = NodeRecord<'a>>,
     ) -> bool {
-        if sender.is_some_and(|sender| sender.start != 0 && sender.start == self.start_of(&sender.name)) {
+        if sender.is_some_and(|sender| sender.boot_id != 0 && sender.boot_id == self.boot_id_of(&sender.name))
+        {
             return false;
         }
         // Both clusters may have a member of this node's name.

@@ -2,7 +2,7 @@
 //!
 //! Each start of a node has a random number, which is part of its announcements. Random numbers have no order, so
 //! incarnations decide which is the latest: a node that is listed with another number raises its incarnation.
-//! Nodes without start numbers, such as memberlist, drop the number when they pass an announcement on. A copy that
+//! Nodes without boot ids, such as memberlist, drop the number when they pass an announcement on. A copy that
 //! still has it completes the record later.
 //!
 //! Gossip can miss a member, so a new process announces itself to each. If the member's record of the former process
@@ -25,43 +25,43 @@ const REQUESTS_MAX: u8 = 4;
 impl Record {
     /// Whether the announcement is of another process than this record.
     pub(in crate::swim) fn is_replaced_by(&self, alive: &Alive<'_>) -> bool {
-        // A live member without a start number may just have been announced through a Go node.
-        let is_comparable = self.last_start() != 0 || !self.state.is_live();
-        is_comparable && alive.start != 0 && alive.start != self.last_start()
+        // A live member without a boot id may just have been announced through a Go node.
+        let is_comparable = self.last_boot_id() != 0 || !self.state.is_live();
+        is_comparable && alive.boot_id != 0 && alive.boot_id != self.last_boot_id()
     }
 
-    /// Stores an announced start number. Returns whether it differs from the last one known of a live member.
-    pub(in crate::swim) fn set_start(&mut self, start: u64) -> bool {
-        let former = self.history.as_mut().map_or(0, |history| std::mem::take(&mut history.former_start));
-        let known = std::mem::replace(&mut self.start, start).max(former);
+    /// Stores an announced boot id. Returns whether it differs from the last one known of a live member.
+    pub(in crate::swim) fn set_boot_id(&mut self, boot_id: u64) -> bool {
+        let former = self.history.as_mut().map_or(0, |history| std::mem::take(&mut history.former_boot_id));
+        let known = std::mem::replace(&mut self.boot_id, boot_id).max(former);
         if known == 0 || !self.state.is_live() {
             return false;
         }
-        if start == 0 {
-            self.history_mut().former_start = known;
-            self.history_mut().acks_without_start = 0;
+        if boot_id == 0 {
+            self.history_mut().former_boot_id = known;
+            self.history_mut().acks_without_boot_id = 0;
         }
-        start != 0 && start != known
+        boot_id != 0 && boot_id != known
     }
 }
 
 impl Swim {
-    /// This node's start number.
+    /// This node's boot id.
     pub fn start(&self) -> u64 {
-        self.start
+        self.boot_id
     }
 
-    /// The start number of a node; 0 if unknown.
-    pub fn start_of(&self, name: &[u8]) -> u64 {
-        self.roster.get(name).map_or(0, |record| record.start)
+    /// The boot id of a node; 0 if unknown.
+    pub fn boot_id_of(&self, name: &[u8]) -> u64 {
+        self.roster.get(name).map_or(0, |record| record.boot_id)
     }
 
-    /// Adds the features and the start number that an earlier copy of this announcement lacked, and passes them on.
+    /// Adds the features and the boot id that an earlier copy of this announcement lacked, and passes them on.
     pub(in crate::swim) fn complete_record(&mut self, alive: &Alive<'_>) {
         let Some(record) = self.roster.get_mut(&alive.node) else { return };
-        record.relay = alive.relay;
+        record.features = alive.features;
         // The announcement may be that of a successor, which hasn't died.
-        let has_restarted = record.state != State::Dead && record.set_start(alive.start);
+        let has_restarted = record.state != State::Dead && record.set_boot_id(alive.boot_id);
         self.version += 1;
         // The announcement must not replace a queued suspicion or death.
         if record.state == State::Alive {
@@ -94,8 +94,8 @@ impl Swim {
             return false;
         }
         let node = Arc::clone(&record.node);
-        // Only a suspicion makes it raise its incarnation above that of a record without a start number.
-        let incarnation = if record.start == 0 { record.incarnation } else { 0 };
+        // Only a suspicion makes it raise its incarnation above that of a record without a boot id.
+        let incarnation = if record.boot_id == 0 { record.incarnation } else { 0 };
         if !self.is_posted(|packet| matches!(&packet.body, Body::Listed(name) if *name == node.name)) {
             self.post_to(&node, Body::Listed(node.name.clone()));
             self.post_to(&node, Body::Suspect { node: node.name.clone(), incarnation });
@@ -112,33 +112,34 @@ impl Swim {
     }
 
     /// A member has announced itself. If it is a new process with the incarnation of the old one, it has joined
-    /// through memberlist, or has no start number. A suspicion makes any implementation raise its incarnation.
-    pub(crate) fn check_announced_start(&mut self, alive: &Alive<'_>) {
+    /// through memberlist, or has no boot id. A suspicion makes any implementation raise its incarnation.
+    pub(crate) fn check_announced_boot_id(&mut self, alive: &Alive<'_>) {
         let Some(record) = self.roster.get(&alive.node) else { return };
-        if record.last_start() == 0
-            || record.last_start() == alive.start
+        if record.last_boot_id() == 0
+            || record.last_boot_id() == alive.boot_id
             || record.incarnation != alive.incarnation
             || self.addr_of(alive) != Some(record.node.addr.socket_addr())
         {
             return;
         }
-        if record.start == 0 && alive.start == 0 {
+        if record.boot_id == 0 && alive.boot_id == 0 {
             self.forget_start(&alive.node);
-        } else if record.start != 0 && !self.is_posted(|packet| matches!(packet.body, Body::Suspect { .. })) {
+        } else if record.boot_id != 0 && !self.is_posted(|packet| matches!(packet.body, Body::Suspect { .. }))
+        {
             let node = Arc::clone(&record.node);
             self.post_to(&node, Body::Suspect { node: node.name.clone(), incarnation: alive.incarnation });
         }
     }
 
-    /// Another node knows the member `name` by this start number. This node may lack the number, or two processes may
+    /// Another node knows the member `name` by this boot id. This node may lack the number, or two processes may
     /// have reached the same incarnation. Only the member can say which number is current.
-    pub(crate) fn check_reported_start(&mut self, name: &[u8], start: u64) {
+    pub(crate) fn check_reported_boot_id(&mut self, name: &[u8], boot_id: u64) {
         let differs = |record: &&Record| {
-            record.state.is_live() && record.node.name != self.name && ![0, record.start].contains(&start)
+            record.state.is_live() && record.node.name != self.name && ![0, record.boot_id].contains(&boot_id)
         };
         let Some(record) = self.roster.get(name).filter(differs) else { return };
         let node = Arc::clone(&record.node);
-        let is_missing = record.start == 0;
+        let is_missing = record.boot_id == 0;
         let asks_it = |packet: &OutgoingPacket| match &packet.body {
             Body::Listed(asked) | Body::Suspect { node: asked, .. } => *asked == node.name,
             _ => false,
@@ -153,31 +154,31 @@ impl Swim {
         }
     }
 
-    /// A program without start numbers has replaced the member.
+    /// A program without boot ids has replaced the member.
     fn forget_start(&mut self, name: &[u8]) {
         if let Some(record) = self.roster.get_mut(name).filter(|record| record.state.is_live()) {
-            record.history_mut().former_start = 0;
+            record.history_mut().former_boot_id = 0;
             self.version += 1;
             self.emit(Effect::Restarted, name);
         }
     }
 
-    /// The ack of the running probe has this start number. A process that restarted without seeds knows no member
+    /// The ack of the running probe has this boot id. A process that restarted without seeds knows no member
     /// that it could notify, so it gets the member list.
-    pub(in crate::swim) fn check_probed_start(&mut self, node: &Arc<Node>, start: u64) {
+    pub(in crate::swim) fn check_probed_boot_id(&mut self, node: &Arc<Node>, boot_id: u64) {
         let Some(record) = self.roster.get_mut(node.name.as_bytes()) else { return };
-        if record.start != 0 {
-            if start != 0 && start != record.start && self.begin_push_pull() {
+        if record.boot_id != 0 {
+            if boot_id != 0 && boot_id != record.boot_id && self.begin_push_pull() {
                 self.effects.push_back(Effect::PushPull(Arc::clone(node)));
             }
-        } else if let Some(history) = record.history.as_mut().filter(|history| history.former_start != 0) {
-            history.acks_without_start = history.acks_without_start.saturating_add(1);
-            if history.acks_without_start > REQUESTS_MAX {
+        } else if let Some(history) = record.history.as_mut().filter(|history| history.former_boot_id != 0) {
+            history.acks_without_boot_id = history.acks_without_boot_id.saturating_add(1);
+            if history.acks_without_boot_id > REQUESTS_MAX {
                 self.forget_start(node.name.as_bytes());
             } else {
                 self.request_announcement(node);
             }
-        } else if record.relay & feature::MAP != 0 {
+        } else if record.features & feature::MAP != 0 {
             self.request_announcement(node);
         }
     }

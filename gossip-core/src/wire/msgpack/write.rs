@@ -37,10 +37,10 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// A start number, unless it is 0.
+    /// A boot id, unless it is 0.
     #[inline]
-    pub(in crate::wire) fn start(self, start: u64) -> Self {
-        if start == 0 { self } else { self.long("Start", start) }
+    pub(in crate::wire) fn boot_id(self, boot_id: u64) -> Self {
+        if boot_id == 0 { self } else { self.long("Start", boot_id) }
     }
 
     /// An unsigned number of up to 64 bits.

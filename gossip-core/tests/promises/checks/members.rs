@@ -240,8 +240,7 @@ fn is_unrefutable(run: &Run, pid: Pid, subject: Pid, member: &Member) -> bool {
 /// Events name a member, not a process. After two restarts, one may be about the process before `subject`.
 fn knows_only_predecessor(run: &Run, pid: Pid, subject: Pid) -> bool {
     let name = run.processes[subject].name.as_bytes();
-    let [known, actual] =
-        [pid, subject].map(|it| run.world.machine(run.processes[it].host).start_number(name));
+    let [known, actual] = [pid, subject].map(|it| run.world.machine(run.processes[it].host).boot_id(name));
     known.is_some() && known != actual
 }
 

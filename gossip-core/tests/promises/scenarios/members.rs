@@ -248,7 +248,7 @@ fn a_member_moves_during_a_join(run: &mut Run) {
     restart(run, late, Ending::Kill, millis(150), true);
 }
 
-/// The member learns of the new process from a periodic push/pull, which has no start numbers.
+/// The member learns of the new process from a periodic push/pull, which has no boot ids.
 fn a_member_learns_late_of_a_move(run: &mut Run) {
     let [seed, member, mover] = settle(run, Mix { seed_list: SeedList::Addresses(1), ..Mix::plain() });
     run.stop(mover, Ending::Kill);

@@ -75,7 +75,7 @@ impl Seen {
             Message::User(payload) => self.users.push(hex_text(payload)),
             Message::Ping(ping) if ping.node.is_empty() || *ping.node == *b"node-a" => {
                 let mut reply = Vec::new();
-                encode(&Message::Ack(Ack { seq: ping.seq, payload: None, start: 0, sum: 0 }), &mut reply);
+                encode(&Message::Ack(Ack { seq: ping.seq, payload: None, boot_id: 0, sum: 0 }), &mut reply);
                 self.replies.push(to_hex(&reply));
             }
             _ => {}
@@ -163,7 +163,7 @@ fn own_state() -> OwnState {
         meta: Meta::default(),
         versions: Versions::from_bytes(&[1, 5, 2, 0, 0, 0]).unwrap(),
     });
-    let known = vec![Known { node, incarnation: 1, state: State::Alive, relay: 0, start: 0 }];
+    let known = vec![Known { node, incarnation: 1, state: State::Alive, features: 0, boot_id: 0 }];
     OwnState { known, user_state: b"LS".as_slice().into(), ..OwnState::default() }
 }
 

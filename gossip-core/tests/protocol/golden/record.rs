@@ -30,7 +30,7 @@ pub(crate) fn encoded(kind: &str, fields: &Value) -> Vec<u8> {
         "ping" => encode(&Message::Ping(f.ping()), &mut out),
         "indirectPing" => encode(&Message::IndirectPing(f.indirect_ping()), &mut out),
         "ack" => encode(
-            &Message::Ack(Ack { seq: f.u32("SeqNo"), payload: f.blob("Payload"), start: 0, sum: 0 }),
+            &Message::Ack(Ack { seq: f.u32("SeqNo"), payload: f.blob("Payload"), boot_id: 0, sum: 0 }),
             &mut out,
         ),
         "nack" => encode(&Message::Nack(Nack { seq: f.u32("SeqNo") }), &mut out),
@@ -213,8 +213,8 @@ impl Fields<'_> {
             addr: self.blob("Addr"),
             port: self.port("Port"),
             meta: self.blob("Meta"),
-            relay: 0,
-            start: 0,
+            features: 0,
+            boot_id: 0,
             versions: self.blob("Vsn"),
         }
     }
@@ -228,8 +228,8 @@ impl Fields<'_> {
             meta,
             incarnation,
             state: self.int("State"),
-            relay: 0,
-            start: 0,
+            features: 0,
+            boot_id: 0,
             versions,
         }
     }

@@ -84,10 +84,10 @@ def _dump(agent: Agent, arguments: argparse.Namespace) -> int:
 
 def _save(path: str, lines: Iterable[bytes]) -> None:
     try:
-        facts = os.stat(path) if os.path.exists(path) else None
-        if facts is None or stat.S_ISREG(facts.st_mode):
+        status = os.stat(path) if os.path.exists(path) else None
+        if status is None or stat.S_ISREG(status.st_mode):
             # Write through a symbolic link instead of replacing it.
-            replace_file(Path(os.path.realpath(path)), lines, facts)
+            replace_file(Path(os.path.realpath(path)), lines, status)
         else:
             with open(path, "wb") as file:
                 file.writelines(lines)

@@ -39,12 +39,12 @@ PIPES = _Pipes()
 def read_text(path: str, what: str) -> str:
     """The text of a configuration file, whatever the locale is."""
     try:
-        data, facts = _read(path, CONFIG_LIMIT)
+        data, status = _read(path, CONFIG_LIMIT)
     except OSError as error:
         raise _unreadable(what, path, error) from None
     if len(data) > CONFIG_LIMIT:
         raise Failure(f"{what} {path} is larger than {CONFIG_LIMIT} bytes", USAGE)
-    if stat.S_ISREG(facts.st_mode) and not data.strip():
+    if stat.S_ISREG(status.st_mode) and not data.strip():
         # Probably a full disk or a failed template. The defaults would turn encryption off.
         raise Failure(f"{what} {path} is empty", USAGE)
     try:
@@ -60,7 +60,7 @@ def read_secret(path: str, what: str) -> str:
     On a read-only mount any mode is accepted; see `access_warnings`.
     """
     try:
-        data, facts = _read(path, LIMIT, lambda descriptor: _check_access(descriptor, path, what))
+        data, status = _read(path, LIMIT, lambda descriptor: _check_access(descriptor, path, what))
     except OSError as error:
         raise _unreadable(what, path, error) from None
     if len(data) > LIMIT:
@@ -69,7 +69,7 @@ def read_secret(path: str, what: str) -> str:
     return decode(data, "replace")
 
 
-def beside(path: str, config: str) -> str:
+def resolve_path(path: str, config: str) -> str:
     """A path from a configuration file: relative to the working directory, or else to that file."""
     own = Path(os.path.expanduser(path))
     if own.is_absolute() or os.path.exists(own):
@@ -84,25 +84,25 @@ def _read(path: str, limit: int, check: Callable[[int], None] = lambda _: None) 
     """
     if "\0" in path:
         raise Failure(f"{path} cannot be read: the path contains a NUL character", USAGE)
-    facts = os.stat(path)
-    pipe = (facts.st_dev, facts.st_ino) if stat.S_ISFIFO(facts.st_mode) else None
+    status = os.stat(path)
+    pipe = (status.st_dev, status.st_ino) if stat.S_ISFIFO(status.st_mode) else None
     if pipe in PIPES.read:
-        return PIPES.read[pipe], facts
+        return PIPES.read[pipe], status
     if pipe and PIPES.are_closed:
         raise OSError(errno.EINVAL, "it is a pipe; restart the agent to read it")
     with Path(path).open("rb") as file:
         check(file.fileno())
-        data, facts = file.read(limit + 1), os.fstat(file.fileno())
+        data, status = file.read(limit + 1), os.fstat(file.fileno())
     if pipe:
         PIPES.read[pipe] = data
-    return data, facts
+    return data, status
 
 
 def _check_access(descriptor: int, path: str, what: str) -> None:
-    facts = os.fstat(descriptor)
-    if not stat.S_ISREG(facts.st_mode) and not stat.S_ISFIFO(facts.st_mode):
+    status = os.fstat(descriptor)
+    if not stat.S_ISREG(status.st_mode) and not stat.S_ISFIFO(status.st_mode):
         raise Failure(f"{what} {path} is not a file", USAGE)
-    mode = stat.S_IMODE(facts.st_mode)
+    mode = stat.S_IMODE(status.st_mode)
     if mode & OPEN_MODES and not _is_on_read_only_mount(descriptor):
         raise Failure(
             f"{what} {path} has mode {mode:04o}: other users could read or change it; run: chmod 600 {path}", USAGE

@@ -14,7 +14,7 @@ from gossip import Config, GossipError, PoolConfig
 
 from ..binding import CONFIG_KEYS, POOL_KEYS, Key
 from ..status import USAGE, Failure
-from .files import access_warnings, beside, read_text
+from .files import access_warnings, read_text, resolve_path
 from .keys import parse_keys, read_keys, shared_keys
 from .tokens import TOKEN_LENGTH, bare_token, parse_token, read_token, token_warnings
 
@@ -192,7 +192,7 @@ def _file_pools(tables: Any, path: str | None) -> dict[int, dict[str, Any]]:
             if not isinstance(values.get(name, ""), str):
                 raise Failure(f"{name} of {where} is {values[name]!r}, must be text", USAGE)
             if path and values.get(name):
-                values[name] = beside(values[name], path)
+                values[name] = resolve_path(values[name], path)
         pools[id] = values
     return pools
 
@@ -283,7 +283,7 @@ def _agent(table: Any, path: str | None) -> dict[str, Any]:
             raise _blank(name, f"[agent] of {path}")
     for name in ("token_file", "read_token_file"):
         if path and name in agent:
-            agent[name] = beside(agent[name], path)
+            agent[name] = resolve_path(agent[name], path)
     return agent
 
 

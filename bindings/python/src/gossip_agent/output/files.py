@@ -10,15 +10,15 @@ from pathlib import Path
 __all__ = ["replace_file"]
 
 
-def replace_file(target: Path, pieces: Iterable[bytes], facts: os.stat_result | None) -> None:
-    """Replaces a file atomically, with the mode and owner of `facts`. Without them, only this user can read it."""
+def replace_file(target: Path, pieces: Iterable[bytes], status: os.stat_result | None) -> None:
+    """Replaces a file atomically, with the mode and owner of `status`. Without it, only this user can read it."""
     descriptor, name = tempfile.mkstemp(prefix=f".{target.name[:50]}.", dir=target.parent)
     try:
         with os.fdopen(descriptor, "wb") as file:
-            if facts is not None:
-                os.fchmod(descriptor, stat.S_IMODE(facts.st_mode))
-                if (os.geteuid(), os.getegid()) != (facts.st_uid, facts.st_gid):
-                    os.fchown(descriptor, facts.st_uid, facts.st_gid)
+            if status is not None:
+                os.fchmod(descriptor, stat.S_IMODE(status.st_mode))
+                if (os.geteuid(), os.getegid()) != (status.st_uid, status.st_gid):
+                    os.fchown(descriptor, status.st_uid, status.st_gid)
             file.writelines(pieces)
             file.flush()
             os.fsync(descriptor)

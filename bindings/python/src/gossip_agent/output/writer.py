@@ -42,8 +42,8 @@ class Output:
 
     def _recover(self, descriptor: int) -> None:
         """Writes the rest of the line that was cut off, unless the file has been emptied meanwhile."""
-        facts = os.fstat(descriptor)
-        if stat.S_ISREG(facts.st_mode) and facts.st_size < self._end:
+        status = os.fstat(descriptor)
+        if stat.S_ISREG(status.st_mode) and status.st_size < self._end:
             self._rest = b""
         self._rest = self._put(descriptor, self._rest)
         if self._rest:

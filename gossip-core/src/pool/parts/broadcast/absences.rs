@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::progress::Absence;
-use super::{Broadcast, LOST_PAUSE, start_of, stored_for};
+use super::{Broadcast, LOST_PAUSE, boot_id_of, stored_for};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
 use crate::pool::context::Context;
@@ -22,7 +22,7 @@ impl Broadcast {
     pub(crate) fn on_absent(&mut self, context: &mut Context, member: &Member) {
         let members = &mut self.absences.members;
         let Some(record) = context.swim.roster().last_known(member.name().as_bytes()) else { return };
-        let new = Absence { since: context.now(), start: record.last_start(), lost: None };
+        let new = Absence { since: context.now(), boot_id: record.last_boot_id(), lost: None };
         let since = members.entry(member.name().clone()).or_insert(new).since;
         if member.state == State::Left {
             members.remove(member.name());
@@ -44,7 +44,7 @@ impl Broadcast {
         }
         self.on_contact(context);
         self.heirs.on_member(&context.swim, context.now(), member);
-        let replaced = has_restarted.then_some(Absence { since: context.now(), start: 0, lost: None });
+        let replaced = has_restarted.then_some(Absence { since: context.now(), boot_id: 0, lost: None });
         let absence = self.absences.members.remove(member.name()).or(replaced);
         if let Some(absence) = absence {
             self.on_return(context, member.name(), absence);
@@ -70,10 +70,10 @@ impl Broadcast {
 
     /// Broadcasts of these instances have been given up.
     pub(super) fn on_lost_from(&mut self, context: &Context, instances: &[u64]) {
-        let starts: BTreeSet<_> = instances.iter().copied().map(start_of).collect();
+        let boot_ids: BTreeSet<_> = instances.iter().copied().map(boot_id_of).collect();
         for (name, absence) in &mut self.absences.members {
             let is_live = || context.swim.roster().get(name.as_bytes()).is_some_and(|it| it.state.is_live());
-            if starts.contains(&absence.start) && !is_live() {
+            if boot_ids.contains(&absence.boot_id) && !is_live() {
                 absence.lost.get_or_insert_with(|| context.now());
             }
         }
@@ -110,12 +110,12 @@ impl Broadcast {
 
     fn on_return(&mut self, context: &mut Context, name: &NodeName, absence: Absence) {
         let Some(record) = context.swim.roster().get(name.as_bytes()) else { return };
-        if record.last_start() == 0 && record.compares_broadcasts() {
-            // Most push/pulls leave out start numbers. The member is being asked for its own.
+        if record.last_boot_id() == 0 && record.compares_broadcasts() {
+            // Most push/pulls leave out boot ids. The member is being asked for its own.
             self.absences.members.insert(name.clone(), absence);
             return;
         }
-        let is_same_process = absence.start != 0 && absence.start == record.last_start();
+        let is_same_process = absence.boot_id != 0 && absence.boot_id == record.last_boot_id();
         // Half, because the silence began before the suspicion.
         let was_long = context.now().since(absence.since) > stored_for(context) / 2;
         let was_isolated = Some(absence.since) <= self.absences.unsure_until;

@@ -38,7 +38,7 @@ impl Broadcast {
         self.expire(context);
         let mut request = RowsMessage::of(context.swim.name().clone());
         request.has_all_rows = only.is_none();
-        request.receiver = context.swim.start_of(with.name.as_bytes());
+        request.receiver = context.swim.boot_id_of(with.name.as_bytes());
         let patience = (context.config.probe_timeout * 4).max(Duration::from_secs(2));
         // The margin is for the delay of the request. This node judges each message by its age itself.
         request.age_max = context.now().since(self.member_since) + patience;

@@ -36,7 +36,7 @@ pub(crate) struct Digest {
     pub(crate) join_marks: Vec<Id>,
     /// The instance for which the sender wants a receipt, or the reasons for its gaps.
     pub(crate) asks_about: Option<u64>,
-    /// In a push/pull, the start number of the process that its messages are for.
+    /// In a push/pull, the boot id of the process that its messages are for.
     pub(crate) receiver: Option<u64>,
 }
 
@@ -75,7 +75,7 @@ impl Digest {
                     digest.member_age = Some(Duration::from_micros(micros))
                 }
                 (0, checksum) => digest.checksum = digest.checksum.or(Some(checksum)),
-                (start, 0) if place == DigestPlace::PushPull => digest.receiver = Some(start),
+                (boot_id, 0) if place == DigestPlace::PushPull => digest.receiver = Some(boot_id),
                 (_, 0) => digest.asks_about = bytes.is_empty().then_some(instance),
                 (_, next) => digest.join_marks.push(Id { instance, sequence: next - 1 }),
             }

@@ -28,9 +28,9 @@ const BODY_OVERHEAD: usize = ID_LEN + 1 + 1;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Envelope<'a> {
-    /// The start number of the process that a message is for, if it names one; the range to which the receiver
+    /// The boot id of the process that a message is for, if it names one; the range to which the receiver
     /// forwards it; and the body, for [`RelayedBody::decode`]. A message that is alone in its datagram needs no
-    /// compound header, which leaves room for the start number.
+    /// compound header, which leaves room for the boot id.
     Message(Option<u32>, HashRange, &'a [u8]),
     /// What the sender has.
     Digest(Digest),
@@ -52,8 +52,8 @@ impl<'a> Envelope<'a> {
         let (&kind, mut rest) = message.strip_prefix(&MARK)?.split_first()?;
         match kind {
             1 | 4 => {
-                let start = if kind == 4 { Some(rest.try_get_u32().ok()?) } else { None };
-                HashRange::decode(rest).map(|(range, body)| Self::Message(start, range, body))
+                let boot_id = if kind == 4 { Some(rest.try_get_u32().ok()?) } else { None };
+                HashRange::decode(rest).map(|(range, body)| Self::Message(boot_id, range, body))
             }
             2 => Digest::decode(rest, DigestPlace::Datagram).map(Self::Digest),
             3 => Digest::decode(rest, DigestPlace::Datagram).map(Self::Request),
@@ -67,10 +67,10 @@ impl<'a> Envelope<'a> {
     pub(crate) fn write(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&MARK);
         let (kind, digest) = match self {
-            Self::Message(start, range, body) => {
-                out.push(if start.is_some() { 4 } else { 1 });
-                if let Some(start) = &start {
-                    out.put_u32(*start);
+            Self::Message(boot_id, range, body) => {
+                out.push(if boot_id.is_some() { 4 } else { 1 });
+                if let Some(boot_id) = &boot_id {
+                    out.put_u32(*boot_id);
                 }
                 range.encode(out);
                 return out.extend_from_slice(body);
@@ -107,8 +107,8 @@ impl<'a> RelayedBody<'a> {
     }
 
     /// Where origin and name are in the encoded body; nowhere if there is no name. These bytes are the message's
-    /// *topic*: it replaces older messages of the same one.
-    pub(crate) fn topic(&self) -> Range<usize> {
+    /// *replace key*: it replaces older messages of the same one.
+    pub(crate) fn replace_key(&self) -> Range<usize> {
         let end = BODY_OVERHEAD + self.origin.len().min(TEXT_MAX) + self.name.len().min(TEXT_MAX);
         if self.name.is_empty() { 0..0 } else { ID_LEN..end }
     }

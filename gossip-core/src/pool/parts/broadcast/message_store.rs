@@ -30,8 +30,8 @@ pub(crate) struct MessageStore {
     messages: BTreeMap<Id, StoredMessage>,
     /// By age, not by arrival: the messages that a node catches up on must not displace later ones.
     order: BTreeSet<(Time, Id)>,
-    /// The latest message of each [topic](super::envelope::RelayedBody::topic).
-    topics: BTreeMap<Bytes, Id>,
+    /// The latest message of each [replace key](super::envelope::RelayedBody::replace_key).
+    replace_keys: BTreeMap<Bytes, Id>,
     /// How many more gossip digests list each instance.
     news: BTreeMap<u64, u32>,
     bytes: usize,
@@ -47,23 +47,23 @@ pub(crate) struct StoredMessage {
     /// The earliest time at which it is known to have existed.
     pub(crate) existed: Time,
     /// Empty for a message without a name.
-    pub(crate) topic: Bytes,
+    pub(crate) replace_key: Bytes,
     pub(crate) is_forwarded: bool,
 }
 
 impl MessageStore {
-    /// Stores a new message, to be listed in `listings` gossip digests. It replaces the stored one of its topic. Returns
+    /// Stores a new message, to be listed in `listings` gossip digests. It replaces the stored one of its replace key. Returns
     /// false if that is a later one of the same instance.
     pub(crate) fn insert(&mut self, id: Id, message: StoredMessage, listings: u32) -> bool {
-        let topic = &message.topic;
-        if !topic.is_empty() {
-            if let Some(&stored) = self.topics.get(topic) {
+        let replace_key = &message.replace_key;
+        if !replace_key.is_empty() {
+            if let Some(&stored) = self.replace_keys.get(replace_key) {
                 if stored.instance == id.instance && stored.sequence > id.sequence {
                     return false;
                 }
                 self.remove(stored);
             }
-            self.topics.insert(topic.clone(), id);
+            self.replace_keys.insert(replace_key.clone(), id);
         }
         self.bytes += message.body.len() + MESSAGE_COST;
         self.order.insert((message.existed, id));
@@ -197,8 +197,8 @@ impl MessageStore {
         let Some(message) = self.messages.remove(&id) else { return };
         self.order.remove(&(message.existed, id));
         self.bytes = self.bytes.saturating_sub(message.body.len() + MESSAGE_COST);
-        if self.topics.get(&message.topic) == Some(&id) {
-            self.topics.remove(&message.topic);
+        if self.replace_keys.get(&message.replace_key) == Some(&id) {
+            self.replace_keys.remove(&message.replace_key);
         }
         if self.last_of(id.instance).is_none() {
             self.news.remove(&id.instance);
@@ -221,9 +221,9 @@ mod tests {
 
     fn insert(store: &mut MessageStore, id: Id, name: &str, len: usize) -> bool {
         // Each instance stands for a member of its own.
-        let topic = if name.is_empty() { String::new() } else { format!("{} {name}", id.instance) };
-        let (body, topic) = (vec![0; len].into(), topic.into());
-        store.insert(id, StoredMessage { body, existed: Time::ZERO, topic, is_forwarded: false }, 2)
+        let replace_key = if name.is_empty() { String::new() } else { format!("{} {name}", id.instance) };
+        let (body, replace_key) = (vec![0; len].into(), replace_key.into());
+        store.insert(id, StoredMessage { body, existed: Time::ZERO, replace_key, is_forwarded: false }, 2)
     }
 
     fn ids(entries: &[DigestEntry]) -> Vec<Id> {

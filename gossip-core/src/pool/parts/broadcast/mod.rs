@@ -6,7 +6,7 @@
 //! travel with gossip, pings and push/pulls. A member requests the messages that it lacks ([`requests`]). Its
 //! [`table`] says which numbers it has had, so it delivers none twice. A [`comparison`] of two tables over TCP repairs
 //! what datagrams can't, and shows what is lost. A node that leaves first completes the [`delivery`] of its own
-//! messages and the [`hand_over`] of its table.
+//! messages and the [hand-over](leave) of its table.
 //!
 //! [`envelope`] and [`digest`] have the bytes. `gossip-core/WIRE.md` describes them, and explains the rules of repair.
 
@@ -15,7 +15,7 @@ mod comparison;
 mod delivery;
 mod digest;
 pub(crate) mod envelope;
-mod hand_over;
+mod leave;
 pub(crate) mod message_store;
 pub(crate) mod outbox;
 mod pending;
@@ -352,8 +352,12 @@ impl Broadcast {
         self.table.insert_own(context.now(), id);
         let fields = RelayedBody { id, origin: context.swim.name().as_bytes(), name, payload };
         let body = fields.encode();
-        let (topic, existed) = (body.slice(fields.topic()), context.now());
-        self.store(context, id, StoredMessage { body: body.clone(), existed, topic, is_forwarded: true });
+        let (replace_key, existed) = (body.slice(fields.replace_key()), context.now());
+        self.store(
+            context,
+            id,
+            StoredMessage { body: body.clone(), existed, replace_key, is_forwarded: true },
+        );
         let shares = context.peers.relaying().share_all(&mut self.rng);
         self.forward(context, shares, &body);
     }
@@ -392,8 +396,8 @@ impl Broadcast {
 
     fn sweep(&mut self, context: &Context) {
         let live = context.swim.roster().iter().filter(|record| record.state.is_live());
-        let starts: BTreeSet<_> = live.map(|record| record.last_start()).collect();
-        self.table.sweep(context.now(), |instance| starts.contains(&start_of(instance)));
+        let boot_ids: BTreeSet<_> = live.map(|record| record.last_boot_id()).collect();
+        self.table.sweep(context.now(), |instance| boot_ids.contains(&boot_id_of(instance)));
     }
 
     fn forward(&mut self, context: &mut Context, shares: Vec<Share>, body: &Bytes) {
@@ -440,8 +444,8 @@ impl Broadcast {
 /// In an encrypted pool a message names the process that it is for. Otherwise a recording would be new to every
 /// process that starts later.
 fn message_for(context: &Context, to: &Node, range: HashRange, body: Bytes) -> RelayPacket {
-    let start = context.layers.own().encrypts().then(|| context.swim.start_of(to.name.as_bytes()));
-    RelayPacket::Message(start.filter(|start| *start != 0).map(|start| start as u32), range, body)
+    let boot_id = context.layers.own().encrypts().then(|| context.swim.boot_id_of(to.name.as_bytes()));
+    RelayPacket::Message(boot_id.filter(|boot_id| *boot_id != 0).map(|boot_id| boot_id as u32), range, body)
 }
 
 /// Whether this node receives and compares relayed broadcasts.
@@ -449,8 +453,8 @@ fn takes_part(context: &Context) -> bool {
     context.config.broadcast_mode != BroadcastMode::Plain
 }
 
-/// The start number of the process that has this instance, as in `Context::new`.
-fn start_of(instance: u64) -> u64 {
+/// The boot id of the process that has this instance, as in `Context::new`.
+fn boot_id_of(instance: u64) -> u64 {
     (instance >> 32).max(1)
 }
 

@@ -47,7 +47,7 @@ impl RelayPacket {
     pub(crate) fn write(&self, out: &mut Vec<u8>) {
         out.push(MessageType::User as u8);
         match self {
-            Self::Message(start, range, body) => Envelope::Message(*start, *range, body).write(out),
+            Self::Message(boot_id, range, body) => Envelope::Message(*boot_id, *range, body).write(out),
             Self::Envelope(envelope) => out.extend_from_slice(envelope),
         }
     }
@@ -55,7 +55,9 @@ impl RelayPacket {
     /// Bytes that `write` appends.
     fn len(&self) -> usize {
         match self {
-            Self::Message(start, _, body) => 1 + MESSAGE_HEAD + size_of_val(start.as_slice()) + body.len(),
+            Self::Message(boot_id, _, body) => {
+                1 + MESSAGE_HEAD + size_of_val(boot_id.as_slice()) + body.len()
+            }
             Self::Envelope(envelope) => 1 + envelope.len(),
         }
     }
@@ -144,7 +146,7 @@ mod tests {
 
     #[test]
     fn packets_are_as_long_as_they_say() {
-        let message = |start| RelayPacket::Message(start, HashRange::NONE, Bytes::from_static(&[0; 30]));
+        let message = |boot_id| RelayPacket::Message(boot_id, HashRange::NONE, Bytes::from_static(&[0; 30]));
         for packet in [packet(10), message(None), message(Some(7))] {
             let mut out = Vec::new();
             packet.write(&mut out);

@@ -78,7 +78,7 @@ pub(super) struct Absences {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Absence {
     pub(super) since: Time,
-    pub(super) start: u64,
+    pub(super) boot_id: u64,
     /// When this node first gave up a broadcast of that process while it was declared dead.
     pub(super) lost: Option<Time>,
 }

@@ -9,7 +9,7 @@ use super::message_store::within;
 use super::outbox::RelayPacket;
 use super::progress::MISSING_MAX;
 use super::receiving::room_for_entries;
-use super::{Broadcast, start_of};
+use super::{Broadcast, boot_id_of};
 use crate::pool::context::Context;
 
 impl Broadcast {
@@ -17,11 +17,11 @@ impl Broadcast {
     /// `asked` have to wait.
     pub(super) fn ask_origins(&mut self, context: &mut Context, asked: &[SocketAddr]) {
         let instances: BTreeMap<_, _> =
-            self.table.gaps().map(|(instance, _)| (start_of(instance), instance)).collect();
+            self.table.gaps().map(|(instance, _)| (boot_id_of(instance), instance)).collect();
         let members =
             context.swim.roster().iter().filter(|record| record.state.is_live() && record.only_relays());
         let origins = members
-            .filter_map(|record| Some((record.node.addr.socket_addr(), *instances.get(&record.start)?)));
+            .filter_map(|record| Some((record.node.addr.socket_addr(), *instances.get(&record.boot_id)?)));
         for (to, instance) in origins.filter(|(to, _)| !asked.contains(to)).collect::<Vec<_>>() {
             let ids: Vec<_> = self.table.missing(instance, 1, u64::MAX).take(MISSING_MAX).collect();
             self.request(context, to, ids.into_iter(), Some(instance));

@@ -12,7 +12,7 @@ use super::message_store::{MESSAGES_MAX, StoredMessage, within};
 use super::outbox::RelayPacket;
 use super::progress::MISSING_MAX;
 use super::table::{SenderRow, Sighting};
-use super::{Broadcast, message_for, start_of, stored_among, takes_part};
+use super::{Broadcast, boot_id_of, message_for, stored_among, takes_part};
 use crate::base::addr::Target;
 use crate::base::time::Time;
 use crate::pool::api::action::{Origin, UserMessage};
@@ -66,7 +66,7 @@ impl Broadcast {
         let is_known = known.is_some();
         match Envelope::decode(payload) {
             // If it is recent, a digest will list it.
-            Some(Envelope::Message(Some(start), ..)) if start != context.swim.start() as u32 => {
+            Some(Envelope::Message(Some(boot_id), ..)) if boot_id != context.swim.start() as u32 => {
                 context.stats.relay_dropped += 1
             }
             Some(Envelope::Message(_, range, body)) => {
@@ -111,7 +111,7 @@ impl Broadcast {
         let is_new_value = !is_own && !body.name.is_empty() && self.table.lacks(id);
         if is_new_value && !is_listed(context, body.origin, id.instance) {
             // Either the message is old, or the member has restarted unnoticed. Its gap stays open.
-            context.swim.check_reported_start(body.origin, start_of(id.instance));
+            context.swim.check_reported_boot_id(body.origin, boot_id_of(id.instance));
             context.stats.relay_superseded += 1;
             self.wanted.remove(&id.instance);
             self.table.raise(now, id, None);
@@ -144,11 +144,11 @@ impl Broadcast {
         });
         context.stats.relay_repaired += u64::from(was_asked_for || transport.in_stream.is_some());
         let kept = Bytes::copy_from_slice(bytes);
-        let (topic, existed) = (kept.slice(body.topic()), transport.existed);
+        let (replace_key, existed) = (kept.slice(body.replace_key()), transport.existed);
         let is_latest = self.store(
             context,
             id,
-            StoredMessage { body: kept.clone(), existed, topic, is_forwarded: false },
+            StoredMessage { body: kept.clone(), existed, replace_key, is_forwarded: false },
         );
         self.note_gaps(context, transport.from);
         if !is_latest {
@@ -316,11 +316,11 @@ impl Broadcast {
         if is_pointless || !takes_part(context) {
             return Bytes::new();
         }
-        let start = record.map_or(0, |record| record.start);
+        let boot_id = record.map_or(0, |record| record.boot_id);
         let mut section = self.section(context, None);
         section.bodies = self.bodies_for_stream(to.addr);
         if !section.bodies.is_empty() {
-            section.digest.receiver = (start != 0).then_some(start);
+            section.digest.receiver = (boot_id != 0).then_some(boot_id);
         }
         section.encode()
     }
@@ -329,14 +329,14 @@ impl Broadcast {
     /// library.
     pub(crate) fn section_answering(&mut self, context: &mut Context, remote: &RemoteState) -> Bytes {
         let understands = !remote.relay.is_empty()
-            || remote.join && remote.nodes().any(|record| record.relay & feature::RELAY != 0);
+            || remote.join && remote.nodes().any(|record| record.features & feature::RELAY != 0);
         if !understands || !takes_part(context) {
             return Bytes::new();
         }
         let section = Section::decode(&remote.relay);
         let mut answer = self.section(context, section.as_ref().map(|section| &section.digest));
-        let receiver = remote.sender().filter(|peer| peer.start != 0 && !answer.bodies.is_empty());
-        answer.digest.receiver = receiver.map(|peer| peer.start);
+        let receiver = remote.sender().filter(|peer| peer.boot_id != 0 && !answer.bodies.is_empty());
+        answer.digest.receiver = receiver.map(|peer| peer.boot_id);
         answer.encode()
     }
 
@@ -394,7 +394,7 @@ impl Broadcast {
         if !has_same_rows && (joined || at.since(self.table.changed()) >= self.pace.period()) {
             self.compare_all(context, from);
         }
-        let names_receiver = state.sender().is_some_and(|peer| peer.start != 0);
+        let names_receiver = state.sender().is_some_and(|peer| peer.boot_id != 0);
         if names_receiver && section.digest.receiver != Some(context.swim.start()) {
             context.stats.relay_dropped += section.bodies.drain(..).count() as u64;
         }
@@ -415,8 +415,8 @@ impl Broadcast {
 
 /// Whether `instance` is the process that the member table last listed as `origin`, or the table can't tell.
 fn is_listed(context: &Context, origin: &[u8], instance: u64) -> bool {
-    let start = context.swim.roster().last_known(origin).map_or(0, Record::last_start);
-    start == 0 || start == start_of(instance)
+    let boot_id = context.swim.roster().last_known(origin).map_or(0, Record::last_boot_id);
+    boot_id == 0 || boot_id == boot_id_of(instance)
 }
 
 /// Bytes of a datagram that are left for entries, after `others` that have no bits.

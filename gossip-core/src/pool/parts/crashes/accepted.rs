@@ -18,7 +18,7 @@ use crate::wire::watch::{WatchRequest, WatchResponse};
 pub(super) struct AcceptedWatches {
     /// Requests without a response yet, and the peers of their connections.
     requests: BTreeMap<ExchangeId, (WatchRequest, SocketAddr)>,
-    /// The open watches, and the start number under which each opener's name was listed when it asked.
+    /// The open watches, and the boot id under which each opener's name was listed when it asked.
     open: BTreeMap<ExchangeId, (WatchRequest, u64)>,
     /// The latest request came from another port than it was sent from.
     is_proxied: bool,
@@ -55,7 +55,7 @@ impl AcceptedWatches {
     pub(super) fn update(&mut self, context: &mut Context, table: &mut WatchTable, watcher: Watcher) {
         self.close_if(context, |context, request, listed| {
             // The late FIN of a process says nothing about its successor.
-            let is_replaced = ![0, listed, request.start].contains(&listed_start(context, request));
+            let is_replaced = ![0, listed, request.boot_id].contains(&listed_boot_id(context, request));
             is_replaced || !is_welcome(context, request)
         });
         table.set_accepted(watcher, self.open.len());
@@ -69,14 +69,14 @@ impl AcceptedWatches {
             } else {
                 // The member has lost its former watch, or it would not ask again.
                 self.close_if(context, |_, former, _| {
-                    former.from == request.from && former.start == request.start
+                    former.from == request.from && former.boot_id == request.boot_id
                 });
                 table.set_accepted(watcher, self.open.len());
                 context.stats.watches_overflowed += u64::from(!table.can_accept());
                 if table.can_accept() { WatchResponse::Accepted } else { WatchResponse::Busy }
             };
             if response == WatchResponse::Accepted {
-                let listed = listed_start(context, &request);
+                let listed = listed_boot_id(context, &request);
                 self.open.insert(id, (request, listed));
                 table.set_accepted(watcher, self.open.len());
             }
@@ -95,15 +95,15 @@ impl AcceptedWatches {
     }
 }
 
-/// The start number of the process that is listed under the opener's name; 0 if unknown.
-fn listed_start(context: &Context, request: &WatchRequest) -> u64 {
-    context.swim.roster().get(request.from.as_bytes()).map_or(0, Record::last_start)
+/// The boot id of the process that is listed under the opener's name; 0 if unknown.
+fn listed_boot_id(context: &Context, request: &WatchRequest) -> u64 {
+    context.swim.roster().get(request.from.as_bytes()).map_or(0, Record::last_boot_id)
 }
 
 /// The record of the process that has asked for a watch.
 fn opener<'c>(context: &'c Context, request: &WatchRequest) -> Option<&'c Record> {
     let record = context.swim.roster().get(request.from.as_bytes())?;
-    [0, request.start].contains(&record.last_start()).then_some(record)
+    [0, request.boot_id].contains(&record.last_boot_id()).then_some(record)
 }
 
 /// A node that has only just joined is welcome, although it may not be listed yet.

@@ -26,21 +26,21 @@ pub(super) struct EndedProcesses {
 #[derive(Debug)]
 struct EndedProcess {
     name: NodeName,
-    start: u64,
+    boot_id: u64,
     lead: Lead,
     until: Time,
 }
 
 impl EndedProcesses {
-    pub(super) fn add(&mut self, context: &Context, name: NodeName, start: u64, lead: Lead) {
-        if start == 0 || self.list.iter().any(|ended| ended.start == start && ended.name == name) {
+    pub(super) fn add(&mut self, context: &Context, name: NodeName, boot_id: u64, lead: Lead) {
+        if boot_id == 0 || self.list.iter().any(|ended| ended.boot_id == boot_id && ended.name == name) {
             return;
         }
         if self.list.len() == REMEMBERED_MAX {
             self.list.pop_front();
         }
         let until = context.now() + context.config.probe_interval.saturating_mul(REMEMBERED_INTERVALS);
-        self.list.push_back(EndedProcess { name, start, lead, until });
+        self.list.push_back(EndedProcess { name, boot_id, lead, until });
     }
 
     /// Removes and returns the processes that have become members meanwhile.
@@ -51,7 +51,7 @@ impl EndedProcesses {
                 return false;
             }
             let record = context.swim.roster().get(ended.name.as_bytes());
-            match record.filter(|record| record.state.is_live() && record.last_start() == ended.start) {
+            match record.filter(|record| record.state.is_live() && record.last_boot_id() == ended.boot_id) {
                 Some(record) => {
                     listed.push((Process::of(record), ended.lead.clone()));
                     false

@@ -14,7 +14,7 @@
 mod accepted;
 mod checks;
 mod ended;
-mod lack;
+mod no_watch;
 mod opened;
 mod process;
 mod reports;
@@ -36,7 +36,7 @@ use crate::wire::watch::WatchRequest;
 use accepted::AcceptedWatches;
 use checks::{CrashChecks, Lead};
 use ended::EndedProcesses;
-use lack::{LackCause, WatchLack};
+use no_watch::{NoWatchCause, NoWatchWarning};
 use opened::OpenedWatches;
 use process::Process;
 use reports::CrashReports;
@@ -54,7 +54,7 @@ pub(crate) struct Crashes {
     checks: CrashChecks,
     ended: EndedProcesses,
     reports: CrashReports,
-    lack: WatchLack,
+    warning: NoWatchWarning,
     /// FINs that the other pools of the node don't know of yet.
     hangups: Vec<SocketAddr>,
     /// The results of joins that wait for a watch, and until when.
@@ -74,7 +74,7 @@ impl Crashes {
             checks: CrashChecks::default(),
             ended: EndedProcesses::default(),
             reports: CrashReports::default(),
-            lack: WatchLack::default(),
+            warning: NoWatchWarning::default(),
             hangups: Vec::new(),
             joins: VecDeque::new(),
             has_work: true,
@@ -106,28 +106,29 @@ impl Crashes {
         self.reports.send(context);
         self.accepted.update(context, table, self.watcher);
         self.opened.update(context, table, self.watcher);
-        let cause = self.cause_of_lack(table);
-        self.lack.update(context, table, cause);
+        let cause = self.no_watch_cause(table);
+        self.warning.update(context, table, cause);
         self.version = context.swim.version();
 
         let join = self.joins.iter().map(|(latest, _)| *latest).find(|latest| *latest > context.now());
-        let dues = [self.checks.due(), self.reports.due(), self.opened.due(context), self.lack.due(), join];
+        let dues =
+            [self.checks.due(), self.reports.due(), self.opened.due(context), self.warning.due(), join];
         match dues.into_iter().flatten().min() {
             Some(due) => context.timers.set(due, Timer::Crashes),
             None => context.timers.cancel(Timer::Crashes),
         }
     }
 
-    fn cause_of_lack(&self, table: &WatchTable) -> Option<LackCause> {
-        match self.opened.lack().filter(|_| !table.has_accepted())? {
-            LackCause::Declined if self.accepted.is_proxied() => Some(LackCause::Proxy),
+    fn no_watch_cause(&self, table: &WatchTable) -> Option<NoWatchCause> {
+        match self.opened.no_watch_cause().filter(|_| !table.has_accepted())? {
+            NoWatchCause::Declined if self.accepted.is_proxied() => Some(NoWatchCause::Proxy),
             cause => Some(cause),
         }
     }
 
     /// The doctor's check, if the node has no watch.
     pub(crate) fn check_watches(&self, context: &Context) -> Option<Check> {
-        self.lack.check(context)
+        self.warning.check(context)
     }
 
     fn declare_dead(&mut self, context: &mut Context, process: &Process, lead: &Lead) {
@@ -139,9 +140,9 @@ impl Crashes {
         context.stats.crashes += 1;
         context.swim.declare_crashed(context.now(), &process.node.name, incarnation, &witness);
         context.swim.look_for_more_failures(context.now());
-        self.ended.add(context, process.node.name.clone(), process.start, lead.clone());
+        self.ended.add(context, process.node.name.clone(), process.boot_id, lead.clone());
         if let Lead::Hangup = lead {
-            self.reports.add(context, process.node.name.clone(), process.start, incarnation);
+            self.reports.add(context, process.node.name.clone(), process.boot_id, incarnation);
         }
     }
 
@@ -181,14 +182,14 @@ impl Crashes {
         if listed.is_some_and(|record| record.node.name != request.from) {
             return None;
         }
-        if listed.is_none_or(|record| record.last_start() != request.start) {
+        if listed.is_none_or(|record| record.last_boot_id() != request.boot_id) {
             // While this node checks the former address of a member, newer members already list the new process.
             let is_moving =
                 context.swim.claimants().any(|(name, addr)| *name == request.from && *addr == request.addr);
-            if is_moving && request.start != 0 {
-                self.reports.add(context, request.from.clone(), request.start, 0);
+            if is_moving && request.boot_id != 0 {
+                self.reports.add(context, request.from.clone(), request.boot_id, 0);
             }
-            self.ended.add(context, request.from, request.start, Lead::Hangup);
+            self.ended.add(context, request.from, request.boot_id, Lead::Hangup);
         }
         Some(request.addr)
     }
@@ -206,8 +207,8 @@ impl Crashes {
         }
     }
 
-    /// A member reports that the process with the start number `start` has ended.
-    pub(crate) fn on_report(&mut self, context: &mut Context, dead: &Dead<'_>, start: u64) {
+    /// A member reports that the process with the boot id `boot_id` has ended.
+    pub(crate) fn on_report(&mut self, context: &mut Context, dead: &Dead<'_>, boot_id: u64) {
         if dead.node == dead.from
             || !context.swim.is_possible_report(&dead.node, dead.incarnation, &dead.from)
         {
@@ -215,11 +216,11 @@ impl Crashes {
         }
         let witness = context.swim.roster().name(&dead.from);
         let lead = Lead::Report { witness, incarnation: dead.incarnation };
-        if let Some(process) = context.swim.reported_process(dead, start).map(Process::of) {
+        if let Some(process) = context.swim.reported_process(dead, boot_id).map(Process::of) {
             self.checks.begin(context, process, lead);
             self.wake();
         } else if dead.node.len() <= NAME_ACCEPTED {
-            self.ended.add(context, context.swim.roster().name(&dead.node), start, lead);
+            self.ended.add(context, context.swim.roster().name(&dead.node), boot_id, lead);
         }
     }
 

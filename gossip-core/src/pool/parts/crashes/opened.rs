@@ -15,7 +15,7 @@ use crate::base::time::Time;
 use crate::pool::api::action::{Action, Question};
 use crate::pool::context::{Context, name_hash, target};
 use crate::pool::exchange::{ExchangeNews, Opening};
-use crate::pool::parts::crashes::lack::LackCause;
+use crate::pool::parts::crashes::no_watch::NoWatchCause;
 use crate::pool::parts::crashes::process::Process;
 use crate::pool::parts::crashes::table::{WatchPermit, WatchTable, Watcher};
 use crate::swim::roster::Record;
@@ -92,18 +92,18 @@ impl OpenedWatches {
     }
 
     /// Why the pool neither has nor shares a watch that this node has opened; `None` if it does.
-    pub(super) fn lack(&self) -> Option<LackCause> {
+    pub(super) fn no_watch_cause(&self) -> Option<NoWatchCause> {
         let any = |is_meant: fn(&Neighbour) -> bool| self.candidates.iter().any(is_meant);
         if any(|candidate| matches!(candidate.link, WatchLink::Open { .. } | WatchLink::Shared)) {
             None
         } else if any(|candidate| candidate.is_failing) {
-            Some(LackCause::Failing)
+            Some(NoWatchCause::Failing)
         } else if any(|candidate| candidate.link == WatchLink::Declined)
             && !any(|candidate| candidate.is_pending() && candidate.failures == 0)
         {
-            Some(LackCause::Declined)
+            Some(NoWatchCause::Declined)
         } else {
-            Some(LackCause::NoCandidate)
+            Some(NoWatchCause::NoCandidate)
         }
     }
 
@@ -164,7 +164,7 @@ impl OpenedWatches {
         let mut nearest: Vec<(u32, &Record)> = Vec::new();
         for record in context.swim.roster().iter() {
             let can_be_watched =
-                record.state.is_live() && record.last_start() != 0 && record.node.name != *own;
+                record.state.is_live() && record.last_boot_id() != 0 && record.node.name != *own;
             if !can_be_watched || context.swim.has_announced_leave() {
                 continue;
             }
@@ -265,7 +265,7 @@ impl Neighbour {
         let swim = &context.swim;
         let request = WatchRequest {
             port: 0,
-            start: swim.start(),
+            boot_id: swim.start(),
             addr: swim.addr().socket_addr(),
             from: swim.name().clone(),
         };

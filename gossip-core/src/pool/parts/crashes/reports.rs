@@ -23,13 +23,13 @@ pub(super) struct CrashReports {
 struct CrashReport {
     node: NodeName,
     incarnation: u32,
-    start: u64,
+    boot_id: u64,
     /// The members that haven't been sent the report yet, and whether each verifies checksums.
     members: Vec<(SocketAddr, bool)>,
 }
 
 impl CrashReports {
-    pub(super) fn add(&mut self, context: &mut Context, node: NodeName, start: u64, incarnation: u32) {
+    pub(super) fn add(&mut self, context: &mut Context, node: NodeName, boot_id: u64, incarnation: u32) {
         let mut members = Vec::new();
         for record in context.swim.roster().iter() {
             if record.state.is_live() && record.node.name != *context.swim.name() {
@@ -40,7 +40,7 @@ impl CrashReports {
         let moving = context.swim.claimants().filter(|(name, _)| *name != node);
         members.extend(moving.map(|(_, addr)| (*addr, false)));
         // Each witness has its table in another random order, so together they reach everyone sooner.
-        self.queue.push_back(CrashReport { node, incarnation, start, members });
+        self.queue.push_back(CrashReport { node, incarnation, boot_id, members });
     }
 
     /// When [`send`](Self::send) has something to do.
@@ -62,8 +62,8 @@ impl CrashReports {
                 self.queue.pop_front();
                 continue;
             };
-            let CrashReport { incarnation, start, .. } = *report;
-            context.swim.post(to, crc, Body::Crashed { node: report.node.clone(), incarnation, start });
+            let CrashReport { incarnation, boot_id, .. } = *report;
+            context.swim.post(to, crc, Body::Crashed { node: report.node.clone(), incarnation, boot_id });
             sent += 1;
         }
     }

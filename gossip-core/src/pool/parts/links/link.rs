@@ -31,7 +31,7 @@ const CONFIRM_WITHIN: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
 pub(super) struct Link {
-    /// The name and the start number of the member that the latest hello was for.
+    /// The name and the boot id of the member that the latest hello was for.
     pub(super) member: (NodeName, u64),
     /// The latest welcome.
     pub(super) welcome: Option<Welcomed>,

@@ -52,7 +52,7 @@ pub(super) struct Outbound {
     queue: BTreeMap<u64, SocketAddr>,
     /// Since when links have been waiting there, or when stalled connections were last aborted for them.
     waiting_since: Option<Time>,
-    /// The start numbers of members that have no links, by address.
+    /// The boot ids of members that have no links, by address.
     unsupported: BTreeMap<SocketAddr, u64>,
 }
 
@@ -73,15 +73,15 @@ impl Outbound {
     }
 
     /// Whether a message to `addr` is sent over a link. After a restart, a member may be listed with its feature bits
-    /// but without its start number for a while.
+    /// but without its boot id for a while.
     pub(super) fn carries(&self, context: &Context, addr: SocketAddr) -> bool {
         let may_have_links =
-            |record: &Record| record.runs_this_library() && !self.lacks_links(addr, record.start);
+            |record: &Record| record.runs_this_library() && !self.lacks_links(addr, record.boot_id);
         self.links.contains_key(&addr) || context.record_at(addr).is_some_and(may_have_links)
     }
 
-    fn lacks_links(&self, addr: SocketAddr, start: u64) -> bool {
-        self.unsupported.get(&addr) == Some(&start)
+    fn lacks_links(&self, addr: SocketAddr, boot_id: u64) -> bool {
+        self.unsupported.get(&addr) == Some(&boot_id)
     }
 
     pub(super) fn begin(&mut self, env: &mut Env<'_>, task: TaskId, mut call: Call) {
@@ -479,9 +479,9 @@ fn is_final(link: &Link, error: &ExchangeError) -> bool {
     }
 }
 
-/// The name and the start number of the live member at `addr`.
+/// The name and the boot id of the live member at `addr`.
 fn member_at(context: &Context, addr: SocketAddr) -> Option<(NodeName, u64)> {
-    context.record_at(addr).map(|record| (record.node.name.clone(), record.start))
+    context.record_at(addr).map(|record| (record.node.name.clone(), record.boot_id))
 }
 
 #[cfg(test)]
@@ -491,19 +491,19 @@ mod tests {
     use crate::swim::node::Node;
 
     #[test]
-    fn a_start_number_or_feature_bits_select_a_link() {
-        for (start, features, has_link) in [(7, 0, true), (0, 5, true), (0, 0, false)] {
+    fn a_boot_id_or_feature_bits_select_a_link() {
+        for (boot_id, features, has_link) in [(7, 0, true), (0, 5, true), (0, 0, false)] {
             let mut context = Context::of(PoolConfig::lan(1));
             let addr = SocketAddr::from(([10, 0, 0, 2], 7946));
             let mut record = Record::alive(Node::at(addr, "n1".into()).into(), 1, Time::ZERO);
-            record.start = start;
-            record.relay = features;
+            record.boot_id = boot_id;
+            record.features = features;
             context.swim.preload(Time::ZERO, vec![record]);
 
             assert_eq!(
                 Outbound::new(Descriptors::new(8, None), 1).carries(&context, addr),
                 has_link,
-                "{start} {features}"
+                "{boot_id} {features}"
             );
         }
     }

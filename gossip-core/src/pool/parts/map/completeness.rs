@@ -22,7 +22,7 @@ use super::SharedMap;
 use super::comparison::{Compared, Comparison};
 use super::format::Standing;
 use super::join_state::{Doubter, MapLoaded};
-use super::loading::{Load, start_of};
+use super::loading::{Load, boot_id_of};
 use crate::base::time::Time;
 use crate::pool::context::{Context, Outlook, TaskKind};
 
@@ -107,7 +107,7 @@ impl SharedMap {
     pub(super) fn update_completeness(&mut self, context: &Context) {
         let joining = &mut self.joining;
         let is_over = joining.loaded == MapLoaded::Yes || context.swim.has_left();
-        joining.doubter.take_if(|doubter| is_over || start_of(context, doubter.name.as_bytes()).is_none());
+        joining.doubter.take_if(|doubter| is_over || boot_id_of(context, doubter.name.as_bytes()).is_none());
         let is_first_node = joining.loaded == MapLoaded::No && !joining.outlook.has_others;
         // A first node that still waits joins its first member, which may know of more seeds.
         let stays_first = is_first_node

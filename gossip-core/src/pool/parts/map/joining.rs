@@ -122,7 +122,7 @@ impl SharedMap {
 
     /// Returns the next member to compare with.
     pub(super) fn continue_load(&mut self, context: &mut Context) -> Option<Arc<Node>> {
-        self.sync_start_numbers(context);
+        self.sync_boot_ids(context);
         let is_running = |name: &NodeName| self.comparisons.values().any(|running| running.peer == *name);
         match self.load.as_mut()?.next(context, &self.table, is_running, &mut self.rng) {
             LoadStep::Compare(peer) => return Some(peer),

@@ -68,7 +68,7 @@ pub(super) struct Load {
     /// The joins that wait, with the addresses of their seeds.
     pub(super) joins: Vec<(TaskId, SocketAddr)>,
     seeds: Vec<LoadSeed>,
-    /// The listed nodes with a map that weren't members here, or only as another process, with their start numbers.
+    /// The listed nodes with a map that weren't members here, or only as another process, with their boot ids.
     expected: BTreeMap<NodeName, (Member, u64)>,
     results: BTreeMap<NodeName, LoadResult>,
     /// The next comparison is with a random member.
@@ -140,15 +140,15 @@ impl Load {
                 continue;
             }
             let name = context.swim.roster().name(&record.name);
-            if record.relay & feature::MAP != 0
-                && start_of(context, &record.name) != Some(record.start)
+            if record.features & feature::MAP != 0
+                && boot_id_of(context, &record.name) != Some(record.boot_id)
                 && let Some(member) = context.described_member(&record)
             {
-                self.expected.insert(name.clone(), (member, record.start));
+                self.expected.insert(name.clone(), (member, record.boot_id));
             }
             listed.push(name);
         }
-        let seed = state.sender().filter(|seed| seed.relay & feature::MAP != 0);
+        let seed = state.sender().filter(|seed| seed.features & feature::MAP != 0);
         let sources = seed.iter().map(|seed| seed.name.as_ref().into()).collect();
         let responded = context.now();
         self.seeds.push(LoadSeed { pinging: Some(task), responded, sources, listed, is_joiner: false });
@@ -277,11 +277,11 @@ impl Load {
         let are_checked =
             self.seeds.iter().all(|seed| context.now() >= seed.responded + context.config.probe_timeout * 4);
         let lacks_owner =
-            table.hidden_since(self.begun.max(context.now() - MEMBERS_WAIT)).any(|(name, start)| {
-                let is_expected = self.expected.get(name).is_some_and(|(_, expected)| expected == start);
+            table.hidden_since(self.begun.max(context.now() - MEMBERS_WAIT)).any(|(name, boot_id)| {
+                let is_expected = self.expected.get(name).is_some_and(|(_, expected)| expected == boot_id);
                 let record = context.swim.roster().get(name.as_bytes());
                 record.map_or(!(is_expected && are_checked), |record| {
-                    record.last_start() == 0 || is_expected && record.since <= self.begun
+                    record.last_boot_id() == 0 || is_expected && record.since <= self.begun
                 })
             });
         !plan.open.is_empty() || !plan.awaited.is_empty() || lacks_owner || !table.is_settled()
@@ -388,9 +388,9 @@ impl Load {
 
     /// Whether this node had declared a listed node dead before the load, or another process of its name had left.
     fn was_gone(&self, context: &Context, name: &NodeName) -> bool {
-        let Some((_, start)) = self.expected.get(name) else { return false };
+        let Some((_, boot_id)) = self.expected.get(name) else { return false };
         let Some(record) = context.swim.roster().last_known(name.as_bytes()) else { return false };
-        let is_replaced = record.state == State::Left && record.last_start() != *start;
+        let is_replaced = record.state == State::Left && record.last_boot_id() != *boot_id;
         record.since <= self.begun && (record.state == State::Dead || is_replaced)
     }
 
@@ -433,7 +433,12 @@ impl Load {
     }
 }
 
-/// The start number of the member `name`, if the member is live.
-pub(super) fn start_of(context: &Context, name: &[u8]) -> Option<u64> {
-    context.swim.roster().get(name).filter(|record| record.state.is_live()).map(|record| record.last_start())
+/// The boot id of the member `name`, if the member is live.
+pub(super) fn boot_id_of(context: &Context, name: &[u8]) -> Option<u64> {
+    context
+        .swim
+        .roster()
+        .get(name)
+        .filter(|record| record.state.is_live())
+        .map(|record| record.last_boot_id())
 }

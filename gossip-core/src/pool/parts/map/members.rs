@@ -1,7 +1,7 @@
 //! What changes of the member list mean for the map. Own entries are shown only while their writer is a member.
 
 use super::SharedMap;
-use super::loading::start_of;
+use super::loading::boot_id_of;
 use crate::base::name::NodeName;
 use crate::pool::context::Context;
 use crate::swim::diagnosis::evidence::Death;
@@ -13,13 +13,13 @@ impl SharedMap {
     pub(crate) fn on_member(&mut self, context: &mut Context, member: &Member) {
         let now = context.now();
         let name = member.name();
-        let start = start_of(context, name.as_bytes());
+        let boot_id = boot_id_of(context, name.as_bytes());
         self.kept.close(context, name);
         self.abandon_former_address(context, member);
         let record = context.swim.roster().last_known(name.as_bytes());
         let has_crashed = record.and_then(Record::death) == Some(Death::Crash);
-        let is_replaced = start.is_some_and(|start| start != 0);
-        self.table.follow(now, name, start, member.state == State::Left || has_crashed || is_replaced);
+        let is_replaced = boot_id.is_some_and(|boot_id| boot_id != 0);
+        self.table.follow(now, name, boot_id, member.state == State::Left || has_crashed || is_replaced);
         self.must_advance = true;
         if name == context.swim.name() {
             return;
@@ -35,16 +35,16 @@ impl SharedMap {
         }
     }
 
-    /// Follows the start numbers that the member table has learnt without an event.
-    pub(super) fn sync_start_numbers(&mut self, context: &Context) {
+    /// Follows the boot ids that the member table has learnt without an event.
+    pub(super) fn sync_boot_ids(&mut self, context: &Context) {
         if std::mem::replace(&mut self.members_version, context.swim.version()) != self.members_version {
-            let is_wrong = |(name, start, is_shown): &(&NodeName, u64, bool)| {
-                *is_shown != (start_of(context, name.as_bytes()) == Some(*start))
+            let is_wrong = |(name, boot_id, is_shown): &(&NodeName, u64, bool)| {
+                *is_shown != (boot_id_of(context, name.as_bytes()) == Some(*boot_id))
             };
             let wrong: Vec<_> = self.table.owners().filter(is_wrong).map(|(name, ..)| name.clone()).collect();
             self.must_advance |= !wrong.is_empty();
             for name in wrong {
-                self.table.follow(context.now(), &name, start_of(context, name.as_bytes()), false);
+                self.table.follow(context.now(), &name, boot_id_of(context, name.as_bytes()), false);
             }
         }
     }

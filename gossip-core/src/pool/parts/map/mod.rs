@@ -3,7 +3,7 @@
 //! A write enters the [`table`] and travels at once to the members that take part ([`spreading`]), in datagrams or on
 //! kept [`connections`]. Nothing is numbered, because members send each other a sum over their maps
 //! ([`checksums`]). If two differ, a [`comparison`] over TCP ([`streams`]) repairs packet loss and partitions alike. A node
-//! also compares when it joins ([`joining`]) and when it leaves ([`handover`]).
+//! also compares when it joins ([`joining`]) and when it leaves ([`leave`]).
 //!
 //! This file has the state. [`writes`] and [`members`] change it, and the [`schedule`] does what follows from that.
 
@@ -14,9 +14,9 @@ mod completeness;
 mod connections;
 mod format;
 mod forwarders;
-mod handover;
 mod join_state;
 mod joining;
+mod leave;
 mod loading;
 mod members;
 mod old_tombstones;
@@ -49,8 +49,8 @@ use comparison::Comparison;
 use connections::KeptConnections;
 use format::MapMessage;
 use forwarders::Forwarders;
-use handover::Handover;
 use join_state::Joining;
+use leave::Handover;
 use loading::Load;
 use table::MapTable;
 

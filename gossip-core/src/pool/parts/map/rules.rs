@@ -142,7 +142,7 @@ impl MapTable {
 /// That write may be the later one: the clock of the first writer may have been ahead.
 fn replaces(now: Time, new: &EntryFields<'_>, known: &EntryFields<'_>) -> bool {
     let yields = |high: &EntryFields<'_>, low: &EntryFields<'_>| {
-        high.kept <= now && low.kept > now && high.version.start != low.version.start
+        high.kept <= now && low.kept > now && high.version.boot_id != low.version.boot_id
     };
     if new.version > known.version {
         return !yields(new, known);

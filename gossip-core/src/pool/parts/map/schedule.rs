@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::handover::Handover;
 use super::join_state::MapLoaded;
+use super::leave::Handover;
 use super::{MapEffect, SharedMap};
 use crate::base::time::Time;
 use crate::pool::api::action::Notice;

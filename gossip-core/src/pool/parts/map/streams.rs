@@ -49,7 +49,7 @@ impl SharedMap {
         if self.comparisons.values().any(|running| running.peer == peer.name) {
             return;
         }
-        self.sync_start_numbers(context);
+        self.sync_boot_ids(context);
         context.stats.map_comparisons += 1;
         let timeout = (context.config.probe_timeout * 4).max(SILENCE).min(context.config.tcp_timeout);
         let id = open(context, peer, &MapMessage::Sums(self.table.sums().collect()), timeout);
@@ -284,7 +284,7 @@ impl SharedMap {
                 MapResponse::Retired(batch.entries)
             }
             Some(MapMessage::Sums(sums)) => {
-                self.sync_start_numbers(context);
+                self.sync_boot_ids(context);
                 let (load_state, mut details) = self.load_state(context);
                 if matches!(load_state, LoadState::Whole | LoadState::Leaving) {
                     details = self.standing().details(self.table.old_tombstones.bytes() as u64);

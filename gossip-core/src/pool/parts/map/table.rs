@@ -49,7 +49,7 @@ pub(super) struct MapTable {
     /// How many more entries may be hidden or shown in this step.
     moves_left: usize,
     this_node: OwnerId,
-    /// When entries age next. The start number distinguishes own entries of the same id.
+    /// When entries age next. The boot id distinguishes own entries of the same id.
     deadlines: BTreeSet<(Time, u64, MapEntry)>,
     pub(super) view: MapView,
     changes: Vec<MapChange>,
@@ -164,12 +164,14 @@ impl MapTable {
     }
 
     pub(super) fn is_local(&self, entry: &EntryFields<'_>) -> bool {
-        entry.is_own && entry.version.start == self.this_node.1 && entry.writer == self.this_node.0.as_bytes()
+        entry.is_own
+            && entry.version.boot_id == self.this_node.1
+            && entry.writer == self.this_node.0.as_bytes()
     }
 
     pub(super) fn find(&self, id: &[u8], like: &EntryFields<'_>) -> Option<MapEntry> {
         let has_owner =
-            |entry: &&MapEntry| !like.is_own || entry.fields().version.start == like.version.start;
+            |entry: &&MapEntry| !like.is_own || entry.fields().version.boot_id == like.version.boot_id;
         let shown = self.buckets[bucket_of(id)].entries.get(id).filter(has_owner);
         let hidden = || self.owners.get(&owner_of(like)?)?.hidden.get(id);
         shown.or_else(hidden).or_else(|| self.old_tombstones.get(id).filter(has_owner)).cloned()
@@ -212,7 +214,7 @@ impl MapTable {
 
     /// The processes that have own entries, and whether these are shown.
     pub(super) fn owners(&self) -> impl Iterator<Item = (&NodeName, u64, bool)> {
-        self.owners.iter().map(|((name, start), own)| (name, *start, own.dropped_at.is_none()))
+        self.owners.iter().map(|((name, boot_id), own)| (name, *boot_id, own.dropped_at.is_none()))
     }
 
     /// The processes whose own entries were hidden at `time` or later.
@@ -229,13 +231,13 @@ impl MapTable {
         self.unsettled.is_empty()
     }
 
-    /// Shows the own entries that the member `name` has written since this `start`, and hides those of its other
+    /// Shows the own entries that the member `name` has written since this `boot_id`, and hides those of its other
     /// processes. If these `have_ended`, their entries are dropped.
-    pub(super) fn follow(&mut self, now: Time, name: &NodeName, start: Option<u64>, have_ended: bool) {
+    pub(super) fn follow(&mut self, now: Time, name: &NodeName, boot_id: Option<u64>, have_ended: bool) {
         let mut changed = Vec::new();
         for (owner, own) in self.processes_of(name) {
             let dropped_at = match own.dropped_at {
-                _ if start == Some(owner.1) => None,
+                _ if boot_id == Some(owner.1) => None,
                 _ if *owner == self.this_node => Some(Time::FAR),
                 _ if have_ended => Some(now),
                 Some(at) => Some(at),
@@ -384,7 +386,7 @@ impl MapTable {
         // An entry of the member's former process may not have been hidden yet.
         if owner.is_some_and(|(name, _)| self.processes_of(name).nth(1).is_some())
             && let Some(former) = self.buckets[bucket_of(entry.id())].entries.get(entry.id())
-            && former.fields().version.start != fields.version.start
+            && former.fields().version.boot_id != fields.version.boot_id
         {
             self.replace(Some(former.clone()), None);
         }
@@ -460,12 +462,12 @@ impl MapTable {
 }
 
 fn owner_of(entry: &EntryFields<'_>) -> Option<OwnerId> {
-    entry.is_own.then(|| (entry.writer.into(), entry.version.start))
+    entry.is_own.then(|| (entry.writer.into(), entry.version.boot_id))
 }
 
 fn deadline_of(entry: &MapEntry) -> Option<(Time, u64, MapEntry)> {
     let fields = entry.fields();
-    (fields.expires != Time::FAR).then(|| (fields.expires, fields.version.start, entry.clone()))
+    (fields.expires != Time::FAR).then(|| (fields.expires, fields.version.boot_id, entry.clone()))
 }
 
 fn bucket_of(id: &[u8]) -> usize {
@@ -474,8 +476,8 @@ fn bucket_of(id: &[u8]) -> usize {
 
 /// Identifies a write: SipHash-1-3 of the id, with the version as its key. It doesn't change when the entry expires.
 pub(super) fn fingerprint(entry: &MapEntry) -> u64 {
-    let EntryVersion { stamp, start } = entry.fields().version;
-    let mut hasher = SipHasher13::new_with_keys(stamp, start);
+    let EntryVersion { stamp, boot_id } = entry.fields().version;
+    let mut hasher = SipHasher13::new_with_keys(stamp, boot_id);
     hasher.write(entry.id());
     hasher.finish()
 }

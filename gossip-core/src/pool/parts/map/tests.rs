@@ -14,7 +14,7 @@ fn entry(rng: &mut Rng, now: Time) -> MapEntry {
         key: &b"abcdefgh"[rng.below(8)..],
         writer: [b"n0", b"n1"][rng.below(2)],
         is_own: rng.chance(0.5),
-        version: EntryVersion { stamp: rng.below(1000) as u64, start: rng.below(3) as u64 },
+        version: EntryVersion { stamp: rng.below(1000) as u64, boot_id: rng.below(3) as u64 },
         value: Some(&[7; 60][rng.below(60)..]),
         expires,
         kept: expires,
@@ -85,7 +85,7 @@ fn an_entry_travels_with_the_time_that_it_has_left() {
         key: b"k",
         writer: b"n1",
         is_own: true,
-        version: EntryVersion { stamp: 5, start: 6 },
+        version: EntryVersion { stamp: 5, boot_id: 6 },
         value: Some(b"v"),
         expires: Time::from_nanos(107),
         kept: Time::from_nanos(108),
@@ -96,8 +96,8 @@ fn an_entry_travels_with_the_time_that_it_has_left() {
     let bytes = message.encode(Time::from_nanos(100), &"123456789".into());
 
     let head = b"\xcb\xf4\x39\x26\x02\0\0\0\x03\0\0\0\x04\0\0\0\x28\x07\x01\x02";
-    let [stamp, start, expires, kept] = [5, 6, 7, 8].map(u64::to_be_bytes);
-    assert_eq!(bytes, [&head[..], &stamp, &start, b"k\0n1v", &expires, &kept].concat());
+    let [stamp, boot_id, expires, kept] = [5, 6, 7, 8].map(u64::to_be_bytes);
+    assert_eq!(bytes, [&head[..], &stamp, &boot_id, b"k\0n1v", &expires, &kept].concat());
 }
 
 #[test]

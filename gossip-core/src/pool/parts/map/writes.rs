@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::format::CLOCK_MAX;
-use super::loading::start_of;
+use super::loading::boot_id_of;
 use super::rules::EntryFate;
 use super::{FULL_PAUSE, MapOverflow, SharedMap};
 use crate::base::limit::warn_limited;
@@ -45,7 +45,7 @@ impl SharedMap {
             key: key.as_bytes(),
             writer,
             is_own: own,
-            version: EntryVersion { stamp: stamp_of(clock), start: context.swim.start() },
+            version: EntryVersion { stamp: stamp_of(clock), boot_id: context.swim.start() },
             value,
             expires: ttl.map_or(Time::FAR, |ttl| now + ttl),
             ..EntryFields::default()
@@ -64,9 +64,9 @@ impl SharedMap {
     pub(super) fn merge(&mut self, context: &mut Context, entry: &MapEntry) -> EntryFate {
         let now = context.now();
         let fields = entry.fields();
-        let is_live = fields.is_own && start_of(context, fields.writer) == Some(fields.version.start);
+        let is_live = fields.is_own && boot_id_of(context, fields.writer) == Some(fields.version.boot_id);
         if fields.is_own && !is_live {
-            context.swim.check_reported_start(fields.writer, fields.version.start);
+            context.swim.check_reported_boot_id(fields.writer, fields.version.boot_id);
         }
         let values = self.table.usage.values;
         let fate = self.table.merge(now, entry, is_live);

@@ -1,8 +1,8 @@
 //! Recognises reliable messages that arrived before, however long ago, in bounded memory.
 //!
 //! A sender has one message at a time in each of its slots, so the latest sequence number of a slot covers all earlier
-//! ones. A message in an unknown slot must have this node's *epoch*. The epoch begins as the node's start
-//! number, and rises whenever slots are forgotten. A live sender learns it from the refusal and tries again; a
+//! ones. A message in an unknown slot must have this node's *epoch*. The epoch begins as the node's boot
+//! id, and rises whenever slots are forgotten. A live sender learns it from the refusal and tries again; a
 //! recording can't do that, and a sender doesn't if an earlier process may have the message.
 
 use std::collections::BTreeMap;
@@ -40,7 +40,7 @@ pub(super) enum Novelty {
 }
 
 impl Receipts {
-    /// Registers a message. `start` is this node's start number.
+    /// Registers a message. `start` is this node's boot id.
     pub(super) fn register(&mut self, ticket: &Ticket, start: u64) -> Novelty {
         let known = self.latest.get(&slot(ticket));
         match known {

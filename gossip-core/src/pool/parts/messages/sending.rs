@@ -86,8 +86,8 @@ struct PendingMessage {
     reuses: bool,
     /// How often the receiver closed a new connection without a response, and the last error of any connection.
     closed: (u32, Option<ExchangeError>),
-    /// The start number of the member at the address when the message was first sent; 0 if unknown.
-    start: u64,
+    /// The boot id of the member at the address when the message was first sent; 0 if unknown.
+    boot_id: u64,
 }
 
 impl PendingMessage {
@@ -159,7 +159,7 @@ impl Sending {
             sent,
             reuses: false,
             closed: (0, None),
-            start: 0,
+            boot_id: 0,
         };
         self.places.insert(task, Place::Queued(addr));
         self.turns.wait(addr, task, pending);
@@ -175,7 +175,7 @@ impl Sending {
             context.timers.cancel(Timer::TaskEnd(pending.task));
             if context.now() < pending.deadline {
                 pending.ticket = self.ticket_for(context, &pending.to);
-                pending.start = start_at(context, pending.to.addr);
+                pending.boot_id = boot_id_at(context, pending.to.addr);
                 self.start(context, pending);
             } else {
                 self.end_turn(&pending);
@@ -190,7 +190,7 @@ impl Sending {
             self.slots += 1;
             self.slots
         });
-        let epoch = self.epochs.get(&to.addr).copied().or_else(|| Some(context.record_at(to.addr)?.start));
+        let epoch = self.epochs.get(&to.addr).copied().or_else(|| Some(context.record_at(to.addr)?.boot_id));
         let name = to.name.clone().unwrap_or_else(|| "".into());
         Ticket {
             to: Some(Box::new(Addressee { epoch: epoch.unwrap_or(0), slot, name })),
@@ -206,7 +206,7 @@ impl Sending {
     /// Sends a message again with the epoch that the receiver asks for. It stays on its connection, because a
     /// load balancer may lead a new one to another node.
     fn readdress(&mut self, context: &mut Context, id: ExchangeId, mut pending: PendingMessage, epoch: u64) {
-        pending.start = start_at(context, pending.to.addr);
+        pending.boot_id = boot_id_at(context, pending.to.addr);
         pending.closed.1 = None;
         pending.ticket.to.iter_mut().for_each(|to| to.epoch = epoch);
         pending.closed.0 += 1;
@@ -364,8 +364,8 @@ impl Sending {
         pending: PendingMessage,
         way: fn(&mut Self, &mut Context, PendingMessage),
     ) {
-        let start = start_at(context, pending.to.addr);
-        let has_restarted = pending.start != 0 && start != 0 && start != pending.start;
+        let boot_id = boot_id_at(context, pending.to.addr);
+        let has_restarted = pending.boot_id != 0 && boot_id != 0 && boot_id != pending.boot_id;
         let Some(error) = pending.uncertain_error().filter(|_| has_restarted) else {
             return way(self, context, pending);
         };
@@ -430,15 +430,15 @@ impl Sending {
         let closed = self.idle.extract_if(.., |(_, to)| peer.is_none_or(|peer| *to == peer));
         closed.for_each(|(id, _)| context.close(id));
         // The member table knows better if the peer has restarted.
-        if let Some(peer) = peer.filter(|peer| start_at(context, *peer) != 0) {
+        if let Some(peer) = peer.filter(|peer| boot_id_at(context, *peer) != 0) {
             self.epochs.remove(&peer);
         }
     }
 }
 
-/// The start number of the live member at `addr`; 0 if unknown.
-fn start_at(context: &Context, addr: SocketAddr) -> u64 {
-    context.record_at(addr).map_or(0, |record| record.start)
+/// The boot id of the live member at `addr`; 0 if unknown.
+fn boot_id_at(context: &Context, addr: SocketAddr) -> u64 {
+    context.record_at(addr).map_or(0, |record| record.boot_id)
 }
 
 #[cfg(test)]

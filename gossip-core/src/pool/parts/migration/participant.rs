@@ -18,7 +18,7 @@ use crate::pool::api::migration::{Migrated, Migration, MigrationKind, RemoteMigr
 use crate::pool::context::{Context, Purpose};
 use crate::wire::keyring::{Key, KeyChange};
 use crate::wire::limits::LABEL_MAX;
-use crate::wire::step::{self, StepAnswer, StepRequest, Token, Took};
+use crate::wire::step::{self, StepAnswer, StepRequest, StepStatus, Token};
 
 /// How long other migrations are refused after a step.
 const LEASE: Duration = Duration::from_secs(60);
@@ -65,12 +65,12 @@ impl Participant {
         let result = if self.is_busy(context, &to) {
             Err(StepRefusal::Busy)
         } else if self.token != Some(token) {
-            Ok(Took::Told)
+            Ok(StepStatus::TokenIssued)
         } else {
             self.token = None;
             match self.take_step(context, &to, request.step, by, Some(id)) {
                 Ok(false) => return,
-                taken => taken.map(|_| took(context)),
+                taken => taken.map(|_| status(context)),
             }
         };
         self.answer(context, id, Some(&to), result);
@@ -81,7 +81,7 @@ impl Participant {
         context: &mut Context,
         id: ExchangeId,
         to: Option<&Migration>,
-        result: Result<Took, StepRefusal>,
+        result: Result<StepStatus, StepRefusal>,
     ) {
         // The other refusals are part of the normal flow.
         if let Err(refusal @ (StepRefusal::Forbidden | StepRefusal::Clear | StepRefusal::Impossible)) = result
@@ -165,7 +165,7 @@ impl Participant {
         let PendingStep { to, migrated, asked } = self.pending.take()?;
         let result = of_host.and_then(|()| self.complete(context, &to, migrated));
         let Some(id) = asked else { return Some(result) };
-        self.answer(context, id, Some(&to), result.map(|()| took(context)));
+        self.answer(context, id, Some(&to), result.map(|()| status(context)));
         None
     }
 
@@ -262,8 +262,8 @@ pub(super) fn drains(context: &Context) -> bool {
     older.any(|stream| !may_stay(stream.purpose))
 }
 
-fn took(context: &Context) -> Took {
-    if drains(context) { Took::Draining } else { Took::Done }
+fn status(context: &Context) -> StepStatus {
+    if drains(context) { StepStatus::Draining } else { StepStatus::Done }
 }
 
 fn step_taken(context: &mut Context, migrated: Migrated) {

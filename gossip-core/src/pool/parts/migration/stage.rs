@@ -15,7 +15,7 @@ use crate::pool::api::migration::{
 use crate::pool::context::Context;
 use crate::pool::exchange::ExchangeError;
 use crate::swim::node::State;
-use crate::wire::step::{StepAnswer, Token, Took};
+use crate::wire::step::{StepAnswer, StepStatus, Token};
 
 /// The pause before a member that did not respond, or isn't ready, is asked again.
 pub(super) const AGAIN: Duration = Duration::from_millis(500);
@@ -303,7 +303,7 @@ impl MigratingPeer {
         self.failed = 0;
         self.trouble = None;
         self.again = now;
-        self.draining = answer.result == Ok(Took::Draining);
+        self.draining = answer.result == Ok(StepStatus::Draining);
         match answer.result {
             // It does not hold the key because it was not sent yet, or not since it was restarted.
             Err(StepRefusal::NoKey)
@@ -317,14 +317,14 @@ impl MigratingPeer {
                 self.trouble = Some(Trouble::Refused(refusal));
                 self.again = now + AGAIN;
             }
-            Ok(took) => {
+            Ok(status) => {
                 self.reached = answer.reached;
                 let step = stage.step();
-                self.done = step.is_none() || took == Took::Done && answer.reached >= step;
-                if took == Took::Draining {
+                self.done = step.is_none() || status == StepStatus::Done && answer.reached >= step;
+                if status == StepStatus::Draining {
                     self.trouble = Some(Trouble::Draining);
                 }
-                if took == Took::Draining || took == Took::Told && knew_token {
+                if status == StepStatus::Draining || status == StepStatus::TokenIssued && knew_token {
                     self.again = now + AGAIN / 4;
                 }
             }

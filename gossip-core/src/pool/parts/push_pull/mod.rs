@@ -34,7 +34,7 @@ const SLICE_PAUSE: Duration = Duration::from_millis(1);
 /// memory in the received state than in the table of pending members.
 const PAUSES_MAX: u32 = 16;
 
-/// Start numbers don't compress, so most periodic states have only those of new members and of the sender. A
+/// Boot ids don't compress, so most periodic states have only those of new members and of the sender. A
 /// receiver that needs another one asks its member.
 const ALL_STARTS_EVERY: u64 = 8;
 const NEW_FOR: Duration = Duration::from_secs(10);
@@ -368,7 +368,7 @@ impl Merge {
 
 /// This node's member list, with the state of the application and of the relay.
 pub(crate) fn own_state(context: &Context, join: bool, user_state: Bytes, relay: Bytes) -> OwnState {
-    let has_all_starts = join || context.stats.push_pulls.is_multiple_of(ALL_STARTS_EVERY);
+    let has_all_boot_ids = join || context.stats.push_pulls.is_multiple_of(ALL_STARTS_EVERY);
     let roster = context.swim.roster();
     let local = context.swim.local();
     let mut known = Vec::with_capacity(roster.len());
@@ -379,8 +379,12 @@ pub(crate) fn own_state(context: &Context, join: bool, user_state: Bytes, relay:
         if is_own {
             own = Some(known.len());
         }
-        let has_start = has_all_starts || is_own || context.now().since(record.since) < NEW_FOR;
-        known.push(Known { state, start: if has_start { record.start } else { 0 }, ..Known::from(record) });
+        let has_boot_id = has_all_boot_ids || is_own || context.now().since(record.since) < NEW_FOR;
+        known.push(Known {
+            state,
+            boot_id: if has_boot_id { record.boot_id } else { 0 },
+            ..Known::from(record)
+        });
     }
     if let Some(own) = own {
         known.swap(0, own);
@@ -390,7 +394,8 @@ pub(crate) fn own_state(context: &Context, join: bool, user_state: Bytes, relay:
 
 /// Whether this node has sent the state to itself, as one of its seeds. That doesn't show that others are reachable.
 fn is_own_state(context: &Context, state: &RemoteState) -> bool {
-    has_own_name(context, state) && state.sender().is_some_and(|sender| sender.start == context.swim.start())
+    has_own_name(context, state)
+        && state.sender().is_some_and(|sender| sender.boot_id == context.swim.start())
 }
 
 /// Whether the sender of the state is this node, or another node of its name.

@@ -71,7 +71,7 @@ impl Duty {
         for record in swim.roster().iter() {
             let name = &record.node.name;
             // Go nodes don't reconnect, and nodes that only relay broadcasts don't have this schedule.
-            let keeps_schedule = record.last_start() != 0 && !record.only_relays();
+            let keeps_schedule = record.last_boot_id() != 0 && !record.only_relays();
             if record.state != State::Alive || !keeps_schedule || name == swim.name() {
                 continue;
             }

@@ -45,7 +45,7 @@ pub(super) struct LostMembers {
 struct Lost {
     node: Arc<Node>,
     incarnation: u32,
-    start: u64,
+    boot_id: u64,
     at: Time,
     backoff: Backoff,
     /// It has answered this node, which therefore makes the further attempts.
@@ -81,7 +81,8 @@ impl LostMembers {
     pub(super) fn on_member(&mut self, context: &Context, member: &Member) -> bool {
         let lost = self.lost.remove(member.name());
         self.lost.retain(|_, lost| lost.node.addr != member.node.addr);
-        if lost.as_ref().is_none_or(|lost| lost.start != context.swim.start_of(member.name().as_bytes())) {
+        if lost.as_ref().is_none_or(|lost| lost.boot_id != context.swim.boot_id_of(member.name().as_bytes()))
+        {
             self.on_new_process(context, member);
         }
         lost.is_some_and(|lost| lost.node.addr == member.node.addr)
@@ -117,7 +118,7 @@ impl LostMembers {
         let lost = Lost {
             node: Arc::clone(&member.node),
             incarnation: member.incarnation,
-            start: context.swim.start_of(name.as_bytes()),
+            boot_id: context.swim.boot_id_of(name.as_bytes()),
             at: context.now(),
             backoff: Backoff::soon(context.now()),
             is_found: false,

@@ -45,7 +45,7 @@ fn the_pool_goes_on_and_the_queue_keeps_its_order_and_its_limit() {
     let [(_a, a), (_b, b)] = pair(&events);
     b.send_reliable("a", b"before", PATIENCE).unwrap();
 
-    events.state.look(|_| {
+    events.state.inspect(|_| {
         b.send_reliable("a", b"during", PATIENCE).unwrap();
         b.send_reliable("a", b"too many", PATIENCE).unwrap_err();
         b.ping("a", PATIENCE).unwrap();
@@ -65,7 +65,7 @@ fn results_and_requests_keep_their_places() {
     let _server = a.serve("topic", 1, &events, 0).unwrap();
     let number = events.change(|_, calls| calls.add(7, PoolId(1))).0.unwrap();
 
-    let _request = events.state.look(|_| {
+    let _request = events.state.inspect(|_| {
         b.send_reliable("a", b"first", PATIENCE).unwrap();
         events.end_call(number, Err(crate::Error::Cancelled), false);
         let request = b.call_request("a", "topic", "", PATIENCE, |_| {}).unwrap();

@@ -7,12 +7,15 @@ use crate::pool::api::diagnosis::{Check, CheckKind, CheckResult};
 use crate::pool::context::Context;
 use crate::pool::parts::crashes::table::WatchTable;
 
+/// Programs filter by log target, so it does not follow the module path.
+const LOG: &str = "gossip_core::pool::parts::crashes::lack";
+
 /// The probe intervals before the warning. Other members may still be opening their watches to this node.
 const GRACE_INTERVALS: u32 = 2;
 
 /// The likely reason why a node has no watch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum LackCause {
+pub(super) enum NoWatchCause {
     /// Requests for watches arrive from other ports than they were sent from.
     Proxy,
     Declined,
@@ -22,7 +25,7 @@ pub(super) enum LackCause {
     NoCandidate,
 }
 
-impl LackCause {
+impl NoWatchCause {
     fn describe(self) -> &'static str {
         match self {
             Self::Proxy => {
@@ -44,17 +47,17 @@ impl LackCause {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct WatchLack {
-    cause: Option<LackCause>,
+pub(super) struct NoWatchWarning {
+    cause: Option<NoWatchCause>,
     /// When the warning is due; `Time::FAR` once it has been logged.
     warning: Option<Time>,
 }
 
-impl WatchLack {
+impl NoWatchWarning {
     /// `cause` is `None` while the node has a watch.
-    pub(super) fn update(&mut self, context: &Context, table: &mut WatchTable, cause: Option<LackCause>) {
+    pub(super) fn update(&mut self, context: &Context, table: &mut WatchTable, cause: Option<NoWatchCause>) {
         self.cause = cause;
-        let Some(cause) = cause.filter(|cause| *cause != LackCause::NoCandidate) else {
+        let Some(cause) = cause.filter(|cause| *cause != NoWatchCause::NoCandidate) else {
             self.warning = None;
             return;
         };
@@ -62,7 +65,7 @@ impl WatchLack {
         if *self.warning.get_or_insert_with(|| context.now() + grace) <= context.now() {
             self.warning = Some(Time::FAR);
             if table.is_first_warning() {
-                warn!(hint = cause.describe(), "this node has no watch, so only probes find crashes");
+                warn!(target: LOG, hint = cause.describe(), "this node has no watch, so only probes find crashes");
             }
         }
     }
@@ -77,7 +80,11 @@ impl WatchLack {
         let cause = self.cause.filter(|_| context.swim.has_peers())?;
         Some(Check {
             kind: CheckKind::Watch,
-            result: if cause == LackCause::NoCandidate { CheckResult::Unknown } else { CheckResult::Failed },
+            result: if cause == NoWatchCause::NoCandidate {
+                CheckResult::Unknown
+            } else {
+                CheckResult::Failed
+            },
             took: None,
             os_errno: None,
             detail: format!("this node has no watch: {}", cause.describe()),

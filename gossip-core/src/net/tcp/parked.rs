@@ -41,9 +41,9 @@ pub(in crate::net) struct KeptConnection {
 
 /// Holds the id of the listening socket once the port is closing, if another port may take the socket over.
 #[derive(Debug, Default)]
-pub(in crate::net) struct Handover(OnceLock<SocketId>);
+pub(in crate::net) struct ParkedConnections(OnceLock<SocketId>);
 
-impl Handover {
+impl ParkedConnections {
     /// Starts keeping connections, because the program still has `socket`.
     pub(in crate::net) fn expect(&self, socket: SocketId) {
         let _ = self.0.set(socket);
