@@ -22,7 +22,7 @@ TOGETHER = -p gossip-ffi -p gossip-python -p gossip-examples
 .PHONY: demo readme library install check test test-core test-rust test-c test-install test-ffi test-python test-interop \
         test-demo test-bench test-hosts test-platforms test-extra test-release advisories help
 .PHONY: wheel dist test-dist version former seeds promises planted soak relay-table bench bench-build bench-pages bench-core bench-python faults fuzz miri loom
-.PHONY: header abi calls-table lifeguard test-compat test-scale crowd capacity licences docs lint clean
+.PHONY: function-order header abi calls-table lifeguard test-compat test-scale crowd capacity licences docs lint clean
 
 demo: $(OUT)/demo_node
 	@$(PYPATH) $(PYTHON) tests/demo/demo.py $(OUT)/demo_node tests/demo/demo_node.py \
@@ -68,6 +68,7 @@ Generated files
   make docs              the manual's tables
   make licences          THIRD_PARTY.md
   make abi               the binary interface that later versions are compared with
+  make function-order    the functions that a release build places together
   make python-reference  web pages for the Python package
 
 Measurements
@@ -308,6 +309,11 @@ header:
 # (libgossip.so.0.1).
 abi:
 	UPDATE_ABI=1 $(CARGO) test --locked -p gossip-ffi --test tools abi::
+
+# Rewrites gossip-order/functions.txt. It needs valgrind. A stale list only costs memory, so run it for a release.
+function-order:
+	$(CARGO) build --release --locked -p gossip-ffi
+	$(PYTHON) packaging/function_order.py $(BUILD)/release/libgossip.so
 
 # Rewrites THIRD_PARTY.md from Cargo.lock; the tests fail while it is stale.
 licences:

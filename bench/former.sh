@@ -16,6 +16,10 @@ fi
 rm -rf "$copy/bench/rust" "$copy/bench/go" "$copy/bench/cases" "$copy/bench/results"
 tar -c --exclude=bench/results --exclude=bench/core --exclude=__pycache__ \
     bench docs/performance.md docs/operations.md Makefile | tar -x -C "$copy"
+if [ ! -d "$copy/gossip-order" ]; then
+    rm "$copy/bench/rust/build.rs"
+    sed -i '/^gossip-order /d' "$copy/bench/rust/Cargo.toml"
+fi
 if [ $# -eq 0 ]; then
     echo "$copy"
     exit

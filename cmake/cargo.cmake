@@ -16,9 +16,10 @@ set(gossip_flags --manifest-path "${PROJECT_SOURCE_DIR}/Cargo.toml" --package go
     --profile "${GOSSIP_PROFILE}" --target-dir "${gossip_target_dir}" ${GOSSIP_CARGO_FLAGS})
 # By default Rust links musl statically, and then builds no shared library.
 list(APPEND gossip_flags --config "${CMAKE_CURRENT_LIST_DIR}/musl.toml")
-# The script .cargo/rustc only helps the profile dev, and a copy of the sources may have lost the permission to run it.
+# A copy of the sources may have lost the permission to run .cargo/rustc. Only its option for gossip-order matters here.
 if(NOT GOSSIP_PROFILE STREQUAL dev)
-    list(APPEND gossip_flags --config "build.rustc-wrapper=''")
+    list(APPEND gossip_flags --config "build.rustc-wrapper=''"
+        --config "build.rustflags=['-Csymbol-mangling-version=v0']")
 endif()
 if(GOSSIP_OFFLINE)
     list(APPEND gossip_flags --offline)

@@ -3,6 +3,7 @@
 
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");
+    gossip_order::apply();
     println!("cargo:rerun-if-env-changed=GOSSIP_UNWINDER");
     // cmake/cargo.cmake sets it if the linker would choose the wrong one.
     if let Ok(unwinder) = std::env::var("GOSSIP_UNWINDER") {

@@ -14,7 +14,7 @@ from harness.tables import HEADLINE_SAMPLES, Table, ratio, value
 from harness.units import cost, duration
 
 from .clusters import PINGS
-from .processes import PYTHON, assemble, incomplete, introduce, started
+from .processes import PYTHON, C, assemble, incomplete, introduce, started
 
 NODES = 50
 # Seconds. Gossiping about 50 joins takes about 2.5.
@@ -44,7 +44,7 @@ def process(table: Table, options: Options) -> None:
         samples=options.count(HEADLINE_SAMPLES, 1),
     )
     # The closest contender comes next to this library, because the speed of the machine drifts.
-    contenders = {name: partial(cluster, name) for name in (PINGS, "gossip", GO, FOCA, AL8N, PYTHON)}
+    contenders = {name: partial(cluster, name) for name in (PINGS, "gossip", GO, FOCA, AL8N, C, PYTHON)}
     contenders |= {name + ENCRYPTED: partial(cluster, name, "encrypted") for name in ("gossip", GO)}
     samples = in_series(contenders, options.rounds(1))
     for key, (figure, unit) in FIGURES.items():
@@ -56,6 +56,7 @@ def process(table: Table, options: Options) -> None:
         figure, unit = FIGURES[key]
         table.plots[f"process-{key}"] = f"idle node: {figure}"
         table.add(f"idle encrypted node: {figure}", unit, samples, key, GO + ENCRYPTED, own="gossip" + ENCRYPTED)
+    table.add("idle C node: resident memory", FIGURES["resident"][1], samples, "resident", GO, own=C)
     for key in ("cpu", "wake-ups", "resident"):
         figure, unit = FIGURES[key]
         table.add(f"idle Python node: {figure}", unit, samples, key, GO, own=PYTHON)
@@ -66,7 +67,8 @@ def process(table: Table, options: Options) -> None:
     )
     table.note(
         "A host with one node pays the resident memory. Each further copy of the same program adds only the private "
-        "memory, which excludes shared code. The node is a Rust program; the Python node includes its interpreter."
+        "memory, which excludes shared code. The node is a Rust program with [ordered functions](../docs/rust.md#memory); "
+        "the peers have no such order. The Python node includes its interpreter."
     )
     table.note(
         "foca runs in a minimal loop with one UDP socket: no TCP, push/pull or compression. Bare pings are "

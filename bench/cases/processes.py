@@ -9,11 +9,12 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from time import monotonic, sleep
 
-from harness.programs import BENCH, Missing, gossip_bench, python_binding
+from harness.programs import BENCH, Missing, c_with_library, gossip_bench, python_binding
 from harness.runs import Command, Server, serving
 
 from .clusters import program
 
+C = "this library in C"
 PYTHON = "this library in Python"
 JOIN_LIMIT = 20.0
 """The seconds within which every node must list all members."""
@@ -24,6 +25,8 @@ def started(name: str, number: int, *options: str) -> AbstractContextManager[Ser
     command: Command
     if name == "gossip":
         command = [gossip_bench().with_name("gossip-bench-node")]
+    elif name == C:
+        command = [c_with_library("node")]
     elif name == PYTHON:
         python_binding()
         command = [sys.executable, BENCH / "node.py"]

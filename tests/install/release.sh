@@ -8,6 +8,10 @@ work=$target/tests/release
 
 cargo build --quiet --locked --release --package gossip-ffi --lib
 
+# A new dependency or generic function can add megabytes unnoticed.
+code=$(size "$target/release/libgossip.so" | awk 'NR == 2 { print $1 }')
+[ "$code" -le 9500000 ] || { echo "libgossip.so has $code bytes of code, and the limit is 9500000"; exit 1; }
+
 mkdir -p "$work"
 soname=$(objdump -p "$target/release/libgossip.so" | sed -n 's/^ *SONAME *//p')
 cp "$target/release/libgossip.so" "$work/$soname"
