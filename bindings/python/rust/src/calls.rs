@@ -20,7 +20,7 @@ use pyo3::exceptions::PyBaseException;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyString};
 
-use crate::convert::{self, Payload, Peer};
+use crate::convert::{self, CallData, Payload, Peer};
 use crate::diagnosis;
 use crate::errors;
 use crate::fork::PerProcess;
@@ -280,7 +280,7 @@ impl Calls {
         pool: PyRef<'_, Pool>,
         to: Peer,
         topic: &str,
-        data: Payload,
+        data: CallData,
         timeout: f64,
     ) -> PyResult<u64> {
         let (inner, pool, limit) = (self.inner.get()?, pool.core()?, convert::limit(Some(timeout)));
@@ -301,7 +301,7 @@ impl Calls {
         pool: PyRef<'_, Pool>,
         members: Vec<Peer>,
         topic: &str,
-        data: Payload,
+        data: CallData,
         timeout: f64,
     ) -> PyResult<u64> {
         let (inner, pool, limit) = (self.inner.get()?, pool.core()?, convert::limit(Some(timeout)));

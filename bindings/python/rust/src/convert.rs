@@ -3,6 +3,8 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use bytes::Bytes;
+use gossip_core::runtime::buffers;
 use gossip_core::{Joined, Member, Node, NodeName, State, Target, Versions};
 use pyo3::buffer::PyBuffer;
 use pyo3::exceptions::PyValueError;
@@ -29,6 +31,20 @@ impl<'a, 'py> FromPyObject<'a, 'py> for Payload {
             return Ok(Self(bytes.as_bytes().to_vec()));
         }
         PyBuffer::<u8>::get(&object)?.to_vec(object.py()).map(Self)
+    }
+}
+
+/// Like [`Payload`], for a request or a reply. The core reuses the memory of long ones.
+pub(crate) struct CallData(pub(crate) Bytes);
+
+impl<'a, 'py> FromPyObject<'a, 'py> for CallData {
+    type Error = PyErr;
+
+    fn extract(object: Borrowed<'a, 'py, PyAny>) -> PyResult<Self> {
+        match object.cast::<PyBytes>() {
+            Ok(bytes) => Ok(Self(buffers::copy(bytes.as_bytes()))),
+            Err(_) => Ok(Self(Payload::extract(object)?.0.into())),
+        }
     }
 }
 

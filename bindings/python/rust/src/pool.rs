@@ -12,7 +12,7 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyString, PyTuple};
 
-use crate::convert::{self, Payload, Peer};
+use crate::convert::{self, CallData, Payload, Peer};
 use crate::diagnosis;
 use crate::errors;
 use crate::fork::PerProcess;
@@ -225,7 +225,7 @@ impl Pool {
         py: Python<'py>,
         to: Peer,
         topic: &str,
-        data: Payload,
+        data: CallData,
         timeout: f64,
     ) -> PyResult<Bound<'py, PyBytes>> {
         let (pool, limit) = (self.pool.get()?, convert::limit(Some(timeout)));
@@ -240,7 +240,7 @@ impl Pool {
         py: Python<'py>,
         members: Vec<Peer>,
         topic: &str,
-        data: Payload,
+        data: CallData,
         timeout: f64,
     ) -> PyResult<Bound<'py, PyAny>> {
         let (pool, limit) = (self.pool.get()?, convert::limit(Some(timeout)));

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyList, PyTuple};
 
-use crate::convert::Payload;
+use crate::convert::CallData;
 use crate::fork::PerProcess;
 use crate::notice::{self, Source};
 use crate::{errors, exit, wait};
@@ -124,7 +124,7 @@ pub(crate) struct Responder(PerProcess<Mutex<Option<CoreResponder>>>);
 #[pymethods]
 impl Responder {
     /// Raises `MessageTooLargeError` if the reply is too large. The request has then failed.
-    fn reply(&self, data: Payload) -> PyResult<()> {
+    fn reply(&self, data: CallData) -> PyResult<()> {
         self.answer(|responder| responder.reply(data.0))
     }
 

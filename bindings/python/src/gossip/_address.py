@@ -49,7 +49,7 @@ def seconds(value: Seconds, name: str = "timeout") -> float:
     """The duration in seconds; it must not be negative."""
     if isinstance(value, timedelta):
         value = value.total_seconds()
-    if isinstance(value, bool) or not isinstance(value, int | float):
+    if isinstance(value, bool) or not isinstance(value, (int, float)):
         raise TypeError(f"{name} must be seconds or a timedelta, not {type(value).__name__}")
     # NaN fails this too.
     if not value >= 0:

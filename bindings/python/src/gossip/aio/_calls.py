@@ -4,12 +4,17 @@ import asyncio
 import os
 import socket
 from collections.abc import Callable
+from contextvars import copy_context
+from functools import partial
 from typing import Any
 
 from .. import _core
 from ..errors import ClosedError
 
 __all__ = ["Calls"]
+
+WATCHED_FOR = 0.02
+"""Seconds for which the loop keeps watching after the last call. Each change costs a system call."""
 
 
 class Calls:
@@ -24,6 +29,7 @@ class Calls:
         self._face = socket.socket(fileno=self.core.readiness_fd())
         self._loop: asyncio.AbstractEventLoop | None = None
         self._is_watching = False
+        self._idle_check: asyncio.TimerHandle | None = None
         self._futures: dict[int, asyncio.Future[Any]] = {}
         self._on_progress: dict[int, Callable[[Any], object]] = {}
 
@@ -52,16 +58,15 @@ class Calls:
             self._is_watching = True
         self._futures[number] = future
         if on_progress is not None:
-            self._on_progress[number] = on_progress
+            self._on_progress[number] = partial(copy_context().run, on_progress)
         try:
             return await future
         finally:
             self._on_progress.pop(number, None)
             if self._futures.pop(number, None) is not None:
                 self.core.forget(number)
-            # Not now: the task may make its next call at once, and each change costs a system call.
-            if not self._futures and not loop.is_closed():
-                loop.call_soon(self._unwatch_if_idle)
+            if self._idle_check is None and self._is_watching and not self._futures and not loop.is_closed():
+                self._idle_check = loop.call_later(WATCHED_FOR, self._unwatch_if_idle)
 
     def close(self) -> None:
         """Fails all pending calls with `ClosedError`."""
@@ -109,6 +114,9 @@ class Calls:
 
     def _unwatch_if_idle(self) -> None:
         """Stops watching the file descriptor if no call is pending."""
+        if self._idle_check is not None:
+            self._idle_check.cancel()
+            self._idle_check = None
         if self._is_watching and not self._futures and self._face.fileno() >= 0:
             self._is_watching = False
             if self._loop is not None and not self._loop.is_closed():

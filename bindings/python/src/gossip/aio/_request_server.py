@@ -169,6 +169,9 @@ class RequestServer:
         # Not only `Exception`: `pytest.fail`, for example, would otherwise not be logged.
         except BaseException as error:
             self._handler.fail(responder, error)
+        # The callback would cost another iteration of the loop.
+        if task.remove_done_callback(self._task_ended):
+            self._task_ended(task)
 
     def _task_ended(self, task: asyncio.Task[None]) -> None:
         if responder := self._tasks.pop(task):
