@@ -5,7 +5,7 @@ use std::io::Read;
 use std::net::{TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
-use gossip_core::{Error, ExchangeError, dial};
+use gossip_core::{Error, ExchangeError, Interrupt, dial};
 
 use super::support::*;
 
@@ -64,19 +64,44 @@ fn a_join_that_ran_out_of_time_does_not_happen_later() {
     eventually("nothing is left of it", || at_a.stats().unwrap().machine.exchanges_outbound == 0);
 }
 
-#[test]
-fn dial_has_one_timeout_for_everything() {
-    // A listener whose queue is full takes no further connection, and does not refuse it either.
+/// A listener whose queue is full takes no further connection, and does not refuse it either.
+fn full_listener() -> (String, impl Sized) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let addr = listener.local_addr().unwrap();
     rustix::net::listen(&listener, 0).unwrap();
     let connect = || TcpStream::connect_timeout(&addr, Duration::from_millis(100));
-    let _waiting: Vec<_> = std::iter::from_fn(|| connect().ok()).take(16).collect();
+    let waiting: Vec<_> = std::iter::from_fn(|| connect().ok()).take(16).collect();
+    (addr.to_string(), (listener, waiting))
+}
+
+#[test]
+fn dial_has_one_timeout_for_everything() {
+    let (addr, _listener) = full_listener();
     let begun = Instant::now();
 
-    let dialled = dial(&addr.to_string(), None, SHORT);
+    let dialled = dial(&addr, None, SHORT);
 
     assert!(dialled.is_err(), "{dialled:?}");
     // The system counts whole milliseconds.
     assert!((SHORT / 2..SOON).contains(&begun.elapsed()), "{:?}", begun.elapsed());
+}
+
+#[test]
+fn a_pools_dial_ends_with_an_interrupt_or_a_shutdown() {
+    let ((addr, _listener), (node, pool, _)) = (full_listener(), started("a"));
+    let interrupt = Interrupt::new();
+    let dial = || pool.dial(&addr, Some(1), 20 * SOON);
+
+    std::thread::scope(|scope| {
+        let (interrupted, ended) = (scope.spawn(|| interrupt.during(dial)), scope.spawn(dial));
+        assert!(matches!(pool.dial(&addr, Some(1), SHORT), Err(Error::Net(_))));
+
+        interrupt.raise();
+        eventually("the first dial has ended", || interrupted.is_finished());
+        node.shutdown(20 * SOON).unwrap();
+        eventually("the second dial has ended", || ended.is_finished());
+
+        assert!(matches!(interrupted.join().unwrap(), Err(Error::Cancelled)));
+        assert!(matches!(ended.join().unwrap(), Err(Error::Closed)));
+    });
 }

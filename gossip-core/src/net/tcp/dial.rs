@@ -7,6 +7,7 @@ use std::time::Duration;
 use std::vec;
 
 use gossip_os::{open, release};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use tokio::io::AsyncWriteExt;
@@ -24,6 +25,9 @@ const LEAST_SHARE: Duration = Duration::from_secs(2);
 /// A longer stall makes a connection too old for its id. The receiver's `sniff_timeout` is unknown; its default is 3 s.
 const LONGEST_STALL: Duration = Duration::from_secs(1);
 
+/// How often a blocked thread checks whether its connection is still wanted.
+const CHECK_INTERVAL: Duration = Duration::from_millis(20);
+
 /// Connects to `to`, `host:port`, trying each of its addresses in turn, and announces the
 /// listener `id`, if one is given; all within `timeout`. The connection is blocking,
 /// close-on-exec, with `TCP_NODELAY` and keep-alive set.
@@ -33,11 +37,22 @@ pub fn dial(
     timeout: Duration,
     clock: &TimeSource,
 ) -> Result<TcpStream, NetError> {
+    dial_while(to, id, timeout, clock, &|| true)
+}
+
+/// Like [`dial`], but it stops connecting as soon as `is_wanted` returns false.
+pub(crate) fn dial_while(
+    to: &str,
+    id: Option<ListenerId>,
+    timeout: Duration,
+    clock: &TimeSource,
+    is_wanted: &dyn Fn() -> bool,
+) -> Result<TcpStream, NetError> {
     let deadline = clock.now() + timeout;
     let addrs = endpoint(to)?.lookup_blocking(timeout)?;
     let mut attempts = Attempts::new(to, addrs, deadline);
     while let Some((addr, share)) = attempts.next(clock.now()) {
-        match dial_addr(addr, id, share) {
+        match connect_blocking(addr, share, clock, is_wanted).and_then(|socket| announce(socket, id)) {
             Ok(stream) => {
                 release(&stream);
                 return Ok(stream);
@@ -166,16 +181,58 @@ fn new_socket(to: SocketAddr) -> io::Result<Socket> {
     open(|| Socket::new(Domain::for_address(to), Type::STREAM, Some(Protocol::TCP)))
 }
 
-fn dial_addr(addr: SocketAddr, id: Option<ListenerId>, timeout: Duration) -> io::Result<TcpStream> {
-    let socket = new_socket(addr)?;
-    socket.connect_timeout(&addr.into(), timeout)?;
+/// Connects on this thread. Like [`connect_fresh`], it connects again after a stall.
+fn connect_blocking(
+    to: SocketAddr,
+    timeout: Duration,
+    clock: &TimeSource,
+    is_wanted: &dyn Fn() -> bool,
+) -> io::Result<Socket> {
+    let mut now = clock.now();
+    let deadline = now + timeout;
+    let mut connecting = None;
+    while now < deadline && is_wanted() {
+        let socket = connecting.take().map_or_else(|| begin_connecting(to), Ok)?;
+        let is_connected = connects_within(&socket, deadline.since(now).min(CHECK_INTERVAL))?;
+        let before = std::mem::replace(&mut now, clock.now());
+        if now.since(before) <= LONGEST_STALL {
+            if is_connected {
+                return Ok(socket);
+            }
+            connecting = Some(socket);
+        }
+    }
+    Err(timed_out(timeout))
+}
+
+fn begin_connecting(to: SocketAddr) -> io::Result<Socket> {
+    let socket = new_socket(to)?;
+    rustix::io::ioctl_fionbio(&socket, true)?;
+    match rustix::net::connect(&socket, &to) {
+        Ok(()) | Err(Errno::INPROGRESS) => Ok(socket),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn connects_within(socket: &Socket, time: Duration) -> io::Result<bool> {
+    let mut sockets = [PollFd::new(socket, PollFlags::OUT)];
+    match poll(&mut sockets, Some(&Timespec::try_from(time).map_err(io::Error::other)?)) {
+        Ok(0) | Err(Errno::INTR) => Ok(false),
+        Ok(_) => socket.take_error()?.map_or(Ok(true), Err),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Sends the id first, so that the receiver finds the listener while this side sets its options.
+fn announce(socket: Socket, id: Option<ListenerId>) -> io::Result<TcpStream> {
     refuse_self_connection(&socket)?;
     gossip_os::connected(&socket);
     let mut stream = TcpStream::from(socket);
-    set_stream_options(&stream)?;
     if let Some(id) = id {
-        // The send buffer is empty, so this doesn't block.
+        // The send buffer is empty, so there is room.
         stream.write_all(&id.prefix())?;
     }
+    set_stream_options(&stream)?;
+    stream.set_nonblocking(false)?;
     Ok(stream)
 }

@@ -22,6 +22,18 @@ pub fn dial(to: &str, id: Option<u16>, timeout: Duration) -> Result<TcpStream, E
     Ok(net::tcp::dial::dial(to, id, timeout, &clock())?)
 }
 
+/// Like [`dial`], but it gives up as soon as `check` fails.
+pub(super) fn dial_checked(
+    to: &str,
+    id: Option<u16>,
+    timeout: Duration,
+    check: impl Fn() -> Result<(), Error>,
+) -> Result<TcpStream, Error> {
+    let id = id.map(listener_id).transpose().map_err(NetError::from)?;
+    let dialled = net::tcp::dial::dial_while(to, id, timeout, &clock(), &|| check().is_ok());
+    dialled.map_err(|error| check().err().unwrap_or_else(|| error.into()))
+}
+
 /// Like [`dial`], for a tokio task. Fails with [`NetError::Register`] outside tokio.
 pub async fn dial_async(
     to: &str,

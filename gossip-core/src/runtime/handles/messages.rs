@@ -18,10 +18,10 @@ use crate::pool::machine::relay_limits::{Envelope, TEXT_MAX};
 use crate::runtime::call::Response;
 use crate::runtime::driver::input::{Command, Input};
 use crate::runtime::error::Error;
-use crate::runtime::handles::dial::dial_with_dns_config;
+use crate::runtime::handles::dial::{dial_checked, dial_with_dns_config};
 use crate::runtime::handles::pool::{AsyncPool, Pool, unexpected};
 use crate::runtime::handles::recipient::Recipient;
-use crate::runtime::threads::interrupt::{block_briefly, block_on};
+use crate::runtime::threads::interrupt::{self, block_briefly, block_on};
 
 immediate!(
     /// The largest message that can be broadcast.
@@ -156,7 +156,15 @@ impl Pool {
 
     /// Connects to a service like [`dial`](fn@crate::dial), but `to` may also be the name of a live member.
     pub fn dial(&self, to: &str, id: Option<u16>, timeout: Duration) -> Result<TcpStream, Error> {
-        block_on(self.0.dial_blocking_socket(to, id, timeout))
+        let member = self.shared().member_named(to).map(|member| member.addr.to_string());
+        if member.is_none() && to.parse::<SocketAddr>().is_err() {
+            // Only the node's threads can ask the name servers of `dns_config_path`.
+            return block_on(self.0.dial_blocking_socket(to, id, timeout));
+        }
+        // The socket will belong to the program, so no network thread needs to wake up for it.
+        dial_checked(member.as_deref().unwrap_or(to), id, timeout, || {
+            self.shared().running(|_| interrupt::check())?
+        })
     }
 }
 

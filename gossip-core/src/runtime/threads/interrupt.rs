@@ -90,6 +90,15 @@ impl Interrupt {
     }
 }
 
+/// Fails if this thread has been interrupted.
+pub(crate) fn check() -> Result<(), Error> {
+    if Interrupt::current().is_some_and(|interrupt| interrupt.is_raised()) {
+        Err(Error::Cancelled)
+    } else {
+        Ok(())
+    }
+}
+
 /// Wakes a thread that waits for a future.
 struct Unparker(Thread);
 
