@@ -7,6 +7,7 @@ use crate::base::rows::{duration_rows, rows};
 use crate::net::stats::Counter;
 use crate::net::wait::queue::QueueStats;
 use crate::pool::api::stats::Stats;
+use crate::runtime::events::backlog::Depth;
 
 /// The counters and gauges of a pool.
 #[derive(Debug, Clone, Default)]
@@ -132,6 +133,8 @@ pub(crate) struct DriverStats {
     /// Calls that wait for room for a broadcast.
     pub(crate) broadcasts_waiting: usize,
     pub(crate) broadcasts_refused: u64,
+    /// The queues of the delegate. A running driver reads them, because it needs their locks.
+    pub(crate) callbacks: Option<(Depth, usize)>,
 }
 
 /// How long the turns of a driver took.

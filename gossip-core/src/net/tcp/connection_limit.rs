@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -17,11 +18,12 @@ pub(in crate::net) struct ConnectionLimit {
     limit: usize,
     limit_per_source: usize,
     inside: Mutex<Inside>,
+    /// It changes under the lock, but the program's threads read it without the lock.
+    total: AtomicUsize,
 }
 
 #[derive(Debug, Default)]
 struct Inside {
-    total: usize,
     by_source: BTreeMap<IpAddr, Slots>,
     /// The sources above their limit, and how many slots each has.
     over_limit: BTreeSet<(usize, IpAddr)>,
@@ -49,18 +51,19 @@ pub(in crate::net) struct Permit {
 
 impl ConnectionLimit {
     pub(in crate::net) fn new(limit: usize, limit_per_source: usize) -> Arc<Self> {
-        Arc::new(Self { limit, limit_per_source, inside: Mutex::default() })
+        Arc::new(Self { limit, limit_per_source, inside: Mutex::default(), total: AtomicUsize::new(0) })
     }
 
     pub(in crate::net) fn inside(&self) -> usize {
-        self.inside.lock().total
+        self.total.load(Relaxed)
     }
 
     /// Reserves a slot. It also returns the source that lost a slot, if any.
     pub(in crate::net) fn enter(self: &Arc<Self>, source: IpAddr) -> Result<(Permit, Option<IpAddr>), Full> {
         let source = source.to_canonical();
         let mut inside = self.inside.lock();
-        let loser = if inside.total < self.limit {
+        let loser = if self.inside() < self.limit {
+            self.total.fetch_add(1, Relaxed);
             None
         } else if inside.by_source.get(&source).map_or(0, Slots::len) >= self.limit_per_source {
             return Err(Full::Source);
@@ -68,7 +71,6 @@ impl ConnectionLimit {
             Some(inside.evict(self.limit_per_source).ok_or(Full::Everyone)?)
         };
         inside.entered += 1;
-        inside.total += 1;
         let (number, (holder, evicted)) = (inside.entered, oneshot::channel());
         inside.change(source, self.limit_per_source, |slots| slots.insert(number, holder));
         Ok((Permit { limit: Arc::clone(self), source, number, evicted }, loser))
@@ -80,7 +82,6 @@ impl Inside {
     fn evict(&mut self, limit: usize) -> Option<IpAddr> {
         let (_, source) = *self.over_limit.last()?;
         self.change(source, limit, Slots::pop_first);
-        self.total -= 1;
         Some(source)
     }
 
@@ -114,7 +115,7 @@ impl Drop for Permit {
         let mut inside = self.limit.inside.lock();
         let limit = self.limit.limit_per_source;
         let slot = inside.change(self.source, limit, |slots| slots.remove(&self.number));
-        inside.total -= usize::from(slot.is_some());
+        self.limit.total.fetch_sub(usize::from(slot.is_some()), Relaxed);
     }
 }
 

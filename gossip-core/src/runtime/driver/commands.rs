@@ -50,7 +50,8 @@ impl Driver {
                 if let Some(mut last) = self.shared.last_stats.try_lock() {
                     *last = driver_stats.clone();
                 }
-                let _ = reply.send(driver_stats);
+                let _ = reply
+                    .send(DriverStats { callbacks: Some(self.shared.callbacks.depth()), ..driver_stats });
             }
         }
     }
@@ -109,6 +110,7 @@ impl Driver {
             streams_open,
             broadcasts_waiting: self.core.broadcasters_waiting(),
             broadcasts_refused: self.core.broadcasts_refused(),
+            callbacks: None,
         }
     }
 

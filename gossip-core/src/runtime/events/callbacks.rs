@@ -63,6 +63,8 @@ pub(crate) struct Callbacks {
     last_queue: Mutex<Option<QueueStats>>,
     notices: SerialQueue<Backlog>,
     questions: SerialQueue<VecDeque<PendingQuestion>>,
+    /// How many remote states have been queued. A joining thread reads it without the lock.
+    states: AtomicU64,
     /// How many of the remote states queued in `notices` the delegate has merged.
     merged: AtomicU64,
     state_merged: Notify,
@@ -93,6 +95,7 @@ impl Callbacks {
             last_queue: Mutex::default(),
             notices: SerialQueue::new(Backlog::new(depth, BYTES_MAX)),
             questions: SerialQueue::new(VecDeque::new()),
+            states: AtomicU64::new(0),
             merged: AtomicU64::new(0),
             state_merged: Notify::new(),
             notice_since: Mutex::default(),
@@ -141,6 +144,7 @@ impl Callbacks {
                     }
                 }
             }
+            self.states.store(queue.states(), Release);
         });
         if dropped > 0 {
             self.resources.counters.messages_dropped.add(dropped);
@@ -208,7 +212,7 @@ impl Callbacks {
 
     /// Waits until the delegate has merged the remote states queued so far, or the pool has ended.
     pub(crate) async fn states_merged(&self) {
-        let queued = self.notices.inspect(Backlog::states);
+        let queued = self.states.load(Acquire);
         loop {
             // Created first, so that no change is missed.
             let changed = self.state_merged.notified();

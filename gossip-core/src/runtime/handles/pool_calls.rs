@@ -127,3 +127,31 @@ impl<T> Drop for Done<T> {
         self.report(Err(why));
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+
+    use super::*;
+    use crate::pool::api::config::PoolConfig;
+    use crate::runtime::config::Config;
+    use crate::runtime::handles::gossip::Gossip;
+
+    #[test]
+    fn a_thread_that_is_suspended_in_a_call_holds_up_no_task() {
+        let bind_addr = vec![[127, 0, 0, 1].into()];
+        let node =
+            Gossip::new(Config { name: "a".into(), bind_addr, bind_port: 0, ..Config::default() }).unwrap();
+        let pool = node.register_pool(PoolConfig::local(1), None).unwrap();
+        node.start().unwrap();
+        let (sender, results) = mpsc::channel::<Result<(), Error>>();
+        let call = pool.begin(std::future::pending(), move |result| _ = sender.send(result)).unwrap();
+
+        let result = pool.shared().running(|_| {
+            drop(call);
+            results.recv_timeout(Duration::from_secs(60))
+        });
+
+        assert!(matches!(result, Ok(Ok(Err(Error::Cancelled)))), "{result:?}");
+    }
+}

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -68,7 +68,10 @@ pub(crate) struct PoolInner {
     leaves: AtomicUsize,
     /// The number of the next call.
     pub(super) calls: AtomicU64,
-    lifecycle: Mutex<Lifecycle>,
+    /// Calls only read it, so a suspended caller holds up no network thread.
+    lifecycle: RwLock<Lifecycle>,
+    /// Held while a leave or an accepted broadcast is sent.
+    leave_order: Mutex<()>,
     /// The message of the driver's panic.
     bug: OnceLock<String>,
     /// Closed when the pool has ended and [`closed`](Self::closed) knows why.
@@ -135,7 +138,8 @@ impl PoolInner {
             asks,
             leaves: AtomicUsize::new(0),
             calls: AtomicU64::new(0),
-            lifecycle: Mutex::new(Lifecycle::Registered(Box::new(parked))),
+            leave_order: Mutex::new(()),
+            lifecycle: RwLock::new(Lifecycle::Registered(Box::new(parked))),
             bug: OnceLock::new(),
             ended: Semaphore::new(0),
             last_stats: Mutex::default(),
@@ -148,7 +152,7 @@ impl PoolInner {
 
     /// Marks the pool as running and returns the driver's parts, or `None` if it was started before.
     pub(crate) fn start(&self, runtime: &Handle) -> Option<Box<Parked>> {
-        let mut lifecycle = self.lifecycle.lock();
+        let mut lifecycle = self.lifecycle.write();
         let Lifecycle::Registered(_) = *lifecycle else { return None };
         let registered = mem::replace(&mut *lifecycle, Lifecycle::Running(runtime.clone()));
         if let Lifecycle::Registered(parked) = registered { Some(parked) } else { None }
@@ -159,7 +163,9 @@ impl PoolInner {
         if let Some(text) = bug {
             let _ = self.bug.set(text);
         }
-        *self.lifecycle.lock() = Lifecycle::Ended;
+        if !self.ended.is_closed() {
+            *self.lifecycle.write() = Lifecycle::Ended;
+        }
         self.ended.close();
         self.resources.port.remove_pool(self.id());
         self.subscribers.end(self.id(), |waker| self.callbacks.wake(waker));
@@ -168,7 +174,7 @@ impl PoolInner {
 
     /// Begins the pool's shutdown without waiting. Soon afterwards, open commands fail and no new callback begins.
     pub(crate) fn stop(&self) {
-        let mut lifecycle = self.lifecycle.lock();
+        let mut lifecycle = self.lifecycle.write();
         self.ended.close();
         match mem::replace(&mut *lifecycle, Lifecycle::Ended) {
             Lifecycle::Registered(parked) => {
@@ -209,7 +215,9 @@ impl PoolInner {
 
     pub(crate) fn send(&self, input: Input) -> Result<(), Error> {
         let send = |_: &Handle| {
-            if let Input::Command(_, Command::Task { task: Task::Leave, .. }) = &input {
+            let is_leave = matches!(input, Input::Command(_, Command::Task { task: Task::Leave, .. }));
+            let _order = is_leave.then(|| self.leave_order.lock());
+            if is_leave {
                 self.permits.leave_sent();
                 self.leaves.fetch_add(1, Relaxed);
             }
@@ -227,6 +235,7 @@ impl PoolInner {
     ) -> Result<Option<(Bytes, Bytes)>, Error> {
         let limit = self.config.config().broadcast_queue_depth;
         let send = |_: &Handle| {
+            let _order = self.leave_order.lock();
             if !self.permits.reserve(limit) {
                 return Ok(Some((name, message)));
             }
@@ -276,7 +285,7 @@ impl PoolInner {
 
     /// Adds a subscriber if the pool has not started, and returns it otherwise.
     pub(crate) fn subscribe(&self, subscriber: Subscriber) -> Option<Subscriber> {
-        let lifecycle = self.lifecycle.lock();
+        let lifecycle = self.lifecycle.read_recursive();
         if !matches!(*lifecycle, Lifecycle::Registered(_)) {
             return Some(subscriber);
         }
@@ -286,13 +295,16 @@ impl PoolInner {
 
     /// Keeps a change for the start, replacing an older one with that name. Returns false if the pool has started.
     pub(crate) fn park(&self, name: &'static str, change: &Change) -> bool {
-        let Lifecycle::Registered(parked) = &mut *self.lifecycle.lock() else { return false };
+        if self.running(|_| ()).is_ok() {
+            return false;
+        }
+        let Lifecycle::Registered(parked) = &mut *self.lifecycle.write() else { return false };
         parked.changes.insert(name, Arc::clone(change));
         true
     }
 
     pub(crate) fn parked(&self) -> Vec<Change> {
-        match &*self.lifecycle.lock() {
+        match &*self.lifecycle.read_recursive() {
             Lifecycle::Registered(parked) => parked.changes.values().cloned().collect(),
             Lifecycle::Running(_) | Lifecycle::Ended => Vec::new(),
         }
@@ -317,7 +329,7 @@ impl PoolInner {
 
     /// Runs `action` if the pool is running, and keeps it from ending meanwhile.
     pub(crate) fn running<T>(&self, action: impl FnOnce(&Handle) -> T) -> Result<T, Error> {
-        match &*self.lifecycle.lock() {
+        match &*self.lifecycle.read_recursive() {
             Lifecycle::Registered(_) => Err(Error::NotStarted),
             Lifecycle::Running(runtime) => Ok(action(runtime)),
             Lifecycle::Ended => Err(self.closed()),

@@ -13,7 +13,7 @@ impl PoolInner {
         let port = self.port_counters.snapshot();
         let counters = &self.resources.counters;
         let config = self.config.config();
-        let (delegate, questions) = self.callbacks.depth();
+        let (delegate, questions) = driver_stats.callbacks.unwrap_or_else(|| self.callbacks.depth());
         let queue = |waiting: usize, limit: usize| Level { now: waiting as u64, limit: limit as u64 };
         PoolStats {
             inbox_dropped: port.packets_dropped,
