@@ -10,7 +10,7 @@ from typing import ClassVar
 
 from ..status import USAGE, Failure
 
-__all__ = ["PIPES", "access_warnings", "beside", "decode", "encoding_of", "read_secret", "read_text"]
+__all__ = ["PIPES", "access_warnings", "decode", "encoding_of", "read_secret", "read_text", "resolve_path"]
 
 LIMIT = 65536
 CONFIG_LIMIT = 1 << 20
