@@ -174,8 +174,8 @@ impl PoolInner {
 
     /// Begins the pool's shutdown without waiting. Soon afterwards, open commands fail and no new callback begins.
     pub(crate) fn stop(&self) {
-        let mut lifecycle = self.lifecycle.write();
         self.ended.close();
+        let mut lifecycle = self.lifecycle.write();
         match mem::replace(&mut *lifecycle, Lifecycle::Ended) {
             Lifecycle::Registered(parked) => {
                 drop(lifecycle);
@@ -329,6 +329,10 @@ impl PoolInner {
 
     /// Runs `action` if the pool is running, and keeps it from ending meanwhile.
     pub(crate) fn running<T>(&self, action: impl FnOnce(&Handle) -> T) -> Result<T, Error> {
+        // Readers pass a waiting writer, so a stream of calls could otherwise keep `stop` from its lock.
+        if self.ended.is_closed() {
+            return Err(self.closed());
+        }
         match &*self.lifecycle.read_recursive() {
             Lifecycle::Registered(_) => Err(Error::NotStarted),
             Lifecycle::Running(runtime) => Ok(action(runtime)),
