@@ -301,7 +301,10 @@ def test_watch_prints_events_and_ends_with_the_agent(agent: StartAgent, make_nod
         for more in ([], ["--json"], ["--json", "--all"])
     ]
     text, some, everything = watching
-    assert everything.stdout and json.loads(everything.stdout.readline())["event"] == "snapshot"
+    assert everything.stdout
+    # Without a buffer, because `communicate` would miss what is left in it.
+    with open(everything.stdout.fileno(), "rb", buffering=0, closefd=False) as pipe:
+        assert json.loads(pipe.readline())["event"] == "snapshot"
     # All three follow once this one has its snapshot and the others were told of the first event after it.
     eventually(lambda: json.loads(get(a.endpoint, "/members.json")[2])["followers"] == 3, "three follow")
     make_node("b").register_pool(pool_config()).join([a.endpoint], timeout=DEADLINE)
