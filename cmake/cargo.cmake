@@ -16,10 +16,10 @@ set(gossip_flags --manifest-path "${PROJECT_SOURCE_DIR}/Cargo.toml" --package go
     --profile "${GOSSIP_PROFILE}" --target-dir "${gossip_target_dir}" ${GOSSIP_CARGO_FLAGS})
 # By default Rust links musl statically, and then builds no shared library.
 list(APPEND gossip_flags --config "${CMAKE_CURRENT_LIST_DIR}/musl.toml")
-# A copy of the sources may have lost the permission to run .cargo/rustc. Only its option for gossip-order matters here.
-if(NOT GOSSIP_PROFILE STREQUAL dev)
-    list(APPEND gossip_flags --config "build.rustc-wrapper=''"
-        --config "build.rustflags=['-Csymbol-mangling-version=v0']")
+# A copy of the sources may have lost the permission to run .cargo/rustc. The functions then stay unordered.
+execute_process(COMMAND "${PROJECT_SOURCE_DIR}/.cargo/rustc" true RESULT_VARIABLE gossip_failed)
+if(gossip_failed)
+    list(APPEND gossip_flags --config "build.rustc-wrapper=''")
 endif()
 if(GOSSIP_OFFLINE)
     list(APPEND gossip_flags --offline)

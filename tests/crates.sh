@@ -6,6 +6,7 @@ target=$(cd "${CARGO_TARGET_DIR:-target}" && pwd)
 crates=$target/package/alone
 cargo=${CARGO:-cargo}
 
+rm -f "$target"/package/gossip-*.crate
 "$cargo" package --quiet --locked --offline --no-verify --allow-dirty -p gossip-os -p gossip-core 2>/dev/null ||
     "$cargo" package --locked --no-verify --allow-dirty -p gossip-os -p gossip-core
 rm -rf "$crates"
