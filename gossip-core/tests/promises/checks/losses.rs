@@ -184,7 +184,12 @@ fn is_settled(run: &mut Run, number: usize, pid: Pid) -> bool {
     }
     // A node waits for a missing broadcast for as long as it may be stored.
     let knower = || {
-        let (since, knower) = knowers(broadcast).filter(remains).filter_map(reached).min()?;
+        // An event doesn't say which broadcast it is about. So a member that has only had an event is a guess, which is
+        // needed only if no process that has the broadcast remains.
+        let has_holder = broadcast.holders.iter().any(|holder| remains(&holder));
+        let informed = broadcast.informed.iter().filter(|_| !has_holder);
+        let knowers = broadcast.holders.iter().chain(&broadcast.heirs).chain(informed);
+        let (since, knower) = knowers.filter(remains).filter_map(reached).min()?;
         Some((since.max(at + run.limits.stored), knower))
     };
     let Some((since, other)) = holder.or_else(knower) else { return false };
