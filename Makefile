@@ -313,7 +313,9 @@ abi:
 # Rewrites gossip-order/functions.txt. It needs valgrind. A stale list only costs memory, so run it for a release.
 function-order:
 	$(CARGO) build --release --locked -p gossip-ffi
-	$(PYTHON) packaging/function_order.py $(BUILD)/release/libgossip.so
+	RUSTFLAGS="-Csymbol-mangling-version=v0 -Cllvm-args=-inline-threshold=0" $(CARGO) build --release --locked -p gossip-ffi --target-dir $(BUILD)/order \
+		--config 'profile.release.lto="off"' --config profile.release.codegen-units=256
+	$(PYTHON) packaging/function_order.py $(BUILD)/release/libgossip.so $(BUILD)/order/release/libgossip.so
 
 # Rewrites THIRD_PARTY.md from Cargo.lock; the tests fail while it is stale.
 licences:

@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
-"""Writes gossip-order/functions.txt from runs under callgrind: function_order.py LIBRARY
+"""Writes gossip-order/functions.txt from runs under callgrind: function_order.py LIBRARY...
 
-LIBRARY is a release build of libgossip.so. The functions that every node needs come first, and then those of requests.
+Each LIBRARY is an optimised build of libgossip.so. Any change of the sources or features makes the compiler inline
+other functions, so one of the builds should inline as few as possible.
+
+The functions that every node needs come first, and then those of requests.
 """
 
 from __future__ import annotations
@@ -39,7 +42,7 @@ def command(program: str, library: Path, folder: Path) -> list[str | Path]:
 def run_cluster(node: list[str | Path]) -> None:
     with ExitStack() as stack:
         seed = ""
-        for name in "abcd":
+        for name in "abcdefgh":
             process = subprocess.Popen([*node, "node", name], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
             stack.enter_context(process)
             assert process.stdout is not None
@@ -50,7 +53,9 @@ def run_cluster(node: list[str | Path]) -> None:
 
 def pattern(symbol: str) -> str:
     """The start of a symbol, without the hashes of crates and the offsets of back references, which vary."""
-    return re.sub(r"Cs[0-9A-Za-z]{8,11}_|B[0-9A-Za-z]{0,2}_", "*", symbol.partition(".")[0])[:NAME_MAX].rstrip("*")
+    name = re.sub(r"Cs[0-9A-Za-z]{8,11}_|B[0-9A-Za-z]{0,2}_", "*", symbol.partition(".")[0])
+    # The end names the crate that has compiled a generic function.
+    return re.sub(r"\*\d+[a-z_]+$", "", name)[:NAME_MAX].rstrip("*")
 
 
 def recorded(folder: Path, library: Path) -> set[str]:
@@ -63,14 +68,16 @@ def recorded(folder: Path, library: Path) -> set[str]:
 
 
 def main() -> None:
-    library = Path(sys.argv[1]).resolve()
-    with tempfile.TemporaryDirectory() as work:
-        nodes, requests = Path(work, "nodes"), Path(work, "requests")
-        run_cluster(command("node", library, nodes))
-        caller = command("requests", library, requests)
-        for in_flight in ("1", "64"):
-            output(*caller, "key", "00" * 100, in_flight, "1")
-        groups = [recorded(nodes, library), recorded(requests, library)]
+    groups: list[set[str]] = [set(), set()]
+    for library in (Path(name).resolve() for name in sys.argv[1:]):
+        with tempfile.TemporaryDirectory() as work:
+            nodes, requests = Path(work, "nodes"), Path(work, "requests")
+            run_cluster(command("node", library, nodes))
+            caller = command("requests", library, requests)
+            for in_flight in ("1", "64"):
+                output(*caller, "key", "00" * 100, in_flight, "1")
+            groups[0] |= recorded(nodes, library)
+            groups[1] |= recorded(requests, library)
     text = "\n\n".join("\n".join(sorted(group)) for group in (groups[0], groups[1] - groups[0]))
     (ROOT / "gossip-order/functions.txt").write_text(text + "\n")
 
