@@ -208,9 +208,10 @@ fn connect_blocking(
 fn begin_connecting(to: SocketAddr) -> io::Result<Socket> {
     let socket = new_socket(to)?;
     rustix::io::ioctl_fionbio(&socket, true)?;
-    match rustix::net::connect(&socket, &to) {
-        Ok(()) | Err(Errno::INPROGRESS) => Ok(socket),
-        Err(error) => Err(error.into()),
+    // Unlike rustix, socket2 calls the C library's `connect`, which a program may have replaced.
+    match socket.connect(&to.into()) {
+        Err(error) if Errno::from_io_error(&error) != Some(Errno::INPROGRESS) => Err(error),
+        _ => Ok(socket),
     }
 }
 
