@@ -5,7 +5,6 @@ import os
 import socket
 from collections.abc import Callable
 from contextvars import copy_context
-from functools import partial
 from typing import Any
 
 from .. import _core
@@ -58,7 +57,8 @@ class Calls:
             self._is_watching = True
         self._futures[number] = future
         if on_progress is not None:
-            self._on_progress[number] = partial(copy_context().run, on_progress)
+            context = copy_context()
+            self._on_progress[number] = lambda value: context.run(on_progress, value)
         try:
             return await future
         finally:
