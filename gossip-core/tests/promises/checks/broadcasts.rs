@@ -39,7 +39,7 @@ pub struct Broadcast {
     pub reported: BTreeSet<Pid>,
     /// Those that got the event while still cut off, because a member had brought the number and left.
     pub reported_early: BTreeSet<Pid>,
-    /// Those of them that its number could reach, so that they can pass it on, and since when.
+    /// The notified processes that its number could reach, so that they can pass it on, and since when.
     pub informed: BTreeMap<Pid, Time>,
     /// When its loss last justified an event of each process.
     pub justified: BTreeMap<Pid, Time>,

@@ -28,7 +28,7 @@ const SAMPLES: usize = 3;
 /// Fewer requests than this say little, because the times of handlers vary.
 const MANY: u32 = 8;
 
-/// Growth is no evidence any more once the queue has been worked off about so many times without it. Parallel handlers
+/// Earlier growth stops counting once the queue has turned over about this many times without growing. Parallel handlers
 /// that slow down look like a growing queue too, but their times level off.
 const STEADY_TURNS: usize = 4;
 
