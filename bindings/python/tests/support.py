@@ -4,7 +4,8 @@ import importlib
 import os
 import socket
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -67,6 +68,30 @@ def bound() -> tuple[socket.socket, socket.socket]:
             udp.close()
             continue
         return tcp, udp
+
+
+@contextmanager
+def reserved_port() -> Iterator[int]:
+    """A port that is free on all addresses, for a node that binds it by number. It refuses connections until then.
+
+    A TCP socket holds the port without listening. So the kernel doesn't choose it for another TCP socket, but a node
+    can bind it with SO_REUSEADDR (socket(7)).
+    """
+    family = socket.AF_INET6 if socket.has_dualstack_ipv6() else socket.AF_INET
+    while True:
+        with socket.socket(family) as tcp, socket.socket(family, socket.SOCK_DGRAM) as udp:
+            if family == socket.AF_INET6:
+                for both_families in (tcp, udp):
+                    both_families.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+            tcp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            tcp.bind(("", 0))
+            try:
+                udp.bind(tcp.getsockname())
+            except OSError:
+                continue
+            udp.close()
+            yield tcp.getsockname()[1]
+            return
 
 
 def eventually(condition: Callable[[], object], what: str = "") -> None:

@@ -24,7 +24,7 @@ fn a_blocked_call_is_ended_from_another_thread_and_leaves_nothing_behind() {
             pool.migrate(to, MigrationOptions::default(), HOUR, |_| {}).map(drop)
         }),
     ];
-    let ((_a, at_a, _), (b, at_b, _)) = (started_with("a", idle()), started_with("b", idle()));
+    let ((_a, at_a, _), (b, at_b, _)) = (started_with("a", idle()), started_on(apart("b"), idle()));
     at_a.join(&[b.local_addr().to_string()], PATIENCE).unwrap();
     drop(at_b);
     b.shutdown(PATIENCE).unwrap();

@@ -1,9 +1,11 @@
 //! A program that is talked to by its standard input and output.
 
 use std::io::{BufRead, BufReader, Lines, Write};
-use std::net::TcpListener;
+use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
+
+use socket2::{Domain, Socket, Type};
 
 /// A chatting program and the lines that it prints.
 pub(crate) struct Chatter {
@@ -56,13 +58,23 @@ impl Chatter {
     }
 }
 
+/// A free port on loopback, and a TCP socket that holds it without listening. The kernel then doesn't choose the port
+/// for another TCP socket, but a node can bind it with `SO_REUSEADDR` (socket(7)).
+fn reserved_port() -> (String, Socket) {
+    loop {
+        let holder = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
+        holder.set_reuse_address(true).expect("the option exists");
+        holder.bind(&SocketAddr::from(([127, 0, 0, 1], 0)).into()).expect("loopback is there");
+        let addr = holder.local_addr().expect("it is bound").as_socket().expect("an IP address");
+        if UdpSocket::bind(addr).is_ok() {
+            return (addr.port().to_string(), holder);
+        }
+    }
+}
+
 /// Runs two copies of `examples/c/rejoin.c` or `examples/cpp/rejoin.cpp`, and restarts one.
 pub(crate) fn check_rejoin_example(program: &Path) {
-    let free = || {
-        let listener = TcpListener::bind("127.0.0.1:0").expect("loopback is there");
-        listener.local_addr().expect("it is bound").port().to_string()
-    };
-    let (port_of_ada, port_of_ben) = (free(), free());
+    let ((port_of_ada, _for_ada), (port_of_ben, _for_ben)) = (reserved_port(), reserved_port());
     let seeds = format!("127.0.0.1:{port_of_ada},127.0.0.1:{port_of_ben}");
 
     let mut ben = Chatter::start(program, &["ben", &port_of_ben, &seeds]);

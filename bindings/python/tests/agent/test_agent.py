@@ -19,7 +19,7 @@ import pytest
 from cli import COMMAND, FAST_POOL, KEYS, StartAgent, environment, get, key_file, run, run_here
 from conftest import MakeNode
 from gossip_agent.config.keys import fingerprint
-from support import DEADLINE, PACKAGE, Recorder, eventually, pool_config
+from support import DEADLINE, PACKAGE, Recorder, eventually, pool_config, reserved_port
 
 TOKEN = "a-token-of-some-length"
 
@@ -43,13 +43,10 @@ def test_an_agent_finds_its_seed_is_seen_and_leaves_in_good_order(agent: StartAg
 
 
 def test_a_seed_that_is_not_there_yet_is_asked_again(agent: StartAgent, make_node: MakeNode) -> None:
-    with socket.socket() as reserved:
-        reserved.bind(("127.0.0.1", 0))
-        port = reserved.getsockname()[1]
-        # No other program can be given it meanwhile.
+    with reserved_port() as port:
         a = agent("a", "--seed", f"127.0.0.1:{port}")
         a.event("isolated", pool=1)
-    node = gossip.Gossip(gossip.Config(name="late", bind_addr="127.0.0.1", bind_port=port))
+        node = gossip.Gossip(gossip.Config(name="late", bind_addr="127.0.0.1", bind_port=port))
     with node:
         node.register_pool(pool_config())
         a.event("join", name="late")

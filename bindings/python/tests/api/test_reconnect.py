@@ -1,8 +1,6 @@
 """Configured seeds, and the events `Isolated` and `Healed`."""
 
-import socket
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from typing import Any
 
 import gossip
@@ -11,7 +9,7 @@ from conftest import MakeNode
 from gossip import Healed, Isolated, MemberJoined, aio
 from gossip.testing import Simulation, seeds
 from loops import Main, until
-from support import DEADLINE, Recorder, config, eventually, pool_config
+from support import DEADLINE, Recorder, config, eventually, pool_config, reserved_port
 
 FORGETFUL: dict[str, Any] = {
     "probe_interval": 0.4,
@@ -37,21 +35,6 @@ def names(pool: gossip.Pool) -> list[str]:
     return [member.name for member in pool]
 
 
-@contextmanager
-def free_port() -> Iterator[int]:
-    """A port on loopback that no other program is given meanwhile, for TCP and UDP."""
-    while True:
-        with socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
-            tcp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            tcp.bind(("127.0.0.1", 0))
-            try:
-                udp.bind(tcp.getsockname())
-            except OSError:
-                continue
-            yield tcp.getsockname()[1]
-            return
-
-
 def test_a_node_enters_the_pool_of_its_seeds_by_itself(make_node: MakeNode) -> None:
     first = make_node("first")
     at_first = first.register_pool(pool_config(**FORGETFUL))
@@ -68,14 +51,14 @@ def test_a_node_enters_the_pool_of_its_seeds_by_itself(make_node: MakeNode) -> N
 
 
 def test_a_seed_that_comes_later_is_found_and_both_are_told(make_node: MakeNode) -> None:
-    with free_port() as port:
+    with reserved_port() as port:
         seed = f"127.0.0.1:{port}"
         told = IsolationRecorder()
         pool = make_node("early").register_pool(pool_config(**FORGETFUL, seeds=seed), told)
         events = pool.events()
         told.wait_for("notify_isolated")
         assert pool.stats().counters["isolated"] == 1
-    late = gossip.Gossip(gossip.Config(name="late", bind_addr="127.0.0.1", bind_port=port))
+        late = gossip.Gossip(gossip.Config(name="late", bind_addr="127.0.0.1", bind_port=port))
     with late:
         late.register_pool(pool_config(**FORGETFUL))
         assert told.wait_for("notify_healed") == (0, 0)
@@ -86,7 +69,7 @@ def test_a_seed_that_comes_later_is_found_and_both_are_told(make_node: MakeNode)
 
 
 def test_seeds_are_tried_once_without_an_interval(make_node: MakeNode) -> None:
-    with free_port() as port:
+    with reserved_port() as port:
         told = IsolationRecorder()
         changes = {**FORGETFUL, "reconnect_interval": 0}
         pool = make_node("a").register_pool(pool_config(**changes, seeds=f"127.0.0.1:{port}"), told)
@@ -122,14 +105,14 @@ def test_coroutines_are_notified_of_isolation_and_healing(run: Callable[[Main], 
             async def notify_healed(self, returned: int, missing: int) -> None:
                 self.calls.append((returned, missing))
 
-        with free_port() as port:
+        with reserved_port() as port:
             early = aio.Gossip(config("early"))
             told = Told()
             pool = early.register_pool(pool_config(**FORGETFUL, seeds=f"127.0.0.1:{port}"), told)
             news = pool.events(Isolated, Healed)
             await early.start()
             assert await news.get() == Isolated(pool_id=1)
-        late = aio.Gossip(gossip.Config(name="late", bind_addr="127.0.0.1", bind_port=port))
+            late = aio.Gossip(gossip.Config(name="late", bind_addr="127.0.0.1", bind_port=port))
         async with early, late:
             late.register_pool(pool_config(**FORGETFUL))
             assert await news.get() == Healed(pool_id=1, returned=0, missing=0)

@@ -8,7 +8,7 @@ import pytest
 from conftest import MakeNode
 from gossip import aio
 from loops import Main, until
-from support import DEADLINE, config, eventually, pool_config
+from support import DEADLINE, config, eventually, pool_config, reserved_port
 
 
 def test_seeds_are_added_to_a_running_pool(make_node: MakeNode) -> None:
@@ -24,17 +24,16 @@ def test_seeds_are_added_to_a_running_pool(make_node: MakeNode) -> None:
 
 def test_an_added_seed_is_tried_again(make_node: MakeNode) -> None:
     pool = make_node("a").register_pool(pool_config(reconnect_interval=0.1, tcp_timeout=0.2))
-    late = make_node("b")
-    address = late.address
-    late.close()
     tried = pool.events(gossip.SeedsTried)
 
-    pool.add_seeds([address])
+    with reserved_port() as port:
+        pool.add_seeds([("127.0.0.1", port)])
+        result = tried.get(DEADLINE).result
+        assert not result.joined and "refused" in str(result.failed)
+        late = gossip.Gossip(config("b").replace(bind_port=port))
 
-    result = tried.get(DEADLINE).result
-    assert not result.joined and "refused" in str(result.failed)
-    with gossip.Gossip(gossip.Config(name="b", bind_addr=address[0], bind_port=address[1])) as again:
-        again.register_pool(pool_config())
+    with late:
+        late.register_pool(pool_config())
         eventually(lambda: "b" in pool)
 
 

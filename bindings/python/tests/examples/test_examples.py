@@ -3,7 +3,6 @@
 import json
 import os
 import signal
-import socket
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -15,7 +14,7 @@ from typing import Any
 import gossip
 import pytest
 from conftest import MakeNode
-from support import DEADLINE, PACKAGE, ROOT, Recorder, eventually
+from support import DEADLINE, PACKAGE, ROOT, Recorder, eventually, reserved_port
 
 EXAMPLES = ROOT / "examples" / "python"
 ENVIRONMENT = {**os.environ, "PYTHONPATH": str(PACKAGE / "src"), "PYTHONUNBUFFERED": "1"}
@@ -147,12 +146,13 @@ def test_key_rotation_loses_nothing_and_keeps_the_old_key_out(start: Any) -> Non
     assert example.process.wait(DEADLINE) == 0
 
 
-def test_the_rejoin_example_reconnects(start: Any) -> None:
-    with ExitStack() as stack:
-        sockets = [stack.enter_context(socket.socket()) for _ in range(2)]
-        for reserved in sockets:
-            reserved.bind(("127.0.0.1", 0))
-        ports = [str(reserved.getsockname()[1]) for reserved in sockets]
+@pytest.fixture
+def ports() -> Iterator[list[str]]:
+    with reserved_port() as first, reserved_port() as second:
+        yield [str(first), str(second)]
+
+
+def test_the_rejoin_example_reconnects(start: Any, ports: list[str]) -> None:
     seeds = [f"127.0.0.1:{port}" for port in ports]
     program = str(EXAMPLES / "rejoin.py")
 

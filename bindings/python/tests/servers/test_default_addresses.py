@@ -5,7 +5,7 @@ import socket
 
 import pytest
 from gossip import Config, Gossip
-from support import DEADLINE
+from support import DEADLINE, reserved_port
 
 DEFAULT = Config(name="a", bind_port=0, advertise_addr="127.0.0.1")
 EXPLICIT = DEFAULT.replace(bind_addr="0.0.0.0,::")
@@ -31,8 +31,7 @@ def test_addresses_are_pairs_unless_the_program_asks_for_ipv6(config: Config, va
 
 
 def test_only_the_default_does_without_ipv6() -> None:
-    with socket.create_server(("::1", 0), family=socket.AF_INET6) as other:
-        port = other.getsockname()[1]
+    with reserved_port() as port, socket.create_server(("::1", port), family=socket.AF_INET6):
         with pytest.raises(OSError, match=rf"\[::\]:{port}"):
             Gossip(EXPLICIT.replace(bind_port=port))
         with Gossip(DEFAULT.replace(bind_port=port)) as node:
