@@ -9,7 +9,7 @@ use crate::judging::Deadline;
 use crate::manual::secs;
 use crate::mix::Joining;
 use crate::process::Pid;
-use crate::run::{Returned, Run, TIMEOUT};
+use crate::run::{Returned, Run};
 use crate::table::Promise;
 
 /// The pool at the moment when a join began.
@@ -173,16 +173,8 @@ fn check_members(run: &mut Run, join: &Join, reached_seeds: &[Pid]) {
     for &(seed, member) in &join.members {
         let concerned = [join.joiner, member, seed];
         let is_listed = run.processes[join.joiner].listed.contains_key(&run.processes[member].host);
-        // limits.md#joining: `join` waits for the check of the old address, but no longer than its timeout
-        let is_cut_short = run.now() >= join.begun + TIMEOUT
-            && run.limits.address_check > TIMEOUT
-            && run.processes[join.joiner]
-                .last_addresses
-                .get(&run.processes[member].host)
-                .is_some_and(|&addr| addr != run.processes[member].addr);
         // A member whose ping was lost has been checked too, and is listed a little later.
         if reached_seeds.contains(&seed)
-            && !is_cut_short
             && run.have_stayed(&concerned, join.begun)
             && run.is_perfect(&concerned, join.begun)
         {

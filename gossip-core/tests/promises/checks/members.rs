@@ -226,14 +226,9 @@ fn is_unrefutable(run: &Run, pid: Pid, subject: Pid, member: &Member) -> bool {
         run.network.lacks_datagrams(&hosts, now - pause)
             && run.predecessor(subject).is_some_and(|old| run.processes[old].left.is_some())
     } else {
-        // concepts.md#when-to-use-something-else: Every member must be able to reach every other member over UDP and TCP
-        // The check uses TCP only once a probe has shown the need. A new member waits up to two rounds for its probe.
-        let listed = &run.processes[pid].listed;
-        let is_new = now.since(listed[&hosts[1]].since) < run.limits.detection(2 * listed.len() as u64 + 1);
-        let is_unheard = is_new && run.network.lacks_datagrams(&hosts, now - pause);
         // limits.md#failure-detection: a short outage at the moment of a report
         run.processes[subject].deaths.contains(&member.incarnation)
-            && (is_unheard || run.network.is_broken_throughout(&hosts, now - pause * 3, now - pause))
+            && run.network.is_broken_throughout(&hosts, now - pause * 3, now - pause)
     }
 }
 
