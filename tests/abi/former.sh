@@ -2,7 +2,7 @@
 # Whether programs of a former release run with the library of today: former.sh RELEASE
 #
 # Compares both headers by abidiff, then compiles the C tests of RELEASE, a tag or commit, with their own header, and runs
-# them with the library in target/debug. `changed.txt` names the tests that fail for a good reason. Needs git, cc, readelf and abidiff.
+# them with the library in target/debug. `changed.sed` has the results that differ on purpose. Needs git, cc, readelf and abidiff.
 set -eu
 cd "$(dirname "$0")/../.."
 release=${1:?a tag or commit}
@@ -33,17 +33,20 @@ stub "$work" former
 stub . today
 abidiff --no-added-syms "$work/former.so" "$work/today.so"
 
+sed -i -f tests/abi/changed.sed "$work"/tests/c/*.c
+# A test compares the library's version with that of the header.
+patch=$(grep '^#define GOSSIP_VERSION_PATCH ' include/gossip/gossip.h)
+sed -i "s/^#define GOSSIP_VERSION_PATCH .*/$patch/" "$work/include/gossip/gossip.h"
+
 failed=0
 for source in "$work"/tests/c/*.c; do
     name=$(basename "$source" .c)
     case $name in header | loading | soak) continue ;; esac # they need arguments, or minutes
     cc -std=c11 -w -I"$work/include" "$source" -o "$work/$name" -L"$libraries" -lgossip -pthread
-    if LD_LIBRARY_PATH=$work "$work/$name" >"$work/log" 2>&1; then
-        echo "as it was  $name"
-    elif reason=$(grep "^$name: " tests/abi/changed.txt); then
-        echo "changed    $reason"
+    if LD_LIBRARY_PATH=$work "$work/$name" >"$work/output.txt" 2>&1; then
+        echo "ok      $name"
     else
-        echo "FAILED     $name: $(tail -n 1 "$work/log")"
+        echo "FAILED  $name: $(tail -n 1 "$work/output.txt")"
         failed=1
     fi
 done
