@@ -255,7 +255,8 @@ fn expect_isolated(run: &mut Run, pid: Pid) {
 
 pub fn on_restarted(run: &mut Run, pid: Pid, member: &Member) {
     let subject = run.named(member.name());
-    let count = run.processes[pid].restarts_notified.entry(subject).or_default();
+    let restarted = unnoticed_restart(run, pid, subject).unwrap_or(subject);
+    let count = run.processes[pid].restarts_notified.entry(restarted).or_default();
     *count += 1;
     // limits.md#joining: The event *restarted* can occur twice
     let is_true = *count <= 2 && run.predecessor(subject).is_some();
@@ -263,6 +264,15 @@ pub fn on_restarted(run: &mut Run, pid: Pid, member: &Member) {
         format!("{} is notified that {} was restarted", run.processes[pid], run.processes[subject])
     });
     list(run, pid, subject, member);
+}
+
+/// An event doesn't name the process. One that `pid` gets as it resumes can be about an earlier restart during its pause.
+fn unnoticed_restart(run: &Run, pid: Pid, latest: Pid) -> Option<Pid> {
+    let process = &run.processes[pid];
+    let (paused, _) = process.last_pause.filter(|&(_, resumed)| resumed == run.now())?;
+    std::iter::successors(Some(latest), |&later| run.predecessor(later))
+        .take_while(|&it| run.processes[it].started >= paused && run.predecessor(it).is_some())
+        .find(|it| !process.restarts_notified.contains_key(it))
 }
 
 /// No run has two processes of one name at the same time.

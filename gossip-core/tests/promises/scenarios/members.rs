@@ -14,6 +14,7 @@ use crate::run::Run;
 
 scenarios![
     a_container_restarts_twice,
+    a_member_restarts_often_while_another_is_suspended,
     the_only_seed_restarts,
     a_seed_is_joined_before_its_own_attempt,
     many_nodes_join_just_after_a_failure: 12,
@@ -350,4 +351,14 @@ fn a_cut_begins_when_a_death_is_reported(run: &mut Run) {
         run.pass(Duration::from_micros(100));
     }
     run.partition(&[member], &[reported], secs(1));
+}
+
+fn a_member_restarts_often_while_another_is_suspended(run: &mut Run) {
+    let [sleeper, _, mut restarted] = settle(run, Mix { seed_list: SeedList::Name, ..Mix::plain() });
+    run.pause(sleeper, secs(60));
+    run.pass(secs(10));
+    for _ in 0..4 {
+        restarted = restart(run, restarted, Ending::Crash, millis(100), false);
+        run.pass(secs(2));
+    }
 }
