@@ -1,5 +1,7 @@
 //! Scenarios with broadcasts.
 
+use std::time::Duration;
+
 use super::{restart, settle, start_another};
 use crate::manual::{millis, secs};
 use crate::mix::Mix;
@@ -17,6 +19,7 @@ scenarios![
     a_member_restarts_while_another_is_suspended,
     a_member_restarts_during_a_partition_that_is_only_suspected,
     a_visitor_brings_the_number_of_a_broadcast_across_a_partition,
+    a_partition_ends_just_after_a_loss_event,
     the_only_seed_fails_during_a_join,
     a_named_broadcast_outlives_its_sender_in_a_large_pool,
     the_only_seed_has_left_and_returns_much_later,
@@ -79,8 +82,18 @@ fn a_member_restarts_during_a_partition_that_is_only_suspected(run: &mut Run) {
 }
 
 fn a_visitor_brings_the_number_of_a_broadcast_across_a_partition(run: &mut Run) {
+    visit_a_partition(run, secs(100));
+}
+
+/// The members give the broadcast up a minute after the visit.
+fn a_partition_ends_just_after_a_loss_event(run: &mut Run) {
+    let length = secs(80) + run.rng.up_to(secs(5));
+    visit_a_partition(run, length);
+}
+
+fn visit_a_partition(run: &mut Run, length: Duration) {
     let [sender, apart, beside] = settle(run, Mix::plain());
-    run.partition(&[sender], &[apart, beside], secs(100));
+    run.partition(&[sender], &[apart, beside], length);
     traffic::broadcast_steadily(run, sender, secs(1), 1);
     run.pass(secs(20));
     let visitor = start_another(run);

@@ -3,7 +3,7 @@
 //!
 //! A loss is also reported again when its sender returns, because a program can't reload data across a partition.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::progress::Absence;
@@ -68,13 +68,18 @@ impl Broadcast {
         }
     }
 
-    /// Broadcasts of these instances have been given up.
-    pub(super) fn on_lost_from(&mut self, context: &Context, instances: &[u64]) {
-        let boot_ids: BTreeSet<_> = instances.iter().copied().map(boot_id_of).collect();
+    /// Broadcasts of these instances have been given up. Their gaps were found at these times.
+    pub(super) fn on_lost_from(&mut self, context: &Context, gaps: &[(u64, Time)]) {
+        let mut first_found = BTreeMap::new();
+        for &(instance, found) in gaps {
+            first_found.entry(boot_id_of(instance)).or_insert(found);
+        }
         for (name, absence) in &mut self.absences.members {
             let is_live = || context.swim.roster().get(name.as_bytes()).is_some_and(|it| it.state.is_live());
-            if boot_ids.contains(&absence.boot_id) && !is_live() {
-                absence.lost.get_or_insert_with(|| context.now());
+            if let Some(&found) = first_found.get(&absence.boot_id)
+                && !is_live()
+            {
+                absence.lost.get_or_insert(found);
             }
         }
     }
@@ -120,8 +125,8 @@ impl Broadcast {
         let was_long = context.now().since(absence.since) > stored_for(context) / 2;
         let was_isolated = Some(absence.since) <= self.absences.unsure_until;
         let cannot_tell = record.only_relays() && (was_isolated || was_long && is_same_process);
-        // When a partition heals, the report may come just before the sender is listed.
-        let was_reported_early = absence.lost.is_some_and(|lost| context.now().since(lost) > LOST_PAUSE);
+        // When a partition heals, a gap may be found and reported just before the sender is listed.
+        let was_reported_early = absence.lost.is_some_and(|found| context.now().since(found) > LOST_PAUSE);
         if cannot_tell || was_reported_early {
             self.lose(context);
         } else if was_isolated && !is_same_process {

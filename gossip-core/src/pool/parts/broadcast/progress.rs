@@ -79,7 +79,7 @@ pub(super) struct Absences {
 pub(super) struct Absence {
     pub(super) since: Time,
     pub(super) boot_id: u64,
-    /// When this node first gave up a broadcast of that process while it was declared dead.
+    /// Set if this node gave up a broadcast while that process was declared dead: when it had found the gap.
     pub(super) lost: Option<Time>,
 }
 

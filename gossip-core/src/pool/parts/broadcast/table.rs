@@ -42,8 +42,8 @@ pub(super) struct SenderTable {
     /// No row can be evicted earlier.
     full_until: Time,
     lost: u64,
-    /// The instances to which the lost messages belong.
-    lost_from: Vec<u64>,
+    /// The instances to which the lost messages belong, and when their gaps were found.
+    lost_from: Vec<(u64, Time)>,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -256,13 +256,14 @@ impl SenderTable {
 
     /// The same, and counts the missing ones as lost.
     pub(super) fn drop_up_to(&mut self, last: Id, existed: Time) {
+        let lowest_gap = self.gaps.range(Id { sequence: 0, ..last }..=last).next();
+        self.lost_from.extend(lowest_gap.map(|(_, &(_, found))| (last.instance, found)));
         let lost = self.skip_up_to(last, existed);
         self.lost = self.lost.saturating_add(lost);
-        self.lost_from.extend((lost > 0).then_some(last.instance));
     }
 
-    /// The instances whose messages were lost since the last call.
-    pub(super) fn take_lost_from(&mut self) -> Vec<u64> {
+    /// The instances whose messages were lost since the last call, and when their gaps were found.
+    pub(super) fn take_lost_from(&mut self) -> Vec<(u64, Time)> {
         std::mem::take(&mut self.lost_from)
     }
 
