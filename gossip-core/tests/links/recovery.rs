@@ -168,7 +168,10 @@ impl<'a> Path<'a> {
     /// Whether the link had a connection when `call` began, and no reason to close it before the call ended.
     pub fn keeps_connection(&self, call: &Call, delays: &Delays) -> bool {
         let earlier = self.calls.iter().filter(|other| other.ended < call.begun && other.has_response());
-        let Some(proof) = earlier.max_by_key(|other| other.ended) else { return false };
+        // A message to a node that isn't listed has a connection of its own.
+        let Some(proof) = earlier.filter(|other| other.is_listed).max_by_key(|other| other.ended) else {
+            return false;
+        };
         // A call that is given up may be partly written.
         let is_given_up = |other: &&Call| {
             matches!(other.result, Some(CallResult::TimedOut { .. } | CallResult::Cancelled))
