@@ -58,6 +58,7 @@ CORE_TESTS = {
 # C and C++ programs that can't run under qemu, and why.
 NOT_EMULATED = {
     "process.c": "reads signal masks from /proc, which shows those of qemu",
+    "sigwait.c": "the library reads from /proc which signals have handlers, and finds those of qemu",
     "soak.c": "measures the memory and threads of the process, which include qemu's",
 }
 # The same for musl.
@@ -151,7 +152,8 @@ def python_jobs(target: Target, library: Path) -> Iterator[Job]:
     path = os.pathsep.join(map(str, [package, *TARGET.glob("venv/lib/*/site-packages")]))
     variables = {"PYTHONPATH": path, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     files = [f"tests/{name}" for name in BINDING_TESTS]
-    pytest = ["-m", "pytest", "-q", "--assert=plain", "-o", "pythonpath=", *files]
+    pytest = ["-m", "pytest", "-q", "--assert=plain", "-o", "pythonpath=", "-k", "not uvloop", *files]
+    yield skip("python", "uvloop", "the installed copy is compiled for the local machine")
     yield Job("python", "binding", [python, *pytest], ROOT / "bindings/python", variables)
 
 
