@@ -35,6 +35,9 @@ CONFIG = [
 KEY_FILES = [
     b"# ours\nAAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=  # since May\n\n'AAAAAAAAAAAAAAAAAAAAAA=='\n# end",
     "\ufeffAAAAAAAAAAAAAAAAAAAAAA\r\n".encode("utf-16-le"),
+    b"# \0\0\nAAAAAAAAAAAAAAAAAAAAAA",
+    "#\0\nAAAAAAAAAAAAAAAAAAAAAA".encode("utf-16-le"),
+    "# one\u2028\x1fAAAAAAAAAAAAAAAAAAAAAA\x85# two\u2029AQAAAAAAAAAAAAAAAAAAAA".encode(),
 ]
 
 

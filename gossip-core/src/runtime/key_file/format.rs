@@ -32,7 +32,7 @@ struct Line {
 impl KeyText {
     /// Parses a file that has at least one key. An error never contains a key.
     pub(super) fn parse(data: &[u8]) -> Result<Self, String> {
-        let text = to_utf8(data);
+        let text = with_plain_separators(&to_utf8(data));
         let mut lines = Vec::new();
         for (index, line) in lines_of(&text).enumerate() {
             let key = key_in(line).map_err(|flaw| format!("line {} {flaw}; {ADVICE}", index + 1))?;
@@ -64,14 +64,29 @@ impl KeyText {
     }
 }
 
-/// Splits at LF, CRLF and CR, and at the rarer separators of ASCII, as the agent does.
+/// Replaces the rare characters that end a line or count as a space for the agent: see Python's `str.splitlines` and
+/// `str.isspace`. A zero byte is replaced too, because it could make the saved file look like UTF-16.
+fn with_plain_separators(text: &[u8]) -> Zeroizing<Vec<u8>> {
+    let mut plain = Zeroizing::new(Vec::with_capacity(text.len()));
+    for chunk in text.utf8_chunks() {
+        for character in chunk.valid().chars() {
+            let character = match character {
+                '\x0b' | '\x0c' | '\x1c'..='\x1e' | '\u{85}' | '\u{2028}' | '\u{2029}' => '\n',
+                '\x1f' => ' ',
+                '\0' => '?',
+                other => other,
+            };
+            plain.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
+        }
+        plain.extend_from_slice(chunk.invalid());
+    }
+    plain
+}
+
+/// Splits at LF, CRLF and CR.
 fn lines_of(text: &[u8]) -> impl Iterator<Item = &[u8]> {
     let lines = text.strip_suffix(b"\n").unwrap_or(text).split(|byte| *byte == b'\n');
-    lines.flat_map(|line| {
-        line.strip_suffix(b"\r")
-            .unwrap_or(line)
-            .split(|byte| matches!(byte, b'\r' | 0x0b | 0x0c | 0x1c..=0x1e))
-    })
+    lines.flat_map(|line| line.strip_suffix(b"\r").unwrap_or(line).split(|byte| *byte == b'\r'))
 }
 
 fn key_in(line: &[u8]) -> Result<Option<Key>, String> {
@@ -105,9 +120,13 @@ fn to_utf8(data: &[u8]) -> Zeroizing<Vec<u8>> {
         let characters = data.as_chunks().0.iter().copied().map(unit).map(char::from_u32);
         characters.map(|character| character.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
     };
+    let is_utf32 = |unit: fn([u8; 4]) -> u32| {
+        let mut units = data.as_chunks().0.iter().copied().map(unit).peekable();
+        units.peek() == Some(&0xfeff) || units.all(|unit| char::from_u32(unit).is_some())
+    };
     let text = Zeroizing::new(match data {
-        [_, _, 0, 0, ..] => utf32(u32::from_le_bytes).into_bytes(),
-        [0, 0, ..] => utf32(u32::from_be_bytes).into_bytes(),
+        [_, _, 0, 0, ..] if is_utf32(u32::from_le_bytes) => utf32(u32::from_le_bytes).into_bytes(),
+        [0, 0, ..] if is_utf32(u32::from_be_bytes) => utf32(u32::from_be_bytes).into_bytes(),
         [0xff, 0xfe, ..] | [_, 0, ..] => utf16(u16::from_le_bytes).into_bytes(),
         [0xfe, 0xff, ..] | [0, ..] => utf16(u16::from_be_bytes).into_bytes(),
         _ => data.to_vec(),
