@@ -238,6 +238,16 @@ def check_symbols(dist: Path, target: toolchain.Target) -> None:
             print(f"{library.name} needs glibc {'.'.join(map(str, newest))}", flush=True)
 
 
+def check_headers(dist: Path) -> None:
+    """The archive and the Debian package have every header."""
+    listings = {file: run(["tar", "-tzf", file]) for file in dist.glob("gossip-*-linux-*.tar.gz")}
+    listings |= {file: run(["dpkg-deb", "--contents", file]) for file in dist.glob("libgossip-dev_*.deb")}
+    for file, listing in listings.items():
+        found = re.findall(r"/include/gossip/(.+)", listing)
+        missing = [path.name for path in (ROOT / "include/gossip").iterdir() if path.name not in found]
+        assert not missing, f"{file.name} lacks {missing}"
+
+
 def main() -> None:
     """All packages in all systems."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -249,6 +259,7 @@ def main() -> None:
     target = next(target for triple, target in toolchain.BY_TRIPLE.items() if any(dist.glob(f"*-{triple}.tar.gz")))
     emulator.enable([target])
     check_symbols(dist, target)
+    check_headers(dist)
     for check in given.checks or (["cross"] if target.is_emulated or target.is_musl else CHECKS):
         begun = time.monotonic()
         if check == "source":

@@ -248,7 +248,14 @@ const NOT_IN_CPP: [&str; 7] = [
 
 #[test]
 fn every_function_of_the_c_header_is_in_the_cpp_header() {
-    let header = fs::read_to_string(include_dir().join("gossip/gossip.hpp")).expect("the header is there");
+    let read = |name| fs::read_to_string(include_dir().join(name)).expect("the header is there");
+    let mut header = String::new();
+    let whole = read("gossip/gossip.hpp");
+    for name in whole.lines().filter_map(|line| line.strip_prefix("#include <")?.strip_suffix('>')) {
+        if name.ends_with(".hpp") {
+            header += &read(name);
+        }
+    }
     let words: BTreeSet<_> =
         header.split(|letter: char| !letter.is_alphanumeric() && letter != '_').collect();
 

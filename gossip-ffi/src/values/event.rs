@@ -486,13 +486,14 @@ mod tests {
     use crate::values::event_type::kinds_of;
 
     const C_HEADER: &str = include_str!("../../../include/gossip/gossip.h");
-    const CPP_HEADER: &str = include_str!("../../../include/gossip/gossip.hpp");
+    const CPP_EVENTS: &str = include_str!("../../../include/gossip/events.hpp");
+    const CPP_HOOKS: &str = include_str!("../../../include/gossip/delegates.hpp");
     const MANUAL: &str = include_str!("../../../docs/events.md");
 
     fn assert_is_declared(kind: gossip_event_type_t, sample: &dyn std::fmt::Debug) {
         assert_ne!(kind, GOSSIP_EVENT_NONE, "{sample:?} has no event type");
         let enumerator = format!("{} = {kind:?},", kind.name().to_string_lossy());
-        assert!(CPP_HEADER.contains(&enumerator), "gossip.hpp lacks `{enumerator}`");
+        assert!(CPP_EVENTS.contains(&enumerator), "events.hpp lacks `{enumerator}`");
     }
 
     #[test]
@@ -510,7 +511,7 @@ mod tests {
             // The manual says that this event is only available from a queue.
             if kind != GOSSIP_EVENT_SEEDS_TRIED {
                 assert!(C_HEADER.contains(&format!("(*{callback})(")), "gossip.h lacks {callback}");
-                assert!(CPP_HEADER.contains(&format!("table.{callback} = ")), "gossip.hpp lacks {callback}");
+                assert!(CPP_HOOKS.contains(&format!("table.{callback} = ")), "C++ lacks {callback}");
             }
         }
     }

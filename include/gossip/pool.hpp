@@ -1,0 +1,1054 @@
+// A pool, with the servers of its topics and its keys.
+// SPDX-License-Identifier: MIT OR Apache-2.0
+
+#ifndef GOSSIP_HPP_NAMESPACE
+#error "include <gossip/gossip.hpp> instead of its parts"
+#endif
+
+namespace gossip {
+inline namespace GOSSIP_HPP_NAMESPACE {
+
+/// The result of `pool::request_first`.
+struct first_reply {
+    /// The member of the list that was tried last, even if the request has failed there. Empty if none was.
+    gossip::member member;
+    /// The reply, which owns its data.
+    bytes data;
+};
+
+/// The options of `pool::serve` with a handler.
+struct serve_options {
+    /// How many requests may be queued or running. Further callers get `not_taken`.
+    std::size_t limit = GOSSIP_SERVE_LIMIT;
+    /// How many threads run the handler. With one, it gets each caller's requests in order.
+    std::size_t threads = 1;
+};
+
+/// Runs the handler of a topic: see `pool::serve`. Its threads inherit the signal mask of their creator.
+///
+/// Memory: owns the handler and the threads. The destructor calls `stop`. The pool may be destroyed before
+/// or after it. Threads: one at a time.
+class [[nodiscard]] server {
+public:
+    /// Empty.
+    server() noexcept = default;
+
+    server(server &&other) noexcept = default;
+    server &operator=(server &&other) noexcept
+    {
+        const server replaced(std::move(*this));
+        shared_ = std::move(other.shared_);
+        threads_.swap(other.threads_);
+        return *this;
+    }
+    ~server() { stop(); }
+
+    /// Stops serving, so that new callers get `not_taken`, and makes the server empty.
+    ///
+    /// Blocks: until the handler has run for the queued requests. In the handler, it waits only for the
+    /// other threads.
+    void stop() noexcept
+    {
+        // It fails in a forked child, where the threads don't exist.
+        if (shared_ != nullptr && gossip_queue_close(shared_->requests.c_handle()) == GOSSIP_OK) {
+            // pthread_join is a cancellation point, and unwinding from a noexcept function ends the process.
+            int before = PTHREAD_CANCEL_ENABLE;
+            ::pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &before);
+            for (const pthread_t thread : threads_) {
+                if (::pthread_equal(thread, ::pthread_self()))
+                    ::pthread_detach(thread);
+                else
+                    ::pthread_join(thread, nullptr);
+            }
+            ::pthread_setcancelstate(before, &before);
+        }
+        threads_.clear();
+        shared_.reset();
+    }
+
+    /// False if it is empty.
+    explicit operator bool() const noexcept { return shared_ != nullptr; }
+
+private:
+    friend class pool;
+
+    /// Each thread shares the ownership, because a handler may destroy its own server.
+    struct shared {
+        queue requests;
+        std::function<void(event &)> handler;
+    };
+
+    /// It uses pthread_create because std::thread can't report a failure without exceptions.
+    gossip_status_t start(std::function<void(event &)> handler, std::size_t threads)
+    {
+        shared_ = std::make_shared<shared>();
+        shared_->handler = std::move(handler);
+        gossip_queue_t *made = nullptr;
+        // The limits of a queue don't apply to requests.
+        const gossip_status_t status = gossip_queue_new(1, 1, &made);
+        shared_->requests.reset(made);
+        while (status == GOSSIP_OK && threads_.size() < threads) {
+            auto owner = std::make_unique<std::shared_ptr<shared>>(shared_);
+            threads_.emplace_back();
+            if (::pthread_create(&threads_.back(), nullptr, run, owner.get()) != 0) {
+                threads_.pop_back();
+                return GOSSIP_ERR_RESOURCE_LIMIT;
+            }
+            (void)owner.release(); // `run` deletes it.
+        }
+        return status;
+    }
+
+    static void *run(void *argument) noexcept
+    {
+        const std::unique_ptr<std::shared_ptr<shared>> owner(static_cast<std::shared_ptr<shared> *>(argument));
+        for (event &request : (*owner)->requests.events()) {
+            // Skipping the requests whose callers have timed out lets an overloaded server catch up.
+            if (request.type() == event_type::request && request.deadline().count() > 0)
+                handle_request(**owner, request);
+            else
+                (void)gossip_event_decline(request.c_handle());
+        }
+        return nullptr;
+    }
+
+    static void handle_request(const shared &state, event &request) noexcept
+    {
+#if GOSSIP_HPP_EXCEPTIONS
+        try {
+            state.handler(request);
+        } catch (const std::exception &thrown) {
+            refuse(request, thrown.what());
+        } catch (...) {
+            refuse(request, "unknown exception");
+        }
+#else
+        state.handler(request);
+#endif
+    }
+
+    static void reply(const event &request, bytes data) noexcept
+    {
+        if (gossip_event_reply_bytes(request.c_handle(), data.data(), data.size()) == GOSSIP_ERR_TOO_LARGE)
+            refuse(request, "reply is larger than 1 MiB");
+    }
+
+    /// If `reason` isn't UTF-8, the request fails without it when the event is destroyed.
+    static void refuse(const event &request, const char *reason) noexcept
+    {
+        (void)gossip_event_reply_verdict(request.c_handle(), GOSSIP_VERDICT_REJECT, reason);
+    }
+
+    std::shared_ptr<shared> shared_;
+    std::vector<pthread_t> threads_;
+};
+
+/// An encryption key. Its destructor wipes it.
+///
+/// Threads: one at a time, unless it is const.
+class secret {
+public:
+    /// No key.
+    secret() noexcept = default;
+    secret(const secret &) noexcept = default;
+    secret &operator=(const secret &) noexcept = default;
+    ~secret() { wipe(data_.data(), data_.size()); }
+
+    /// Takes a copy of at most GOSSIP_KEY_MAX bytes.
+    explicit secret(key_bytes key) noexcept : size_(std::min(key.size(), data_.size()))
+    {
+        std::copy_n(key.begin(), size_, data_.begin());
+    }
+
+    /// The bytes, which are valid as long as this object.
+    bytes get() const noexcept { return {data_.data(), size_}; }
+
+    /// Zeroes memory in a way that the compiler can't optimise away.
+    static void wipe(std::uint8_t *data, std::size_t size) noexcept
+    {
+        for (volatile std::uint8_t *at = data; size > 0; size--)
+            *at++ = 0;
+    }
+
+private:
+    std::array<std::uint8_t, GOSSIP_KEY_MAX> data_ = {};
+    std::size_t size_ = 0;
+};
+
+/// A view of a pool's keys. To rotate by hand, `add` the new key on all nodes, then `use` it on all, then
+/// `remove` the old key from all.
+///
+/// Memory: borrows from its pool. Threads: any.
+class keyring {
+public:
+    explicit keyring(const gossip_pool_t *borrowed, std::shared_ptr<const void> owner = nullptr) noexcept
+        : pool_(borrowed), owner_(std::move(owner))
+    {
+    }
+
+    /// Adds a key of 16, 24 or 32 bytes, for decryption. In a pool without keys, this turns encryption on.
+    ///
+    /// Errors: invalid_arg for other lengths, invalid_state before the start, closed.
+    void add(key_bytes key, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_keyring_add(pool_, key.data(), key.size(), fail.c_handle()));
+    }
+
+    /// Makes a key of the keyring the primary one, which encrypts.
+    ///
+    /// Errors: not_found if it is not in the keyring, invalid_state before the start, closed.
+    void use(key_bytes key, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_keyring_use(pool_, key.data(), key.size(), fail.c_handle()));
+    }
+
+    /// Removes a key.
+    ///
+    /// Errors: in_use for the primary key, invalid_state before the start, closed.
+    void remove(key_bytes key, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_keyring_remove(pool_, key.data(), key.size(), fail.c_handle()));
+    }
+
+    /// All keys, the primary one first.
+    ///
+    /// Errors: invalid_state before the start, closed.
+    std::vector<secret> list(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::vector<std::uint8_t> keys;
+        const auto lens = detail::read_list<std::size_t>(fail, [&](std::size_t *array, std::size_t cap, std::size_t *count) {
+            keys.resize(cap * GOSSIP_KEY_MAX);
+            return gossip_pool_keyring_list(pool_, keys.data(), array, cap, count);
+        });
+        std::vector<secret> all;
+        for (std::size_t i = 0; i < lens.size(); i++)
+            all.emplace_back(bytes(keys.data() + i * GOSSIP_KEY_MAX, lens[i]));
+        secret::wipe(keys.data(), keys.size());
+        return all;
+    }
+
+private:
+    const gossip_pool_t *pool_;
+    std::shared_ptr<const void> owner_;
+};
+
+/// A handle for a pool. A pool can have several.
+///
+/// Memory: destroying the handle doesn't stop the pool, which runs until it or its node is shut down.
+/// Threads: any. Errors: most functions also fail with invalid_state before the start, and with closed
+/// after the shutdown.
+class pool : public handle<gossip_pool_t, gossip_pool_free> {
+public:
+    using handle::handle;
+
+    /// The pool's id, or -1 after an error.
+    std::int32_t id(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::int32_t id = -1;
+        fail.ok(gossip_pool_id(c_handle(), &id));
+        return id;
+    }
+
+    /// A copy of the configuration that the pool was registered with, without its queue.
+    pool_config config(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        gossip_pool_config_t *made = nullptr;
+        fail.ok(gossip_pool_get_config(c_handle(), &made));
+        return pool_config(made);
+    }
+
+    /// The memberlist protocol version that this node uses in the pool.
+    std::int32_t protocol_version(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::int32_t version = 0;
+        fail.ok(gossip_pool_protocol_version(c_handle(), &version));
+        return version;
+    }
+
+    /// Joins by exchanging state with the seeds: `host`, `host:port` or `name/host:port`. It succeeds if
+    /// one responds, and returns when the state has been merged.
+    ///
+    /// Blocks: up to `timeout`. Errors: join_failed, with the reasons in `failure::problems`; crypto,
+    /// protocol or rejected if all seeds failed for that reason; again, timeout, cancelled, invalid_arg.
+    joined join(const texts &seeds, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        gossip_joined_t *made = nullptr;
+        if (!seeds.ok()) {
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+            return {};
+        }
+        const auto [list, lens] = seeds.c_texts();
+        fail.ok(gossip_pool_join(c_handle(), list.data(), lens.size(), detail::c_timeout(timeout), &made, fail.c_handle()));
+        return joined(made);
+    }
+
+    /// Adds seeds that the pool keeps trying to join. The pool's queue receives the result of the first
+    /// attempt as `seeds_tried`.
+    ///
+    /// Errors: config for an invalid seed.
+    void add_seeds(const texts &seeds, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        if (!seeds.ok()) {
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+            return;
+        }
+        const auto [list, lens] = seeds.c_texts();
+        fail.ok(gossip_pool_add_seeds(c_handle(), list.data(), lens.size(), fail.c_handle()));
+    }
+
+    /// Waits until this node has joined another member and loaded the shared map, and tries the seeds
+    /// meanwhile. A timeout is not an error, because the first node of a cluster finds no other member.
+    ///
+    /// Blocks: up to `timeout`. Errors: invalid_state before the start or after a leave.
+    readiness wait_ready(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::int32_t result = 0;
+        fail.ok(gossip_pool_wait_ready(c_handle(), detail::c_timeout(timeout), &result, fail.c_handle()));
+        return static_cast<readiness>(result);
+    }
+
+    /// Leaves gracefully, so that the other members list this node as left and not as dead.
+    ///
+    /// Blocks: up to `timeout`, until the members have acknowledged it. Errors: again, timeout; the leave
+    /// then continues in the background.
+    void leave(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_leave(c_handle(), detail::c_timeout(timeout), fail.c_handle()));
+    }
+
+    /// A snapshot of the alive and suspect members, including this node, sorted by name. It also works
+    /// before the start and after the shutdown.
+    gossip::members members(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        gossip_members_t *made = nullptr;
+        fail.ok(gossip_pool_members(c_handle(), &made));
+        return gossip::members(made);
+    }
+
+    /// The number of alive and suspect members, including this node.
+    std::size_t num_members(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::size_t count = 0;
+        fail.ok(gossip_pool_num_members(c_handle(), &count));
+        return count;
+    }
+
+    /// This node as a member. After the shutdown it returns the last value.
+    kept_member local_node(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        gossip_members_t *made = nullptr;
+        fail.ok(gossip_pool_local_node(c_handle(), &made));
+        return kept_member(gossip::members(made));
+    }
+
+    /// This node's health score. 0 is healthy, and failed probes raise it.
+    std::int32_t health_score(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::int32_t score = 0;
+        fail.ok(gossip_pool_health_score(c_handle(), &score));
+        return score;
+    }
+
+    /// Converts `message::received` to the time of day, by the system clock as it is set now.
+    std::chrono::system_clock::time_point wall_clock(std::chrono::nanoseconds received,
+                                                     on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::int64_t unix_ns = 0;
+        fail.ok(gossip_pool_wall_clock(c_handle(), static_cast<std::uint64_t>(received.count()), &unix_ns));
+        return detail::unix_time(unix_ns);
+    }
+
+    /// Announces new metadata of at most GOSSIP_META_MAX bytes, and waits until it has been gossiped.
+    ///
+    /// Blocks: up to `timeout`. Errors: too_large; again or timeout, after which it is still announced.
+    void update_node(bytes meta, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_update_node(c_handle(), meta.data(), meta.size(), detail::c_timeout(timeout), fail.c_handle()));
+    }
+
+    /// Sets the state that other members receive in push/pulls.
+    ///
+    /// Errors: too_large.
+    void set_local_state(bytes state, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_set_local_state(c_handle(), state.data(), state.size(), fail.c_handle()));
+    }
+
+    /// Sets the payload of this node's acks.
+    ///
+    /// Errors: too_large.
+    void set_ack_payload(bytes payload, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_set_ack_payload(c_handle(), payload.data(), payload.size(), fail.c_handle()));
+    }
+
+    /// Makes all members forget a lost member that won't return. A member that still responds stays.
+    ///
+    /// Errors: not_found.
+    void forget(bytes name, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_forget(c_handle(), name.data(), name.size(), fail.c_handle()));
+    }
+
+    /// Disables the fallback TCP ping for these members. The list replaces the previous one.
+    ///
+    /// Errors: invalid_arg.
+    void disable_tcp_pings_for(const texts &names, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const auto [list, lens] = names.c_texts();
+        fail.ok(gossip_pool_disable_tcp_pings_for(c_handle(), list.data(), lens.data(), lens.size(), fail.c_handle()));
+    }
+
+    /// Writes an entry of the shared map, which needs the setting `map_size`. `key` has 1 to 255
+    /// bytes, and `value` up to 1 MiB. The entry expires after `ttl`.
+    ///
+    /// Errors: map_full, too_large, invalid_utf8; invalid_arg for an empty key or a `ttl` that isn't
+    /// positive; config if `map_size` is 0; invalid_state after a leave.
+    void put(std::string_view key, bytes value, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared),
+             milliseconds ttl GOSSIP_HPP_OR(no_limit), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        // An empty container may have a null pointer, which would delete the entry.
+        if (ttl == no_limit || ttl.count() > 0)
+            write_entry(key, value.empty() ? bytes("") : value, kind, ttl == no_limit ? 0 : ttl.count(), fail);
+        else
+            fail.ok(GOSSIP_ERR_INVALID_ARG, "ttl must be positive");
+    }
+
+    /// Writes pairs of key and value in order, as `put` does, but with less work for each. It isn't a
+    /// transaction: it stops at the first entry that fails, and the earlier ones stay. Returns their number.
+    ///
+    /// Errors: as `put`.
+    std::size_t put_many(const std::vector<std::pair<std::string_view, bytes>> &batch, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared),
+                         milliseconds ttl GOSSIP_HPP_OR(no_limit), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::vector<std::string> texts;
+        std::vector<const char *> keys;
+        std::vector<const void *> values;
+        std::vector<std::size_t> lens;
+        // `keys` points into these strings, so they must not move.
+        texts.reserve(batch.size());
+        for (const auto &pair : batch) {
+            if (pair.first.find('\0') != std::string_view::npos)
+                break;
+            keys.push_back(texts.emplace_back(pair.first).c_str());
+            values.push_back(pair.second.data());
+            lens.push_back(pair.second.size());
+        }
+        std::size_t written = 0;
+        if (ttl != no_limit && ttl.count() <= 0) {
+            fail.ok(GOSSIP_ERR_INVALID_ARG, "ttl must be positive");
+            return 0;
+        }
+        const auto status = gossip_pool_put_many(c_handle(), keys.data(), values.data(), lens.data(), keys.size(), static_cast<std::int32_t>(kind),
+                                                 ttl == no_limit ? 0 : ttl.count(), &written, fail.c_handle());
+        if (fail.ok(status) && written < batch.size())
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        return written;
+    }
+
+    /// Deletes the shared entry `key`, or this member's own. Errors: as `put`.
+    void remove(std::string_view key, entry_kind kind GOSSIP_HPP_OR(entry_kind::shared), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        write_entry(key, bytes(), kind, 0, fail);
+    }
+
+    /// The value of the shared entry `key`, if it exists. For own entries, use `entries`.
+    ///
+    /// Errors: invalid_utf8; config if `map_size` is 0.
+    std::optional<std::string> get(std::string_view key, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(key);
+        gossip_status_t status = GOSSIP_ERR_NOT_FOUND;
+        std::string value = detail::read_text(fail, [&](char *buf, std::size_t cap, std::size_t *len) -> gossip_status_t {
+            if (text.ok)
+                status = gossip_pool_get(c_handle(), text.get(), buf, cap, len, fail.c_handle());
+            return status == GOSSIP_ERR_NOT_FOUND ? GOSSIP_OK : status;
+        });
+        return status == GOSSIP_OK ? std::optional(std::move(value)) : std::nullopt;
+    }
+
+    /// The shared entries and the own entries of all live members whose keys begin with `prefix`.
+    ///
+    /// Errors: as `get`.
+    map_entries entries(std::string_view prefix GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(prefix);
+        gossip_entries_t *made = nullptr;
+        fail.ok(text.ok ? gossip_pool_entries(c_handle(), text.get(), &made, fail.c_handle()) : GOSSIP_OK);
+        return map_entries(made);
+    }
+
+    /// The own entries that the live members have for exactly `key`, sorted by member.
+    ///
+    /// Errors: as `get`.
+    map_entries each(std::string_view key, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(key);
+        gossip_entries_t *made = nullptr;
+        fail.ok(text.ok ? gossip_pool_each(c_handle(), text.get(), &made, fail.c_handle()) : GOSSIP_OK);
+        return map_entries(made);
+    }
+
+    /// Whether this node has loaded the shared map from a member, or has no seed other than itself.
+    ///
+    /// Errors: as `get`.
+    bool map_is_complete(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::int32_t is_complete = 0;
+        fail.ok(gossip_pool_map_is_complete(c_handle(), &is_complete, fail.c_handle()));
+        return is_complete != 0;
+    }
+
+    /// Sends a message to all other members.
+    ///
+    /// Blocks: up to `timeout` for room in the queue, not for delivery. Errors: too_large above
+    /// `max_broadcast_size`; again, timeout if the queue is full; invalid_state after a leave.
+    void broadcast(bytes data, milliseconds timeout GOSSIP_HPP_OR(milliseconds(0)), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_broadcast(c_handle(), data.data(), data.size(), detail::c_timeout(timeout), fail.c_handle()));
+    }
+
+    /// Broadcasts a message that replaces this node's older broadcasts with the same name, which has up to
+    /// 255 bytes.
+    void broadcast_named(bytes name, bytes data, milliseconds timeout GOSSIP_HPP_OR(milliseconds(0)),
+                         on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_broadcast_named(c_handle(), name.data(), name.size(), data.data(), data.size(),
+                                            detail::c_timeout(timeout), fail.c_handle()));
+    }
+
+    /// The maximum size of a broadcast in bytes.
+    std::size_t max_broadcast_size(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::size_t size = 0;
+        fail.ok(gossip_pool_max_broadcast_size(c_handle(), &size));
+        return size;
+    }
+
+    /// Sends a message to one member in a datagram, which may be lost.
+    ///
+    /// Errors: too_large; null_arg for an empty member.
+    void send_best_effort(const member &to, bytes data, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_send_best_effort(c_handle(), to.c_handle(), data.data(), data.size(), fail.c_handle()));
+    }
+
+    /// Sends a datagram to an address, which needn't belong to a member.
+    ///
+    /// Errors: too_large; invalid_arg for an empty address.
+    void send_to_address(const address &to, bytes data, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_send_to_address(c_handle(), to.c_handle(), data.data(), data.size(), fail.c_handle()));
+    }
+
+    /// As above, but `to` is the name of a member, `host:port` or `name/host:port`.
+    ///
+    /// Blocks: up to `timeout`, only to resolve a host name. Errors: too_large, addr_invalid, resolve,
+    /// invalid_utf8, again, timeout; invalid_arg if the pool requires a name.
+    void send_best_effort_to(std::string_view to, bytes data, milliseconds timeout,
+                             on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(to);
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
+        else
+            fail.ok(gossip_pool_send_best_effort_to(c_handle(), text.get(), data.data(), data.size(),
+                                                    detail::c_timeout(timeout), fail.c_handle()));
+    }
+
+    /// Sends a message to one member over TCP, and waits until it has arrived. Messages to a member that
+    /// supports requests arrive in the order of the calls.
+    ///
+    /// Blocks: up to `timeout`. Errors: too_large, not_taken, cancelled, again, rejected, protocol, crypto,
+    /// null_arg; connect or timeout, after which the message may have arrived.
+    delivery send_reliable(const member &to, bytes data, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::int32_t arrived = 0;
+        fail.ok(gossip_pool_send_reliable(c_handle(), to.c_handle(), data.data(), data.size(),
+                                          detail::c_timeout(timeout), &arrived, fail.c_handle()));
+        return static_cast<delivery>(arrived);
+    }
+
+    /// As above, but `to` is the name of a member, `host:port` or `name/host:port`.
+    ///
+    /// Blocks: up to `timeout`. Errors: as above, and those of `send_best_effort_to`.
+    delivery send_reliable_to(std::string_view to, bytes data, milliseconds timeout,
+                              on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::int32_t arrived = 0;
+        const detail::c_text text(to);
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
+        else
+            fail.ok(gossip_pool_send_reliable_to(c_handle(), text.get(), data.data(), data.size(),
+                                                 detail::c_timeout(timeout), &arrived, fail.c_handle()));
+        return static_cast<delivery>(arrived);
+    }
+
+    /// Sends a request to the member named `to`, which may be this node, and returns the reply of its
+    /// handler for `topic`. The handler runs at most once. Request and reply have up to 1 MiB.
+    ///
+    /// Memory: the result owns its data. Blocks: up to `timeout`. Errors: request_failed, with the reason
+    /// of the handler; not_taken if the handler never runs, so that you can try another member; timeout,
+    /// connect, cancelled or closed if it may run; too_large, invalid_arg, invalid_utf8.
+    bytes request(std::string_view to, std::string_view topic, bytes data, milliseconds timeout,
+                  on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return request_to(to, topic, data, timeout, fail);
+    }
+
+    /// As above, for a member of a snapshot or an event.
+    bytes request(const member &to, std::string_view topic, bytes data, milliseconds timeout,
+                  on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return request_to_first({to}, topic, data, timeout, fail).data;
+    }
+
+    /// Sends a request to the first of `candidates` that takes it, for example to the `owners` of a key.
+    /// It moves on only if it wasn't taken. Members that are suspect or don't respond are tried last, so two
+    /// members can act for one key. If a key must have a single writer, pass only its first owner.
+    ///
+    /// Memory: the result's member is valid as long as the candidate. Blocks: up to `timeout` in all.
+    /// Errors: as `request`; not_taken if no member has taken it.
+    first_reply request_first(const std::vector<member> &candidates, std::string_view topic, bytes data, milliseconds timeout,
+                              on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return request_to_first(candidates, topic, data, timeout, fail);
+    }
+
+    /// Serves `topic`, which has 1 to 255 bytes, for as long as the result exists. `handler` runs on the
+    /// server's own threads, and has one of two forms:
+    ///
+    ///     std::string handler(gossip::bytes data, gossip::message about);   // returns the reply
+    ///     void handler(gossip::event &request);   // calls `request.reply`, or moves it to answer later
+    ///
+    /// The reply may be of any type that converts to `bytes`. An exception fails the request with its
+    /// `what()`. The second form can also read `request.deadline()` and call `request.decline()`. A queued
+    /// request that is cancelled, or can't be answered in time, never reaches the handler.
+    ///
+    /// Memory: the server owns `handler`. Errors: invalid_state if the topic is already served; invalid_arg
+    /// for an invalid topic or an option that is 0; invalid_utf8, resource_limit.
+    template <class Handler, class = std::enable_if_t<std::is_invocable_v<Handler &, bytes, message> ||
+                                                      std::is_invocable_v<Handler &, event &>>>
+    server serve(std::string_view topic, Handler handler, const serve_options &options GOSSIP_HPP_OR({}),
+                 on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        if (options.limit == 0 || options.threads == 0) {
+            fail.ok(GOSSIP_ERR_INVALID_ARG, "limit and threads must be at least 1");
+            return {};
+        }
+        // std::function must be copyable, but the handler needn't be.
+        const auto respond = [shared = std::make_shared<Handler>(std::move(handler))](event &received) {
+            if constexpr (std::is_invocable_v<Handler &, bytes, message>)
+                server::reply(received, (*shared)(received.data(), received.about()));
+            else
+                (*shared)(received);
+        };
+        server made;
+        if (!fail.ok(made.start(respond, options.threads)) || !set_server(topic, options.limit, made.shared_->requests.c_handle(), 0, fail))
+            made.stop();
+        return made;
+    }
+
+    /// Serves `topic` in an event loop: each request becomes an event of type `request` with `tag` in
+    /// `into`. Answer it with `event::reply`. While `limit` requests are unanswered, further callers get
+    /// `not_taken`. It ends with `stop_serving`, or when the queue is closed.
+    ///
+    /// Errors: as above; null_arg for an empty queue handle; closed, also for the queue.
+    void serve(std::string_view topic, const queue &into, std::uint64_t tag GOSSIP_HPP_OR(0),
+               std::size_t limit GOSSIP_HPP_OR(GOSSIP_SERVE_LIMIT), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        if (!into)
+            fail.ok(GOSSIP_ERR_NULL_ARG);
+        else
+            set_server(topic, limit, into.c_handle(), tag, fail);
+    }
+
+    /// Stops serving `topic`, if it is served. Requests that have been queued can still be answered.
+    void stop_serving(std::string_view topic, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        set_server(topic, 0, nullptr, 0, fail);
+    }
+
+    /// Pings a member and returns the round-trip time.
+    ///
+    /// Blocks: up to `timeout`. Errors: no_response, again, timeout; null_arg for an empty member.
+    std::chrono::nanoseconds ping(const member &to, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::int64_t rtt = 0;
+        fail.ok(gossip_pool_ping(c_handle(), to.c_handle(), detail::c_timeout(timeout), &rtt, fail.c_handle()));
+        return std::chrono::nanoseconds(rtt);
+    }
+
+    /// As above, but `to` is the name of a member, `host:port` or `name/host:port`.
+    ///
+    /// Blocks: up to `timeout`. Errors: as above, and those of `send_best_effort_to`.
+    std::chrono::nanoseconds ping_to(std::string_view to, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(to);
+        std::int64_t rtt = 0;
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
+        else
+            fail.ok(gossip_pool_ping_to(c_handle(), text.get(), detail::c_timeout(timeout), &rtt, fail.c_handle()));
+        return std::chrono::nanoseconds(rtt);
+    }
+
+    /// Like `gossip::dial`, but `to` may also be the name of a member.
+    ///
+    /// Blocks: up to `timeout`.
+    unique_fd dial(std::string_view to, std::int32_t listener_id, milliseconds timeout,
+                   fd_mode mode GOSSIP_HPP_OR(blocking), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(to);
+        gossip_fd_t fd = -1;
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
+        else
+            fail.ok(gossip_pool_dial(c_handle(), text.get(), listener_id, detail::c_timeout(timeout),
+                                     static_cast<std::uint32_t>(mode), &fd, fail.c_handle()));
+        return unique_fd(fd);
+    }
+
+    /// Explains why a member is alive, suspect or dead.
+    ///
+    /// Errors: not_found if no member has that name.
+    gossip::explanation explain(std::string_view name, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        gossip_explanation_t *made = nullptr;
+        fail.ok(gossip_pool_explain(c_handle(), name.data(), name.size(), &made, fail.c_handle()));
+        return gossip::explanation(made);
+    }
+
+    /// Checks the network path to a member or to `host:port`.
+    ///
+    /// Blocks: up to `timeout`, which should be a few seconds. Errors: again while another diagnosis is
+    /// running in this pool, and those of `send_best_effort_to`.
+    gossip::diagnosis doctor(std::string_view target, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(target);
+        gossip_diagnosis_t *made = nullptr;
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
+        else
+            fail.ok(gossip_pool_doctor(c_handle(), text.get(), detail::c_timeout(timeout), &made, fail.c_handle()));
+        return gossip::diagnosis(made);
+    }
+
+    /// The pool's keys.
+    gossip::keyring keyring() const & noexcept { return gossip::keyring(c_handle()); }
+    gossip::keyring keyring() &&
+    {
+        const gossip_pool_t *borrowed = c_handle();
+        return gossip::keyring(borrowed, leave_to_views());
+    }
+
+    /// Sets whether a pool with keys refuses unencrypted traffic and encrypts its own. To encrypt a running
+    /// cluster, turn both off and add a key, then turn `outgoing` on, then `incoming`.
+    void set_gossip_verify(bool incoming, bool outgoing, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_set_gossip_verify(c_handle(), incoming, outgoing, fail.c_handle()));
+    }
+
+    /// Accepts a second label. This is the first of three steps that change the label; complete each on all
+    /// nodes before the next. An empty label means no label.
+    ///
+    /// Errors: config above GOSSIP_LABEL_MAX bytes or if the pool can't have a label; exists, too_large.
+    void accept_label(bytes label, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_accept_label(c_handle(), label.data(), label.size(), fail.c_handle()));
+    }
+
+    /// The second step: sends with this label, and still accepts the previous one.
+    ///
+    /// Errors: as above.
+    void speak_label(bytes label, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_speak_label(c_handle(), label.data(), label.size(), fail.c_handle()));
+    }
+
+    /// The last step: sends with this label and accepts no other.
+    ///
+    /// Errors: as above.
+    void require_label(bytes label, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_require_label(c_handle(), label.data(), label.size(), fail.c_handle()));
+    }
+
+    /// Replaces the key on all members: they install it, then use it, then remove all other keys. The new
+    /// key is sent encrypted with the old one.
+    ///
+    /// Blocks: up to `timeout`. Errors: not_migrated, with the blocking members in `failure::problems`;
+    /// invalid_arg for other lengths or an unencrypted pool; again while another migration is running;
+    /// cancelled.
+    void rotate_key(key_bytes key, milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_rotate_key(c_handle(), key.data(), key.size(), detail::c_timeout(timeout), fail.c_handle()));
+    }
+
+    /// Rotates to a key that every member already has, without sending it. Use it if the old key may have
+    /// leaked. If members lack the key, nothing changes. With `by_hand` they are skipped instead, which
+    /// locks them out.
+    ///
+    /// Blocks: up to `timeout`. Errors: as `rotate_key`.
+    migration rotate_held_key(key_bytes key, milliseconds timeout, const migration_options &options GOSSIP_HPP_OR({}),
+                              on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return migrate_with(GOSSIP_MIGRATION_NEVER_SEND, migration_kind::key, key, timeout, options, fail);
+    }
+
+    /// Migrates all members to another key, to encryption, or to another label.
+    ///
+    /// Blocks: up to `timeout`. Errors: as above, and too_large for a label.
+    migration migrate(migration_kind kind, const key_or_label &to, milliseconds timeout,
+                      const migration_options &options GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return migrate_with(0, kind, kind == migration_kind::label ? to.label : to.key, timeout, options, fail);
+    }
+
+    /// Starts `join`. Read the result with `event::joined`.
+    ///
+    /// All `_async` functions return at once. Unless the function fails, `results` receives exactly
+    /// one event of type `result` with `tag`. `queue::cancel` cancels the call.
+    ///
+    /// Errors: again if the queue has `max_events` calls whose results you haven't polled yet.
+    void join_async(const texts &seeds, milliseconds timeout, const queue &results, std::uint64_t tag,
+                    on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const auto [list, lens] = seeds.c_texts();
+        if (!seeds.ok())
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        else
+            start(gossip_pool_join_async, timeout, results, tag, fail, list.data(), lens.size());
+    }
+
+    /// Starts `wait_ready`. Read the result with `event::readiness`.
+    void wait_ready_async(milliseconds timeout, const queue &results, std::uint64_t tag,
+                          on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        start(gossip_pool_wait_ready_async, timeout, results, tag, fail);
+    }
+
+    /// Starts `leave`.
+    void leave_async(milliseconds timeout, const queue &results, std::uint64_t tag,
+                     on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        start(gossip_pool_leave_async, timeout, results, tag, fail);
+    }
+
+    /// Starts `update_node`.
+    void update_node_async(bytes meta, milliseconds timeout, const queue &results, std::uint64_t tag,
+                           on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        start(gossip_pool_update_node_async, timeout, results, tag, fail, meta.data(), meta.size());
+    }
+
+    /// Starts `send_reliable_to`. Read the result with `event::delivery`.
+    void send_reliable_async(std::string_view to, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
+                             on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(to);
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
+        else
+            start(gossip_pool_send_reliable_async, timeout, results, tag, fail, text.get(), data.data(), data.size());
+    }
+
+    /// Starts `request`. Check the result with `event::result`, and read the reply with `event::data`.
+    void request_async(std::string_view to, std::string_view topic, bytes data, milliseconds timeout, const queue &results,
+                       std::uint64_t tag, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text name(to), text(topic);
+        if (!name.ok || !text.ok)
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        else
+            start(gossip_pool_request_async, timeout, results, tag, fail, name.get(), text.get(), data.data(), data.size());
+    }
+
+    /// Starts `request_first`, like `request_async`. `event::member` is the member that was tried last.
+    void request_first_async(const std::vector<member> &candidates, std::string_view topic, bytes data, milliseconds timeout,
+                             const queue &results, std::uint64_t tag, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(topic);
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        else
+            start(gossip_pool_request_first_async, timeout, results, tag, fail, handles_of(candidates).data(), candidates.size(),
+                  text.get(), data.data(), data.size());
+    }
+
+    /// Starts `send_best_effort_to`.
+    void send_best_effort_async(std::string_view to, bytes data, milliseconds timeout, const queue &results, std::uint64_t tag,
+                                on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(to);
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
+        else
+            start(gossip_pool_send_best_effort_async, timeout, results, tag, fail, text.get(), data.data(), data.size());
+    }
+
+    /// Starts `ping_to`. Read the result with `event::rtt`.
+    void ping_async(std::string_view to, milliseconds timeout, const queue &results, std::uint64_t tag,
+                    on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(to);
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
+        else
+            start(gossip_pool_ping_async, timeout, results, tag, fail, text.get());
+    }
+
+    /// Starts `dial`. Take the connection with `event::take_fd`.
+    void dial_async(std::string_view to, std::int32_t listener_id, milliseconds timeout, const queue &results, std::uint64_t tag,
+                    on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(to);
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
+        else
+            start(gossip_pool_dial_async, timeout, results, tag, fail, text.get(), listener_id);
+    }
+
+    /// Starts `doctor`. Read the result with `event::diagnosis`.
+    void doctor_async(std::string_view target, milliseconds timeout, const queue &results, std::uint64_t tag,
+                      on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const detail::c_text text(target);
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
+        else
+            start(gossip_pool_doctor_async, timeout, results, tag, fail, text.get());
+    }
+
+    /// Starts `migrate`, without calling `options.progress`. Read the result with `event::migration`.
+    void migrate_async(migration_kind kind, const key_or_label &to, milliseconds timeout, const queue &results, std::uint64_t tag,
+                       const migration_options &options GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const bytes &value = kind == migration_kind::label ? to.label : to.key;
+        start(gossip_pool_migrate_async, timeout, results, tag, fail, static_cast<std::int32_t>(kind), value.data(),
+              value.size(), static_cast<std::int32_t>(options.until), flags_of(options));
+    }
+
+    /// Starts `rotate_held_key`, like `migrate_async`.
+    void rotate_held_key_async(key_bytes key, milliseconds timeout, const queue &results, std::uint64_t tag,
+                               const migration_options &options GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        start(gossip_pool_migrate_async, timeout, results, tag, fail, std::int32_t(GOSSIP_MIGRATION_KEY), key.data(), key.size(),
+              static_cast<std::int32_t>(options.until), flags_of(options) | GOSSIP_MIGRATION_NEVER_SEND);
+    }
+
+private:
+    bytes request_to(std::string_view to, std::string_view topic, const bytes &data, milliseconds timeout, on_error &fail) const
+    {
+        const detail::c_text name(to), text(topic);
+        gossip_event_t *reply = nullptr;
+        if (!name.ok || !text.ok)
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        else
+            fail.ok(gossip_pool_request(c_handle(), name.get(), text.get(), data.data(), data.size(), detail::c_timeout(timeout),
+                                        &reply, fail.c_handle()));
+        return reply == nullptr ? bytes() : event(reply).data();
+    }
+
+    first_reply request_to_first(const std::vector<member> &candidates, std::string_view topic, const bytes &data,
+                                 milliseconds timeout, on_error &fail) const
+    {
+        const detail::c_text text(topic);
+        std::size_t chosen = candidates.size();
+        gossip_event_t *reply = nullptr;
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        else
+            fail.ok(gossip_pool_request_first(c_handle(), handles_of(candidates).data(), candidates.size(), text.get(), data.data(),
+                                              data.size(), detail::c_timeout(timeout), &chosen, &reply, fail.c_handle()));
+        return {chosen < candidates.size() ? candidates[chosen] : member(), reply == nullptr ? bytes() : event(reply).data()};
+    }
+
+    static std::vector<const gossip_member_t *> handles_of(const std::vector<member> &candidates)
+    {
+        std::vector<const gossip_member_t *> handles;
+        handles.reserve(candidates.size());
+        for (const member &candidate : candidates)
+            handles.push_back(candidate.c_handle());
+        return handles;
+    }
+
+    bool set_server(std::string_view topic, std::size_t limit, const gossip_queue_t *into, std::uint64_t tag, on_error &fail) const
+    {
+        const detail::c_text text(topic);
+        if (!text.ok)
+            return fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        return fail.ok(gossip_pool_serve(c_handle(), text.get(), limit, into, tag, fail.c_handle()));
+    }
+
+    void write_entry(std::string_view key, const bytes &value, entry_kind kind, std::int64_t ttl_ms, on_error &fail) const
+    {
+        const detail::c_text text(key);
+        if (!text.ok)
+            fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
+        else
+            fail.ok(gossip_pool_put(c_handle(), text.get(), value.data(), value.size(), static_cast<std::int32_t>(kind), ttl_ms,
+                                    fail.c_handle()));
+    }
+
+    template <class Function, class... Arguments>
+    void start(Function function, milliseconds timeout, const queue &results, std::uint64_t tag, on_error &fail,
+               Arguments... arguments) const
+    {
+        fail.ok(function(c_handle(), arguments..., detail::c_timeout(timeout), results.c_handle(), tag, fail.c_handle()));
+    }
+
+    static std::uint32_t flags_of(const migration_options &options) noexcept
+    {
+        return (options.by_hand ? std::uint32_t(GOSSIP_MIGRATION_BY_HAND) : 0) |
+               (options.without_lost ? std::uint32_t(GOSSIP_MIGRATION_WITHOUT_LOST) : 0);
+    }
+
+    migration migrate_with(std::uint32_t more, migration_kind kind, bytes to, milliseconds timeout,
+                           const migration_options &options, on_error &fail) const
+    {
+        const std::uint32_t flags = more | flags_of(options);
+        const auto on_progress = [](void *user_data, std::int32_t taken, const char *member, const char *trouble, std::size_t done,
+                             std::size_t total) noexcept {
+            const auto &progress = static_cast<const migration_options *>(user_data)->progress;
+            if (progress)
+                progress(static_cast<step>(taken), member, trouble == nullptr ? "" : trouble, done, total);
+        };
+        gossip_migration_t *made = nullptr;
+        fail.ok(gossip_pool_migrate(c_handle(), static_cast<std::int32_t>(kind), to.data(), to.size(),
+                                    static_cast<std::int32_t>(options.until), flags, detail::c_timeout(timeout), on_progress,
+                                    const_cast<migration_options *>(&options), &made, fail.c_handle()));
+        return migration(made);
+    }
+
+public:
+    /// The counters of a running pool.
+    gossip::stats stats(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        gossip_stats_t *made = nullptr;
+        fail.ok(gossip_pool_stats(c_handle(), &made));
+        return gossip::stats(made);
+    }
+
+    /// The pool's metrics in the Prometheus text format. It also works before the start and after the
+    /// shutdown.
+    std::string metrics_text(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return detail::read_text(fail, [&](char *buf, std::size_t cap, std::size_t *len) {
+            return gossip_pool_metrics_text(c_handle(), buf, cap, len);
+        });
+    }
+
+    /// Stops this pool without leaving, waits for its callbacks, and releases its delegate.
+    ///
+    /// Blocks: up to `timeout`. Errors: deadlock from a callback of this pool; again, timeout if a callback
+    /// is still running.
+    void shutdown(milliseconds timeout, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_pool_shutdown(c_handle(), detail::c_timeout(timeout), fail.c_handle()));
+    }
+};
+
+} // namespace GOSSIP_HPP_NAMESPACE
+} // namespace gossip

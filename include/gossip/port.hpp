@@ -1,0 +1,236 @@
+// Your own protocols on the node's port: listeners, connections and datagrams.
+// SPDX-License-Identifier: MIT OR Apache-2.0
+
+#ifndef GOSSIP_HPP_NAMESPACE
+#error "include <gossip/gossip.hpp> instead of its parts"
+#endif
+
+namespace gossip {
+inline namespace GOSSIP_HPP_NAMESPACE {
+
+/// An accepted connection. It converts to false if there was none.
+struct connection {
+    /// An ordinary socket with close-on-exec and TCP_NODELAY. Send with MSG_NOSIGNAL to avoid SIGPIPE.
+    unique_fd fd;
+    /// The address of the peer.
+    address peer;
+
+    explicit operator bool() const noexcept { return static_cast<bool>(fd); }
+};
+
+/// The connections that a listener receives.
+enum class listener_kind : std::int32_t {
+    none = -1,
+    native = GOSSIP_LISTENER_NATIVE,
+    id = GOSSIP_LISTENER_ID,
+    prefix = GOSSIP_LISTENER_PREFIX,
+};
+
+/// Receives the TCP connections of one of your own protocols.
+///
+/// Memory: the destructor closes the listener, but not accepted connections. Threads: any. Before you
+/// destroy it, close it and join the threads that accept.
+class listener : public handle<gossip_listener_t, gossip_listener_free> {
+public:
+    using handle::handle;
+
+    /// Accepts the next connection. It is empty after a timeout, or if the listener is closed.
+    ///
+    /// Blocks: up to `timeout`. Errors: again, timeout, closed (never thrown).
+    connection accept(milliseconds timeout GOSSIP_HPP_OR(forever), fd_mode mode GOSSIP_HPP_OR(blocking), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        gossip_fd_t fd = -1;
+        gossip_addr_t peer = {};
+        if (!fail.got(gossip_listener_accept(c_handle(), detail::c_timeout(timeout), static_cast<std::uint32_t>(mode),
+                                             &fd, &peer)))
+            return {};
+        return {unique_fd(fd), address(peer)};
+    }
+
+    /// A file descriptor that is readable while `accept` wouldn't block. Don't read or close it.
+    ///
+    /// Memory: the listener owns it. Errors: resource_limit.
+    gossip_fd_t fd(on_error fail GOSSIP_HPP_OR_THROW) const { return fd_of(fail); }
+
+    /// A duplicate of `fd`, for event loops that close the file descriptors that they watch.
+    ///
+    /// Errors: resource_limit.
+    unique_fd watch_fd(on_error fail GOSSIP_HPP_OR_THROW) const { return detail::duplicate(fd_of(fail), fail); }
+
+    /// `none` for an empty listener.
+    listener_kind kind() const noexcept { return static_cast<listener_kind>(gossip_listener_kind(c_handle())); }
+
+    /// The name in logs and metrics: `native`, `id 0x0102` or `prefix SSH-`.
+    std::string name(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        return detail::read_text(fail, [&](char *buf, std::size_t cap, std::size_t *len) {
+            return gossip_listener_name(c_handle(), buf, cap, len);
+        });
+    }
+
+    /// All addresses of its port.
+    std::vector<address> local_addrs(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const auto all = detail::read_list<gossip_addr_t>(fail, [&](gossip_addr_t *addrs, std::size_t cap, std::size_t *count) {
+            return gossip_listener_local_addrs(c_handle(), addrs, cap, count);
+        });
+        return {all.begin(), all.end()};
+    }
+
+    /// Sets how many connections may be pending, from 1 to 65536. Further connections are closed and
+    /// counted.
+    ///
+    /// Errors: config for an invalid number.
+    void set_backlog(std::uint32_t backlog, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_listener_set_backlog(c_handle(), backlog, fail.c_handle()));
+    }
+
+    /// The counters.
+    queue_stats stats(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        queue_stats all;
+        fail.ok(gossip_listener_stats(c_handle(), &all.accepted, &all.dropped, &all.pending, &all.limit));
+        return all;
+    }
+
+    /// Stops listening and wakes blocked calls of `accept`.
+    void close() const noexcept { (void)gossip_listener_close(c_handle()); }
+
+private:
+    gossip_fd_t fd_of(on_error &fail) const
+    {
+        gossip_fd_t fd = -1;
+        fail.ok(gossip_listener_fd(c_handle(), &fd));
+        return fd;
+    }
+};
+
+/// Makes `dial` send no id. Use it for the native listener, prefix listeners and ordinary servers.
+inline constexpr std::int32_t native = GOSSIP_DIAL_NATIVE;
+
+/// Connects to the listener `id` at `host:port`. You don't need a node.
+///
+/// Threads: any. Blocks: up to `timeout`. Errors: addr_invalid, resolve, connect, again, timeout, reserved,
+/// resource_limit, io.
+inline unique_fd dial(std::string_view addr, std::int32_t id, milliseconds timeout, fd_mode mode GOSSIP_HPP_OR(blocking),
+                      on_error fail GOSSIP_HPP_OR_THROW)
+{
+    const detail::c_text text(addr);
+    gossip_fd_t fd = -1;
+    if (!text.ok)
+        fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
+    else
+        fail.ok(gossip_dial(text.get(), id, detail::c_timeout(timeout), static_cast<std::uint32_t>(mode), &fd,
+                            fail.c_handle()));
+    return unique_fd(fd);
+}
+
+/// A datagram; false if there was none.
+struct packet {
+    /// The payload.
+    std::vector<std::uint8_t> data;
+    /// The source address.
+    address from;
+
+    explicit operator bool() const noexcept { return static_cast<bool>(from); }
+};
+
+/// Receives the datagrams that aren't gossip, and sends from the shared port.
+///
+/// Memory: owns the receiver and its file descriptor. Threads: any. Before you destroy it, close it and
+/// join the threads that receive.
+class packets : public handle<gossip_packets_t, gossip_packets_free> {
+public:
+    using handle::handle;
+
+    /// Receives the next datagram. The result is false after a timeout, or if the receiver is closed.
+    ///
+    /// Blocks: up to `timeout`. Errors: again, timeout, closed (never thrown).
+    packet recv(milliseconds timeout GOSSIP_HPP_OR(forever), on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        std::uint8_t usual[2048];
+        std::vector<std::uint8_t> large;
+        gossip_addr_t from = {};
+        std::size_t len = 0;
+        gossip_status_t status =
+            gossip_packets_recv(c_handle(), usual, sizeof usual, &len, &from, detail::c_timeout(timeout));
+        const bool fits = status != GOSSIP_ERR_BUFFER_TOO_SMALL;
+        // A datagram that doesn't fit stays queued, but another thread may receive it first.
+        while (status == GOSSIP_ERR_BUFFER_TOO_SMALL) {
+            large.resize(len);
+            status = gossip_packets_recv(c_handle(), large.data(), large.size(), &len, &from, detail::c_timeout(timeout));
+        }
+        if (!fail.got(status))
+            return {};
+        if (fits)
+            large.assign(usual, usual + len);
+        large.resize(len);
+        return {std::move(large), address(from)};
+    }
+
+    /// Receives into `buf` and returns the length. 0 can mean an empty datagram or none; without a
+    /// datagram, the error_code is set and `from` is unchanged. A datagram that doesn't fit stays
+    /// queued. 65535 bytes are always enough.
+    ///
+    /// Blocks: up to `timeout`. Errors: buffer_too_small; again, timeout, closed (not thrown).
+    std::size_t recv_into(void *buf, std::size_t cap, address &from, milliseconds timeout GOSSIP_HPP_OR(forever),
+                          on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        gossip_addr_t addr = {};
+        std::size_t len = 0;
+        if (!fail.got(gossip_packets_recv(c_handle(), buf, cap, &len, &addr, detail::c_timeout(timeout))))
+            return 0;
+        from = address(addr);
+        return len;
+    }
+
+    /// Sends a datagram from the shared port. It must not begin with 0xFE.
+    ///
+    /// Errors: reserved, too_large, invalid_arg, closed, again if the socket has no room, io.
+    void send(const address &to, bytes data, on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        fail.ok(gossip_packets_send(c_handle(), to.c_handle(), data.data(), data.size(), fail.c_handle()));
+    }
+
+    /// A file descriptor that is readable while `recv` wouldn't block. Don't read or close it.
+    ///
+    /// Memory: the receiver owns it. Errors: resource_limit.
+    gossip_fd_t fd(on_error fail GOSSIP_HPP_OR_THROW) const { return fd_of(fail); }
+
+    /// A duplicate of `fd`, for event loops that close the file descriptors that they watch.
+    ///
+    /// Errors: resource_limit.
+    unique_fd watch_fd(on_error fail GOSSIP_HPP_OR_THROW) const { return detail::duplicate(fd_of(fail), fail); }
+
+    /// All addresses from which it sends.
+    std::vector<address> local_addrs(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        const auto all = detail::read_list<gossip_addr_t>(fail, [&](gossip_addr_t *addrs, std::size_t cap, std::size_t *count) {
+            return gossip_packets_local_addrs(c_handle(), addrs, cap, count);
+        });
+        return {all.begin(), all.end()};
+    }
+
+    /// The counters.
+    queue_stats stats(on_error fail GOSSIP_HPP_OR_THROW) const
+    {
+        queue_stats all;
+        fail.ok(gossip_packets_stats(c_handle(), &all.accepted, &all.dropped, &all.pending, &all.limit));
+        return all;
+    }
+
+    /// Stops receiving and wakes blocked calls of `recv`.
+    void close() const noexcept { (void)gossip_packets_close(c_handle()); }
+
+private:
+    gossip_fd_t fd_of(on_error &fail) const
+    {
+        gossip_fd_t fd = -1;
+        fail.ok(gossip_packets_fd(c_handle(), &fd));
+        return fd;
+    }
+};
+
+} // namespace GOSSIP_HPP_NAMESPACE
+} // namespace gossip

@@ -1,0 +1,288 @@
+// Counters, and the results of `explain`, `doctor` and migrations.
+// SPDX-License-Identifier: MIT OR Apache-2.0
+
+#ifndef GOSSIP_HPP_NAMESPACE
+#error "include <gossip/gossip.hpp> instead of its parts"
+#endif
+
+namespace gossip {
+inline namespace GOSSIP_HPP_NAMESPACE {
+
+/// A counter: its name and its value.
+struct counter {
+    std::string_view name;
+    std::uint64_t value = 0;
+};
+
+/// A snapshot of counters: `for (gossip::counter count : node.stats())`.
+///
+/// Memory: owns the names. Threads: any.
+class stats : public handle<gossip_stats_t, gossip_stats_free> {
+public:
+    using handle::handle;
+
+    std::size_t size() const noexcept { return gossip_stats_len(c_handle()); }
+
+    /// The counter at `index`. Empty if `index` is out of range.
+    counter operator[](std::size_t index) const noexcept
+    {
+        const char *name = "";
+        counter found;
+        if (gossip_stats_at(c_handle(), index, &name, &found.value) == GOSSIP_OK)
+            found.name = name;
+        return found;
+    }
+
+    /// The value of the counter with this name, if it exists.
+    std::optional<std::uint64_t> find(std::string_view name) const
+    {
+        const detail::c_text text(name);
+        std::uint64_t value = 0;
+        if (!text.ok || gossip_stats_find(c_handle(), text.get(), &value) != GOSSIP_OK)
+            return std::nullopt;
+        return value;
+    }
+
+    using iterator = detail::iterator<stats>;
+    iterator begin() const noexcept { return {*this, 0}; }
+    iterator end() const noexcept { return {*this, size()}; }
+};
+
+/// An element of `listeners`.
+struct listener_stats {
+    /// As `listener::name` returns it.
+    std::string_view name;
+    /// The counters of its backlog.
+    queue_stats stats;
+};
+
+/// A snapshot of a node's listeners: first the native listener, then ids, then prefixes.
+///
+/// Memory: owns the names. Threads: any.
+class listeners : public handle<gossip_listeners_t, gossip_listeners_free> {
+public:
+    using handle::handle;
+
+    std::size_t size() const noexcept { return gossip_listeners_len(c_handle()); }
+
+    /// The listener at `index`. Empty if `index` is out of range.
+    listener_stats operator[](std::size_t index) const noexcept
+    {
+        const char *name = "";
+        queue_stats all;
+        if (gossip_listeners_at(c_handle(), index, &name, &all.accepted, &all.dropped, &all.pending, &all.limit) != GOSSIP_OK)
+            return {};
+        return {name, all};
+    }
+
+    using iterator = detail::iterator<listeners>;
+    iterator begin() const noexcept { return {*this, 0}; }
+    iterator end() const noexcept { return {*this, size()}; }
+};
+
+/// The network path to a member, according to the probes.
+enum class path : std::int32_t {
+    none = -1,
+    unknown = GOSSIP_PATH_UNKNOWN,
+    direct = GOSSIP_PATH_DIRECT,
+    slow = GOSSIP_PATH_SLOW,
+    one_way = GOSSIP_PATH_ONE_WAY,
+    relayed = GOSSIP_PATH_RELAYED,
+    stream_only = GOSSIP_PATH_STREAM_ONLY,
+    cut = GOSSIP_PATH_CUT,
+};
+
+/// The durations in an explanation. They are -1 ns where they don't apply.
+struct explanation_times {
+    /// Since the member's state began.
+    std::chrono::nanoseconds since{-1};
+    /// Since the member's last ping or ack arrived.
+    std::chrono::nanoseconds heard{-1};
+    /// Since it last acknowledged a probe of this node, and the round-trip time of that probe.
+    std::chrono::nanoseconds acked{-1}, rtt{-1};
+    /// Until a suspect is declared dead.
+    std::chrono::nanoseconds dead_in{-1};
+};
+
+/// The reasons for the state of a member. Iterate over it for the names of the members that suspect it.
+///
+/// Memory: owns the strings and the member. Threads: any.
+class explanation : public handle<gossip_explanation_t, gossip_explanation_free> {
+public:
+    using handle::handle;
+
+    /// A few readable lines that end with a conclusion.
+    const char *text() const noexcept { return gossip_explanation_text(c_handle()); }
+
+    /// The member, with the state that is explained.
+    member who() const & noexcept { return member(gossip_explanation_member(c_handle())); }
+    member who() &&
+    {
+        const gossip_member_t *who = gossip_explanation_member(c_handle());
+        return member(who, leave_to_views());
+    }
+
+    /// The state of the network path to the member.
+    gossip::path path() const noexcept { return static_cast<gossip::path>(gossip_explanation_path(c_handle())); }
+
+    /// The durations that the conclusion is based on.
+    explanation_times times() const noexcept
+    {
+        std::int64_t since = -1, heard = -1, acked = -1, rtt = -1, dead_in = -1;
+        const gossip_status_t status = gossip_explanation_times(c_handle(), &since, &heard, &acked, &rtt, &dead_in);
+        using std::chrono::nanoseconds;
+        if (status != GOSSIP_OK)
+            return {};
+        return {nanoseconds(since), nanoseconds(heard), nanoseconds(acked), nanoseconds(rtt), nanoseconds(dead_in)};
+    }
+
+    /// The number of members that suspect it.
+    std::size_t size() const noexcept { return gossip_explanation_accuser_count(c_handle()); }
+
+    /// The name of the suspecting member at `index`. Empty if `index` is out of range.
+    std::string_view operator[](std::size_t index) const noexcept
+    {
+        const char *name = nullptr;
+        return gossip_explanation_accuser_at(c_handle(), index, &name) == GOSSIP_OK ? name : "";
+    }
+
+    using iterator = detail::iterator<explanation>;
+    iterator begin() const noexcept { return {*this, 0}; }
+    iterator end() const noexcept { return {*this, size()}; }
+};
+
+/// A conclusion in a diagnosis.
+struct finding {
+    /// A gossip_finding_t, or -1.
+    std::int32_t code = -1;
+    /// Its short name, such as `udp_blocked`.
+    std::string_view name;
+    /// What it means, and what to look at.
+    std::string_view sentence;
+};
+
+/// A check in a diagnosis.
+struct check {
+    /// Its short name, such as `udp_full`.
+    std::string_view name;
+    /// A gossip_check_t, or -1.
+    std::int32_t result = -1;
+    /// The duration, or -1 ns if it has none.
+    std::chrono::nanoseconds took{-1};
+    /// A description of the result.
+    std::string_view detail;
+};
+
+/// The result of `pool::doctor`: an immutable list of findings. The most important comes first.
+///
+/// Memory: owns the strings. Threads: any.
+class diagnosis : public handle<gossip_diagnosis_t, gossip_diagnosis_free> {
+public:
+    using handle::handle;
+
+    /// A readable report: a line for each check, then the conclusions.
+    const char *text() const noexcept { return gossip_diagnosis_text(c_handle()); }
+
+    /// True if no problem was found.
+    bool is_healthy() const noexcept { return gossip_diagnosis_is_healthy(c_handle()) != 0; }
+
+    /// How many conclusions there are.
+    std::size_t size() const noexcept { return gossip_diagnosis_finding_count(c_handle()); }
+
+    /// The conclusion at `index`. Empty if `index` is out of range.
+    finding operator[](std::size_t index) const noexcept
+    {
+        const char *name = nullptr, *sentence = nullptr;
+        finding found;
+        if (gossip_diagnosis_finding_at(c_handle(), index, &found.code, &name, &sentence) != GOSSIP_OK)
+            return {};
+        found.name = name;
+        found.sentence = sentence;
+        return found;
+    }
+
+    using iterator = detail::iterator<diagnosis>;
+    iterator begin() const noexcept { return {*this, 0}; }
+    iterator end() const noexcept { return {*this, size()}; }
+
+    /// How many checks were made.
+    std::size_t check_count() const noexcept { return gossip_diagnosis_check_count(c_handle()); }
+
+    /// The check at `index`. Empty if `index` is out of range.
+    gossip::check check(std::size_t index) const noexcept
+    {
+        const char *name = nullptr, *detail = nullptr;
+        std::int64_t took = -1;
+        gossip::check made;
+        if (gossip_diagnosis_check_at(c_handle(), index, &name, &made.result, &took, &detail) != GOSSIP_OK)
+            return {};
+        made.name = name;
+        made.took = std::chrono::nanoseconds(took);
+        made.detail = detail;
+        return made;
+    }
+};
+
+/// The options of a migration.
+struct migration_options {
+    /// The last step to run.
+    step until = step::require;
+    /// Skip members that don't accept migration requests, such as Go nodes. An operator must migrate them
+    /// by hand.
+    bool by_hand = false;
+    /// Skip lost members, although they may return with the old key or label.
+    bool without_lost = false;
+    /// Called in the calling thread when a member completes or blocks a step. `trouble` is empty, or says
+    /// why it blocks. It must not throw.
+    std::function<void(step taken, std::string_view member, std::string_view trouble, std::size_t done, std::size_t total)>
+        progress;
+};
+
+/// The report of a successful migration.
+///
+/// Memory: owns the strings. Threads: any.
+class migration : public handle<gossip_migration_t, gossip_migration_free> {
+public:
+    using handle::handle;
+
+    /// A readable summary.
+    const char *text() const noexcept { return gossip_migration_text(c_handle()); }
+
+    /// The members that completed the last step, including this node.
+    std::vector<std::string> members() const { return part(GOSSIP_MIGRATION_MEMBERS); }
+
+    /// The members that were skipped because they don't accept migration requests.
+    std::vector<std::string> by_hand() const { return part(GOSSIP_MIGRATION_MANUAL); }
+
+    /// The lost members that were skipped.
+    std::vector<std::string> lost() const { return part(GOSSIP_MIGRATION_LOST); }
+
+private:
+    std::vector<std::string> part(std::int32_t which) const
+    {
+        std::vector<std::string> names(gossip_migration_count(c_handle(), which));
+        const char *name = nullptr;
+        for (std::size_t i = 0; gossip_migration_at(c_handle(), which, i, &name) == GOSSIP_OK; i++)
+            names[i] = name;
+        return names;
+    }
+};
+
+inline diagnosis event::diagnosis(on_error fail) const
+{
+    gossip_diagnosis_t *made = nullptr;
+    if (succeeded(fail))
+        fail.ok(gossip_event_diagnosis(c_handle(), &made));
+    return gossip::diagnosis(made);
+}
+
+inline migration event::migration(on_error fail) const
+{
+    gossip_migration_t *made = nullptr;
+    if (succeeded(fail))
+        fail.ok(gossip_event_migration(c_handle(), &made));
+    return gossip::migration(made);
+}
+
+} // namespace GOSSIP_HPP_NAMESPACE
+} // namespace gossip

@@ -1,0 +1,816 @@
+// The types that all other parts use: bytes, handles, addresses, members and entries of the map.
+// SPDX-License-Identifier: MIT OR Apache-2.0
+
+#ifndef GOSSIP_HPP_NAMESPACE
+#error "include <gossip/gossip.hpp> instead of its parts"
+#endif
+
+namespace gossip {
+inline namespace GOSSIP_HPP_NAMESPACE {
+
+// ---------------------------------------------------------------------------------------------
+// Basic types
+// ---------------------------------------------------------------------------------------------
+
+using std::chrono::milliseconds;
+
+namespace detail {
+
+/// The length of a string in an array of `size` bytes.
+inline std::size_t text_size(const char *text, std::size_t size) noexcept
+{
+    const void *end = std::memchr(text, 0, size);
+    return end == nullptr ? size : static_cast<std::size_t>(static_cast<const char *>(end) - text);
+}
+
+} // namespace detail
+
+/// A timeout that never expires. Subtracting two times can't produce this value. Converted to `int` it is
+/// -1, as poll(2) expects.
+inline constexpr milliseconds no_limit{~(std::int64_t{1} << 62)};
+/// The same as `no_limit`.
+inline constexpr milliseconds forever = no_limit;
+
+/// A pointer and a length, made from a string or a container of bytes. An array of `char` is treated as a
+/// string and ends before its first NUL; for binary data, write `bytes(data, sizeof data)`. Encryption keys
+/// are an exception: see `key_bytes`.
+class bytes {
+public:
+    /// No bytes.
+    bytes() noexcept = default;
+
+    /// `size` bytes at `data`, which `owner` keeps alive, if there is one.
+    bytes(const void *data, std::size_t size, std::shared_ptr<const void> owner = nullptr) noexcept
+        : data_(static_cast<const std::uint8_t *>(data)), size_(size), owner_(std::move(owner))
+    {
+    }
+
+    /// A NUL-terminated string.
+    template <class Text, class = std::enable_if_t<std::is_same_v<Text, const char *> || std::is_same_v<Text, char *>>>
+    bytes(const Text &text) noexcept : bytes(std::string_view(text))
+    {
+    }
+
+    /// A literal, or a string in an array. A string that fills the array needs no NUL.
+    template <std::size_t Size> bytes(const char (&text)[Size]) noexcept : bytes(text, detail::text_size(text, Size)) {}
+
+    /// The bytes of a string, which may include NULs.
+    bytes(std::string_view text) noexcept : bytes(text.data(), text.size()) {}
+
+    /// The elements of a std::string, std::vector, std::array, std::span of bytes, or an array of other bytes.
+    template <class Container, class Element = std::remove_pointer_t<decltype(std::data(std::declval<const Container &>()))>,
+              class = std::enable_if_t<sizeof(Element) == 1 && std::is_trivially_copyable_v<Element> &&
+                                       !(std::is_array_v<Container> && std::is_same_v<std::remove_cv_t<Element>, char>)>>
+    bytes(const Container &container) noexcept : bytes(std::data(container), std::size(container))
+    {
+    }
+
+    /// Access to the bytes, as in a standard container. `operator[]` doesn't check the index.
+    const std::uint8_t *data() const noexcept { return data_; }
+    std::size_t size() const noexcept { return size_; }
+    bool empty() const noexcept { return size_ == 0; }
+    const std::uint8_t *begin() const noexcept { return data_; }
+    const std::uint8_t *end() const noexcept { return data_ + size_; }
+    std::uint8_t operator[](std::size_t index) const noexcept { return data_[index]; }
+
+    /// A view of the bytes, which may not be valid UTF-8.
+    std::string_view text() const noexcept { return {reinterpret_cast<const char *>(data_), size_}; }
+
+    /// A copy of the bytes.
+    std::string str() const { return std::string(text()); }
+
+    /// Compares the contents.
+    friend bool operator==(bytes left, bytes right) noexcept { return left.text() == right.text(); }
+    friend bool operator!=(bytes left, bytes right) noexcept { return !(left == right); }
+
+private:
+    const std::uint8_t *data_ = nullptr;
+    std::size_t size_ = 0;
+    std::shared_ptr<const void> owner_;
+};
+
+/// An encryption key as an argument. Unlike `bytes`, it uses all of a `char` array that has the size of a
+/// key, including NULs, unless the array contains a string.
+class key_bytes : public bytes {
+public:
+    /// The constructors accept the same arguments as those of `bytes`.
+    key_bytes() noexcept = default;
+    template <class Source, class = std::enable_if_t<std::is_convertible_v<const Source &, bytes>>>
+    key_bytes(const Source &key) noexcept : bytes(key)
+    {
+    }
+    template <std::size_t Size> key_bytes(const char (&key)[Size]) noexcept : bytes(key, size_in_array(key, Size)) {}
+    key_bytes(const void *key, std::size_t size) noexcept : bytes(key, size) {}
+
+private:
+    static bool is_key(std::size_t size) noexcept { return size == 16 || size == 24 || size == GOSSIP_KEY_MAX; }
+
+    /// A string is followed only by NULs, and is printable or has the length of a key. One in 256 random
+    /// keys also ends with a NUL, but isn't printable.
+    static std::size_t size_in_array(const char *key, std::size_t size) noexcept
+    {
+        const std::size_t text = detail::text_size(key, size);
+        const bool is_last = std::all_of(key + text, key + size, [](char byte) { return byte == 0; });
+        const bool is_printable = std::all_of(key, key + text, [](char byte) { return byte >= ' ' && byte <= '~'; });
+        return is_key(size) && !(is_last && (is_key(text) || is_printable)) ? size : text;
+    }
+};
+
+/// The new key or label of a migration. As a label, an array of `char` is always a string.
+class key_or_label {
+public:
+    /// No label.
+    key_or_label() noexcept = default;
+    template <class Source, class = std::enable_if_t<std::is_convertible_v<const Source &, bytes>>>
+    key_or_label(const Source &source) noexcept : key(source), label(source)
+    {
+    }
+    key_or_label(const void *data, std::size_t size) noexcept : key(data, size), label(data, size) {}
+
+    /// The argument, read as a key.
+    key_bytes key;
+    /// The argument, read as a label.
+    bytes label;
+};
+
+/// Owns a file descriptor and closes it.
+///
+/// Threads: one at a time.
+class unique_fd {
+public:
+    /// No file descriptor.
+    unique_fd() noexcept = default;
+
+    /// Takes ownership of `fd`.
+    explicit unique_fd(gossip_fd_t fd) noexcept : fd_(fd) {}
+    unique_fd(unique_fd &&other) noexcept : fd_(other.release()) {}
+    unique_fd &operator=(unique_fd &&other) noexcept
+    {
+        reset(other.release());
+        return *this;
+    }
+    ~unique_fd() { reset(); }
+
+    /// The file descriptor, or -1.
+    gossip_fd_t get() const noexcept { return fd_; }
+
+    /// Transfers ownership to the caller.
+    [[nodiscard]] gossip_fd_t release() noexcept { return std::exchange(fd_, -1); }
+
+    /// Closes the current file descriptor and takes ownership of `fd`.
+    void reset(gossip_fd_t fd = -1) noexcept
+    {
+        const gossip_fd_t old = std::exchange(fd_, fd);
+        if (old < 0)
+            return;
+        // close(2) is a cancellation point, and unwinding from a noexcept function ends the process.
+        int before = PTHREAD_CANCEL_ENABLE;
+        ::pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &before);
+        ::close(old);
+        ::pthread_setcancelstate(before, &before);
+    }
+
+    /// Whether it has a file descriptor.
+    explicit operator bool() const noexcept { return fd_ >= 0; }
+
+private:
+    gossip_fd_t fd_ = -1;
+};
+
+/// Whether a returned socket has O_NONBLOCK.
+enum class fd_mode : std::uint32_t { blocking = GOSSIP_FD_BLOCKING, nonblocking = GOSSIP_FD_NONBLOCK };
+
+/// Short names for the two modes.
+inline constexpr fd_mode blocking = fd_mode::blocking;
+inline constexpr fd_mode nonblocking = fd_mode::nonblocking;
+
+/// memberlist's presets of a pool's configuration.
+enum class preset : std::int32_t {
+    lan = GOSSIP_PRESET_LAN,
+    wan = GOSSIP_PRESET_WAN,
+    local = GOSSIP_PRESET_LOCAL,
+};
+
+/// The states of a member.
+enum class state : std::int32_t {
+    none = -1,
+    alive = GOSSIP_STATE_ALIVE,
+    suspect = GOSSIP_STATE_SUSPECT,
+    dead = GOSSIP_STATE_DEAD,
+    left = GOSSIP_STATE_LEFT,
+};
+
+/// How the arrival of a reliable message was confirmed.
+enum class delivery : std::int32_t {
+    /// The receiver's callback has returned, or its queue holds the message.
+    acknowledged = GOSSIP_DELIVERY_ACKNOWLEDGED,
+    /// The receiver closed the connection normally. Go nodes do this instead of acknowledging.
+    closed = GOSSIP_DELIVERY_CLOSED,
+};
+
+/// How `pool::wait_ready` has ended.
+enum class readiness : std::int32_t {
+    /// The node has joined another member, and has loaded the shared map if the pool has one.
+    joined = GOSSIP_READINESS_JOINED,
+    /// The node has no sign of another member. It is the first to start, or can't reach its seeds.
+    alone = GOSSIP_READINESS_ALONE,
+    /// There are other members, but they refuse the node, or it hasn't loaded their map. Wait again.
+    incomplete = GOSSIP_READINESS_INCOMPLETE,
+};
+
+/// `alive`, `suspect`, `dead`, `left`. The string is static.
+inline const char *to_string(state value) noexcept
+{
+    return gossip_state_name(static_cast<std::int32_t>(value));
+}
+
+/// The version of the library that was loaded, such as `0.1.0`. The string is static.
+inline const char *version() noexcept
+{
+    return gossip_version_string();
+}
+
+/// The kinds of migration.
+enum class migration_kind : std::int32_t {
+    key = GOSSIP_MIGRATION_KEY,
+    encryption = GOSSIP_MIGRATION_ENCRYPTION,
+    label = GOSSIP_MIGRATION_LABEL,
+};
+
+/// The steps of a migration. All members complete a step before the next begins.
+enum class step : std::int32_t {
+    accept = GOSSIP_STEP_ACCEPT,
+    speak = GOSSIP_STEP_SPEAK,
+    require = GOSSIP_STEP_REQUIRE,
+};
+
+// ---------------------------------------------------------------------------------------------
+// Building blocks
+// ---------------------------------------------------------------------------------------------
+
+/// Owns a C handle. It can be moved but not copied.
+///
+/// Threads: one at a time.
+template <class T, void (*Free)(T *)> class handle {
+public:
+    /// Empty.
+    handle() noexcept = default;
+
+    /// Takes ownership of a handle from gossip.h.
+    explicit handle(T *taken) noexcept : handle_(taken) {}
+
+    handle(handle &&other) noexcept : handle_(other.release()) {}
+    handle &operator=(handle &&other) noexcept
+    {
+        reset(other.release());
+        return *this;
+    }
+    ~handle() { Free(handle_); }
+
+    /// The C handle, or NULL.
+    T *c_handle() const noexcept { return handle_; }
+
+    /// Transfers ownership to the caller.
+    [[nodiscard]] T *release() noexcept { return std::exchange(handle_, nullptr); }
+
+    /// Frees the current handle and takes ownership of `taken`.
+    void reset(T *taken = nullptr) noexcept { Free(std::exchange(handle_, taken)); }
+
+    /// False if it is empty.
+    explicit operator bool() const noexcept { return handle_ != nullptr; }
+
+protected:
+    /// Transfers the handle to its views. The last view frees it.
+    std::shared_ptr<const void> leave_to_views() { return {release(), Free}; }
+
+private:
+    T *handle_ = nullptr;
+};
+
+namespace detail {
+
+/// The error for a string that contains a NUL.
+inline constexpr const char *nul_in_text = "a string must not contain a NUL";
+
+/// A NUL-terminated copy of a string.
+class c_text {
+public:
+    c_text(std::string_view text)
+    {
+        ok = text.find('\0') == std::string_view::npos;
+        if (text.size() < sizeof small_) {
+            if (!text.empty())
+                std::memcpy(small_, text.data(), text.size());
+            small_[text.size()] = '\0';
+        } else {
+            large_ = text;
+        }
+    }
+
+    const char *get() const noexcept { return large_.empty() ? small_ : large_.c_str(); }
+
+    /// False if the string contains a NUL.
+    bool ok;
+
+private:
+    char small_[256];
+    std::string large_;
+};
+
+/// Converts a timeout for C. Negative timeouts become 0.
+inline std::int32_t c_timeout(milliseconds time) noexcept
+{
+    constexpr milliseconds none{0}, longest{std::numeric_limits<std::int32_t>::max()};
+    return time == no_limit ? -1 : static_cast<std::int32_t>(std::clamp(time, none, longest).count());
+}
+
+/// Converts nanoseconds since 1970.
+inline std::chrono::system_clock::time_point unix_time(std::int64_t ns) noexcept
+{
+    using std::chrono::system_clock;
+    return system_clock::time_point(std::chrono::duration_cast<system_clock::duration>(std::chrono::nanoseconds(ns)));
+}
+
+/// Reads a string with `call(buf, cap, len)`, and retries if it has grown.
+template <class Call> std::string read_text(on_error &fail, Call call)
+{
+    char small[256];
+    std::string text;
+    std::size_t len = 0;
+    gossip_status_t status = call(small, sizeof small, &len);
+    if (status == GOSSIP_OK)
+        text.assign(small, len);
+    while (status == GOSSIP_ERR_BUFFER_TOO_SMALL) {
+        text.resize(len + len / 8 + 1);
+        status = call(text.data(), text.size(), &len);
+        text.resize(std::min(len, text.size()));
+    }
+    if (!fail.ok(status))
+        text.clear();
+    return text;
+}
+
+/// Reads a list with `call(array, cap, count)`, and retries if it has grown.
+template <class Element, class Call> std::vector<Element> read_list(on_error &fail, Call call)
+{
+    std::vector<Element> list;
+    std::size_t count = 0;
+    gossip_status_t status = call(nullptr, 0, &count);
+    while (status == GOSSIP_ERR_BUFFER_TOO_SMALL) {
+        list.resize(count);
+        status = call(list.data(), list.size(), &count);
+    }
+    list.resize(fail.ok(status) ? count : 0);
+    return list;
+}
+
+/// An iterator for classes with `operator[]`.
+template <class Container> class iterator {
+public:
+    using iterator_category = std::input_iterator_tag;
+    using value_type = std::decay_t<decltype(std::declval<const Container &>()[0])>;
+    using reference = value_type;
+    using pointer = void;
+    using difference_type = std::ptrdiff_t;
+
+    iterator() noexcept = default;
+    iterator(const Container &container, std::size_t index) noexcept : container_(&container), index_(index) {}
+
+    reference operator*() const { return (*container_)[index_]; }
+    iterator &operator++() noexcept
+    {
+        ++index_;
+        return *this;
+    }
+    iterator operator++(int) noexcept { return {*container_, index_++}; }
+    friend bool operator==(const iterator &left, const iterator &right) noexcept { return left.index_ == right.index_; }
+    friend bool operator!=(const iterator &left, const iterator &right) noexcept { return left.index_ != right.index_; }
+
+private:
+    const Container *container_ = nullptr;
+    std::size_t index_ = 0;
+};
+
+} // namespace detail
+
+/// A list of strings as an argument: `{"10.0.0.2", "10.0.0.3:7946"}`, one string, or a container. It copies
+/// them.
+class texts {
+public:
+    texts(std::initializer_list<std::string_view> list) : texts_(list.begin(), list.end()) {}
+    texts(const char *one) : texts_(1, one) {}
+    texts(std::string_view one) : texts_(1, std::string(one)) {}
+    texts(const std::string &one) : texts_(1, one) {}
+    template <class Container, class = std::enable_if_t<std::is_convertible_v<
+                                   decltype(*std::begin(std::declval<const Container &>())), std::string_view>>>
+    texts(const Container &container)
+    {
+        for (std::string_view text : container)
+            texts_.emplace_back(text);
+    }
+
+    /// The pointers and lengths for C. The pointers are valid as long as this object.
+    std::pair<std::vector<const char *>, std::vector<std::size_t>> c_texts() const
+    {
+        std::pair<std::vector<const char *>, std::vector<std::size_t>> both;
+        for (const std::string &text : texts_) {
+            both.first.push_back(text.c_str());
+            both.second.push_back(text.size());
+        }
+        return both;
+    }
+
+    /// False if a string contains a NUL.
+    bool ok() const noexcept
+    {
+        return std::all_of(texts_.begin(), texts_.end(),
+                           [](const std::string &text) { return text.find('\0') == std::string::npos; });
+    }
+
+private:
+    std::vector<std::string> texts_;
+};
+
+// ---------------------------------------------------------------------------------------------
+// Addresses
+// ---------------------------------------------------------------------------------------------
+
+/// An IP address and a port.
+///
+/// For asio, write `{asio::ip::address_v4(addr.v4()), addr.port()}`.
+class address {
+public:
+    /// An empty address.
+    address() noexcept = default;
+
+    /// Converts from the C struct.
+    explicit address(const gossip_addr_t &addr) noexcept : addr_(addr) {}
+
+    /// Parses `192.0.2.1:7946` or `[2001:db8::1]:7946`. It doesn't resolve host names.
+    ///
+    /// Errors: addr_invalid, invalid_utf8, invalid_arg.
+    static address parse(std::string_view text, on_error fail GOSSIP_HPP_OR_THROW)
+    {
+        const detail::c_text copy(text);
+        address made;
+        if (!copy.ok)
+            fail.ok(GOSSIP_ERR_ADDR_INVALID, detail::nul_in_text);
+        else
+            fail.ok(gossip_addr_parse(copy.get(), &made.addr_, fail.c_handle()));
+        return made;
+    }
+
+    /// Formats the address as `parse` expects it. Empty for an empty address.
+    std::string str() const
+    {
+        char text[GOSSIP_ADDR_TEXT_SIZE];
+        std::size_t len = 0;
+        return gossip_addr_format(&addr_, text, sizeof text, &len) == GOSSIP_OK ? std::string(text, len) : std::string();
+    }
+
+    /// Whether it is an IPv4 address.
+    bool is_v4() const noexcept { return addr_.family == 4; }
+
+    /// Whether it is an IPv6 address.
+    bool is_v6() const noexcept { return addr_.family == 6; }
+
+    /// The port, in host byte order.
+    std::uint16_t port() const noexcept { return addr_.port; }
+
+    /// The interface of a link-local IPv6 address; otherwise 0.
+    std::uint32_t scope_id() const noexcept { return addr_.scope_id; }
+
+    /// The four bytes of an IPv4 address, most significant first.
+    std::array<std::uint8_t, 4> v4() const noexcept { return {addr_.ip[0], addr_.ip[1], addr_.ip[2], addr_.ip[3]}; }
+
+    /// The sixteen bytes of an IPv6 address, most significant first.
+    std::array<std::uint8_t, 16> v6() const noexcept
+    {
+        std::array<std::uint8_t, 16> ip;
+        std::copy(std::begin(addr_.ip), std::end(addr_.ip), ip.begin());
+        return ip;
+    }
+
+    /// False for an empty address.
+    explicit operator bool() const noexcept { return addr_.family != 0; }
+
+    const gossip_addr_t *c_handle() const noexcept { return &addr_; }
+
+    /// Compares family, IP address, port and scope, in that order.
+    friend bool operator==(const address &left, const address &right) noexcept { return left.key() == right.key(); }
+    friend bool operator!=(const address &left, const address &right) noexcept { return left.key() != right.key(); }
+    friend bool operator<(const address &left, const address &right) noexcept { return left.key() < right.key(); }
+
+private:
+    std::tuple<std::uint16_t, std::array<std::uint8_t, 16>, std::uint16_t, std::uint32_t> key() const noexcept
+    {
+        return {addr_.family, v6(), addr_.port, addr_.scope_id};
+    }
+
+    gossip_addr_t addr_ = {};
+};
+
+// ---------------------------------------------------------------------------------------------
+// Members
+// ---------------------------------------------------------------------------------------------
+
+class kept_member;
+
+/// A view of a member.
+///
+/// Memory: valid as long as its snapshot or event, or until the callback returns. `keep` makes a
+/// copy. Threads: any.
+class member {
+public:
+    /// An empty member, which converts to false.
+    member() noexcept = default;
+    explicit member(const gossip_member_t *borrowed, std::shared_ptr<const void> owner = nullptr) noexcept
+        : member_(borrowed), owner_(std::move(owner))
+    {
+    }
+
+    /// The name may contain any bytes.
+    std::string_view name() const noexcept
+    {
+        std::size_t len = 0;
+        const char *text = gossip_member_name(member_, &len);
+        return {text, len};
+    }
+
+    /// The metadata that the member has announced.
+    bytes meta() const noexcept
+    {
+        std::size_t len = 0;
+        const std::uint8_t *data = gossip_member_meta(member_, &len);
+        return {data, len, owner_};
+    }
+
+    /// The address of the member's pools and listeners.
+    address addr() const noexcept
+    {
+        gossip_addr_t addr = {};
+        (void)gossip_member_addr(member_, &addr);
+        return address(addr);
+    }
+
+    /// The address as a string, for `dial`.
+    const char *addr_text() const noexcept { return gossip_member_addr_text(member_); }
+
+    /// The state as this node sees it.
+    gossip::state state() const noexcept { return static_cast<gossip::state>(gossip_member_state(member_)); }
+
+    /// The incarnation to which state and metadata belong.
+    std::uint32_t incarnation() const noexcept { return gossip_member_incarnation(member_); }
+
+    /// The lowest, highest and current version of memberlist's protocol, then of the application's.
+    std::array<std::uint8_t, 6> versions() const noexcept
+    {
+        std::array<std::uint8_t, 6> all = {};
+        (void)gossip_member_versions(member_, all.data());
+        return all;
+    }
+
+    /// Returns a copy that owns its data.
+    ///
+    /// Errors: null_arg for an empty member.
+    kept_member keep(on_error fail GOSSIP_HPP_OR_THROW) const;
+
+    /// False for an empty member.
+    explicit operator bool() const noexcept { return member_ != nullptr; }
+
+    const gossip_member_t *c_handle() const noexcept { return member_; }
+
+private:
+    const gossip_member_t *member_ = nullptr;
+    /// Set if this view owns its data.
+    std::shared_ptr<const void> owner_;
+};
+
+/// A view of a list of members, sorted by name.
+///
+/// Memory: the list and its members are valid as long as their snapshot or event, or until the callback
+/// returns. Threads: any.
+class member_list {
+public:
+    member_list() noexcept = default;
+    explicit member_list(const gossip_members_t *borrowed, std::shared_ptr<const void> owner = nullptr) noexcept
+        : members_(borrowed), owner_(std::move(owner))
+    {
+    }
+
+    std::size_t size() const noexcept { return gossip_members_len(members_); }
+    bool empty() const noexcept { return size() == 0; }
+
+    /// Increases with every change of the pool. 0 unless the list is from `pool::members`.
+    std::uint64_t version() const noexcept { return gossip_members_version(members_); }
+
+    /// The member at `index`. Empty if `index` is out of range.
+    member operator[](std::size_t index) const noexcept { return member(gossip_members_get(members_, index), owner_); }
+
+    /// The member with this name, or an empty member.
+    member find(std::string_view name) const noexcept
+    {
+        return member(gossip_members_find(members_, name.data(), name.size()), owner_);
+    }
+
+    using iterator = detail::iterator<member_list>;
+    iterator begin() const noexcept { return {*this, 0}; }
+    iterator end() const noexcept { return {*this, size()}; }
+
+private:
+    const gossip_members_t *members_ = nullptr;
+    std::shared_ptr<const void> owner_;
+};
+
+/// A snapshot of a pool's members: `for (gossip::member who : pool.members())`. It is immutable and safe to
+/// keep.
+///
+/// Memory: its members are valid until it is destroyed. Threads: any.
+class members : public handle<gossip_members_t, gossip_members_free> {
+public:
+    using handle::handle;
+
+    /// Converts to a view.
+    operator member_list() const & noexcept { return list(); }
+
+    std::size_t size() const noexcept { return list().size(); }
+    bool empty() const noexcept { return size() == 0; }
+
+    /// Increases with every change of the pool. Snapshots with the same version are equal.
+    std::uint64_t version() const noexcept { return list().version(); }
+
+    /// The member at `index`. Empty if `index` is out of range.
+    member operator[](std::size_t index) const & noexcept { return list()[index]; }
+
+    /// The member with this name, or an empty member.
+    member find(std::string_view name) const & noexcept { return list().find(name); }
+
+    using iterator = detail::iterator<members>;
+    iterator begin() const & noexcept { return {*this, 0}; }
+    iterator end() const & noexcept { return {*this, size()}; }
+
+    // On a temporary, these would return dangling views.
+    operator member_list() const && = delete;
+    member operator[](std::size_t) const && = delete;
+    member find(std::string_view) const && = delete;
+
+private:
+    member_list list() const noexcept { return member_list(c_handle()); }
+};
+
+/// A member that owns its data.
+///
+/// Memory: each `member` that is copied from it shares the ownership. Threads: any.
+class kept_member : public member {
+public:
+    kept_member() noexcept = default;
+
+    /// The first member of a snapshot.
+    explicit kept_member(members of_one) : member(first(std::move(of_one))) {}
+    kept_member(kept_member &&other) noexcept : member(std::exchange(static_cast<member &>(other), member())) {}
+    kept_member &operator=(kept_member &&other) noexcept
+    {
+        static_cast<member &>(*this) = std::exchange(static_cast<member &>(other), member());
+        return *this;
+    }
+
+private:
+    static member first(members of_one)
+    {
+        const gossip_member_t *first = gossip_members_get(of_one.c_handle(), 0);
+        return member(first, {of_one.release(), gossip_members_free});
+    }
+};
+
+inline kept_member member::keep(on_error fail) const
+{
+    gossip_members_t *made = nullptr;
+    fail.ok(gossip_member_clone(member_, &made));
+    return kept_member(members(made));
+}
+
+/// Orders members for a key, and returns the first `count`. The first owns the key, and the next ones are its
+/// replicas or successors. `candidates` is a snapshot or a container of members; empty members are left out.
+///
+/// Memory: the results are valid as long as the members that they were copied from. Threads: any.
+template <class Members>
+std::vector<member> owners(bytes key, const Members &candidates, std::size_t count = std::numeric_limits<std::size_t>::max())
+{
+    std::vector<member> all;
+    std::vector<const gossip_member_t *> handles;
+    for (const member &candidate : candidates) {
+        if (candidate) {
+            all.push_back(candidate);
+            handles.push_back(candidate.c_handle());
+        }
+    }
+    std::vector<std::size_t> order(std::min(count, all.size()));
+    order.resize(gossip_owners(key.data(), key.size(), handles.data(), handles.size(), order.data(), order.size()));
+    std::vector<member> first;
+    first.reserve(order.size());
+    for (const std::size_t index : order)
+        first.push_back(std::move(all[index]));
+    return first;
+}
+
+// With a temporary snapshot, it would return dangling views.
+void owners(bytes, const members &&, std::size_t = 0) = delete;
+
+// ---------------------------------------------------------------------------------------------
+// The shared map
+// ---------------------------------------------------------------------------------------------
+
+/// Who may write an entry.
+enum class entry_kind : std::int32_t {
+    /// Any member may replace or delete it.
+    shared = GOSSIP_PUT_SHARED,
+    /// It belongs to its writer, and disappears when that member leaves, fails or restarts.
+    own = GOSSIP_PUT_OWN,
+};
+
+/// A view of an entry. In an event it may convert to false, which means: read the whole map.
+///
+/// Memory: an entry from `pool::entries` owns its data. Other entries are valid as long as their event,
+/// or until the callback returns. Threads: any.
+class map_entry {
+public:
+    map_entry() noexcept = default;
+    explicit map_entry(const gossip_entry_t *borrowed, std::shared_ptr<const void> owner = nullptr) noexcept
+        : entry_(borrowed), owner_(std::move(owner))
+    {
+    }
+
+    /// The key, in UTF-8.
+    std::string_view key() const noexcept { return gossip_entry_key(entry_); }
+
+    /// Empty if the entry was removed.
+    bytes value() const noexcept
+    {
+        std::size_t len = 0;
+        const void *data = gossip_entry_value(entry_, &len);
+        return {data, len, owner_};
+    }
+
+    /// Whether an event reports that the entry was deleted, has expired, or has disappeared with its member.
+    bool is_removed() const noexcept { return entry_ != nullptr && gossip_entry_value(entry_, nullptr) == nullptr; }
+
+    /// Whether it was written with `entry_kind::own`.
+    bool is_own() const noexcept { return gossip_entry_is_own(entry_) != 0; }
+
+    /// The name of the member that wrote it.
+    std::string_view writer() const noexcept
+    {
+        std::size_t len = 0;
+        const char *name = gossip_entry_writer(entry_, &len);
+        return {name, len};
+    }
+
+    /// The time of the write, by the writer's clock.
+    std::chrono::system_clock::time_point written_at() const noexcept { return detail::unix_time(gossip_entry_written_ns(entry_)); }
+
+    /// When it expires, counted from the start of the node. `pool::wall_clock` gives the time of day.
+    std::optional<std::chrono::nanoseconds> expires() const noexcept
+    {
+        constexpr auto latest = static_cast<std::uint64_t>(std::numeric_limits<std::int64_t>::max());
+        const std::chrono::nanoseconds at(static_cast<std::int64_t>(std::min(gossip_entry_expires_ns(entry_), latest)));
+        return at.count() == 0 ? std::nullopt : std::optional(at);
+    }
+
+    /// False for an empty entry.
+    explicit operator bool() const noexcept { return entry_ != nullptr; }
+
+    const gossip_entry_t *c_handle() const noexcept { return entry_; }
+
+private:
+    const gossip_entry_t *entry_ = nullptr;
+    std::shared_ptr<const void> owner_;
+};
+
+/// An immutable list of entries, sorted by key and then by member.
+///
+/// Memory: copies of the list and its entries share the ownership. Threads: any.
+class map_entries {
+public:
+    map_entries() noexcept = default;
+
+    /// Takes ownership of a list from gossip.h.
+    explicit map_entries(gossip_entries_t *taken) : entries_(taken, gossip_entries_free) {}
+
+    std::size_t size() const noexcept { return gossip_entries_len(c_handle()); }
+    bool empty() const noexcept { return size() == 0; }
+
+    /// The entry at `index`. Empty if `index` is out of range.
+    map_entry operator[](std::size_t index) const noexcept { return map_entry(gossip_entries_get(c_handle(), index), entries_); }
+
+    using iterator = detail::iterator<map_entries>;
+    iterator begin() const noexcept { return {*this, 0}; }
+    iterator end() const noexcept { return {*this, size()}; }
+
+    const gossip_entries_t *c_handle() const noexcept { return entries_.get(); }
+
+private:
+    std::shared_ptr<gossip_entries_t> entries_;
+};
+
+} // namespace GOSSIP_HPP_NAMESPACE
+} // namespace gossip
