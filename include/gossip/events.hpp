@@ -342,15 +342,14 @@ public:
     /// `reject` makes the caller fail with `request_failed` and `reason`, and `accept` sends an empty reply.
     ///
     /// Errors: invalid_arg for other events, invalid_state if it has been answered, timeout if it is too
-    /// late for a question, invalid_utf8; closed if the pool of a request is shut down. A late reply to a
-    /// request is dropped without an error.
+    /// late (never thrown for a request), invalid_utf8; closed if the pool of a request is shut down.
     void reply(verdict answer, std::string_view reason GOSSIP_HPP_OR({}), on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const detail::c_text text(reason);
         if (!text.ok)
             fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
         else
-            fail.ok(unless_late(gossip_event_reply_verdict(c_handle(), static_cast<std::int32_t>(answer), text.get())));
+            report_reply(gossip_event_reply_verdict(c_handle(), static_cast<std::int32_t>(answer), text.get()), fail);
     }
 
     /// Answers a request with up to 1 MiB, or `ask_local_state` with up to 20 MiB.
@@ -358,7 +357,7 @@ public:
     /// Errors: too_large, after which the event is still unanswered, and as above.
     void reply(bytes answer, on_error fail GOSSIP_HPP_OR_THROW) const
     {
-        fail.ok(unless_late(gossip_event_reply_bytes(c_handle(), answer.data(), answer.size())));
+        report_reply(gossip_event_reply_bytes(c_handle(), answer.data(), answer.size()), fail);
     }
 
     /// Declines a request that you haven't acted on. The caller gets `not_taken`, and may try another member.
@@ -368,9 +367,12 @@ public:
 
 private:
     /// A caller that has given up must not cause an exception in the server.
-    gossip_status_t unless_late(gossip_status_t status) const noexcept
+    void report_reply(gossip_status_t status, on_error &fail) const
     {
-        return status == GOSSIP_ERR_TIMEOUT && type() == event_type::request ? gossip_status_t(GOSSIP_OK) : status;
+        if (status == GOSSIP_ERR_TIMEOUT && type() == event_type::request)
+            fail.got(status);
+        else
+            fail.ok(status);
     }
 
     bool succeeded(on_error &fail) const { return fail.ok(gossip_event_result(c_handle(), fail.c_handle())); }

@@ -597,7 +597,7 @@ public:
         return request_to(to, topic, data, timeout, fail);
     }
 
-    /// As above, for a member of a snapshot or an event.
+    /// As above, for a member of a snapshot or an event. With an empty member it fails with not_taken.
     bytes request(const member &to, std::string_view topic, bytes data, milliseconds timeout,
                   on_error fail GOSSIP_HPP_OR_THROW) const
     {
@@ -606,7 +606,8 @@ public:
 
     /// Sends a request to the first of `candidates` that takes it, for example to the `owners` of a key.
     /// It moves on only if it wasn't taken. Members that are suspect or don't respond are tried last, so two
-    /// members can act for one key. If a key must have a single writer, pass only its first owner.
+    /// members can act for one key. If a key must have a single writer, pass only its first owner. Empty
+    /// members are skipped.
     ///
     /// Memory: the result's member is valid as long as the candidate. Blocks: up to `timeout` in all.
     /// Errors: as `request`; not_taken if no member has taken it.
@@ -870,11 +871,12 @@ public:
                              const queue &results, std::uint64_t tag, on_error fail GOSSIP_HPP_OR_THROW) const
     {
         const detail::c_text text(topic);
+        const auto handles = handles_of(candidates);
         if (!text.ok)
             fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
         else
-            start(gossip_pool_request_first_async, timeout, results, tag, fail, handles_of(candidates).data(), candidates.size(),
-                  text.get(), data.data(), data.size());
+            start(gossip_pool_request_first_async, timeout, results, tag, fail, handles.data(), handles.size(), text.get(),
+                  data.data(), data.size());
     }
 
     /// Starts `send_best_effort_to`.
@@ -955,22 +957,29 @@ private:
                                  milliseconds timeout, on_error &fail) const
     {
         const detail::c_text text(topic);
-        std::size_t chosen = candidates.size();
+        const auto handles = handles_of(candidates);
+        std::size_t chosen = handles.size();
         gossip_event_t *reply = nullptr;
         if (!text.ok)
             fail.ok(GOSSIP_ERR_INVALID_ARG, detail::nul_in_text);
         else
-            fail.ok(gossip_pool_request_first(c_handle(), handles_of(candidates).data(), candidates.size(), text.get(), data.data(),
-                                              data.size(), detail::c_timeout(timeout), &chosen, &reply, fail.c_handle()));
-        return {chosen < candidates.size() ? candidates[chosen] : member(), reply == nullptr ? bytes() : event(reply).data()};
+            fail.ok(gossip_pool_request_first(c_handle(), handles.data(), handles.size(), text.get(), data.data(), data.size(),
+                                              detail::c_timeout(timeout), &chosen, &reply, fail.c_handle()));
+        first_reply result{member(), reply == nullptr ? bytes() : event(reply).data()};
+        if (chosen < handles.size())
+            result.member = *std::find_if(candidates.begin(), candidates.end(),
+                                          [&](const member &candidate) { return candidate.c_handle() == handles[chosen]; });
+        return result;
     }
 
+    /// Leaves out empty members, such as the result of `find` for a member that has left.
     static std::vector<const gossip_member_t *> handles_of(const std::vector<member> &candidates)
     {
         std::vector<const gossip_member_t *> handles;
         handles.reserve(candidates.size());
         for (const member &candidate : candidates)
-            handles.push_back(candidate.c_handle());
+            if (candidate)
+                handles.push_back(candidate.c_handle());
         return handles;
     }
 

@@ -133,18 +133,45 @@ void a_declined_request_goes_to_the_next_member(const gossip::pool &ada, const g
     CHECK(results.poll(patience).member().name() == "bob");
 }
 
-void a_late_reply_does_not_throw(const gossip::pool &bob)
+void an_empty_member_takes_no_request(const gossip::pool &ada, const gossip::pool &bob)
+{
+    const gossip::server server = bob.serve("greet", greet);
+    const gossip::member gone, here = bob.local_node();
+    THROWS(gossip::errc::not_taken, ada.request(gone, "greet", "hi", patience));
+    std::error_code code;
+    CHECK(!ada.request_first({gone, gone}, "greet", "hi", patience, code).member && code == gossip::errc::not_taken);
+    CHECK(ada.request_first({gone, ada.local_node(), gone, here}, "greet", "hi", patience).member.name() == "bob");
+
+    const gossip::queue results(1, 1);
+    ada.request_first_async({gone, here}, "greet", "hi", patience, results, 0);
+    CHECK(results.poll(patience).data() == "hi, ada");
+    ada.request_first_async({gone}, "greet", "hi", patience, results, 0);
+    THROWS(gossip::errc::not_taken, results.poll(patience).result());
+}
+
+void a_late_reply_sets_its_code_but_does_not_throw(const gossip::pool &bob)
 {
     const gossip::queue queue(10, 1);
     bob.serve("late", queue);
-    gossip::event request;
-    // On a busy machine, a request may expire before it is read.
-    while (request.type() != gossip::event_type::request) {
-        bob.request_async("bob", "late", "", 200ms, queue, 0);
-        request = queue.poll(patience);
-    }
-    THROWS(gossip::errc::timeout, queue.poll(patience).result());
-    request.reply(gossip::bytes("too late"));
+    const auto expired = [&] {
+        gossip::event request;
+        // On a busy machine, a request may expire before it is read.
+        while (request.type() != gossip::event_type::request) {
+            bob.request_async("bob", "late", "", 50ms, queue, 0);
+            request = queue.poll(patience);
+        }
+        CHECK(queue.poll(patience).type() == gossip::event_type::result);
+        EVENTUALLY(request.deadline() == 0ms);
+        return request;
+    };
+    std::error_code code;
+    gossip::failure why;
+    expired().reply("too late");
+    expired().reply(gossip::verdict::reject);
+    expired().reply("too late", code);
+    CHECK(code == gossip::errc::timeout);
+    expired().reply(gossip::verdict::reject, "too late", {code, why});
+    CHECK(why.code() == gossip::errc::timeout);
 }
 
 } // namespace
@@ -164,7 +191,8 @@ int main()
     a_handler_returns_the_reply_or_throws(ada, bob);
     a_handler_may_answer_later(ada, bob);
     a_declined_request_goes_to_the_next_member(ada, bob);
-    a_late_reply_does_not_throw(bob);
+    an_empty_member_takes_no_request(ada, bob);
+    a_late_reply_sets_its_code_but_does_not_throw(bob);
     threads_run_at_once_and_stopping_waits_for_them(ada, bob);
     a_handler_may_stop_its_own_server(ada, bob);
     an_event_loop_serves_from_its_queue(ada, bob);
