@@ -127,6 +127,24 @@ private:
 #endif
     }
 
+    /// Replies with the result of a handler that takes the event, if it contains bytes and the request is open.
+    template <class Result> static void reply_if_open(const event &request, const Result &result)
+    {
+        if constexpr (std::is_convertible_v<const Result &, bytes>) {
+            if constexpr (std::is_pointer_v<Result>)
+                if (result == nullptr)
+                    return;
+            if (request.deadline().count() >= 0)
+                reply(request, result);
+        }
+    }
+
+    template <class Result> static void reply_if_open(const event &request, const std::optional<Result> &result)
+    {
+        if (result)
+            reply_if_open(request, *result);
+    }
+
     static void reply(const event &request, bytes data) noexcept
     {
         if (gossip_event_reply_bytes(request.c_handle(), data.data(), data.size()) == GOSSIP_ERR_TOO_LARGE)
@@ -620,11 +638,12 @@ public:
     /// Serves `topic`, which has 1 to 255 bytes, for as long as the result exists. `handler` runs on the
     /// server's own threads, and has one of two forms:
     ///
-    ///     std::string handler(gossip::bytes data, gossip::message about);   // returns the reply
-    ///     void handler(gossip::event &request);   // calls `request.reply`, or moves it to answer later
+    ///     std::string handler(gossip::bytes data, gossip::message about);
+    ///     std::string handler(gossip::event &request);
     ///
-    /// The reply may be of any type that converts to `bytes`. An exception fails the request with its
-    /// `what()`. The second form can also read `request.deadline()` and call `request.decline()`. A queued
+    /// It returns the reply, of any type that converts to `bytes`. An exception fails the request with its
+    /// `what()`. The second form can read `request.deadline()`. It can also reply, decline, or move the event
+    /// to answer later. Its result is then ignored, so it may be `void` or a `std::optional`. A queued
     /// request that is cancelled, or can't be answered in time, never reaches the handler.
     ///
     /// Memory: the server owns `handler`. Errors: invalid_state if the topic is already served; invalid_arg
@@ -642,8 +661,10 @@ public:
         const auto respond = [shared = std::make_shared<Handler>(std::move(handler))](event &received) {
             if constexpr (std::is_invocable_v<Handler &, bytes, message>)
                 server::reply(received, (*shared)(received.data(), received.about()));
-            else
+            else if constexpr (std::is_void_v<std::invoke_result_t<Handler &, event &>>)
                 (*shared)(received);
+            else
+                server::reply_if_open(received, (*shared)(received));
         };
         server made;
         if (!fail.ok(made.start(respond, options.threads)) || !set_server(topic, options.limit, made.shared_->requests.c_handle(), 0, fail))

@@ -48,6 +48,37 @@ void a_handler_returns_the_reply_or_throws(const gossip::pool &ada, const gossip
     CHECK(!server && bob.serve("count", greet));
 }
 
+void a_handler_of_the_event_returns_the_reply_unless_it_has_answered(const gossip::pool &ada, const gossip::pool &bob)
+{
+    std::promise<gossip::event> kept;
+    const gossip::server server = bob.serve("event", [&](gossip::event &request) -> std::optional<std::string> {
+        const std::string data = request.data().str();
+        if (data == "reply")
+            request.reply("replied");
+        if (data == "decline")
+            request.decline();
+        if (data == "move")
+            kept.set_value(std::move(request));
+        return data == "nothing" ? std::nullopt : std::optional("returned " + data);
+    });
+    CHECK(ada.request("bob", "event", "it", patience) == "returned it");
+    CHECK(ada.request("bob", "event", "reply", patience) == "replied");
+    THROWS(gossip::errc::not_taken, ada.request("bob", "event", "decline", patience));
+    THROWS(gossip::errc::request_failed, ada.request("bob", "event", "nothing", patience));
+    const gossip::queue results(1, 1);
+    ada.request_async("bob", "event", "move", patience, results, 0);
+    // The server has one thread, so the handler of the moved request has returned after this call.
+    ada.request("bob", "event", "next", patience);
+    kept.get_future().get().reply("later");
+    CHECK(results.poll(patience).data() == "later");
+
+    const gossip::server view = bob.serve("view", [](const gossip::event &request) { return request.data(); });
+    const gossip::server null = bob.serve("null", [](gossip::event &) -> const char * { return nullptr; });
+    const gossip::server flag = bob.serve("flag", [](gossip::event &request) { return request.reply("own"), true; });
+    CHECK(ada.request("bob", "view", "same", patience) == "same" && ada.request("bob", "flag", "", patience) == "own");
+    THROWS(gossip::errc::request_failed, ada.request("bob", "null", "", patience));
+}
+
 void a_handler_may_answer_later(const gossip::pool &ada, const gossip::pool &bob)
 {
     const gossip::queue results(10, 1 << 20);
@@ -189,6 +220,7 @@ int main()
     CHECK(ada.request("bob", "early", "hello", patience) == "hello, ada");
 
     a_handler_returns_the_reply_or_throws(ada, bob);
+    a_handler_of_the_event_returns_the_reply_unless_it_has_answered(ada, bob);
     a_handler_may_answer_later(ada, bob);
     a_declined_request_goes_to_the_next_member(ada, bob);
     an_empty_member_takes_no_request(ada, bob);
