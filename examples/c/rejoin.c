@@ -97,7 +97,7 @@ int main(int argc, char **argv)
 
     struct pollfd waits[] = {{fd, POLLIN, 0}, {0, POLLIN, 0}};
     while (poll(waits, 2, -1) > 0 && waits[1].revents == 0)
-        while (gossip_queue_poll(queue, 0, &event) == GOSSIP_OK) {
+        if (gossip_queue_poll(queue, 0, &event) == GOSSIP_OK) {
             print_event(pool, event);
             gossip_event_free(event);
         }

@@ -76,11 +76,12 @@ public:
         while (!told_to_stop) {
             if (::poll(waits, 3, 1000) <= 0)
                 continue;
-            for (const gossip::event &event : events_.events(0ms))
+            // Each source gets a limited turn, so that a busy one delays neither the others nor the stop.
+            for (const gossip::event &event : events_.poll_batch(64, 0ms))
                 handle(event);
-            while (const gossip::connection caller = echo_.accept(0ms))
+            if (const gossip::connection caller = echo_.accept(0ms))
                 send_all(caller.fd, receive_some(caller.fd));
-            while (const gossip::connection caller = http_.accept(0ms))
+            if (const gossip::connection caller = http_.accept(0ms))
                 serve(caller);
         }
         node_.leave(5s);

@@ -484,7 +484,8 @@ public:
     };
 
     /// `for (gossip::event &event : queue.events())` runs until the queue is closed, or no event arrives
-    /// for `timeout`. With 0ms it drains the queue. To keep an event, move it.
+    /// for `timeout`. To keep an event, move it. Under load it doesn't end even with 0ms, so use `poll` or
+    /// `poll_batch` in an event loop.
     ///
     /// Memory: borrows the queue. Blocks: up to `timeout` for each event.
     range events(milliseconds timeout = forever) const noexcept { return {*this, timeout}; }

@@ -82,12 +82,12 @@
  * Event loops
  * -----------
  * The `fd` of a listener, packet receiver or queue is readable while `accept`, `recv` or `poll`
- * wouldn't block. Watch it with poll(2), epoll or kqueue, then call with 0ms until the result is
- * empty. It doesn't become readable for an item that goes to a blocked thread. Use the `_async`
+ * wouldn't block. Watch it with poll(2), epoll or kqueue, and call with 0ms a limited number of times
+ * in each round. It doesn't become readable for an item that goes to a blocked thread. Use the `_async`
  * functions of `pool` in the loop. If your loop closes what it watches, give it a duplicate:
  *
  *     asio::posix::stream_descriptor ready(io, queue.watch_fd().release());
- *     ready.async_wait(ready.wait_read, [&](auto) { for (auto &event : queue.events(0ms)) ... });
+ *     ready.async_wait(ready.wait_read, [&](auto) { if (auto event = queue.poll(0ms)) ... });
  *
  * Connections are ordinary sockets: asio::ip::tcp::socket(io, tcp::v4(), got.fd.release()).
  */

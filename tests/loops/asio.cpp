@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <iostream>
 #include <string>
+#include <thread>
 
 #include <unistd.h>
 
@@ -21,6 +22,10 @@ public:
           ready(io, queue.watch_fd().release()), callers(io, listener.watch_fd().release()), deadline(io, 20s)
     {
         node.start();
+        for (std::uint64_t tag = 0; tag < 10; tag++)
+            pool.request_async("nobody", "topic", "", 10s, queue, tag);
+        while (queue.stats().pending < 10)
+            std::this_thread::yield();
         deadline.async_wait([](std::error_code ec) {
             if (!ec)
                 std::abort();
@@ -35,7 +40,7 @@ private:
     void wait_for_events()
     {
         ready.async_wait(ready.wait_read, [this](std::error_code ec) {
-            for (const gossip::event &event : queue.events(0ms))
+            if (const gossip::event event = queue.poll(0ms))
                 handle(event);
             if (!ec)
                 wait_for_events();
@@ -44,10 +49,11 @@ private:
 
     void handle(const gossip::event &event)
     {
-        // Its own: it is there, and may be called.
-        if (event.type() == gossip::event_type::join)
-            caller = gossip::dial(node.local_addr().str(), 7, 10s);
-        if (caller && ::write(caller.get(), "hello", 5) != 5)
+        // All results are queued at once, so the loop must return for them without a new wake-up.
+        if (event.type() != gossip::event_type::result || ++results < 10)
+            return;
+        caller = gossip::dial(node.local_addr().str(), 7, 10s);
+        if (::write(caller.get(), "hello", 5) != 5)
             std::abort();
     }
 
@@ -74,6 +80,7 @@ private:
     asio::posix::stream_descriptor ready, callers;
     asio::steady_timer deadline;
     gossip::unique_fd caller;
+    int results = 0;
 };
 
 } // namespace

@@ -43,7 +43,7 @@ static void on_caller(uv_poll_t *handle, int status, int events)
     gossip_fd_t fd;
 
     CHECK(status == 0 && events == UV_READABLE);
-    while (gossip_listener_accept(program->listener, 0, GOSSIP_FD_NONBLOCK, &fd, NULL) == GOSSIP_OK) {
+    if (gossip_listener_accept(program->listener, 0, GOSSIP_FD_NONBLOCK, &fd, NULL) == GOSSIP_OK) {
         CHECK(uv_tcp_init(&program->loop, &program->caller) == 0);
         CHECK(uv_tcp_open(&program->caller, fd) == 0);
         program->caller.data = program;
@@ -57,7 +57,7 @@ static void on_event(uv_poll_t *handle, int status, int events)
     gossip_event_t *event;
 
     CHECK(status == 0 && events == UV_READABLE);
-    while (gossip_queue_poll(program->queue, 0, &event) == GOSSIP_OK) {
+    if (gossip_queue_poll(program->queue, 0, &event) == GOSSIP_OK) {
         /* Its own: it is there, and may be called. */
         if (gossip_event_type(event) == GOSSIP_EVENT_JOIN) {
             OK(gossip_dial(addr_of(program->node), 7, PATIENCE_MS, GOSSIP_FD_BLOCKING, &program->calling, &err));

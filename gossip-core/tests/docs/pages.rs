@@ -108,6 +108,25 @@ fn every_page_that_the_source_names_is_there() {
     assert!(seen > 10, "only {seen} seen");
 }
 
+/// Under load the queue is never empty, so such a loop would ignore its signals and other file descriptors.
+#[test]
+fn no_event_loop_drains_a_queue_without_a_limit() {
+    let mut files = Vec::new();
+    for folder in ["docs", "examples", "include", "tests/loops"] {
+        sources(&root().join(folder), &mut files);
+    }
+    let mut endless = Vec::new();
+    for file in files {
+        for line in fs::read_to_string(&file).unwrap_or_default().lines() {
+            let polls = line.contains("gossip") && (line.contains(", 0, ") || line.contains("(0ms"));
+            if line.contains("events(0ms)") || polls && line.trim_start().starts_with("while (") {
+                endless.push(format!("{}: {line}", file.display()));
+            }
+        }
+    }
+    assert!(endless.is_empty(), "take a limited number in each round: {endless:#?}");
+}
+
 /// Packages install `docs` and `examples` side by side, without the rest of the repository.
 #[test]
 fn links_work_in_the_installed_manual() {

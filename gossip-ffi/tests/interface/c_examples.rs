@@ -78,7 +78,30 @@ fn the_code_in_the_manual_compiles_and_its_program_runs() {
     bob.hears("message: hello");
     bob.obeys_sigterm();
     ada.hears("bob is gone: left");
-    ada.obeys_sigterm();
+    leaves_although_its_queue_is_never_empty(ada, addr);
+}
+
+/// The program blocks on its output, and gets a new message for each line that is read.
+fn leaves_although_its_queue_is_never_empty(mut ada: Chatter, addr: String) {
+    let node = loopback_node("load");
+    let pool = node.register_pool(PoolConfig::lan(1), None).unwrap();
+    node.start().unwrap();
+    pool.join(&[addr], DEADLINE).unwrap();
+    let send = || pool.send_reliable("ada", &[b'x'; 10_000], DEADLINE).is_ok();
+    assert!((0..200).all(|_| send()));
+    ada.gets_sigterm();
+
+    let has_left = (0..2000).any(|_| {
+        ada.hears("message: x");
+        !send() || pool.num_members() == 1
+    });
+    ada.dies();
+    assert!(has_left, "it has ignored SIGTERM");
+}
+
+fn loopback_node(name: &str) -> Gossip {
+    let bind_addr = vec![[127, 0, 0, 1].into()];
+    Gossip::new(Config { name: name.into(), bind_addr, bind_port: 0, ..Config::default() }).unwrap()
 }
 
 #[test]
@@ -116,9 +139,7 @@ fn the_chat_forwards_a_binary_message_once() {
     let addr = ada.hears("* ada is here, at ").split_off("* ada is here, at ".len());
     let mut bob = Chatter::start(&program, &["bob", "0", &addr]);
     bob.hears("* ada is here");
-    let bind_addr = vec![[127, 0, 0, 1].into()];
-    let node =
-        Gossip::new(Config { name: "odd".into(), bind_addr, bind_port: 0, ..Config::default() }).unwrap();
+    let node = loopback_node("odd");
     let framing = Framing::Bare;
     let pool = node.register_pool(PoolConfig { framing, ..PoolConfig::lan(1) }, None).unwrap();
     node.start().unwrap();

@@ -44,10 +44,15 @@ impl Chatter {
         self.child.wait().expect("it is gone");
     }
 
-    /// Sends it SIGTERM, and waits for its own good end.
-    pub(crate) fn obeys_sigterm(mut self) {
+    /// Sends it SIGTERM.
+    pub(crate) fn gets_sigterm(&self) {
         let told = Command::new("kill").arg(self.child.id().to_string()).status();
         assert!(told.expect("kill is there").success());
+    }
+
+    /// Sends it SIGTERM, and waits for its own good end.
+    pub(crate) fn obeys_sigterm(mut self) {
+        self.gets_sigterm();
         assert!(self.child.wait().expect("it ends").success());
     }
 
