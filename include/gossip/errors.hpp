@@ -103,6 +103,27 @@ inline std::error_code make_error_code(errc code) noexcept
     return {static_cast<int>(code), category()};
 }
 
+/// Why a reliable message or a request was not taken. gossip_refusal_t explains the reasons.
+enum class refusal : std::int32_t {
+    none = GOSSIP_REFUSAL_NONE,
+    // generated: refusals
+    queue_full = GOSSIP_REFUSAL_QUEUE_FULL,
+    unheard = GOSSIP_REFUSAL_UNHEARD,
+    failed = GOSSIP_REFUSAL_FAILED,
+    unknown_topic = GOSSIP_REFUSAL_UNKNOWN_TOPIC,
+    topic_full = GOSSIP_REFUSAL_TOPIC_FULL,
+    leaving = GOSSIP_REFUSAL_LEAVING,
+    no_member = GOSSIP_REFUSAL_NO_MEMBER,
+    unsupported = GOSSIP_REFUSAL_UNSUPPORTED,
+    unreachable = GOSSIP_REFUSAL_UNREACHABLE,
+    expired = GOSSIP_REFUSAL_EXPIRED,
+    backlog = GOSSIP_REFUSAL_BACKLOG,
+    declined = GOSSIP_REFUSAL_DECLINED,
+    other = GOSSIP_REFUSAL_OTHER,
+    other_name = GOSSIP_REFUSAL_OTHER_NAME,
+    // end
+};
+
 /// One of several causes of a failure.
 struct problem {
     /// The name of a setting, `seeds` for a join, or `members` for a migration.
@@ -147,6 +168,9 @@ public:
 
     /// The `errno` of the system call that failed, or 0.
     int os_errno() const noexcept { return gossip_error_os_errno(error_.get()); }
+
+    /// The reason for `not_taken`, or `none` for other failures.
+    gossip::refusal refusal() const noexcept { return static_cast<gossip::refusal>(gossip_error_refusal(error_.get())); }
 
     /// The setting or argument that caused the error, or an empty string.
     const char *field() const noexcept { return gossip_error_field(error_.get()); }

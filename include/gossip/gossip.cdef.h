@@ -221,6 +221,23 @@ typedef enum {
     GOSSIP_REQUEST_MAX = 1048576,
     GOSSIP_SERVE_LIMIT = 1024,
 } gossip_request_limit_t;
+typedef enum {
+    GOSSIP_REFUSAL_NONE = 0,
+    GOSSIP_REFUSAL_QUEUE_FULL = 1,
+    GOSSIP_REFUSAL_UNHEARD = 2,
+    GOSSIP_REFUSAL_FAILED = 3,
+    GOSSIP_REFUSAL_UNKNOWN_TOPIC = 4,
+    GOSSIP_REFUSAL_TOPIC_FULL = 5,
+    GOSSIP_REFUSAL_LEAVING = 6,
+    GOSSIP_REFUSAL_NO_MEMBER = 7,
+    GOSSIP_REFUSAL_UNSUPPORTED = 8,
+    GOSSIP_REFUSAL_UNREACHABLE = 9,
+    GOSSIP_REFUSAL_EXPIRED = 10,
+    GOSSIP_REFUSAL_BACKLOG = 11,
+    GOSSIP_REFUSAL_DECLINED = 12,
+    GOSSIP_REFUSAL_OTHER = 13,
+    GOSSIP_REFUSAL_OTHER_NAME = 14,
+} gossip_refusal_t;
 typedef struct gossip_buffer_t gossip_buffer_t;
 typedef struct gossip_config_t gossip_config_t;
 typedef struct gossip_diagnosis_t gossip_diagnosis_t;
@@ -313,6 +330,7 @@ gossip_status_t gossip_status_at(size_t index, gossip_status_t *status);
 gossip_status_t gossip_error_code(const gossip_error_t *error);
 const char *gossip_error_message(const gossip_error_t *error);
 int32_t gossip_error_os_errno(const gossip_error_t *error);
+int32_t gossip_error_refusal(const gossip_error_t *error);
 const char *gossip_error_field(const gossip_error_t *error);
 size_t gossip_error_problem_count(const gossip_error_t *error);
 gossip_status_t gossip_error_problem_at(const gossip_error_t *error,

@@ -150,7 +150,8 @@
 // Statuses and errors
 //     gossip_status_name gossip_status_message gossip_status_is_retriable gossip_status_count
 //     gossip_status_at gossip_error_code gossip_error_message gossip_error_os_errno
-//     gossip_error_field gossip_error_problem_count gossip_error_problem_at gossip_error_free
+//     gossip_error_refusal gossip_error_field gossip_error_problem_count gossip_error_problem_at
+//     gossip_error_free
 // Versions
 //     gossip_version_string gossip_version_number gossip_abi_version gossip_abi_check
 // Addresses
@@ -716,6 +717,40 @@ typedef enum {
     GOSSIP_SERVE_LIMIT = 1024,
 } gossip_request_limit_t;
 
+/// Why a reliable message or a request was not taken. Later versions may add reasons.
+typedef enum {
+    /// The status isn't NOT_TAKEN.
+    GOSSIP_REFUSAL_NONE = 0,
+    /// The receiver's queue is full, or your requests or replies there have used up their share of memory.
+    GOSSIP_REFUSAL_QUEUE_FULL = 1,
+    /// The receiver's pool has no callback and no open queue for messages.
+    GOSSIP_REFUSAL_UNHEARD = 2,
+    /// The receiver's callback for the message has failed.
+    GOSSIP_REFUSAL_FAILED = 3,
+    /// The member doesn't serve the topic, or has stopped serving it.
+    GOSSIP_REFUSAL_UNKNOWN_TOPIC = 4,
+    /// The topic has `limit` unfinished requests, or is overloaded and can't answer this one in time.
+    GOSSIP_REFUSAL_TOPIC_FULL = 5,
+    /// The member is leaving or shutting down.
+    GOSSIP_REFUSAL_LEAVING = 6,
+    /// No live member has this name or address.
+    GOSSIP_REFUSAL_NO_MEMBER = 7,
+    /// The member doesn't support requests, for example because it is a Go node.
+    GOSSIP_REFUSAL_UNSUPPORTED = 8,
+    /// No connection to the member could be opened, or the member died before the request was sent.
+    GOSSIP_REFUSAL_UNREACHABLE = 9,
+    /// The timeout expired before the call was sent or begun, or the member has declared your node dead.
+    GOSSIP_REFUSAL_EXPIRED = 10,
+    /// At your own node, the requests to this member and topic have used up their share of memory.
+    GOSSIP_REFUSAL_BACKLOG = 11,
+    /// The handler has declined the request.
+    GOSSIP_REFUSAL_DECLINED = 12,
+    /// The receiver gave a reason that this version doesn't know.
+    GOSSIP_REFUSAL_OTHER = 13,
+    /// Another node has the address of the member.
+    GOSSIP_REFUSAL_OTHER_NAME = 14,
+} gossip_refusal_t;
+
 /// A buffer for the answer of a callback. It is valid until the callback returns.
 typedef struct gossip_buffer_t gossip_buffer_t;
 
@@ -978,6 +1013,12 @@ GOSSIP_API const char *gossip_error_message(const gossip_error_t *error);
 ///
 /// Memory: borrows `error`. Threads: any. Blocks: no.
 GOSSIP_API int32_t gossip_error_os_errno(const gossip_error_t *error);
+
+/// Returns the `gossip_refusal_t` of an error with the status NOT_TAKEN. Returns 0 for other errors
+/// and for NULL.
+///
+/// Memory: borrows `error`. Threads: any. Blocks: no.
+GOSSIP_API int32_t gossip_error_refusal(const gossip_error_t *error);
 
 /// Returns the configuration key or argument that caused the error, or an empty string.
 ///

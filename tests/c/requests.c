@@ -86,6 +86,23 @@ static void a_declined_request_goes_to_the_next_member(void)
     OK(gossip_pool_serve(ada.pool, "time", 0, NULL, 0, &err));
 }
 
+static void a_refusal_has_its_reason_as_a_value(void)
+{
+    const struct { const char *to; int32_t timeout_ms, reason; } calls[] = {
+        {"bob", PATIENCE_MS, GOSSIP_REFUSAL_UNKNOWN_TOPIC},
+        {"nobody", PATIENCE_MS, GOSSIP_REFUSAL_NO_MEMBER},
+        {"bob", 0, GOSSIP_REFUSAL_EXPIRED},
+    };
+    gossip_error_t *why;
+
+    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
+        EXPECT(GOSSIP_ERR_NOT_TAKEN, gossip_pool_request(ada.pool, calls[i].to, "none", NULL, 0, calls[i].timeout_ms, NULL, &why));
+        CHECK(gossip_error_refusal(why) == calls[i].reason);
+        gossip_error_free(why);
+    }
+    CHECK(gossip_error_refusal(NULL) == GOSSIP_REFUSAL_NONE);
+}
+
 static void a_verdict_or_freeing_the_event_ends_a_request(void)
 {
     gossip_event_t *event;
@@ -272,6 +289,7 @@ int main(void)
 
     a_request_is_answered_once();
     a_declined_request_goes_to_the_next_member();
+    a_refusal_has_its_reason_as_a_value();
     a_verdict_or_freeing_the_event_ends_a_request();
     the_status_tells_not_taken_from_in_doubt();
     invalid_arguments_are_refused();

@@ -164,6 +164,23 @@ void a_declined_request_goes_to_the_next_member(const gossip::pool &ada, const g
     CHECK(results.poll(patience).member().name() == "bob");
 }
 
+void a_refusal_has_its_reason_as_a_value(const gossip::pool &ada, const gossip::pool &bob)
+{
+    const gossip::server busy = bob.serve("busy", [](gossip::event &request) { request.decline(); });
+    const gossip::queue results(1, 1);
+    std::error_code code;
+    gossip::failure why;
+    ada.request_async("bob", "busy", "", patience, results, 0);
+    results.poll(patience).result({code, why});
+    CHECK(why.refusal() == gossip::refusal::declined);
+    ada.request(gossip::member(), "busy", "", patience, {code, why});
+    CHECK(why.refusal() == gossip::refusal::no_member);
+    ada.send_reliable_to("bob", "", patience, {code, why});
+    CHECK(why.refusal() == gossip::refusal::unheard);
+    ada.request("bob", "", "", patience, {code, why});
+    CHECK(why && why.refusal() == gossip::refusal::none);
+}
+
 void an_empty_member_takes_no_request(const gossip::pool &ada, const gossip::pool &bob)
 {
     const gossip::server server = bob.serve("greet", greet);
@@ -223,6 +240,7 @@ int main()
     a_handler_of_the_event_returns_the_reply_unless_it_has_answered(ada, bob);
     a_handler_may_answer_later(ada, bob);
     a_declined_request_goes_to_the_next_member(ada, bob);
+    a_refusal_has_its_reason_as_a_value(ada, bob);
     an_empty_member_takes_no_request(ada, bob);
     a_late_reply_sets_its_code_but_does_not_throw(bob);
     threads_run_at_once_and_stopping_waits_for_them(ada, bob);

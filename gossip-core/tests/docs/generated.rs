@@ -2,30 +2,32 @@
 
 use std::fmt::Write;
 use std::fs;
-use std::path::Path;
 
 use gossip_core::base::keys::{Key, Kind};
 use gossip_core::pool::keys::KEYS as POOL_KEYS;
 use gossip_core::runtime::config::KEYS as NODE_KEYS;
 use gossip_core::runtime::metrics::table;
-use gossip_core::{Config, PoolConfig};
+use gossip_core::{Config, PoolConfig, Refusal};
 
-use crate::text::read;
+use crate::text::{between, read, root};
 
 /// Fails if the part `name` of the page `docs/FILE` is not `generated`; with `UPDATE_DOCS`
 /// set, rewrites it.
 #[track_caller]
 pub(crate) fn check(file: &str, name: &str, generated: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(file);
-    let page = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{file}: {error}"));
-    let (begin, end) = (format!("<!-- generated: {name} -->\n"), "<!-- end -->");
-    let (front, rest) = page.split_once(&begin).unwrap_or_else(|| panic!("{file} has no part {name}"));
-    let (_, back) = rest.split_once(end).unwrap_or_else(|| panic!("{file}: the part {name} has no end"));
+    check_part(&format!("docs/{file}"), &format!("<!-- generated: {name} -->\n"), "<!-- end -->", generated);
+}
+
+/// Like `check`, for the text between `begin` and `end` in any file.
+#[track_caller]
+fn check_part(file: &str, begin: &str, end: &str, generated: &str) {
+    let text = read(file);
+    let (front, rest) = text.split_once(begin).unwrap_or_else(|| panic!("{file} lacks {begin}"));
+    let (_, back) = rest.split_once(end).unwrap_or_else(|| panic!("{file} lacks {end} after {begin}"));
     let fresh = format!("{front}{begin}{generated}{end}{back}");
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        fs::write(&path, &fresh).unwrap_or_else(|error| panic!("{file}: {error}"));
-    } else {
-        assert!(page == fresh, "docs/{file} is stale; run: make docs");
+    if text != fresh {
+        assert!(std::env::var_os("UPDATE_DOCS").is_some(), "{file} is stale; run: make docs");
+        fs::write(root().join(file), &fresh).unwrap_or_else(|error| panic!("{file}: {error}"));
     }
 }
 
@@ -159,4 +161,33 @@ fn the_statuses_are_those_of_the_header() {
     }
     assert!(rows.contains("| yes |"), "the header marks no status as retriable");
     check("statuses.md", "statuses", &rows);
+}
+
+#[test]
+fn the_refusals_of_each_language_and_the_manual_are_those_of_the_core() {
+    let source = read("gossip-core/src/pool/exchange/error.rs");
+    let variants = between(&source, "pub enum Refusal {\n", "\n}").next().unwrap();
+    let count = variants.matches("#[error(").count() - variants.matches("#[doc(hidden)]").count();
+    assert_eq!(Refusal::NAMES.len(), count, "add the new reason to Refusal::NAMES");
+
+    let (mut c, mut cpp, mut python, mut rows) = (String::new(), String::new(), String::new(), Vec::new());
+    for (refusal, _) in Refusal::NAMES {
+        let (number, name) = refusal.listed();
+        let (upper, rust) = (name.to_uppercase(), format!("{refusal:?}").replace("(0)", ""));
+        let find = |next| variants.split_once(&format!("    {rust}{next}"));
+        let (before, _) = find(',').or(find('(')).unwrap();
+        // Its doc comment must have one line.
+        let meaning = between(before, "/// ", "\n").last().unwrap();
+        let _ = writeln!(c, "    /// {meaning}\n    GOSSIP_REFUSAL_{upper} = {number},");
+        let _ = writeln!(cpp, "    {name} = GOSSIP_REFUSAL_{upper},");
+        let _ = writeln!(python, "    {upper} = \"{name}\"\n    \"\"\"{meaning}\"\"\"");
+        let is_alike = rust.to_lowercase() == name.replace('_', "");
+        let in_rust = if is_alike { String::new() } else { format!(" (Rust: `{rust}`)") };
+        rows.push(format!("| `{upper}`{in_rust} | {meaning} |\n"));
+    }
+    rows.sort();
+    check("messages.md", "refusals", &format!("| reason | meaning |\n| --- | --- |\n{}", rows.concat()));
+    check_part("gossip-ffi/src/values/error.rs", "// generated: refusals\n", "    // end", &c);
+    check_part("include/gossip/errors.hpp", "// generated: refusals\n", "    // end", &cpp);
+    check_part("bindings/python/src/gossip/errors.py", "# generated: refusals\n", "    # end", &python);
 }

@@ -17,6 +17,7 @@ pub struct gossip_error_t {
     pub(crate) status: Status,
     pub(crate) message: CString,
     pub(crate) os_errno: i32,
+    pub(crate) refusal: i32,
     pub(crate) field: CString,
     pub(crate) problems: Vec<ProblemText>,
 }
@@ -34,13 +35,15 @@ pub(crate) struct Failure {
     /// Frequent failures, such as polling an empty queue, must not allocate.
     message: Cow<'static, str>,
     os_errno: i32,
+    /// A `gossip_refusal_t`.
+    refusal: i32,
     field: &'static str,
     problems: Vec<Problem>,
 }
 
 impl Failure {
     pub(crate) fn new(status: Status, message: impl Into<Cow<'static, str>>) -> Self {
-        Self { status, message: message.into(), os_errno: 0, field: "", problems: Vec::new() }
+        Self { status, message: message.into(), os_errno: 0, refusal: 0, field: "", problems: Vec::new() }
     }
 
     /// The argument `field` breaks a rule.
@@ -86,6 +89,7 @@ impl Failure {
             status: self.status,
             message: c_text(self.message.into_owned()),
             os_errno: self.os_errno,
+            refusal: self.refusal,
             field: c_text(self.field),
             problems: self.problems.into_iter().map(text).collect(),
         }
@@ -139,12 +143,18 @@ impl From<Error> for Failure {
             _ => GOSSIP_ERR_INTERNAL,
         };
         let (os_errno, message) = (os_errno(&error), error.to_string());
+        let refusal = match &error {
+            Error::RequestNotTaken(why) | Error::Send { error: ExchangeError::NotTaken(why), .. } => {
+                why.listed().0
+            }
+            _ => 0,
+        };
         let problems = match error {
             Error::Join(seeds) => seeds.into_iter().map(failed_seed).collect(),
             Error::Migration(report) => report.missing.into_iter().map(blocking_member).collect(),
             _ => Vec::new(),
         };
-        Self { os_errno, problems, ..Self::new(status, message) }
+        Self { os_errno, refusal, problems, ..Self::new(status, message) }
     }
 }
 

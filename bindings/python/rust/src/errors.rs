@@ -4,7 +4,7 @@ use std::io;
 
 use gossip_core::{
     CommandError, ConfigError as CoreConfigError, Error, ExchangeError, FailedRequest, NetError, Problem,
-    Refusal, SeedError,
+    SeedError,
 };
 use pyo3::PyErrArguments;
 use pyo3::exceptions::{PyConnectionError, PyConnectionResetError, PyOSError, PyRuntimeError};
@@ -79,7 +79,7 @@ fn with_text(text: String, error: Error) -> PyErr {
         Error::Join(seeds) => join(seeds, text),
         Error::Send { error, .. } => send(&error, text),
         Error::RequestFailed(reason) => new("RequestError", (text, reason)),
-        Error::RequestNotTaken(refusal) => new("NotTakenError", (text, reason(refusal))),
+        Error::RequestNotTaken(refusal) => new("NotTakenError", (text, refusal.listed().1)),
         Error::RequestLost(_) => PyConnectionError::new_err(text),
         Error::Deadlock => PyRuntimeError::new_err(text),
         Error::Fatal(reason) | Error::Internal(reason) => internal(&reason),
@@ -196,7 +196,7 @@ fn join(seeds: Vec<SeedError>, text: String) -> PyErr {
 /// Why a reliable message did not arrive, or is not known to have.
 pub(crate) fn send(error: &ExchangeError, text: String) -> PyErr {
     match error {
-        ExchangeError::NotTaken(refusal) => new("NotTakenError", (text, reason(*refusal))),
+        ExchangeError::NotTaken(refusal) => new("NotTakenError", (text, refusal.listed().1)),
         ExchangeError::Timeout | ExchangeError::ConnectTimeout => PyTimeoutError::new_err(text),
         _ => match error.os_error() {
             // From its number Python chooses the subclass.
@@ -206,25 +206,6 @@ pub(crate) fn send(error: &ExchangeError, text: String) -> PyErr {
             }
             None => PyConnectionError::new_err(text),
         },
-    }
-}
-
-/// The value of `gossip.Refusal` for it.
-fn reason(refusal: Refusal) -> &'static str {
-    match refusal {
-        Refusal::QueueFull => "queue_full",
-        Refusal::Unheard => "unheard",
-        Refusal::Failed => "failed",
-        Refusal::UnknownTopic => "unknown_topic",
-        Refusal::TopicFull => "topic_full",
-        Refusal::Leaving => "leaving",
-        Refusal::NoMember => "no_member",
-        Refusal::NoLinks => "unsupported",
-        Refusal::Unreachable => "unreachable",
-        Refusal::Expired => "expired",
-        Refusal::Backlog => "backlog",
-        Refusal::Declined => "declined",
-        _ => "other",
     }
 }
 

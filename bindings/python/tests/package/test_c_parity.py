@@ -287,6 +287,7 @@ LEDGER = {
     "error_code": ERRORS,
     "error_message": ERRORS,
     "error_os_errno": ERRORS,
+    "error_refusal": "NotTakenError.reason",
     "error_field": "ConfigError.field",
     "error_problem_count": "ConfigError.problems",
     "error_problem_at": "JoinError.failed",

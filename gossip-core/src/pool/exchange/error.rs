@@ -84,47 +84,47 @@ pub type Verdict = Result<(), Refusal>;
 #[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// The receiver's queue is full.
+    /// The receiver's queue is full, or your requests or replies there have used up their share of memory.
     #[error("its queue is full")]
     QueueFull,
-    /// The pool has no delegate and no open event queue.
+    /// The receiver's pool has no callback and no open queue for messages.
     #[error("its program does not read messages")]
     Unheard,
-    /// A callback of the receiver panicked.
+    /// The receiver's callback for the message has failed.
     #[error("its application failed")]
     Failed,
-    /// For a reason that this version does not know.
+    /// The receiver gave a reason that this version doesn't know.
     #[error("reason {0}")]
     Other(u8),
-    /// Another node has the address of the member. Only encrypted pools check this.
+    /// Another node has the address of the member.
     #[error("it has a different name")]
     OtherName,
     /// The message may be a recording. The library sends it again by itself, with this number.
     #[error("the message was addressed to an earlier process")]
     #[doc(hidden)]
     Outdated(u64),
-    /// The receiver doesn't serve the topic of the request.
+    /// The member doesn't serve the topic, or has stopped serving it.
     #[error("it does not serve this topic")]
     UnknownTopic,
-    /// The topic has reached its limit of unfinished requests, or has too many to answer this one in time.
+    /// The topic has `limit` unfinished requests, or is overloaded and can't answer this one in time.
     #[error("its topic is full or would answer too late")]
     TopicFull,
-    /// The receiver has begun to leave the pool.
+    /// The member is leaving or shutting down.
     #[error("it is leaving")]
     Leaving,
-    /// The timeout expired before the call was written, or before the receiver's application got it.
+    /// The timeout expired before the call was sent or begun, or the member has declared your node dead.
     #[error("the timeout expired before it could take the call")]
     Expired,
-    /// No live member has the name or the address of the request.
+    /// No live member has this name or address.
     #[error("it is not a live member")]
     NoMember,
-    /// The member has no links, for example because it is a Go node.
+    /// The member doesn't support requests, for example because it is a Go node.
     #[error("it does not support requests")]
     NoLinks,
-    /// No connection to the member could be opened, or the member died before the request was written.
+    /// No connection to the member could be opened, or the member died before the request was sent.
     #[error("it could not be reached")]
     Unreachable,
-    /// This node has 64 MiB of open requests, and those to this member and topic have used up their share.
+    /// At your own node, the requests to this member and topic have used up their share of memory.
     #[error("this node already has too many bytes of open requests to it")]
     Backlog,
     /// The handler has declined the request.
@@ -133,6 +133,33 @@ pub enum Refusal {
 }
 
 impl Refusal {
+    /// The reasons with their names in C, C++ and Python. C numbers them from 1, so add a new one at the end. Then run
+    /// `make docs header`, which writes the enums of these languages and the manual's table.
+    #[doc(hidden)]
+    pub const NAMES: &[(Self, &str)] = &[
+        (Self::QueueFull, "queue_full"),
+        (Self::Unheard, "unheard"),
+        (Self::Failed, "failed"),
+        (Self::UnknownTopic, "unknown_topic"),
+        (Self::TopicFull, "topic_full"),
+        (Self::Leaving, "leaving"),
+        (Self::NoMember, "no_member"),
+        (Self::NoLinks, "unsupported"),
+        (Self::Unreachable, "unreachable"),
+        (Self::Expired, "expired"),
+        (Self::Backlog, "backlog"),
+        (Self::Declined, "declined"),
+        (Self::Other(0), "other"),
+        (Self::OtherName, "other_name"),
+    ];
+
+    /// The number in C and the name in Python.
+    #[doc(hidden)]
+    pub fn listed(self) -> (i32, &'static str) {
+        let found = (1..).zip(Self::NAMES).find(|(_, (refusal, _))| *refusal == self);
+        found.map_or_else(|| Self::Other(0).listed(), |(number, (_, name))| (number, *name))
+    }
+
     /// The payload of the ack.
     pub(in crate::pool) fn encode(self) -> Vec<u8> {
         match self {
