@@ -74,6 +74,7 @@ pub(super) enum Running {
     Task(AbortHandle),
     /// The pool's driver, without a task.
     Command(Arc<dyn Cancel>),
+    Detached,
 }
 
 /// A command that its caller can give up.
@@ -82,11 +83,20 @@ pub(super) trait Cancel: fmt::Debug + Send + Sync + RefUnwindSafe {
     fn cancel(&self);
 }
 
+impl Call {
+    /// Lets the call run to its end.
+    #[doc(hidden)]
+    pub fn detach(mut self) {
+        self.0 = Running::Detached;
+    }
+}
+
 impl Drop for Call {
     fn drop(&mut self) {
         match &self.0 {
             Running::Task(task) => task.abort(),
             Running::Command(command) => command.cancel(),
+            Running::Detached => {}
         }
     }
 }

@@ -31,6 +31,6 @@ pub mod stats;
 pub(crate) mod threads;
 pub mod view;
 
-pub use events::delegate;
-pub use handles::{dial, gossip, pool};
+pub use events::{call_result::Output, delegate};
+pub use handles::{dial, gossip, operation::Operation, pool};
 pub use node::outcome::OutcomeReader;

@@ -4,8 +4,7 @@ use std::ffi::{c_char, c_void};
 use std::mem::MaybeUninit;
 
 use bytes::Bytes;
-use gossip_core::Request;
-use gossip_core::runtime::buffers;
+use gossip_core::runtime::{Operation, buffers};
 
 use crate::boundary::entry::{cancellable, uncancellable};
 use crate::boundary::failure::{Failure, gossip_error_t};
@@ -26,10 +25,10 @@ fn start(
     timeout_ms: i32,
     queue: Option<&gossip_queue_t>,
     tag: u64,
-    request: impl FnOnce() -> Result<Request, Failure>,
+    operation: impl FnOnce() -> Result<Operation, Failure>,
 ) -> Result<(), Failure> {
     let (pool, events) = (pool_of(pool)?, events_of(queue)?);
-    Ok(events.call(&pool, request()?, Timeout(timeout_ms).duration(), tag)?)
+    Ok(events.start(&pool, operation()?, Timeout(timeout_ms).duration(), tag)?)
 }
 
 /// Starts `gossip_pool_join`. Read the result with `gossip_event_joined`.
@@ -58,7 +57,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_join_async(
     cancellable(err, || {
         start(pool, timeout_ms, queue, tag, || {
             // SAFETY: the header's rule for arrays.
-            Ok(Request::Join(unsafe { texts(seeds, count) }?.into_iter().map(String::from).collect()))
+            Ok(Operation::Join(unsafe { texts(seeds, count) }?.into_iter().map(String::from).collect()))
         })
     })
 }
@@ -76,10 +75,7 @@ pub extern "C-unwind" fn gossip_pool_wait_ready_async(
     tag: u64,
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
-    cancellable(err, || {
-        let (pool, events) = (pool_of(pool)?, events_of(queue)?);
-        Ok(events.wait_ready(&pool, Timeout(timeout_ms).duration(), tag)?)
-    })
+    cancellable(err, || start(pool, timeout_ms, queue, tag, || Ok(Operation::WaitReady)))
 }
 
 /// Starts `gossip_pool_leave`.
@@ -95,7 +91,7 @@ pub extern "C-unwind" fn gossip_pool_leave_async(
     tag: u64,
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
-    cancellable(err, || start(pool, timeout_ms, queue, tag, || Ok(Request::Leave)))
+    cancellable(err, || start(pool, timeout_ms, queue, tag, || Ok(Operation::Leave)))
 }
 
 /// Starts `gossip_pool_update_node`.
@@ -117,7 +113,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_update_node_async(
         start(pool, timeout_ms, queue, tag, || {
             // SAFETY: the header's rule for bytes.
             let meta = unsafe { bytes_up_to(GOSSIP_META_MAX as usize, meta, len, "meta") }?;
-            Ok(Request::UpdateNode(Bytes::copy_from_slice(meta)))
+            Ok(Operation::UpdateNode(Bytes::copy_from_slice(meta)))
         })
     })
 }
@@ -142,7 +138,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_send_reliable_async(
         start(pool, timeout_ms, queue, tag, || {
             // SAFETY: the header's rule for texts and bytes.
             let (to, data) = unsafe { (text(to, "to")?, bytes(data, len, "data")?) };
-            Ok(Request::SendReliableTo(to.into(), buffers::copy(data)))
+            Ok(Operation::SendReliable(to.into(), buffers::copy(data)))
         })
     })
 }
@@ -167,7 +163,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_send_best_effort_async(
         start(pool, timeout_ms, queue, tag, || {
             // SAFETY: the header's rule for texts and bytes.
             let (to, data) = unsafe { (text(to, "to")?, datagram(data, len)?) };
-            Ok(Request::SendBestEffortTo(to.into(), Bytes::copy_from_slice(data)))
+            Ok(Operation::SendBestEffort(to.into(), Bytes::copy_from_slice(data)))
         })
     })
 }
@@ -189,7 +185,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_ping_async(
     cancellable(err, || {
         start(pool, timeout_ms, queue, tag, || {
             // SAFETY: the header's rule for texts.
-            Ok(Request::PingTo(unsafe { text(to, "to") }?.into()))
+            Ok(Operation::Ping(unsafe { text(to, "to") }?.into()))
         })
     })
 }
@@ -210,10 +206,10 @@ pub unsafe extern "C-unwind" fn gossip_pool_dial_async(
     err: Option<&mut MaybeUninit<*mut gossip_error_t>>,
 ) -> gossip_status_t {
     cancellable(err, || {
-        let (pool, events) = (pool_of(pool)?, events_of(queue)?);
-        // SAFETY: the header's rule for texts.
-        let to = unsafe { text(to, "to") }?;
-        Ok(events.dial(&pool, to, dial_id(id)?, Timeout(timeout_ms).duration(), tag)?)
+        start(pool, timeout_ms, queue, tag, || {
+            // SAFETY: the header's rule for texts.
+            Ok(Operation::Dial(unsafe { text(to, "to") }?.into(), dial_id(id)?))
+        })
     })
 }
 
@@ -234,7 +230,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_doctor_async(
     cancellable(err, || {
         start(pool, timeout_ms, queue, tag, || {
             // SAFETY: the header's rule for texts.
-            Ok(Request::Doctor(unsafe { text(target, "target") }?.into()))
+            Ok(Operation::Doctor(unsafe { text(target, "target") }?.into()))
         })
     })
 }
@@ -262,7 +258,7 @@ pub unsafe extern "C-unwind" fn gossip_pool_migrate_async(
         start(pool, timeout_ms, queue, tag, || {
             // SAFETY: the header's rule for bytes.
             let (to, options) = migration_of(kind, unsafe { bytes(to, len, "to") }?, until, flags)?;
-            Ok(Request::Migrate(to, options, None))
+            Ok(Operation::Migrate(to, options, None))
         })
     })
 }

@@ -7,27 +7,20 @@ use std::io;
 use std::mem;
 use std::os::fd::{IntoRawFd, RawFd};
 use std::os::unix::net::UnixDatagram;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{Arc, mpsc};
 
-use bytes::Bytes;
-use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
-use gossip_core::{
-    Call, Delivery, Error, FailedRequest, MigrationProgress, Readiness, Request, RequestEnd, Response, Target,
-};
+use crossbeam_channel::{Receiver, Sender, unbounded};
+use gossip_core::runtime::Output;
+use gossip_core::{Call, Error, MigrationProgress};
 use parking_lot::{Mutex, RwLock};
 use pyo3::exceptions::PyBaseException;
 use pyo3::prelude::*;
-use pyo3::types::{PyBytes, PyString};
 
-use crate::convert::{self, CallData, Payload, Peer};
-use crate::diagnosis;
-use crate::errors;
 use crate::fork::PerProcess;
-use crate::migration::{self, MigrationRequest};
+use crate::operation::{self, Operation};
 use crate::pool::Pool;
-use crate::reply::request_end;
-use crate::wait;
+use crate::{convert, errors, migration, wait};
 
 /// The calls of one event loop.
 #[pyclass(frozen, module = "gossip._core")]
@@ -44,10 +37,7 @@ struct Inner {
 enum Update {
     /// Only migrations report progress.
     Progress(MigrationProgress),
-    Answer(Result<Response, Error>),
-    Ready(Readiness),
-    Reply(Result<Bytes, FailedRequest>),
-    First(Box<RequestEnd<Error>>),
+    End(Result<Output, Error>),
 }
 
 /// Updates that Python hasn't read. Their number is bounded by the open calls, so the core never has to wait.
@@ -115,49 +105,10 @@ impl Inner {
         drop(calls);
         *self.ended.wakeup.write() = None;
     }
-
-    /// Begins a call under a new number.
-    fn begin(&self, begin: impl FnOnce(u64) -> PyResult<Call>) -> PyResult<u64> {
-        // Held until the call is registered, because its result may arrive first.
-        let mut open = self.open.lock();
-        let number = open.last + 1;
-        let call = begin(number)?;
-        open.last = number;
-        open.calls.insert(number, call);
-        Ok(number)
-    }
-
-    fn call(&self, pool: &Pool, request: Request, timeout: Option<f64>) -> PyResult<u64> {
-        let (pool, ended) = (pool.core()?, &self.ended);
-        self.begin(|number| {
-            let ended = Arc::clone(ended);
-            let done = move |result| ended.put(number, Update::Answer(result));
-            let call = wait::attached(|| pool.call(request, convert::limit(timeout), done))?;
-            call.map_err(errors::to_python)
-        })
-    }
-
-    /// Starts a migration with progress reports.
-    fn migrate(&self, pool: &Pool, change: MigrationRequest, timeout: Option<f64>) -> PyResult<u64> {
-        let (pool, (to, options)) = (pool.core()?, change.into_core()?);
-        self.begin(|number| {
-            let ((reporter, reports), (sender, answer)) = (mpsc::channel(), bounded(1));
-            let ended = Arc::clone(&self.ended);
-            // One thread forwards both, so that the result follows the reports. It ends when the call drops the channels.
-            gossip_os::thread("gossip-progress").spawn(move || {
-                reports.into_iter().for_each(|report| ended.put(number, Update::Progress(report)));
-                answer.into_iter().for_each(|answer| ended.put(number, Update::Answer(answer)));
-            })?;
-            let request = Request::Migrate(to, options, Some(reporter));
-            let done = move |answer| drop(sender.send(answer));
-            let call = wait::attached(|| pool.call(request, convert::limit(timeout), done))?;
-            call.map_err(errors::to_python)
-        })
-    }
 }
 
 /// Call number, value, exception, and whether the call has ended.
-type Ended<'py> = (u64, Bound<'py, PyAny>, Option<Bound<'py, PyBaseException>>, bool);
+type Ended<'py> = (u64, Bound<'py, PyAny>, Option<Py<PyBaseException>>, bool);
 
 #[pymethods]
 impl Calls {
@@ -174,39 +125,47 @@ impl Calls {
         Ok(reader.try_clone()?.into_raw_fd())
     }
 
+    /// Begins an operation, and returns its number. With `progress`, reports precede its result.
+    fn start(
+        &self,
+        pool: &Pool,
+        operation: &Operation,
+        timeout: Option<f64>,
+        progress: bool,
+    ) -> PyResult<u64> {
+        let (inner, pool, mut operation) = (self.inner.get()?, pool.core()?, operation.take()?);
+        // Held until the call is registered, because its result may arrive first.
+        let mut open = inner.open.lock();
+        let number = open.last + 1;
+        if progress {
+            let ended = Arc::clone(&inner.ended);
+            operation::on_progress(&mut operation, move |report| ended.put(number, Update::Progress(report)));
+        }
+        let ended = Arc::clone(&inner.ended);
+        let done = move |result| ended.put(number, Update::End(result));
+        let call = wait::attached(|| pool.start(operation, convert::limit(timeout), done))?;
+        open.calls.insert(number, call.map_err(errors::to_python)?);
+        open.last = number;
+        Ok(number)
+    }
+
     /// Returns the new results and progress reports, without waiting.
     fn take<'py>(&self, py: Python<'py>) -> PyResult<Vec<Ended<'py>>> {
         let inner = self.inner.get()?;
         let mut ended = Vec::new();
         for (number, update) in inner.ended.take() {
             // Cancelled calls are skipped.
-            let answer = match update {
+            ended.push(match update {
                 Update::Progress(report) if inner.open.lock().calls.contains_key(&number) => {
-                    let report = migration::progress(py, &report)?.into_any();
-                    ended.push((number, report, None, false));
-                    continue;
+                    (number, migration::progress(py, &report)?.into_any(), None, false)
                 }
-                Update::Ready(readiness) if inner.open.lock().calls.remove(&number).is_some() => {
-                    ended.push((number, PyString::new(py, readiness.name()).into_any(), None, true));
-                    continue;
+                Update::End(result) if inner.open.lock().calls.remove(&number).is_some() => {
+                    match operation::to_python(py, result) {
+                        Ok(value) => (number, value, None, true),
+                        Err(error) => (number, py.None().into_bound(py), Some(error.into_value(py)), true),
+                    }
                 }
-                Update::Reply(reply) if inner.open.lock().calls.remove(&number).is_some() => {
-                    ended.push(match reply {
-                        Ok(reply) => (number, PyBytes::new(py, &reply).into_any(), None, true),
-                        Err(error) => failed(py, number, errors::request(error)),
-                    });
-                    continue;
-                }
-                Update::First(end) if inner.open.lock().calls.remove(&number).is_some() => {
-                    ended.push((number, request_end(py, *end)?, None, true));
-                    continue;
-                }
-                Update::Answer(answer) if inner.open.lock().calls.remove(&number).is_some() => answer,
                 _ => continue,
-            };
-            ended.push(match migration::answer(answer) {
-                Ok(response) => (number, to_python(py, response)?, None, true),
-                Err(error) => failed(py, number, errors::to_python(error)),
             });
         }
         Ok(ended)
@@ -227,144 +186,5 @@ impl Calls {
     /// The number of pending calls.
     fn open(&self) -> PyResult<usize> {
         Ok(self.inner.get()?.open.lock().calls.len())
-    }
-
-    fn join(&self, pool: PyRef<'_, Pool>, seeds: Vec<String>, timeout: Option<f64>) -> PyResult<u64> {
-        self.inner.get()?.call(&pool, Request::Join(seeds), timeout)
-    }
-
-    fn wait_ready(&self, pool: PyRef<'_, Pool>, timeout: Option<f64>) -> PyResult<u64> {
-        let (inner, pool) = (self.inner.get()?, pool.core()?);
-        inner.begin(|number| {
-            let ended = Arc::clone(&inner.ended);
-            let done = move |result| match result {
-                Ok(readiness) => ended.put(number, Update::Ready(readiness)),
-                Err(error) => ended.put(number, Update::Answer(Err(error))),
-            };
-            wait::attached(|| pool.call_wait_ready(convert::limit(timeout), done))?.map_err(errors::to_python)
-        })
-    }
-
-    fn leave(&self, pool: PyRef<'_, Pool>, timeout: Option<f64>) -> PyResult<u64> {
-        self.inner.get()?.call(&pool, Request::Leave, timeout)
-    }
-
-    fn update_node(&self, pool: PyRef<'_, Pool>, meta: Payload, timeout: Option<f64>) -> PyResult<u64> {
-        self.inner.get()?.call(&pool, Request::UpdateNode(Bytes::from(meta.0)), timeout)
-    }
-
-    fn broadcast(
-        &self,
-        pool: PyRef<'_, Pool>,
-        name: Payload,
-        message: Payload,
-        timeout: Option<f64>,
-    ) -> PyResult<u64> {
-        let request = Request::Broadcast(Bytes::from(name.0), Bytes::from(message.0));
-        self.inner.get()?.call(&pool, request, timeout)
-    }
-
-    fn send_reliable(
-        &self,
-        pool: PyRef<'_, Pool>,
-        to: Peer,
-        message: Payload,
-        timeout: Option<f64>,
-    ) -> PyResult<u64> {
-        let request = Request::SendReliable(to.into(), Bytes::from(message.0));
-        self.inner.get()?.call(&pool, request, timeout)
-    }
-
-    fn request(
-        &self,
-        pool: PyRef<'_, Pool>,
-        to: Peer,
-        topic: &str,
-        data: CallData,
-        timeout: f64,
-    ) -> PyResult<u64> {
-        let (inner, pool, limit) = (self.inner.get()?, pool.core()?, convert::limit(Some(timeout)));
-        inner.begin(|number| {
-            let ended = Arc::clone(&inner.ended);
-            let done = move |end: Result<RequestEnd<Error>, Error>| match end {
-                Ok(end) => ended.put(number, Update::Reply(end.into_result())),
-                Err(error) => ended.put(number, Update::Answer(Err(error))),
-            };
-            let call =
-                wait::attached(|| pool.call_request_detailed(Target::from(to), topic, data.0, limit, done))?;
-            call.map_err(errors::to_python)
-        })
-    }
-
-    fn request_first(
-        &self,
-        pool: PyRef<'_, Pool>,
-        members: Vec<Peer>,
-        topic: &str,
-        data: CallData,
-        timeout: f64,
-    ) -> PyResult<u64> {
-        let (inner, pool, limit) = (self.inner.get()?, pool.core()?, convert::limit(Some(timeout)));
-        inner.begin(|number| {
-            let ended = Arc::clone(&inner.ended);
-            let done = move |end| match end {
-                Ok(end) => ended.put(number, Update::First(Box::new(end))),
-                Err(error) => ended.put(number, Update::Answer(Err(error))),
-            };
-            let members = members.into_iter().map(Target::from);
-            wait::attached(|| pool.call_request_first(members, topic, data.0, limit, done))?
-                .map_err(errors::to_python)
-        })
-    }
-
-    fn look_up(&self, pool: PyRef<'_, Pool>, text: String, timeout: Option<f64>) -> PyResult<u64> {
-        self.inner.get()?.call(&pool, Request::LookUp(text), timeout)
-    }
-
-    fn ping(&self, pool: PyRef<'_, Pool>, to: Peer, timeout: Option<f64>) -> PyResult<u64> {
-        self.inner.get()?.call(&pool, Request::Ping(to.into()), timeout)
-    }
-
-    fn doctor(&self, pool: PyRef<'_, Pool>, target: String, timeout: f64) -> PyResult<u64> {
-        self.inner.get()?.call(&pool, Request::Doctor(target), Some(timeout))
-    }
-
-    /// With `progress`, reports precede the result.
-    fn migrate(
-        &self,
-        pool: PyRef<'_, Pool>,
-        change: MigrationRequest,
-        timeout: Option<f64>,
-        progress: bool,
-    ) -> PyResult<u64> {
-        let inner = self.inner.get()?;
-        if progress {
-            return inner.migrate(&pool, change, timeout);
-        }
-        let (to, options) = change.into_core()?;
-        inner.call(&pool, Request::Migrate(to, options, None), timeout)
-    }
-}
-
-fn failed(py: Python<'_>, number: u64, error: PyErr) -> Ended<'_> {
-    (number, py.None().into_bound(py), Some(error.into_value(py).into_bound(py)), true)
-}
-
-pub(crate) fn to_python(py: Python<'_>, response: Response) -> PyResult<Bound<'_, PyAny>> {
-    match response {
-        Response::Joined(joined) => Ok(convert::joined(py, &joined)?.into_any()),
-        Response::Migrated(report) => Ok(migration::report(py, &report)?.into_any()),
-        Response::Pinged(rtt) => Ok(rtt.as_secs_f64().into_pyobject(py)?.into_any()),
-        Response::Found(target) => {
-            let name = target.name.as_ref().map_or(&b""[..], |name| name.as_bytes());
-            let found = (PyBytes::new(py, name), convert::address(py, target.addr)?);
-            Ok(found.into_pyobject(py)?.into_any())
-        }
-        Response::Examined(found) => Ok(diagnosis::diagnosis(py, &found)?.into_any()),
-        Response::Sent(delivery) => {
-            let acknowledged = delivery == Delivery::Acknowledged;
-            Ok(acknowledged.into_pyobject(py)?.to_owned().into_any())
-        }
-        Response::Done => Ok(py.None().into_bound(py)),
     }
 }

@@ -1,30 +1,26 @@
 //! Connections to the services of other nodes.
 
-use std::os::fd::{IntoRawFd, RawFd};
+use std::cell::OnceCell;
 
+use gossip_core::Error;
+use gossip_core::runtime::dial::dial_checked;
 use pyo3::prelude::*;
 
-use crate::pool::Pool;
-use crate::{convert, wait};
+use crate::operation::Connection;
+use crate::{convert, errors, wait};
 
-/// Connects to `to`, sends the listener `id`, and returns a blocking file descriptor. With a pool, its settings decide
-/// how names are resolved.
+/// Connects to `to` on this thread, and sends the listener `id`.
 #[pyfunction]
-#[pyo3(signature = (to, id, timeout, pool=None))]
-pub(crate) fn dial(
-    py: Python<'_>,
-    to: String,
-    id: Option<u16>,
-    timeout: Option<f64>,
-    pool: Option<PyRef<'_, Pool>>,
-) -> PyResult<RawFd> {
-    let limit = convert::limit(timeout);
-    let connection = match pool {
-        Some(pool) => {
-            let pool = pool.core()?.clone();
-            wait::interruptible(py, move || pool.dial(&to, id, limit))?
-        }
-        None => wait::interruptible(py, move || gossip_core::dial(&to, id, limit))?,
-    };
-    Ok(connection.into_raw_fd())
+pub(crate) fn dial(py: Python<'_>, to: &str, id: Option<u16>, timeout: Option<f64>) -> PyResult<Connection> {
+    let (dialled, raised) = wait::detached(py, || {
+        let raised = OnceCell::new();
+        let check = || {
+            if let Some(Err(error)) = Python::try_attach(wait::check_signals_and_interrupt) {
+                let _ = raised.set(error);
+            }
+            raised.get().map_or(Ok(()), |_| Err(Error::Cancelled))
+        };
+        Ok::<_, Error>((dial_checked(to, id, convert::limit(timeout), check), raised.into_inner()))
+    })?;
+    raised.map_or_else(|| dialled.map(Connection::from).map_err(errors::to_python), Err)
 }

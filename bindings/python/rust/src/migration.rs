@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use gossip_core::{
-    Error, Migration, MigrationKind, MigrationOptions, MigrationProgress, MigrationReport, Missing, NodeName,
-    Response, Step, Trouble,
+    Migration, MigrationKind, MigrationOptions, MigrationProgress, MigrationReport, Missing, NodeName, Step,
+    Trouble,
 };
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
@@ -40,14 +40,6 @@ pub(crate) fn migration_words() -> (Vec<&'static str>, Vec<&'static str>) {
         MigrationKind::ALL.iter().map(|kind| kind.name()).collect(),
         Step::ALL.iter().map(|step| step.name()).collect(),
     )
-}
-
-/// Treats the report of an incomplete migration as a result. Python turns it into the exception.
-pub(crate) fn answer(answer: Result<Response, Error>) -> Result<Response, Error> {
-    match answer {
-        Err(Error::Migration(report)) => Ok(Response::Migrated(*report)),
-        other => other,
-    }
 }
 
 pub(crate) fn report<'py>(py: Python<'py>, of: &MigrationReport) -> PyResult<Bound<'py, PyDict>> {

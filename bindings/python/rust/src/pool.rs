@@ -1,26 +1,26 @@
 //! `_core.Pool`: one pool of a node.
 
+use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use gossip_core::{
-    Delivery, Error, EventKinds, Events as CoreEvents, Key, Member, Pool as CorePool, Request, Response,
-    SubscribeOptions, Target, Time, View as CoreView,
+    Error, EventKinds, Events as CoreEvents, Key, Member, Pool as CorePool, SubscribeOptions, Target, Time,
+    View as CoreView,
 };
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyString, PyTuple};
 
-use crate::convert::{self, CallData, Payload, Peer};
+use crate::convert::{self, Payload, Peer};
 use crate::diagnosis;
 use crate::errors;
 use crate::fork::PerProcess;
 use crate::kinds;
 use crate::map::{self, MapView};
-use crate::migration::{self, MigrationRequest};
+use crate::operation::{self, Operation};
 use crate::queue::Events;
-use crate::reply::request_end;
 use crate::server::Server;
 use crate::stats;
 use crate::tables::aes_key;
@@ -51,21 +51,17 @@ impl Pool {
 
 #[pymethods]
 impl Pool {
-    fn join<'py>(
+    /// Runs an operation, and returns its result. `progress` is called on this thread, and can abort it by raising.
+    #[pyo3(signature = (operation, timeout, progress=None))]
+    fn run<'py>(
         &self,
         py: Python<'py>,
-        seeds: Vec<String>,
+        operation: &Operation,
         timeout: Option<f64>,
-    ) -> PyResult<Bound<'py, PyTuple>> {
-        let pool = self.pool.get()?.clone();
-        let limit = convert::limit(timeout);
-        convert::joined(py, &wait::interruptible(py, move || pool.join(&seeds, limit))?)
-    }
-
-    fn wait_ready(&self, py: Python<'_>, timeout: Option<f64>) -> PyResult<&'static str> {
-        let pool = self.pool.get()?.clone();
-        let limit = convert::limit(timeout);
-        Ok(wait::interruptible(py, move || pool.wait_ready(limit))?.name())
+        progress: Option<Bound<'py, PyAny>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let (pool, limit) = (self.pool.get()?, convert::limit(timeout));
+        operation::to_python(py, wait::for_operation(py, pool, operation.take()?, limit, progress)?)
     }
 
     fn add_seeds(&self, py: Python<'_>, seeds: Vec<String>) -> PyResult<()> {
@@ -74,9 +70,8 @@ impl Pool {
     }
 
     fn leave(&self, py: Python<'_>, timeout: Option<f64>) -> PyResult<()> {
-        let pool = self.pool.get()?.clone();
-        let limit = convert::limit(timeout);
-        wait::uninterruptible(py, move || pool.leave(limit))
+        let left = wait::for_leaves(py, slice::from_ref(self.pool.get()?), convert::limit(timeout))?;
+        left.into_iter().try_for_each(|left| left.map(drop).map_err(errors::to_python))
     }
 
     /// How the list of members differs from the one that was `known`; `None` if it is the same.
@@ -166,26 +161,10 @@ impl Pool {
         convert::member(py, &wait::detached(py, || pool.local_node())?)
     }
 
-    fn update_node(&self, py: Python<'_>, meta: Payload, timeout: Option<f64>) -> PyResult<()> {
-        let pool = self.pool.get()?.clone();
-        let limit = convert::limit(timeout);
-        wait::interruptible(py, move || pool.update_node(&meta.0, limit))
-    }
-
-    fn broadcast(
-        &self,
-        py: Python<'_>,
-        name: Payload,
-        message: Payload,
-        timeout: Option<f64>,
-    ) -> PyResult<()> {
+    /// Queues a broadcast without waiting for room.
+    fn broadcast(&self, py: Python<'_>, name: Payload, message: Payload) -> PyResult<()> {
         let pool = self.pool.get()?;
-        let limit = convert::limit(timeout);
-        if limit.is_zero() {
-            return wait::detached(py, || pool.broadcast_named(&name.0, &message.0, limit));
-        }
-        let pool = pool.clone();
-        wait::interruptible(py, move || pool.broadcast_named(&name.0, &message.0, limit))
+        wait::detached(py, || pool.broadcast_named(&name.0, &message.0, Duration::ZERO))
     }
 
     fn max_broadcast_size(&self) -> PyResult<usize> {
@@ -207,49 +186,6 @@ impl Pool {
         wait::detached(py, || pool.send_best_effort(to, &message))
     }
 
-    /// Whether the receiver has acknowledged it.
-    fn send_reliable(
-        &self,
-        py: Python<'_>,
-        to: Peer,
-        message: Payload,
-        timeout: Option<f64>,
-    ) -> PyResult<bool> {
-        let (pool, request) = (self.pool.get()?, Request::SendReliable(to.into(), message.0.into()));
-        let sent = wait::for_call(py, |done| pool.call(request, convert::limit(timeout), done))?;
-        Ok(matches!(sent.map_err(errors::to_python)?, Response::Sent(Delivery::Acknowledged)))
-    }
-
-    fn request<'py>(
-        &self,
-        py: Python<'py>,
-        to: Peer,
-        topic: &str,
-        data: CallData,
-        timeout: f64,
-    ) -> PyResult<Bound<'py, PyBytes>> {
-        let (pool, limit) = (self.pool.get()?, convert::limit(Some(timeout)));
-        let end = wait::for_call(py, |done| {
-            pool.call_request_detailed(Target::from(to), topic, data.0, limit, done)
-        })?;
-        Ok(PyBytes::new(py, &end.map_err(errors::to_python)?.into_result().map_err(errors::request)?))
-    }
-
-    fn request_first<'py>(
-        &self,
-        py: Python<'py>,
-        members: Vec<Peer>,
-        topic: &str,
-        data: CallData,
-        timeout: f64,
-    ) -> PyResult<Bound<'py, PyAny>> {
-        let (pool, limit) = (self.pool.get()?, convert::limit(Some(timeout)));
-        let members = members.into_iter().map(Target::from);
-        let end = wait::for_call(py, |done| pool.call_request_first(members, topic, data.0, limit, done))?;
-        let end = end.map_err(errors::to_python)?;
-        request_end(py, end)
-    }
-
     fn serve(&self, py: Python<'_>, topic: &str, limit: usize) -> PyResult<Server> {
         let pool = self.pool.get()?;
         let queue = CoreEvents::new(limit);
@@ -269,60 +205,9 @@ impl Pool {
         Ok(map::unix_time(time))
     }
 
-    fn ping(&self, py: Python<'_>, to: Peer, timeout: Option<f64>) -> PyResult<f64> {
-        let pool = self.pool.get()?.clone();
-        let limit = convert::limit(timeout);
-        let rtt = wait::interruptible(py, move || pool.ping(to, limit))?;
-        Ok(rtt.as_secs_f64())
-    }
-
-    /// The target that a text names: a name, which may be empty, and an address.
-    fn look_up<'py>(
-        &self,
-        py: Python<'py>,
-        text: String,
-        timeout: Option<f64>,
-    ) -> PyResult<(Bound<'py, PyBytes>, Bound<'py, PyTuple>)> {
-        let pool = self.pool.get()?.clone();
-        let limit = convert::limit(timeout);
-        let (target, _) = wait::interruptible(py, move || pool.look_up(&text, limit))?;
-        let name = target.name.as_ref().map_or(&b""[..], |name| name.as_bytes());
-        Ok((PyBytes::new(py, name), convert::address(py, target.addr)?))
-    }
-
     fn explain<'py>(&self, py: Python<'py>, name: Payload) -> PyResult<Bound<'py, PyDict>> {
         let pool = self.pool.get()?;
         diagnosis::explanation(py, &wait::detached(py, || pool.explain(&name.0))?)
-    }
-
-    fn doctor<'py>(&self, py: Python<'py>, target: String, timeout: f64) -> PyResult<Bound<'py, PyDict>> {
-        let (pool, limit) = (self.pool.get()?, convert::limit(Some(timeout)));
-        let result = wait::for_call(py, |done| pool.call(Request::Doctor(target), limit, done))?;
-        match result.map_err(errors::to_python)? {
-            Response::Examined(found) => diagnosis::diagnosis(py, &found),
-            _ => Err(errors::internal("a doctor ended with the answer of another call")),
-        }
-    }
-
-    /// `progress` is called on this thread, and can stop the migration with an exception.
-    fn migrate<'py>(
-        &self,
-        py: Python<'py>,
-        change: MigrationRequest,
-        timeout: Option<f64>,
-        progress: Option<Bound<'py, PyAny>>,
-    ) -> PyResult<Bound<'py, PyDict>> {
-        let (pool, limit) = (self.pool.get()?, convert::limit(timeout));
-        let (to, options) = change.into_core()?;
-        let begin = |reporter, done| pool.call(Request::Migrate(to, options, Some(reporter)), limit, done);
-        let answer = wait::for_call_with_progress(py, begin, |report| {
-            let Some(progress) = &progress else { return Ok(()) };
-            progress.call1((migration::progress(py, &report)?,)).map(drop)
-        })?;
-        match migration::answer(answer).map_err(errors::to_python)? {
-            Response::Migrated(report) => migration::report(py, &report),
-            _ => Err(errors::internal("a migration ended with the answer of another call")),
-        }
     }
 
     fn accept_label(&self, py: Python<'_>, label: Payload) -> PyResult<()> {
@@ -419,7 +304,7 @@ impl Pool {
     fn shutdown(&self, py: Python<'_>, timeout: Option<f64>) -> PyResult<()> {
         let pool = self.pool.get()?.clone();
         let limit = convert::limit(timeout);
-        wait::uninterruptible(py, move || pool.shutdown(limit))
+        wait::for_shutdown(py, move || pool.shutdown(limit))
     }
 }
 

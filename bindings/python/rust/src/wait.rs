@@ -2,22 +2,19 @@
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, OnceLock, mpsc};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
-use gossip_core::{Call, Error, Interrupt, Response, WaitError};
+use gossip_core::runtime::{Operation, Output};
+use gossip_core::{Error, Pool, WaitError};
+use parking_lot::Mutex;
 use pyo3::prelude::*;
 
-use crate::errors;
-use crate::interrupt;
+use crate::{errors, interrupt, migration, operation};
 
 /// How often a wait checks for signals.
 const SLICE: Duration = Duration::from_millis(50);
-
-/// Receives the result of a call.
-type Done<T> = Box<dyn FnOnce(Result<T, Error>) + Send>;
 
 /// Runs `work`, which is short, without holding the interpreter.
 pub(crate) fn detached<T, E>(py: Python<'_>, work: impl FnOnce() -> Result<T, E> + Send) -> PyResult<T>
@@ -28,110 +25,114 @@ where
     flatten(py.detach(|| caught(work)))
 }
 
-/// Runs blocking `work` in a new thread, and handles signals while it waits. An interruption aborts the work if the
-/// core can do that; otherwise the work continues until its own timeout.
-pub(crate) fn interruptible<T>(
+/// Runs an operation, and handles signals while it waits. `on_progress` is called on this thread. An interruption or an
+/// exception aborts the operation.
+pub(crate) fn for_operation(
     py: Python<'_>,
-    work: impl FnOnce() -> Result<T, Error> + Send + 'static,
-) -> PyResult<T>
-where
-    T: Send + 'static,
-{
+    pool: &Pool,
+    mut operation: Operation,
+    timeout: Duration,
+    on_progress: Option<Bound<'_, PyAny>>,
+) -> PyResult<Result<Output, Error>> {
     interrupt::check()?;
-    let (sender, receiver) = bounded(1);
-    let end = Interrupt::new();
-    let ended = end.clone();
-    gossip_os::thread("gossip-call").spawn(move || {
-        // Nothing listens any more after an interrupt.
-        let _ = sender.send(caught(|| ended.during(work)));
-    })?;
-    flatten(wait_for_result(py, &receiver, check_signals_and_interrupt).inspect_err(|_| end.raise())?)
-}
-
-/// The same for `leave` and `shutdown`, which ignore an `Interrupt`, and continue after a signal.
-pub(crate) fn uninterruptible<T>(
-    py: Python<'_>,
-    work: impl FnOnce() -> Result<T, Error> + Send + 'static,
-) -> PyResult<T>
-where
-    T: Send + 'static,
-{
-    let (sender, receiver) = bounded(1);
-    gossip_os::thread("gossip-call").spawn(move || sender.send(caught(work)).ok())?;
-    flatten(wait_for_result(py, &receiver, |py| py.check_signals())?)
-}
-
-/// Starts a call, and handles signals while it waits for the result. An interruption aborts the call.
-pub(crate) fn for_call<T: Send + 'static>(
-    py: Python<'_>,
-    begin: impl FnOnce(Done<T>) -> Result<Call, Error> + Send,
-) -> PyResult<Result<T, Error>> {
-    interrupt::check()?;
-    let slot = Arc::new(ResultSlot::new());
-    let filled = Arc::clone(&slot);
+    let progress = on_progress.map(|on_progress| {
+        let ((sender, reports), waiting) = (mpsc::channel(), thread::current());
+        operation::on_progress(&mut operation, move |report| {
+            let _ = sender.send(report);
+            waiting.unpark();
+        });
+        (on_progress, reports)
+    });
+    let slot = ResultSlot::new();
     // Most calls end within the first slice, and so release the interpreter only once.
-    let (_call, mut result) = detached(py, || {
-        let call = begin(Box::new(move |result| filled.put(result)))?;
-        Ok::<_, Error>((call, slot.take(SLICE)))
-    })?;
+    let _call = detached(py, || pool.start(operation, timeout, slot.filler()).inspect(|_| slot.park()))?;
     loop {
+        // Taken first, because all reports precede the result.
+        let result = slot.take();
+        if let Some((on_progress, reports)) = &progress {
+            for report in reports.try_iter() {
+                on_progress.call1((migration::progress(py, &report)?,))?;
+            }
+        }
         if let Some(result) = result {
             return Ok(result);
         }
         check_signals_and_interrupt(py)?;
-        result = py.detach(|| slot.take(SLICE));
+        py.detach(|| slot.park());
     }
 }
 
-/// Passes one result to the thread that has created this, without a lock. That thread parks, because the channel's own
-/// wait would spin and yield first, which takes CPU time from the threads that produce the result.
+/// Leaves the pools at the same time. A leave ignores an `Interrupt`, and continues after a signal.
+pub(crate) fn for_leaves(
+    py: Python<'_>,
+    pools: &[Pool],
+    timeout: Duration,
+) -> PyResult<Vec<Result<Output, Error>>> {
+    let begin = |pool: &Pool| {
+        let slot = ResultSlot::new();
+        match pool.start(Operation::Leave, timeout, slot.filler()) {
+            Ok(call) => call.detach(),
+            Err(error) => slot.filler()(Err(error)),
+        }
+        slot
+    };
+    let slots: Vec<_> = detached(py, || Ok::<_, Error>(pools.iter().map(begin).collect()))?;
+    slots.iter().map(|slot| slot.wait(py)).collect()
+}
+
+/// Runs a shutdown, which continues after a signal. That needs a new thread, because it ends those of the node.
+pub(crate) fn for_shutdown(
+    py: Python<'_>,
+    shutdown: impl FnOnce() -> Result<(), Error> + Send + 'static,
+) -> PyResult<()> {
+    let slot = ResultSlot::new();
+    let fill = slot.filler();
+    gossip_os::thread("gossip-call").spawn(move || fill(caught(shutdown)))?;
+    flatten(slot.wait(py)?)
+}
+
+/// Passes one result to the thread that has created this. That thread parks, because a channel would spin and yield
+/// first, which takes CPU time from the threads that produce the result.
 struct ResultSlot<T> {
-    sender: Sender<T>,
-    receiver: Receiver<T>,
+    /// Only the waiting thread locks it.
+    result: OnceLock<Mutex<Option<T>>>,
     waiting: Thread,
 }
 
-impl<T> ResultSlot<T> {
-    fn new() -> Self {
-        let (sender, receiver) = bounded(1);
-        Self { sender, receiver, waiting: thread::current() }
+impl<T: Send> ResultSlot<T> {
+    fn new() -> Arc<Self> {
+        Arc::new(Self { result: OnceLock::new(), waiting: thread::current() })
     }
 
-    fn put(&self, result: T) {
-        let _ = self.sender.try_send(result);
-        self.waiting.unpark();
-    }
-
-    /// It may return before the timeout.
-    fn take(&self, timeout: Duration) -> Option<T> {
-        if self.receiver.is_empty() {
-            thread::park_timeout(timeout);
+    fn filler(self: &Arc<Self>) -> impl FnOnce(T) + use<T> {
+        let slot = Arc::clone(self);
+        move |result| {
+            let _ = slot.result.set(Mutex::new(Some(result)));
+            slot.waiting.unpark();
         }
-        self.receiver.try_recv().ok()
     }
-}
 
-/// The same for a call with progress reports. `on_progress` receives them on this thread, and its error aborts the call.
-pub(crate) fn for_call_with_progress<N: Send>(
-    py: Python<'_>,
-    begin: impl FnOnce(mpsc::Sender<N>, Done<Response>) -> Result<Call, Error> + Send,
-    mut on_progress: impl FnMut(N) -> PyResult<()>,
-) -> PyResult<Result<Response, Error>> {
-    let ((reporter, mut reports), (sender, receiver)) = (mpsc::channel(), bounded(1));
-    let call = detached(py, || begin(reporter, Box::new(move |answer| drop(sender.send(answer)))))?;
-    loop {
-        // The other end is gone once the result has been sent.
-        let reports = &mut reports;
-        match py.detach(move || reports.recv_timeout(SLICE)) {
-            Ok(one) => on_progress(one)?,
-            Err(mpsc::RecvTimeoutError::Timeout) => {}
-            Err(mpsc::RecvTimeoutError::Disconnected) => break,
+    /// Sleeps until there is a result, for at most one slice.
+    fn park(&self) {
+        if self.result.get().is_none() {
+            thread::park_timeout(SLICE);
         }
-        check_signals_and_interrupt(py)?;
     }
-    let answer = wait_for_result(py, &receiver, check_signals_and_interrupt)?;
-    drop(call);
-    Ok(answer)
+
+    fn take(&self) -> Option<T> {
+        self.result.get()?.lock().take()
+    }
+
+    /// Waits for the result, and handles signals meanwhile.
+    fn wait(&self, py: Python<'_>) -> PyResult<T> {
+        loop {
+            py.detach(|| self.park());
+            match self.take() {
+                Some(result) => return Ok(result),
+                None => py.check_signals()?,
+            }
+        }
+    }
 }
 
 /// Waits up to `timeout` seconds for an item of a queue. If the thread handles signals or has an interrupt, it calls
@@ -173,26 +174,9 @@ pub(crate) fn convert_item<T, P>(
 }
 
 /// Handles signals, and fails if an `Interrupt` has ended the waits of this thread.
-fn check_signals_and_interrupt(py: Python<'_>) -> PyResult<()> {
+pub(crate) fn check_signals_and_interrupt(py: Python<'_>) -> PyResult<()> {
     py.check_signals()?;
     interrupt::check()
-}
-
-/// Waits for a result, and calls `check` after each slice. An error of `check` ends the wait.
-fn wait_for_result<T: Send>(
-    py: Python<'_>,
-    receiver: &Receiver<T>,
-    check: fn(Python<'_>) -> PyResult<()>,
-) -> PyResult<T> {
-    loop {
-        match py.detach(|| receiver.recv_timeout(SLICE)) {
-            Ok(outcome) => return Ok(outcome),
-            Err(RecvTimeoutError::Timeout) => check(py)?,
-            Err(RecvTimeoutError::Disconnected) => {
-                return Err(errors::internal("a call ended without a result"));
-            }
-        }
-    }
 }
 
 /// Runs `work` without releasing the interpreter, for calls that never wait.

@@ -6,7 +6,7 @@ from . import _core
 from ._address import Endpoint, Seconds, Target, check_id, joined, optional_seconds
 from ._types import Member
 
-__all__ = ["dial", "dial_in_pool"]
+__all__ = ["as_socket", "dial", "dial_operation"]
 
 
 def dial(target: Target, id: int | None = None, *, timeout: Seconds | None = None) -> socket.socket:
@@ -16,15 +16,16 @@ def dial(target: Target, id: int | None = None, *, timeout: Seconds | None = Non
     The result is an ordinary socket, whose timeout is `socket.getdefaulttimeout()`.
     """
     to = target.endpoint if isinstance(target, Member) else joined(target)
-    return _socket(_core.dial(to, None if id is None else check_id(id), optional_seconds(timeout)))
+    return as_socket(_core.dial(to, None if id is None else check_id(id), optional_seconds(timeout)))
 
 
-def dial_in_pool(pool: _core.Pool, to: Endpoint, id: int | None, timeout: Seconds | None) -> socket.socket:
-    """Like `dial`, but asks the name servers in the pool's `dns_config_path` first."""
-    return _socket(_core.dial(joined(to), None if id is None else check_id(id), optional_seconds(timeout), pool))
+def dial_operation(to: Endpoint, id: int | None) -> _core.Operation:
+    """A dial that asks the name servers in the pool's `dns_config_path` first."""
+    return _core.Operation.dial(joined(to), None if id is None else check_id(id))
 
 
-def _socket(descriptor: int) -> socket.socket:
-    connection = socket.socket(fileno=descriptor)
+def as_socket(dialled: _core.Connection) -> socket.socket:
+    """Takes over the result of a dial."""
+    connection = socket.socket(fileno=dialled.detach())
     connection.settimeout(socket.getdefaulttimeout())
     return connection

@@ -56,7 +56,7 @@ class Dispatcher:
         self._threads: list[_HookThread] = []
         self._events = events
         self._merged = 0
-        self._merging = threading.Condition()
+        self._watchers: list[tuple[int, Callable[[], object]]] = []
         if events is not None:
             self._start(events, f"gossip-delegate-{caller.pool_id}")
         if questions is not None:
@@ -78,13 +78,27 @@ class Dispatcher:
 
     def wait_merged(self, timeout: float) -> None:
         """Waits until the states that have arrived so far are merged. In a hook, it returns immediately."""
-        if self._events is None or current_hook_runner.get() in self._threads:
-            return
-        states, deadline = self._events.states(), monotonic() + timeout
-        with self._merging:
-            while self._merged < states and (left := deadline - monotonic()) > 0:
-                if not self._merging.wait(min(left, SLICE)):
-                    _core.check_interrupt()
+        deadline, merged = monotonic() + timeout, threading.Event()
+        with self.watching_merges(merged.set):
+            while (left := deadline - monotonic()) > 0 and not merged.wait(min(left, SLICE)):
+                _core.check_interrupt()
+
+    @contextmanager
+    def watching_merges(self, notify: Callable[[], object]) -> Iterator[None]:
+        """Calls `notify`, on any thread, when the states that have arrived so far are merged. In a hook, that is now."""
+        is_hook = current_hook_runner.get() in self._threads
+        watcher = 0 if self._events is None or is_hook else self._events.states(), notify
+        self._watchers.append(watcher)
+        try:
+            self._notify_watchers()
+            yield
+        finally:
+            self._watchers.remove(watcher)
+
+    def _notify_watchers(self) -> None:
+        for states, notify in self._watchers.copy():
+            if self._merged >= states:
+                notify()
 
     def _start(self, queue: _core.Events, name: str) -> None:
         thread = _HookThread(queue, self._serve, name)
@@ -94,9 +108,8 @@ class Dispatcher:
     def _serve(self, call: RawEvent) -> None:
         self._caller.call(call)
         if call[0] == "merge_remote_state":
-            with self._merging:
-                self._merged += 1
-                self._merging.notify_all()
+            self._merged += 1
+            self._notify_watchers()
 
 
 class _HookThread(threading.Thread):

@@ -19,6 +19,7 @@ from ._arguments import (
 from ._base_pool import BasePool
 from ._caller import HookCaller
 from ._config import PoolConfig
+from ._core import Operation
 from ._dispatcher import HOOKS_END, AnyDispatcher
 from ._events import CHANGES, Event, RawEvent, event, hooks_of, message
 from ._lazy import LazyModule
@@ -65,7 +66,7 @@ class Pool(BasePool, EventSource):
         """
         wait = optional_seconds(timeout)
         deadline = monotonic() + (seconds(self._config.tcp_timeout) if wait is None else wait)
-        result = JoinResult._from_core(self._core.join(seeds_of(seeds), wait))
+        result = JoinResult._from_core(self._core.run(Operation.join(seeds_of(seeds)), wait))
         if self._dispatcher is not None:
             self._dispatcher.wait_merged(max(0.0, deadline - monotonic()))
         return result
@@ -81,7 +82,7 @@ class Pool(BasePool, EventSource):
         """
         wait = optional_seconds(timeout)
         deadline = deadline_of(wait)
-        readiness = Readiness(self._core.wait_ready(wait))
+        readiness = Readiness(self._core.run(Operation.wait_ready(), wait))
         if readiness and self._dispatcher is not None:
             rest = seconds_until(deadline)
             self._dispatcher.wait_merged(seconds(self._config.tcp_timeout) if rest is None else rest)
@@ -119,7 +120,10 @@ class Pool(BasePool, EventSource):
         Raises `MessageTooLargeError` above `max_broadcast_size`, and `QueueFullError` if the queue is still full after
         `timeout`. `None` waits without a limit.
         """
-        self._core.broadcast(as_bytes(name), message, optional_seconds(timeout))
+        if (wait := optional_seconds(timeout)) == 0.0:
+            self._core.broadcast(as_bytes(name), message)
+        else:
+            self._core.run(Operation.broadcast(as_bytes(name), message), wait)
 
     @overload
     def send(
@@ -154,7 +158,7 @@ class Pool(BasePool, EventSource):
         """
         deadline = deadline_of(optional_seconds(timeout))
         peer = self._peer(target, timeout)
-        acknowledged = self._core.send_reliable(peer, message, seconds_until(deadline))
+        acknowledged = self._core.run(Operation.send_reliable(peer, message), seconds_until(deadline))
         return Delivery.ACKNOWLEDGED if acknowledged else Delivery.CLOSED
 
     def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None) -> bytes:
@@ -175,7 +179,8 @@ class Pool(BasePool, EventSource):
             b'HELLO'
         """
         wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
-        return self._core.request(self._callee(member), check_topic(topic), data, wait)
+        reply: bytes = self._core.run(Operation.request(self._callee(member), check_topic(topic), data), wait)
+        return reply
 
     def request_first(
         self, members: Iterable[Target], topic: str, data: Buffer, *, timeout: Seconds | None = None
@@ -190,7 +195,8 @@ class Pool(BasePool, EventSource):
         `NotTakenError` means that no member has taken the request.
         """
         wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
-        return Reply._from_core(self._core.request_first(self._callees(members), check_topic(topic), data, wait))
+        operation = Operation.request_first(self._callees(members), check_topic(topic), data)
+        return Reply._from_core(self._core.run(operation, wait))
 
     def serve(
         self, topic: str, handler: Callable[[Message], Buffer], *, limit: int = 1024, threads: int = 1
@@ -215,11 +221,11 @@ class Pool(BasePool, EventSource):
 
     def dial(self, target: Target, id: int | None = None, *, timeout: Seconds | None = None) -> "socket.socket":
         """Connects to the listener `id` of a member, like `gossip.dial`, but also accepts the member's name."""
-        from ._dial import dial, dial_in_pool
+        from ._dial import as_socket, dial, dial_operation
 
         found = self._named(target)
         if self._config.dns_config_path and not isinstance(found, Member):
-            return dial_in_pool(self._core, found, id, timeout)
+            return as_socket(self._core.run(dial_operation(found, id), optional_seconds(timeout)))
         return dial(found, id, timeout=timeout)
 
     def ping(self, target: Target, *, timeout: Seconds | None = None) -> float:
@@ -229,7 +235,8 @@ class Pool(BasePool, EventSource):
         """
         wait = self._config.probe_timeout if timeout is None else timeout
         deadline = deadline_of(optional_seconds(wait))
-        return self._core.ping(self._peer(target, wait), seconds_until(deadline))
+        rtt: float = self._core.run(Operation.ping(self._peer(target, wait)), seconds_until(deadline))
+        return rtt
 
     def doctor(self, target: Target, *, timeout: Seconds = 5.0) -> "_diagnosis.Diagnosis":
         """Finds out why a peer can't be reached.
@@ -249,12 +256,11 @@ class Pool(BasePool, EventSource):
             >>> diagnosis.is_healthy, diagnosis.check(gossip.CheckKind.UDP).result
             (True, <CheckResult.OK: 'ok'>)
         """
-        _core.check_interrupt()
-        return _diagnosis.Diagnosis._from_core(self._core.doctor(seed_of(target), seconds(timeout)))
+        return _diagnosis.Diagnosis._from_core(self._core.run(Operation.doctor(seed_of(target)), seconds(timeout)))
 
     def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> None:
         """Announces new metadata, at most 512 bytes, and returns when it has been gossiped."""
-        self._core.update_node(meta, optional_seconds(timeout))
+        self._core.run(Operation.update_node(meta), optional_seconds(timeout))
 
     def rotate_key(self, key: Buffer, *, send_key: bool = True, timeout: Seconds | None = 60.0) -> MigrationReport:
         """Replaces the key on all members. Short for `migrate(key=key)`.
@@ -312,8 +318,7 @@ class Pool(BasePool, EventSource):
         """
         to = migration_request(key, encryption, label, until, by_hand, without_lost, send_key)
         report = None if progress is None else lambda fields: progress(progress_of(fields))
-        _core.check_interrupt()
-        return complete_report(self._core.migrate(to, optional_seconds(timeout), report))
+        return complete_report(self._core.run(Operation.migrate(to), optional_seconds(timeout), report))
 
     def messages(self, *, maxsize: int = 4096) -> Subscription[Message]:
         """Subscribes to the messages that arrive from now on.
@@ -358,7 +363,7 @@ class Pool(BasePool, EventSource):
         """Resolves a target for the core."""
         found = self._direct(target)
         if isinstance(found, str):
-            name, address = self._core.look_up(found, optional_seconds(timeout))
+            name, address = self._core.run(Operation.look_up(found), optional_seconds(timeout))
             return name, host_port(address)
         return found
 

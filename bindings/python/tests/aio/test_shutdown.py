@@ -156,20 +156,17 @@ def test_datagrams_and_dials_do_not_wait_for_the_executor_of_the_program(run: Ca
     run(main)
 
 
-def test_a_dial_by_name_does_not_block_the_loop(run: Callable[[Main], None]) -> None:
+def test_a_dial_finds_a_member_that_has_left_without_blocking_the_loop(run: Callable[[Main], None]) -> None:
     async def main() -> None:
-        loop, turned = asyncio.get_running_loop(), threading.Event()
-        async with aio.Gossip(config("a")) as node, node.listen(0x0101):
-            pool = node.register_pool(pool_config())
-            found = pool.explain("a")
+        async with aio.Gossip(config("a")) as node, aio.Gossip(config("b")) as other, other.listen(0x0101):
+            pool, theirs = (each.register_pool(pool_config()) for each in (node, other))
+            await theirs.join([node.address], timeout=DEADLINE)
+            await theirs.leave(DEADLINE)
+            await pool.wait_for(lambda _: "b" not in pool, timeout=DEADLINE)
 
-            def busy(name: str) -> gossip.Explanation:
-                loop.call_soon_threadsafe(turned.set)
-                assert turned.wait(DEADLINE)
-                return found
-
-            with mock.patch.object(pool, "explain", busy), await pool.dial("dead", 0x0101) as connection:
-                assert connection.getpeername() == node.address
+            # `explain` blocks until the pool's task responds.
+            with mock.patch.object(pool, "explain", None), await pool.dial("b", 0x0101) as connection:
+                assert connection.getpeername() == other.address
 
     run(main)
 
@@ -263,37 +260,17 @@ def test_a_forked_child_that_closes_a_listener_does_not_deafen_its_parent() -> N
 
 @pytest.mark.parametrize("target", [("127.0.0.1", 1), "nobody"])
 def test_a_datagram_that_has_to_wait_does_not_stop_the_loop(monkeypatch: pytest.MonkeyPatch, target: Any) -> None:
-    going_on, answered = threading.Event(), []
-
-    class Busy:
-        """The core of a pool whose task answers only when the loop has gone on."""
-
-        def send_at_once(self, *_: object) -> bool:
-            return False
-
-        def send_best_effort(self, *_: object) -> None:
-            answered.append(going_on.wait(DEADLINE))
-
-        def members(self, known: object) -> None:
-            return None
-
-        def explain(self, name: bytes) -> Any:
-            answered.append(going_on.wait(DEADLINE))
-            raise gossip.ClosedError
-
     async def main() -> None:
         async with aio.Gossip(config("a")) as node:
             pool = node.register_pool(pool_config())
-            with monkeypatch.context() as patched:
-                patched.setattr(pool, "_core", Busy())
-                sending = asyncio.create_task(pool.send(target, b""))
-                await asyncio.sleep(0.01)
-                going_on.set()
-                await asyncio.wait([sending])
-                assert isinstance(sending.exception(), gossip.ClosedError) == (target == "nobody")
+            # The core has no function that blocks, and the pool's task ends instead of responding.
+            busy = mock.Mock(["send_at_once", "members"], send_at_once=lambda *_: False, members=lambda _: None)
+            with monkeypatch.context() as patched, pytest.raises(gossip.ClosedError):
+                patched.setattr(pool, "_core", busy)
+                patched.setattr(pool._calls, "run", mock.AsyncMock(side_effect=gossip.ClosedError))
+                await pool.send(target, b"")
 
     asyncio.run(main())
-    assert answered == [True]
 
 
 def test_hooks_continue_after_one_has_failed_a_test() -> None:

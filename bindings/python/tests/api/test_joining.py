@@ -122,7 +122,7 @@ def test_an_interrupt_ends_a_join_that_waits_for_a_hook(make_node: MakeNode, tim
 
     class Hanging(gossip.Delegate):
         def merge_remote_state(self, state: bytes, join: bool) -> None:
-            eventually(lambda: ended.is_set() or pool._dispatcher._merging._waiters)  # type: ignore[union-attr]
+            eventually(lambda: ended.is_set() or pool._dispatcher._watchers)  # type: ignore[union-attr]
             request.set()
             ended.wait(DEADLINE)
 

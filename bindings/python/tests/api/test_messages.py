@@ -10,6 +10,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
 
 import gossip
 import pytest
@@ -137,25 +138,17 @@ def test_the_time_for_looking_up_a_target_counts(
 ) -> None:
     limits: list[float] = []
 
-    class Core:
-        """The core of a pool, and its calls, in which half a second goes by until a name is found."""
+    def run(operation: object, timeout: float) -> object:
+        """The core of a pool, in which each operation takes half a second. The first one finds the name."""
+        limits.append(timeout)
+        clock[0] += 0.5
+        return b"", ("127.0.0.1", 1)
 
-        core = property(lambda self: self)
+    async def run_in_loop(pool: object, operation: object, timeout: float) -> object:
+        return run(operation, timeout)
 
-        async def run(self, begin: Callable[..., object], pool: object, *arguments: object) -> object:
-            return begin(*arguments)
-
-        def look_up(self, name: str, timeout: float) -> object:
-            clock[0] += 0.5
-            return b"", ("127.0.0.1", 1)
-
-        def send_reliable(self, to: object, message: bytes, timeout: float) -> bool:
-            limits.append(timeout)
-            return True
-
-        def ping(self, to: object, timeout: float) -> float:
-            limits.append(timeout)
-            return 0.0
+    async def no_member(self: object, target: object) -> object:
+        return target
 
     clock = [100.0]
     arguments = [b""] if call == "send_reliable" else []
@@ -163,16 +156,16 @@ def test_the_time_for_looking_up_a_target_counts(
         pool = node.register_pool(pool_config())
         with monkeypatch.context() as patched:
             patched.setattr("gossip._wait.monotonic", lambda: clock[0])
-            patched.setattr(pool, "_core", Core())
+            patched.setattr(pool, "_core", SimpleNamespace(run=run))
             patched.setattr(gossip.BasePool, "_direct", lambda self, target: target)
-            patched.setattr(gossip.BasePool, "find", lambda self, name: name)
+            patched.setattr(aio.Pool, "_member_or", no_member)
             if with_coroutines:
-                there = aio.Pool(pool, Core())  # type: ignore[arg-type]
+                there = aio.Pool(pool, SimpleNamespace(run=run_in_loop))  # type: ignore[arg-type]
                 asyncio.run(getattr(there, call)("peer.example", *arguments, timeout=2))
             else:
                 getattr(pool, call)("peer.example", *arguments, timeout=2)
 
-    assert limits == [1.5]
+    assert limits == [2, 1.5]
 
 
 def test_a_link_local_target_keeps_its_interface(run: Callable[[Main], None]) -> None:
@@ -191,7 +184,7 @@ def test_the_address_of_a_link_local_peer_keeps_its_interface(node: gossip.Gossi
     pool, peer = node.register_pool(pool_config()), ("fe80::1", 9, 0, interface)
     message = event(("notify_msg", 1, (b"", peer, False, None, False, 0.0, None), None))
     state = event(("merge_remote_state", 1, (b"", True, None, peer), None))
-    found = pool._core.doctor(f"127.0.0.1:{node.address[1]}", DEADLINE)
+    found = pool._core.run(gossip._core.Operation.doctor(f"127.0.0.1:{node.address[1]}"), DEADLINE)
 
     assert isinstance(message, Message) and isinstance(state, gossip.RemoteState)
     assert message.source == state.source == (host, 9)

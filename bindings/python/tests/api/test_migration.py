@@ -5,8 +5,6 @@ import pickle
 import signal
 import threading
 from collections.abc import Callable
-from contextlib import suppress
-from pathlib import Path
 from typing import Any
 
 import gossip
@@ -28,15 +26,6 @@ class Keeper(Recorder):
 
     def notify_migrated(self, kind: MigrationKind, step: Step, by: str) -> None:
         self._note("notify_migrated", kind, step, by)
-
-
-def messengers() -> int:
-    """How many threads of the library carry news of migrations."""
-    names = []
-    for task in Path("/proc/self/task").iterdir():
-        with suppress(FileNotFoundError, ProcessLookupError):  # ended meanwhile
-            names.append((task / "comm").read_text().strip())
-    return names.count("gossip-progress")
 
 
 def pools(make_node: MakeNode, *changes: dict[str, Any], **all_of_them: Any) -> list[gossip.Pool]:
@@ -277,7 +266,6 @@ def test_coroutines_migrate_and_are_told_on_the_loop(run: Callable[[Main], None]
                 assert a._calls.core.open() == 0
                 await until(lambda: at_a.stats().counters["commands_open"] == 0)
             assert (await at_a.rotate_key(OLD, timeout=DEADLINE)).is_complete
-            await until(lambda: messengers() == 0)
 
     run(main)
 
@@ -295,13 +283,9 @@ def test_a_cancelled_coroutine_leaves_nothing_behind(run: Callable[[Main], None]
 
             progresses: tuple[Callable[[MigrationProgress], None] | None, ...] = (None, print)
             for progress in progresses:
-                await cancelled(
-                    at_a.migrate(key=NEW, timeout=600, progress=progress),
-                    when=lambda: under_way() and messengers() == (progress is not None),  # noqa: B023
-                )
+                await cancelled(at_a.migrate(key=NEW, timeout=600, progress=progress), when=under_way)
                 await until(lambda: under_way() == 0)
                 assert a._calls.core.open() == 0
-            await until(lambda: messengers() == 0)
             with pytest.raises(gossip.MigrationError) as failed:
                 await at_a.migrate(key=NEW, timeout=0.5)
             assert [missing.member for missing in failed.value.report.missing] == ["b"]

@@ -51,7 +51,8 @@ def test_a_loop_begins_no_request_that_was_cancelled_while_it_was_blocked() -> N
             async with pool.serve("t", block) as server:
                 first = asyncio.create_task(pool.request_first(["a"], "t", b"1", timeout=DEADLINE))
                 await asyncio.sleep(0)
-                second = pool._calls.core.request(pool._core, pool._callee("a"), "t", b"2", 10 * DEADLINE)
+                operation = gossip._core.Operation.request(pool._callee("a"), "t", b"2")
+                second = pool._calls.core.start(pool._core, operation, 10 * DEADLINE, False)
                 eventually(lambda: queued() == 2)
                 assert (await first).member.name == "a"
             assert seen == [b"1"]

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from gossip import aio
-from loops import cancelled, until
+from loops import cancelled
 from support import DEADLINE, config, pool_config
 
 
@@ -72,6 +72,6 @@ def test_a_dial_that_waits_for_the_name_server_can_be_cancelled(name_server: soc
         async with aio.Gossip(config("a")) as node:
             pool = node.register_pool(pool_config(dns_config_path=str(tmp_path / "resolv.conf")))
             await cancelled(pool.dial(("service.test", 1)), lambda: select.select([name_server], [], [], 0)[0])
-            await until(lambda: "gossip-aio" not in [thread.name for thread in threading.enumerate()])
+            assert node._calls.core.open() == 0
 
     asyncio.run(main())

@@ -132,12 +132,18 @@ impl Endpoint {
         found.await.map_err(|_| io::Error::other("the resolver's thread ended without an answer"))?
     }
 
-    /// A blocking lookup with the system's resolver. After a timeout, its thread finishes in the background.
-    pub fn lookup_blocking(&self, limit: Duration) -> Result<Vec<SocketAddr>, NetError> {
+    /// A blocking lookup with the system's resolver. It waits in steps of `next_wait`, until that returns `None`. Its
+    /// thread then finishes in the background, and the error names `limit`.
+    pub(crate) fn lookup_blocking(
+        &self,
+        limit: Duration,
+        next_wait: impl Fn() -> Option<Duration>,
+    ) -> Result<Vec<SocketAddr>, NetError> {
         if let Some(addr) = self.literal() {
             return Ok(vec![addr]);
         }
-        let Some((slot, left)) = wait_for_slot(LOOKUPS.get(), limit) else {
+        let waits = || std::iter::from_fn(&next_wait);
+        let Some(slot) = wait_for_slot(LOOKUPS.get(), waits()) else {
             return self.found(Err(timed_out(limit)));
         };
         let (sender, receiver) = bounded(1);
@@ -145,7 +151,8 @@ impl Endpoint {
             let _ = sender.send(found);
             drop(slot);
         });
-        self.found(asked.and_then(|()| receiver.recv_timeout(left).unwrap_or_else(|_| Err(timed_out(limit)))))
+        let answer = || waits().find_map(|wait| receiver.recv_timeout(wait).ok());
+        self.found(asked.and_then(|()| answer().unwrap_or_else(|| Err(timed_out(limit)))))
     }
 
     /// Uses a separate thread, because the resolver can't be interrupted and shutdown waits for the runtime's threads.
@@ -178,18 +185,12 @@ impl Endpoint {
     }
 }
 
-/// Waits for a permit, and returns it with the remaining time. It polls, because tokio's semaphore can't block a
-/// thread.
-fn wait_for_slot(slots: &Semaphore, mut left: Duration) -> Option<(SemaphorePermit<'_>, Duration)> {
-    const STEP: Duration = Duration::from_millis(10);
-
-    loop {
-        if let Ok(slot) = slots.try_acquire() {
-            return Some((slot, left));
-        }
-        left = left.checked_sub(STEP)?;
-        std::thread::sleep(STEP);
-    }
+/// Tries to get a permit before each of the `waits`. It polls, because tokio's semaphore can't block a thread.
+fn wait_for_slot(
+    slots: &Semaphore,
+    mut waits: impl Iterator<Item = Duration>,
+) -> Option<SemaphorePermit<'_>> {
+    waits.find_map(|wait| slots.try_acquire().inspect_err(|_| std::thread::sleep(wait)).ok())
 }
 
 /// Every target that the seed `text` names. Hosts are looked up as [`Endpoint::lookup`] says.
@@ -280,13 +281,12 @@ mod tests {
     #[test]
     fn a_blocking_lookup_times_out_without_a_slot() {
         let slots = Semaphore::new(1);
-        let limit = Duration::from_millis(30);
-        let (slot, left) = wait_for_slot(&slots, limit).unwrap();
+        let waits = || [Duration::from_millis(10); 3].into_iter();
+        let slot = wait_for_slot(&slots, waits()).unwrap();
 
-        assert_eq!(left, limit);
-        assert!(wait_for_slot(&slots, limit).is_none());
+        assert!(wait_for_slot(&slots, waits()).is_none());
         drop(slot);
-        assert!(wait_for_slot(&slots, Duration::ZERO).is_some());
+        assert!(wait_for_slot(&slots, waits()).is_some());
     }
 
     #[tokio::test]

@@ -40,7 +40,7 @@ pub fn dial(
     dial_while(to, id, timeout, clock, &|| true)
 }
 
-/// Like [`dial`], but it stops connecting as soon as `is_wanted` returns false.
+/// Like [`dial`], but it gives up as soon as `is_wanted` returns false.
 pub(crate) fn dial_while(
     to: &str,
     id: Option<ListenerId>,
@@ -49,7 +49,11 @@ pub(crate) fn dial_while(
     is_wanted: &dyn Fn() -> bool,
 ) -> Result<TcpStream, NetError> {
     let deadline = clock.now() + timeout;
-    let addrs = endpoint(to)?.lookup_blocking(timeout)?;
+    let next_wait = || {
+        let left = deadline.since(clock.now());
+        (!left.is_zero() && is_wanted()).then(|| left.min(CHECK_INTERVAL))
+    };
+    let addrs = endpoint(to)?.lookup_blocking(timeout, next_wait)?;
     let mut attempts = Attempts::new(to, addrs, deadline);
     while let Some((addr, share)) = attempts.next(clock.now()) {
         match connect_blocking(addr, share, clock, is_wanted).and_then(|socket| announce(socket, id)) {

@@ -123,6 +123,11 @@ impl OutgoingRequest {
         Self { to: Callees::One(to), topic: REPORT_TOPIC.into(), data: Bytes::new() }
     }
 
+    /// Whether the pool chooses the member.
+    pub fn has_choice(&self) -> bool {
+        !matches!(self.to, Callees::One(_))
+    }
+
     fn checked(to: Callees, topic: &str, data: Bytes) -> Result<Self, CommandError> {
         check_topic(topic)?;
         fits("request", data.len(), MAX_REQUEST_LEN)?;

@@ -12,6 +12,7 @@ use crate::pool::api::readiness::Readiness;
 use crate::pool::api::request::{Chosen, RequestEnd, RequestSubject};
 use crate::runtime::call::{Call, Response};
 use crate::runtime::error::Error;
+use crate::swim::diagnosis::explanation::Explanation;
 
 /// The result of [`Events::call`](crate::Events::call), [`Events::request`](crate::Events::request),
 /// [`Events::dial`](crate::Events::dial) or
@@ -62,15 +63,24 @@ struct OpenCall {
     call: Option<Call>,
 }
 
-/// What a successful call returns.
-pub(crate) enum CallValue {
+/// The result of a successful [`Operation`](crate::runtime::Operation). Unlike [`Response`], it may get new variants.
+#[derive(Debug)]
+pub enum Output {
+    /// The result of an operation that is also a [`Request`](crate::Request).
     Response(Response),
+    /// The blocking socket of a dial.
     Connection(TcpStream),
+    /// How a wait for readiness has ended.
     Readiness(Readiness),
-    Request(RequestEnd<Error>),
+    /// Why a member is alive, suspect or dead.
+    Explanation(Box<Explanation>),
+    /// The end of a request to one member.
+    Reply(RequestEnd<Error>),
+    /// The end of a request for which the pool chooses the member.
+    ChosenReply(RequestEnd<Error>),
 }
 
-pub(crate) type CallOutcome = Result<CallValue, Error>;
+pub(crate) type CallOutcome = Result<Output, Error>;
 
 /// A result and its task. Drop the task outside the queue's lock, which it may need.
 pub(crate) type Ended = (CallResult, Option<Call>);
@@ -150,10 +160,11 @@ impl OpenCall {
             _slot: slot,
         };
         match outcome {
-            Ok(CallValue::Response(response)) => ended.result = Ok(response),
-            Ok(CallValue::Connection(connection)) => ended.connection = Some(connection),
-            Ok(CallValue::Readiness(readiness)) => ended.readiness = Some(readiness),
-            Ok(CallValue::Request(end)) => {
+            Ok(Output::Response(response)) => ended.result = Ok(response),
+            Ok(Output::Connection(connection)) => ended.connection = Some(connection),
+            Ok(Output::Readiness(readiness)) => ended.readiness = Some(readiness),
+            Ok(Output::Explanation(_)) => {}
+            Ok(Output::Reply(end) | Output::ChosenReply(end)) => {
                 ended.subject = end.subject;
                 ended.chosen = end.chosen.map(Box::new);
                 match end.result {

@@ -23,7 +23,8 @@ pub fn dial(to: &str, id: Option<u16>, timeout: Duration) -> Result<TcpStream, E
 }
 
 /// Like [`dial`], but it gives up as soon as `check` fails.
-pub(super) fn dial_checked(
+#[doc(hidden)]
+pub fn dial_checked(
     to: &str,
     id: Option<u16>,
     timeout: Duration,

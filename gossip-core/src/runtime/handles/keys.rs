@@ -138,12 +138,10 @@ impl AsyncPool {
         timeout: Duration,
         progress: Option<mpsc::Sender<MigrationProgress>>,
     ) -> Result<MigrationReport, Error> {
-        // Dropping the receiver does not cancel the migration.
-        let send = |sender: mpsc::Sender<_>| -> Progress { Box::new(move |report| _ = sender.send(report)) };
-        self.run_migration(to, options, timeout, progress.map(send)).await
+        self.run_migration(to, options, timeout, progress.map(progress_to)).await
     }
 
-    async fn run_migration(
+    pub(super) async fn run_migration(
         &self,
         to: Migration,
         options: MigrationOptions,
@@ -165,4 +163,9 @@ impl AsyncPool {
         let label = Bytes::copy_from_slice(label);
         self.0.request(|reply| Command::Relabel { step, label, reply }).await?
     }
+}
+
+/// Sends progress reports to a channel. Dropping its receiver does not cancel the migration.
+pub(super) fn progress_to(sender: mpsc::Sender<MigrationProgress>) -> Progress {
+    Box::new(move |report| _ = sender.send(report))
 }

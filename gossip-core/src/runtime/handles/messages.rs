@@ -265,7 +265,11 @@ impl AsyncPool {
         size <= self.max_broadcast_size() && !Envelope::is_marked(message)
     }
 
-    async fn resolve(&self, to: Recipient, timeout: Duration) -> Result<(Target, Duration), Error> {
+    pub(super) async fn resolve(
+        &self,
+        to: Recipient,
+        timeout: Duration,
+    ) -> Result<(Target, Duration), Error> {
         match to {
             Recipient::Target(target) => Ok((target, timeout)),
             Recipient::Text(text) => self.look_up(&text, timeout).await,

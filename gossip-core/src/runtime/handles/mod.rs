@@ -1,6 +1,7 @@
 //! The types that applications hold. They send commands to a driver and wait for its replies.
 //!
 //! `pool` defines `Pool` and `AsyncPool`; `joining`, `messages`, `requests`, `keys` and `map` add the functions for their subjects.
+//! `operation` begins any of them without waiting.
 
 #[macro_use]
 mod forms;
@@ -12,8 +13,8 @@ mod joining;
 mod keys;
 pub(crate) mod map;
 mod messages;
+pub(crate) mod operation;
 pub mod pool;
-mod pool_calls;
 mod queued_calls;
 mod readiness;
 pub(crate) mod recipient;

@@ -6,7 +6,6 @@ use crate::base::name::NodeName;
 use crate::pool::api::request::{Callee, OutgoingRequest, RequestEnd};
 use crate::pool::api::topics::TopicReport;
 use crate::runtime::call::Call;
-use crate::runtime::driver::input::Command;
 use crate::runtime::error::Error;
 use crate::runtime::handles::pool::{AsyncPool, Pool};
 
@@ -17,10 +16,7 @@ interruptible!(
     /// The errors are those of [`request`](Self::request). Go nodes and older versions don't take the request.
     pub async fn topics(&self, member: impl Into<NodeName>, timeout: Duration) -> Result<TopicReport, Error> {
         let request = OutgoingRequest::for_report(Callee::Named(member.into()));
-        read(
-            self.0.request(|reply| Command::Request { request, timeout, reply: reply.into() }).await?,
-            timeout,
-        )
+        read(self.run_outgoing(request, timeout).await?)
     }
 );
 
@@ -33,14 +29,11 @@ impl Pool {
         done: impl FnOnce(Result<TopicReport, Error>) + Send + 'static,
     ) -> Result<Call, Error> {
         let request = OutgoingRequest::for_report(Callee::Named(member.into()));
-        self.shared().call(
-            |reply| Command::Request { request, timeout, reply },
-            move |result| done(result.and_then(|end| read(end, timeout))),
-        )
+        self.call_outgoing(request, timeout, move |end| done(end.and_then(read)))
     }
 }
 
-fn read(end: RequestEnd, timeout: Duration) -> Result<TopicReport, Error> {
-    let reply = end.with_error(timeout).result?;
-    TopicReport::decode(&reply).ok_or_else(|| Error::RequestFailed("its report is malformed".to_owned()))
+fn read(end: RequestEnd<Error>) -> Result<TopicReport, Error> {
+    TopicReport::decode(&end.result?)
+        .ok_or_else(|| Error::RequestFailed("its report is malformed".to_owned()))
 }

@@ -41,7 +41,9 @@ impl World {
         Ok(self.begin_request(from, request, timeout))
     }
 
-    fn begin_request(&mut self, from: HostId, request: OutgoingRequest, timeout: Duration) -> TaskId {
+    /// Makes any request.
+    #[doc(hidden)]
+    pub fn begin_request(&mut self, from: HostId, request: OutgoingRequest, timeout: Duration) -> TaskId {
         let begun = self.hosts[from.index()].begin(&mut self.fabric, Some(timeout), |core, now| {
             core.machine.request(now, request, timeout).ok_or(())
         });

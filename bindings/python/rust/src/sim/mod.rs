@@ -1,5 +1,6 @@
 //! The core's simulator, for `gossip.testing`.
 
+pub(crate) mod call;
 mod events;
 pub(crate) mod pool;
 mod samples;

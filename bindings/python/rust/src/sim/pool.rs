@@ -1,27 +1,27 @@
 //! `_core.SimulatedPool`: the pool of a simulated host.
 //!
 //! Methods that don't wait have the same signatures as those of `_core.Pool`, so `gossip.BasePool` works with both.
-//! The others return the number of a task.
+//! The others return a `SimulatedCall`.
 
 use gossip_core::pool::api::request::{Rejection, RequestId};
-use gossip_core::pool::core::{BroadcastId, PoolCore, Task};
-use gossip_core::runtime::{OutcomeReader, metrics};
+use gossip_core::pool::core::{PoolCore, Task};
+use gossip_core::runtime::metrics;
 use gossip_core::sim::world::World;
 use gossip_core::{
-    CommandError, Error, Joined, MAX_REQUEST_LEN, Machine, NodeName, Notice, PoolId, PoolStats, Readiness,
-    Refusal, SeedError, Step, Target, TaskId, Time,
+    CommandError, Joined, MAX_REQUEST_LEN, Machine, NodeName, Notice, PoolId, PoolStats, Refusal, SeedError,
+    Step, Target, Time,
 };
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyTuple};
 
 use crate::convert::{self, Address, Payload, Peer};
 use crate::map::{self, MapView};
-use crate::migration::{self, MigrationRequest};
+use crate::operation::Operation;
 use crate::queue::Events;
-use crate::reply::request_end;
+use crate::sim::call::{Pending, SimulatedCall};
 use crate::sim::world::{SharedWorld, refused};
 use crate::tables::aes_key;
-use crate::{calls, diagnosis, errors, kinds, stats};
+use crate::{diagnosis, errors, kinds, migration, stats};
 
 /// The pool of one host, across its restarts.
 #[pyclass(frozen, module = "gossip._core")]
@@ -39,23 +39,18 @@ type Members<'py> = (Version, Option<bool>, Vec<Bound<'py, PyAny>>);
 
 #[pymethods]
 impl SimulatedPool {
+    /// Begins an operation. `join` and `doctor` have methods of their own, because Python resolves their targets.
+    fn start(&self, operation: &Operation, timeout: Option<f64>) -> PyResult<SimulatedCall> {
+        let operation = operation.take()?;
+        SimulatedCall::begin(&self.world, self.host, |world, id| {
+            Pending::begin(world, id, operation, timeout)
+        })
+    }
+
     /// A leave cancels the join if there were only `leaves` before it.
-    fn join(&self, seeds: Vec<Peer>, leaves: usize, timeout: Option<f64>) -> PyResult<u64> {
+    fn join(&self, seeds: Vec<Peer>, leaves: usize, timeout: Option<f64>) -> PyResult<SimulatedCall> {
         let seeds = seeds.into_iter().map(Target::from).collect();
         self.begin(Task::Join { seeds, leaves }, timeout)
-    }
-
-    fn wait_ready(&self, timeout: Option<f64>) -> PyResult<u64> {
-        self.begin(Task::Ready, timeout)
-    }
-
-    /// The result of a `wait_ready` that has ended.
-    fn readiness(&self, task: u64) -> PyResult<&'static str> {
-        self.world.read(|sim| {
-            let outcome = sim.world.outcome(sim.running(self.host)?, TaskId(task));
-            let readiness = outcome.and_then(Readiness::of);
-            readiness.map(Readiness::name).ok_or_else(|| errors::to_python(Error::Cancelled))
-        })?
     }
 
     /// Added seeds are about to be tried.
@@ -63,55 +58,9 @@ impl SimulatedPool {
         self.world.command(self.host, |machine, _| machine.expect_seeds())
     }
 
-    fn leave(&self, timeout: Option<f64>) -> PyResult<u64> {
-        self.begin(Task::Leave, timeout)
-    }
-
     /// The number of leaves since the host's start. The host may be about to start.
     fn leaves(&self) -> PyResult<usize> {
         self.world.read(|sim| sim.running(self.host).map_or(0, |id| sim.world.core(id).leaves()))
-    }
-
-    fn update_node(&self, meta: Payload, timeout: Option<f64>) -> PyResult<u64> {
-        self.begin(Task::Update(meta.0.into()), timeout)
-    }
-
-    fn send_reliable(&self, to: Peer, message: Payload, timeout: Option<f64>) -> PyResult<u64> {
-        self.begin(Task::Send(to.into(), message.0.into()), timeout)
-    }
-
-    fn request(&self, members: Vec<Peer>, topic: &str, data: Payload, timeout: f64) -> PyResult<u64> {
-        let (to, timeout) = (members.into_iter().map(Target::from), convert::limit(Some(timeout)));
-        let begun = self
-            .world
-            .on_running_host(self.host, |sim, id| sim.world.request_first(id, to, topic, data.0, timeout))?;
-        begun.map(|TaskId(task)| task).map_err(refused)
-    }
-
-    /// Removes the result of a request, in the form of `_core.Pool.request_first`. `None` if it hasn't ended.
-    fn take_request_end<'py>(
-        &self,
-        py: Python<'py>,
-        task: u64,
-        timeout: f64,
-    ) -> PyResult<Option<Bound<'py, PyAny>>> {
-        let end = self
-            .world
-            .update(|sim| sim.running(self.host).map(|id| sim.world.take_request_end(id, TaskId(task))))??;
-        let Some(end) = end else { return Ok(None) };
-        request_end(py, end.with_error(convert::limit(Some(timeout)))).map(Some)
-    }
-
-    /// On a paused host, the request ends at its timeout instead.
-    fn cancel_request(&self, task: u64) -> PyResult<()> {
-        self.world.update(|sim| {
-            let id = sim.running(self.host)?;
-            if !sim.world.is_paused(id) {
-                sim.world.cancel_call(id, TaskId(task));
-                sim.world.take_request_end(id, TaskId(task));
-            }
-            Ok(())
-        })?
     }
 
     fn serve(&self, topic: &str, limit: usize) -> PyResult<()> {
@@ -140,17 +89,8 @@ impl SimulatedPool {
         self.world.on_running_host(self.host, |sim, id| sim.world.respond(id, RequestId(request), response))
     }
 
-    fn ping(&self, to: Peer, timeout: Option<f64>) -> PyResult<u64> {
-        self.begin(Task::Ping(to.into()), timeout)
-    }
-
-    fn doctor(&self, to: Peer, timeout: f64) -> PyResult<u64> {
+    fn doctor(&self, to: Peer, timeout: f64) -> PyResult<SimulatedCall> {
         self.begin(Task::Doctor(to.into()), Some(timeout))
-    }
-
-    fn migrate(&self, change: MigrationRequest, timeout: Option<f64>) -> PyResult<u64> {
-        let (to, options) = change.into_core()?;
-        self.begin(Task::Migrate(to, options), timeout)
     }
 
     /// The progress reports of the migrations since the host's start, without the first `since`.
@@ -160,25 +100,6 @@ impl SimulatedPool {
                 .map(|id| sim.world.app(id).progress.iter().skip(since).cloned().collect::<Vec<_>>())
         })??;
         reports.iter().map(|report| migration::progress(py, report)).collect()
-    }
-
-    /// Whether a task of the current process has ended.
-    fn is_done(&self, task: u64) -> PyResult<bool> {
-        self.world.read(|sim| {
-            sim.running(self.host).map_or(true, |id| sim.world.outcome(id, TaskId(task)).is_some())
-        })
-    }
-
-    /// The result of a task that has ended, in the form in which `_core.Calls` returns it.
-    fn result<'py>(&self, py: Python<'py>, task: u64) -> PyResult<Bound<'py, PyAny>> {
-        let response = self.world.read(|sim| {
-            let outcome = sim.world.outcome(sim.running(self.host)?, TaskId(task));
-            match (sim.readers.get(&(self.host, task)), outcome) {
-                (Some(reader), Some(outcome)) => reader.read(outcome).map_err(errors::to_python),
-                _ => Err(errors::internal("a task has not ended")),
-            }
-        })??;
-        calls::to_python(py, response)
     }
 
     /// The timeout of the first attempt to join added seeds.
@@ -231,40 +152,6 @@ impl SimulatedPool {
         self.world
             .on_running_host(self.host, |sim, id| sim.world.send_to(id, &to.into(), &message.0))?
             .map_err(refused)
-    }
-
-    /// Returns a number if the broadcast waits for room.
-    fn broadcast(&self, name: Payload, message: Payload, timeout: Option<f64>) -> PyResult<Option<u64>> {
-        let timeout = convert::limit(timeout);
-        let sent = self.world.on_running_host(self.host, |sim, id| {
-            sim.world.broadcast_within(id, &name.0, &message.0, timeout)
-        })?;
-        Ok(sent.map_err(refused)?.map(|BroadcastId(number)| number))
-    }
-
-    /// Whether a broadcast of the current process has stopped waiting.
-    fn is_broadcast_done(&self, number: u64) -> PyResult<bool> {
-        self.world.read(|sim| {
-            sim.running(self.host)
-                .map_or(true, |id| sim.world.broadcast_result(id, BroadcastId(number)).is_some())
-        })
-    }
-
-    /// Raises the error of a broadcast that has stopped waiting, if it has failed.
-    fn broadcast_result(&self, number: u64) -> PyResult<()> {
-        self.world.read(|sim| {
-            match sim.world.broadcast_result(sim.running(self.host)?, BroadcastId(number)) {
-                Some(result) => result.clone().map_err(refused),
-                None => Err(errors::internal("a broadcast is still waiting")),
-            }
-        })?
-    }
-
-    fn cancel_broadcast(&self, number: u64) -> PyResult<()> {
-        self.world.update(|sim| {
-            sim.world.cancel_broadcast(sim.running(self.host)?, BroadcastId(number));
-            Ok(())
-        })?
     }
 
     /// The live members; `None` if the list is still the `known` one.
@@ -408,15 +295,10 @@ impl SimulatedPool {
         Self { world, host, id: PoolId(id) }
     }
 
-    /// Without a timeout, the pool's configuration applies.
-    fn begin(&self, task: Task, timeout: Option<f64>) -> PyResult<u64> {
-        let reader = OutcomeReader::new(&task, convert::limit(timeout));
-        let timeout = timeout.map(|seconds| convert::limit(Some(seconds)));
-        self.world.on_running_host(self.host, |sim, id| {
-            let TaskId(task) = sim.world.begin_task(id, task, timeout).map_err(refused)?;
-            sim.readers.insert((self.host, task), reader);
-            Ok(task)
-        })?
+    fn begin(&self, task: Task, timeout: Option<f64>) -> PyResult<SimulatedCall> {
+        SimulatedCall::begin(&self.world, self.host, |world, id| {
+            Pending::begin_task(world, id, task, timeout)
+        })
     }
 
     /// A simulated pool has no threads and sockets, so their counters stay 0.

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gossip_core::runtime::OutcomeReader;
 use gossip_core::sim::fabric::RuleGuard;
 use gossip_core::sim::guest::Failure;
 use gossip_core::sim::host::HostId;
@@ -25,8 +24,6 @@ pub(crate) struct SimState {
     pub(crate) world: World,
     pub(crate) hosts: Vec<HostId>,
     pub(crate) router: Router,
-    /// For each command, by host and number. The commands of a restarted host replace the earlier ones.
-    pub(crate) readers: BTreeMap<(usize, u64), OutcomeReader>,
     pub(crate) cuts: BTreeMap<u64, RuleGuard>,
     cuts_made: u64,
     failure: Option<Failure>,
@@ -45,7 +42,6 @@ impl SharedWorld {
             world: World::new(seed).quiet(),
             hosts: Vec::new(),
             router: Router::default(),
-            readers: BTreeMap::new(),
             cuts: BTreeMap::new(),
             cuts_made: 0,
             failure: None,

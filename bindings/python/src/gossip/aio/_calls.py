@@ -44,13 +44,17 @@ class Calls:
         return loop
 
     async def run(
-        self, begin: Callable[..., int], *arguments: Any, on_progress: Callable[[Any], object] | None = None
+        self,
+        pool: _core.Pool,
+        operation: _core.Operation,
+        timeout: float | None,
+        on_progress: Callable[[Any], object] | None = None,
     ) -> Any:
         """Starts a call, and awaits its result. `on_progress` receives reports, and can abort it by raising."""
         loop = self.bind()
         if self._face.fileno() < 0:
             raise ClosedError("node or pool is shut down")
-        number = begin(*arguments)
+        number = self.core.start(pool, operation, timeout, on_progress is not None)
         future: asyncio.Future[Any] = loop.create_future()
         if not self._is_watching:
             loop.add_reader(self._face.fileno(), self._drain)

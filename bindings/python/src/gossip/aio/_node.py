@@ -170,7 +170,7 @@ class Gossip(BaseNode, EventSource):
         """
         wait = optional_seconds(self.config.leave_timeout if timeout is None else timeout)
         # This includes pools that were registered through `sync`.
-        leaves = [self._calls.run(self._calls.core.leave, pool._core, wait) for pool in self._sync.pools.values()]
+        leaves = [self._calls.run(pool._core, _core.Operation.leave(), wait) for pool in self._sync.pools.values()]
         outcomes = await asyncio.gather(*leaves, return_exceptions=True)
         for outcome in outcomes:
             # It isn't an error if a pool has already left.

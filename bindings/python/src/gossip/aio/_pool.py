@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from typing import Literal, overload
 
-from .._address import Endpoint, Peer, Seconds, Target, as_bytes, is_address, optional_seconds, seconds
+from .._address import Endpoint, Peer, Seconds, Target, as_bytes, direct, is_address, name_of, optional_seconds, seconds
 from .._arguments import (
     as_predicate,
     check_topic,
@@ -19,16 +19,20 @@ from .._arguments import (
     timeout_text,
 )
 from .._base_pool import BasePool
-from .._diagnosis import Diagnosis
+from .._core import Operation
+from .._diagnosis import Diagnosis, Explanation
+from .._dial import as_socket, dial_operation
 from .._dispatcher import HOOKS_END
+from .._dispatcher import Dispatcher as SyncDispatcher
 from .._events import CHANGES
 from .._handler import TopicHandler
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
 from .._pool import Pool as SyncPool
 from .._types import Buffer, Delivery, JoinResult, Member, Message, Readiness, Reply, host_port
 from .._wait import deadline_of, monotonic, seconds_until
+from ..errors import UnknownMemberError
 from ._calls import Calls
-from ._dial import dial, dial_in_thread
+from ._dial import dial
 from ._dispatcher import Dispatcher
 from ._request_server import RequestServer
 from ._source import EventSource
@@ -70,7 +74,7 @@ class Pool(BasePool, EventSource):
         """
         wait = optional_seconds(timeout)
         deadline = monotonic() + (seconds(self.config.tcp_timeout) if wait is None else wait)
-        found = await self._calls.run(self._calls.core.join, self._core, seeds_of(seeds), wait)
+        found = await self._calls.run(self._core, Operation.join(seeds_of(seeds)), wait)
         await self._wait_merged(max(0.0, deadline - monotonic()))
         return JoinResult._from_core(found)
 
@@ -85,7 +89,7 @@ class Pool(BasePool, EventSource):
         """
         wait = optional_seconds(timeout)
         deadline = deadline_of(wait)
-        readiness = Readiness(await self._calls.run(self._calls.core.wait_ready, self._core, wait))
+        readiness = Readiness(await self._calls.run(self._core, Operation.wait_ready(), wait))
         if readiness:
             rest = seconds_until(deadline)
             await self._wait_merged(seconds(self.config.tcp_timeout) if rest is None else rest)
@@ -94,15 +98,23 @@ class Pool(BasePool, EventSource):
     async def _wait_merged(self, timeout: float) -> None:
         if self._dispatcher is not None:
             await self._dispatcher.merged(timeout)
-        elif self._sync._dispatcher is not None and self._caller.hooks:
-            await threaded(self._sync._dispatcher.wait_merged, timeout)
+        elif self._caller.hooks and isinstance(threads := self._sync._dispatcher, SyncDispatcher):
+            loop, merged = self._calls.bind(), asyncio.Event()
+
+            def notify() -> None:
+                with suppress(RuntimeError):  # the loop is closed
+                    loop.call_soon_threadsafe(merged.set)
+
+            with suppress(TimeoutError), threads.watching_merges(notify):
+                async with time_limit(timeout):
+                    await merged.wait()
 
     async def leave(self, timeout: Seconds | None = 5.0) -> None:
         """Notifies the other members that this node is leaving, so that they don't report a failure.
 
         You can `join` again afterwards. If the call is cancelled, the notification still spreads.
         """
-        await self._calls.run(self._calls.core.leave, self._core, optional_seconds(timeout))
+        await self._calls.run(self._core, Operation.leave(), optional_seconds(timeout))
 
     async def shutdown(self, timeout: Seconds | None = 5.0) -> None:
         """Stops this pool and frees its id. It doesn't notify the other members, so call `leave` first.
@@ -139,7 +151,7 @@ class Pool(BasePool, EventSource):
             # This doesn't wait for room in the queue.
             self._sync.broadcast(message, name=name, timeout=0.0)
         else:
-            await self._calls.run(self._calls.core.broadcast, self._core, as_bytes(name), message, wait)
+            await self._calls.run(self._core, Operation.broadcast(as_bytes(name), message), wait)
 
     @overload
     async def send(
@@ -162,8 +174,7 @@ class Pool(BasePool, EventSource):
         core, to = self._core, await self._peer(target, optional_seconds(timeout))
         if not core.send_at_once(to, message):
             # The pool's task must check the message first, or its queue is full.
-            self._calls.bind()
-            await threaded(core.send_best_effort, to, message)
+            await self._calls.run(core, Operation.send_best_effort(to, message), None)
         return None
 
     async def send_reliable(self, target: Target, message: Buffer, *, timeout: Seconds | None = None) -> Delivery:
@@ -181,7 +192,7 @@ class Pool(BasePool, EventSource):
         wait = optional_seconds(self.config.tcp_timeout if timeout is None else timeout)
         deadline = deadline_of(wait)
         to = await self._peer(target, wait)
-        sent = await self._calls.run(self._calls.core.send_reliable, self._core, to, message, seconds_until(deadline))
+        sent = await self._calls.run(self._core, Operation.send_reliable(to, message), seconds_until(deadline))
         return Delivery.ACKNOWLEDGED if sent else Delivery.CLOSED
 
     async def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None) -> bytes:
@@ -194,10 +205,9 @@ class Pool(BasePool, EventSource):
         - `RequestError`: it has failed.
         - `TimeoutError` or `ConnectionError`: it may have run, or may still run. The same holds after a cancellation or a shutdown.
         """
-        wait, calls = seconds(self._config.tcp_timeout if timeout is None else timeout), self._calls
-        reply: bytes = await calls.run(
-            calls.core.request, self._core, self._callee(member), check_topic(topic), data, wait
-        )
+        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
+        operation = Operation.request(self._callee(member), check_topic(topic), data)
+        reply: bytes = await self._calls.run(self._core, operation, wait)
         return reply
 
     async def request_first(
@@ -212,12 +222,9 @@ class Pool(BasePool, EventSource):
         The exceptions are those of `request`, and their attribute `member` is the member that was tried last, or `None`.
         `NotTakenError` means that no member has taken the request.
         """
-        wait, calls = seconds(self._config.tcp_timeout if timeout is None else timeout), self._calls
-        return Reply._from_core(
-            await calls.run(
-                calls.core.request_first, self._core, self._callees(members), check_topic(topic), data, wait
-            )
-        )
+        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
+        operation = Operation.request_first(self._callees(members), check_topic(topic), data)
+        return Reply._from_core(await self._calls.run(self._core, operation, wait))
 
     def serve(
         self, topic: str, handler: Callable[[Message], Awaitable[Buffer] | Buffer], *, limit: int = 1024
@@ -241,9 +248,11 @@ class Pool(BasePool, EventSource):
     async def dial(self, target: Target, id: int | None = None, *, timeout: Seconds | None = None) -> socket.socket:
         """Connects to the listener `id` of a member, like `gossip.aio.dial`, but also accepts the member's name."""
         async with time_limit(optional_seconds(timeout)):
-            found = await threaded(self._named, target) if self._may_be_dead(target) else self._named(target)
+            found = await self._member_or(target)
             if self.config.dns_config_path and not isinstance(found, Member):
-                return await dial_in_thread(lambda: self._sync.dial(found, id))
+                connection = as_socket(await self._calls.run(self._core, dial_operation(found, id), None))
+                connection.setblocking(False)
+                return connection
             return await dial(found, id)
 
     async def ping(self, target: Target, *, timeout: Seconds | None = None) -> float:
@@ -254,7 +263,7 @@ class Pool(BasePool, EventSource):
         wait = optional_seconds(self.config.probe_timeout if timeout is None else timeout)
         deadline = deadline_of(wait)
         to = await self._peer(target, wait)
-        rtt: float = await self._calls.run(self._calls.core.ping, self._core, to, seconds_until(deadline))
+        rtt: float = await self._calls.run(self._core, Operation.ping(to), seconds_until(deadline))
         return rtt
 
     async def doctor(self, target: Target, *, timeout: Seconds = 5.0) -> Diagnosis:
@@ -267,7 +276,7 @@ class Pool(BasePool, EventSource):
         Raises `BusyError` if another `doctor` is running in this pool, and `OSError` or `ValueError` if a name can't be
         resolved. Interrupting the call stops the tests.
         """
-        found = await self._calls.run(self._calls.core.doctor, self._core, seed_of(target), seconds(timeout))
+        found = await self._calls.run(self._core, Operation.doctor(seed_of(target)), seconds(timeout))
         return Diagnosis._from_core(found)
 
     async def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> None:
@@ -275,7 +284,7 @@ class Pool(BasePool, EventSource):
 
         If the call is cancelled, the metadata still spreads.
         """
-        await self._calls.run(self._calls.core.update_node, self._core, meta, optional_seconds(timeout))
+        await self._calls.run(self._core, Operation.update_node(meta), optional_seconds(timeout))
 
     async def rotate_key(
         self, key: Buffer, *, send_key: bool = True, timeout: Seconds | None = 60.0
@@ -325,9 +334,8 @@ class Pool(BasePool, EventSource):
         """
         to = migration_request(key, encryption, label, until, by_hand, without_lost, send_key)
         report = None if progress is None else lambda fields: progress(progress_of(fields))
-        begin, core = self._calls.core.migrate, self._core
-        wait = optional_seconds(timeout)
-        return complete_report(await self._calls.run(begin, core, to, wait, report is not None, on_progress=report))
+        ended = await self._calls.run(self._core, Operation.migrate(to), optional_seconds(timeout), report)
+        return complete_report(ended)
 
     def messages(self, *, maxsize: int = 4096) -> Subscription[Message]:
         """Subscribes to the messages that arrive from now on.
@@ -363,18 +371,20 @@ class Pool(BasePool, EventSource):
     def _source(self) -> SyncPool:
         return self._sync
 
-    def _may_be_dead(self, target: Target) -> bool:
-        """Whether the target may name a dead member. Only the pool's task knows those, and it may be busy."""
-        return isinstance(target, str) and self.find(target) is None and not is_address(target)
+    async def _member_or(self, target: Target) -> Target:
+        """Like `_named`. Only the pool's task knows the dead members, and it may be busy."""
+        if not isinstance(target, str):
+            return target
+        if (member := self.find(target)) is None and not is_address(target):
+            with suppress(UnknownMemberError):
+                why = await self._calls.run(self._core, Operation.explain(name_of(target)), None)
+                return Explanation._from_core(why).member
+        return member or target
 
     async def _peer(self, target: Target, timeout: float | None) -> Peer:
-        if self._may_be_dead(target):
-            self._calls.bind()
-            found = await threaded(self._direct, target)
-        else:
-            found = self._direct(target)
+        found = direct(await self._member_or(target))
         if isinstance(found, str):
-            name, address = await self._calls.run(self._calls.core.look_up, self._core, found, timeout)
+            name, address = await self._calls.run(self._core, Operation.look_up(found), timeout)
             return name, host_port(address)
         return found
 

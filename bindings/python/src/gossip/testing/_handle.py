@@ -7,11 +7,9 @@ from typing import Any, TypeVar
 from weakref import WeakSet
 
 from .. import _core
-from .._address import Peer
-from .._types import Buffer
 from ..errors import ClosedError
 
-__all__ = ["Handle", "Operation"]
+__all__ = ["Call", "Handle"]
 
 T = TypeVar("T")
 
@@ -19,25 +17,22 @@ READABLE = ("health_score", "local_node", "map", "max_broadcast_size", "metrics"
 """The methods without arguments that a real pool still answers after its shutdown."""
 
 
-class Operation:
-    """A command or a waiting broadcast of the core. Its number is valid only until the pool stops."""
+class Call:
+    """A call of the core, which is valid only until the pool stops."""
 
-    def __init__(
-        self, is_done: Callable[[], bool], result: Callable[[], Any], drop: Callable[[], None] | None = None
-    ) -> None:
-        self.is_done: Callable[[], bool] = is_done
-        self.result: Callable[[], Any] = result
-        self._drop = drop
+    def __init__(self, core: _core.SimulatedCall) -> None:
+        self.is_done: Callable[[], bool] = core.is_done
+        self.result: Callable[[], Any] = core.result
+        self._core = core
 
     def settle(self, result: Callable[[], Any]) -> None:
-        """Ends the operation with a result that doesn't depend on the core."""
+        """Ends the call with a result that doesn't depend on the core."""
         self.is_done = lambda: True
         self.result = result
 
     def cancel(self) -> None:
         """Ends a request, or drops a broadcast that is still waiting. Commands continue."""
-        if self._drop is not None and not self.is_done():
-            self._drop()
+        if not self.is_done() and self._core.cancel():
             self.settle(partial(_raise, CancelledError()))
 
 
@@ -46,57 +41,26 @@ class Handle:
 
     def __init__(self, pool: _core.SimulatedPool) -> None:
         self._pool = pool
-        self._operations: WeakSet[Operation] = WeakSet()
+        self._calls: WeakSet[Call] = WeakSet()
         self._last: dict[str, Callable[..., Any]] = {}
 
     def __getattr__(self, name: str) -> Any:
         return self._last.get(name) or getattr(self._pool, name)
 
-    def operation(self, number: int) -> Operation:
-        """Follows a task of the core."""
-        operation = Operation(partial(self._pool.is_done, number), partial(self._pool.result, number))
-        self._operations.add(operation)
-        return operation
-
-    def wait_ready(self, timeout: float | None) -> Operation:
-        """Begins and follows a wait until the node is ready."""
-        number = self._pool.wait_ready(timeout)
-        operation = Operation(partial(self._pool.is_done, number), partial(self._pool.readiness, number))
-        self._operations.add(operation)
-        return operation
-
-    def request(self, members: list[Peer], topic: str, data: Buffer, timeout: float) -> Operation:
-        """Begins and follows a request."""
-        number = self._pool.request(members, topic, data, timeout)
-        end: tuple[Any, ...] | None = None
-
-        def take_end() -> tuple[Any, ...] | None:
-            nonlocal end
-            end = end or self._pool.take_request_end(number, timeout)
-            return end
-
-        operation = Operation(lambda: take_end() is not None, take_end, partial(self._pool.cancel_request, number))
-        self._operations.add(operation)
-        return operation
-
-    def waiting_broadcast(self, number: int) -> Operation:
-        """Follows a broadcast that waits for room."""
-        operation = Operation(
-            partial(self._pool.is_broadcast_done, number),
-            partial(self._pool.broadcast_result, number),
-            partial(self._pool.cancel_broadcast, number),
-        )
-        self._operations.add(operation)
-        return operation
+    def follow(self, core: _core.SimulatedCall) -> Call:
+        """Keeps the result of a call beyond the end of the pool."""
+        call = Call(core)
+        self._calls.add(call)
+        return call
 
     def stop(self, stop: Callable[[], None], reason: str) -> None:
-        """Calls `stop`. Operations that are done keep their results, and the others fail with `reason`."""
+        """Calls `stop`. Calls that are done keep their results, and the others fail with `reason`."""
         failure = partial(_raise, ClosedError(reason))
-        results = {each: _frozen(each.result) if each.is_done() else failure for each in self._operations}
+        results = {each: _frozen(each.result) if each.is_done() else failure for each in self._calls}
         stop()
-        for operation, result in results.items():
-            operation.settle(result)
-        self._operations.clear()
+        for call, result in results.items():
+            call.settle(result)
+        self._calls.clear()
         self._last = {}
 
     def shut_down(self, reason: str) -> None:

@@ -15,6 +15,7 @@ from .._address import Endpoint, Peer, Seconds, as_bytes, count, joined, name_of
 from .._arguments import check_topic, complete_report, migration_request, positive, seed_of
 from .._base_pool import BasePool
 from .._config import PoolConfig
+from .._core import Operation
 from .._diagnosis import Diagnosis, Explanation
 from .._dispatcher import HOOKS_END, current_hook_runner
 from .._events import RawEvent
@@ -118,8 +119,9 @@ class SimulatedPool(aio.Pool):
 
     def wait_ready(self, timeout: Seconds | None = 30.0) -> Task[Readiness]:
         """Waits until this node has joined another member and loaded the shared map, or the timeout has expired."""
-        operation = self._host.wait_ready(optional_seconds(timeout))
-        waiting = Task(f"wait_ready of {self.name}", lambda: operation.is_done(), lambda: Readiness(operation.result()))
+        waiting = self._task(
+            "wait_ready", self._pool.start(Operation.wait_ready(), optional_seconds(timeout)), Readiness
+        )
         return self._when_merged("wait_ready", waiting, timeout)
 
     def _when_merged(self, what: str, exchange: Task[T], timeout: Seconds | None) -> Task[T]:
@@ -164,7 +166,7 @@ class SimulatedPool(aio.Pool):
 
     def leave(self, timeout: Seconds | None = 5.0) -> Task[None]:
         """Leaves the pool. The process keeps running, and can `join` again."""
-        return self._task("leave", self._pool.leave(optional_seconds(timeout)), lambda _: None)
+        return self._task("leave", self._pool.start(Operation.leave(), optional_seconds(timeout)))
 
     def shutdown(self, timeout: Seconds | None = 5.0) -> Task[None]:
         """Stops the pool without notifying the other members. The application's tasks and timers keep running.
@@ -213,8 +215,8 @@ class SimulatedPool(aio.Pool):
 
     def send_reliable(self, target: Target, message: Buffer, *, timeout: Seconds | None = None) -> Task[Delivery]:
         """Sends a message to one member over TCP. The task is done when the message has arrived or failed."""
-        number = self._pool.send_reliable(self._resolve(target), message, optional_seconds(timeout))
-        return self._task("send", number, lambda acked: Delivery.ACKNOWLEDGED if acked else Delivery.CLOSED)
+        call = self._pool.start(Operation.send_reliable(self._resolve(target), message), optional_seconds(timeout))
+        return self._task("send", call, lambda acked: Delivery.ACKNOWLEDGED if acked else Delivery.CLOSED)
 
     def request(self, member: Target, topic: str, data: Buffer, *, timeout: Seconds | None = None) -> Task[bytes]:
         """Sends a request to a member. The task's result is the reply of its handler for `topic`."""
@@ -226,13 +228,8 @@ class SimulatedPool(aio.Pool):
     ) -> Task[Reply]:
         """Sends a request to the first of `members` that takes it. The task's result is that member and its reply."""
         wait = seconds(self.config.tcp_timeout if timeout is None else timeout)
-        operation = self._host.request(self._callees(members), check_topic(topic), data, wait)
-        return Task(
-            f"request of {self.name}",
-            lambda: operation.is_done(),
-            lambda: Reply._from_core(operation.result()),
-            operation.cancel,
-        )
+        operation = Operation.request_first(self._callees(members), check_topic(topic), data)
+        return self._task("request", self._pool.start(operation, wait), Reply._from_core)
 
     def _callee(self, member: Target) -> Peer:
         return super()._callee(member.name if isinstance(member, SimulatedPool) else member)
@@ -253,7 +250,8 @@ class SimulatedPool(aio.Pool):
 
     def ping(self, target: Target, *, timeout: Seconds | None = None) -> Task[float]:
         """Measures the round-trip time to a member, in seconds. The default timeout is `probe_timeout`."""
-        return self._task("ping", self._pool.ping(self._resolve(target), optional_seconds(timeout)), float)
+        call = self._pool.start(Operation.ping(self._resolve(target)), optional_seconds(timeout))
+        return self._task("ping", call, float)
 
     def doctor(self, target: Target, *, timeout: Seconds = 5.0) -> Task[Diagnosis]:
         """Tests UDP, TCP, label, keys and versions between this node and a peer."""
@@ -261,7 +259,7 @@ class SimulatedPool(aio.Pool):
 
     def update_node(self, meta: Buffer, *, timeout: Seconds | None = 10.0) -> Task[None]:
         """Announces new metadata. The task is done when it has been gossiped."""
-        return self._task("update_node", self._pool.update_node(meta, optional_seconds(timeout)), lambda _: None)
+        return self._task("update_node", self._pool.start(Operation.update_node(meta), optional_seconds(timeout)))
 
     def rotate_key(
         self, key: Buffer, *, send_key: bool = True, timeout: Seconds | None = 60.0
@@ -290,7 +288,8 @@ class SimulatedPool(aio.Pool):
             migration_request(key, encryption, label, until, by_hand, without_lost, send_key),
             len(self._pool.progress(0)),
         )
-        task = self._task("migrate", self._pool.migrate(to, optional_seconds(timeout)), complete_report)
+        call = self._pool.start(Operation.migrate(to), optional_seconds(timeout))
+        task: Task[MigrationReport] = self._task("migrate", call, complete_report)
         if progress is None:
             return task
 
@@ -313,19 +312,15 @@ class SimulatedPool(aio.Pool):
         if not self._is_open:
             raise ClosedError(f"{self.name} is down")
 
-    def _task(self, what: str, number: int, convert: Callable[[Any], T]) -> Task[T]:
-        operation = self._host.operation(number)
-        return Task(f"{what} of {self.name}", lambda: operation.is_done(), lambda: convert(operation.result()))
+    def _task(self, what: str, begun: _core.SimulatedCall, convert: Callable[[Any], Any] = lambda _: None) -> Task[Any]:
+        call = self._host.follow(begun)
+        return Task(f"{what} of {self.name}", lambda: call.is_done(), lambda: convert(call.result()), call.cancel)
 
     def _finished(self, what: str) -> Task[None]:
         return Task(f"{what} of {self.name}", lambda: True, lambda: None)
 
     def _broadcast(self, name: Buffer, message: Buffer, timeout: float | None) -> Task[None]:
-        number = self._pool.broadcast(name, message, timeout)
-        if number is None:
-            return self._finished("broadcast")
-        waiting = self._host.waiting_broadcast(number)
-        return Task(f"broadcast of {self.name}", lambda: waiting.is_done(), lambda: waiting.result(), waiting.cancel)
+        return self._task("broadcast", self._pool.start(Operation.broadcast(name, message), timeout))
 
     def _subscribe(
         self, make: Callable[[RawEvent], T | None], hooks: list[str], maxsize: int, snapshot: bool

@@ -1,0 +1,179 @@
+//! The calls that wait. Blocking, asynchronous and simulated pools all build them, and convert their results, here.
+
+use std::net::TcpStream;
+use std::os::fd::{IntoRawFd, RawFd};
+
+use gossip_core::pool::api::request::OutgoingRequest;
+use gossip_core::runtime::{Operation as CoreOperation, Output};
+use gossip_core::{CommandError, Delivery, Error, MigrationProgress, Response, Target};
+use parking_lot::Mutex;
+use pyo3::IntoPyObjectExt;
+use pyo3::prelude::*;
+use pyo3::types::PyBytes;
+
+use crate::convert::{self, CallData, Payload, Peer};
+use crate::migration::{self, MigrationRequest};
+use crate::{diagnosis, errors};
+
+/// A call that has not begun, for `Pool.run`, `Calls.start` or `SimulatedPool.start`.
+#[pyclass(frozen, module = "gossip._core")]
+pub(crate) struct Operation(Mutex<Option<CoreOperation>>);
+
+#[pymethods]
+impl Operation {
+    #[staticmethod]
+    fn join(seeds: Vec<String>) -> Self {
+        CoreOperation::Join(seeds).into()
+    }
+
+    #[staticmethod]
+    fn wait_ready() -> Self {
+        CoreOperation::WaitReady.into()
+    }
+
+    #[staticmethod]
+    fn leave() -> Self {
+        CoreOperation::Leave.into()
+    }
+
+    #[staticmethod]
+    fn update_node(meta: Payload) -> Self {
+        CoreOperation::UpdateNode(meta.0.into()).into()
+    }
+
+    #[staticmethod]
+    fn broadcast(name: Payload, message: Payload) -> Self {
+        CoreOperation::Broadcast { name: name.0.into(), message: message.0.into() }.into()
+    }
+
+    #[staticmethod]
+    fn send_best_effort(to: Peer, message: Payload) -> Self {
+        CoreOperation::SendBestEffort(to.into(), message.0.into()).into()
+    }
+
+    #[staticmethod]
+    fn send_reliable(to: Peer, message: CallData) -> Self {
+        CoreOperation::SendReliable(to.into(), message.0).into()
+    }
+
+    #[staticmethod]
+    fn request(to: Peer, topic: &str, data: CallData) -> PyResult<Self> {
+        Self::checked(OutgoingRequest::new(Target::from(to).into(), topic, data.0))
+    }
+
+    #[staticmethod]
+    fn request_first(members: Vec<Peer>, topic: &str, data: CallData) -> PyResult<Self> {
+        let members = members.into_iter().map(|member| Target::from(member).into()).collect();
+        Self::checked(OutgoingRequest::to_first(members, topic, data.0))
+    }
+
+    #[staticmethod]
+    fn dial(to: String, id: Option<u16>) -> Self {
+        CoreOperation::Dial(to, id).into()
+    }
+
+    #[staticmethod]
+    fn ping(to: Peer) -> Self {
+        CoreOperation::Ping(to.into()).into()
+    }
+
+    #[staticmethod]
+    fn look_up(text: String) -> Self {
+        CoreOperation::LookUp(text).into()
+    }
+
+    #[staticmethod]
+    fn explain(name: Payload) -> Self {
+        CoreOperation::Explain(name.0.into()).into()
+    }
+
+    #[staticmethod]
+    fn doctor(target: String) -> Self {
+        CoreOperation::Doctor(target).into()
+    }
+
+    #[staticmethod]
+    fn migrate(change: MigrationRequest) -> PyResult<Self> {
+        change.into_core().map(|(to, options)| CoreOperation::Migrate(to, options, None).into())
+    }
+}
+
+impl From<CoreOperation> for Operation {
+    fn from(operation: CoreOperation) -> Self {
+        Self(Some(operation).into())
+    }
+}
+
+impl Operation {
+    fn checked(request: Result<OutgoingRequest, CommandError>) -> PyResult<Self> {
+        Ok(CoreOperation::Request(request.map_err(|error| errors::to_python(error.into()))?).into())
+    }
+
+    /// Removes the operation, which can run only once.
+    pub(crate) fn take(&self) -> PyResult<CoreOperation> {
+        self.0.lock().take().ok_or_else(|| errors::internal("an operation was started twice"))
+    }
+}
+
+/// Makes an operation that reports its progress call `report`, on a network thread.
+pub(crate) fn on_progress(
+    operation: &mut CoreOperation,
+    report: impl Fn(MigrationProgress) + Send + 'static,
+) {
+    if let CoreOperation::Migrate(_, _, progress) = operation {
+        *progress = Some(Box::new(report));
+    }
+}
+
+/// The value or the exception of an operation that has ended.
+pub(crate) fn to_python(py: Python<'_>, result: Result<Output, Error>) -> PyResult<Bound<'_, PyAny>> {
+    let output = match result {
+        Ok(output) => output,
+        // Python turns the report into the exception.
+        Err(Error::Migration(report)) => Output::Response(Response::Migrated(*report)),
+        Err(error) => return Err(errors::to_python(error)),
+    };
+    match output {
+        Output::Reply(end) => Ok(PyBytes::new(py, &end.into_result().map_err(errors::request)?).into_any()),
+        // Python adds the member to the reply or the exception.
+        Output::ChosenReply(end) => {
+            let member = end.chosen.as_ref().map(|chosen| convert::member(py, &chosen.member)).transpose()?;
+            match to_python(py, Ok(Output::Reply(end))) {
+                Ok(reply) => (member, reply).into_bound_py_any(py),
+                Err(error) => (member, error.into_value(py)).into_bound_py_any(py),
+            }
+        }
+        Output::Connection(stream) => Connection::from(stream).into_bound_py_any(py),
+        Output::Readiness(readiness) => readiness.name().into_bound_py_any(py),
+        Output::Explanation(why) => Ok(diagnosis::explanation(py, &why)?.into_any()),
+        Output::Response(Response::Joined(joined)) => Ok(convert::joined(py, &joined)?.into_any()),
+        Output::Response(Response::Migrated(report)) => Ok(migration::report(py, &report)?.into_any()),
+        Output::Response(Response::Pinged(rtt)) => rtt.as_secs_f64().into_bound_py_any(py),
+        Output::Response(Response::Found(target)) => {
+            let name = target.name.as_ref().map_or(&b""[..], |name| name.as_bytes());
+            (PyBytes::new(py, name), convert::address(py, target.addr)?).into_bound_py_any(py)
+        }
+        Output::Response(Response::Examined(found)) => Ok(diagnosis::diagnosis(py, &found)?.into_any()),
+        Output::Response(Response::Sent(delivery)) => {
+            (delivery == Delivery::Acknowledged).into_bound_py_any(py)
+        }
+        Output::Response(Response::Done) => Ok(py.None().into_bound(py)),
+    }
+}
+
+/// A blocking socket, which is closed unless Python detaches it.
+#[pyclass(module = "gossip._core")]
+pub(crate) struct Connection(Option<TcpStream>);
+
+impl From<TcpStream> for Connection {
+    fn from(stream: TcpStream) -> Self {
+        Self(Some(stream))
+    }
+}
+
+#[pymethods]
+impl Connection {
+    fn detach(&mut self) -> RawFd {
+        self.0.take().map_or(-1, IntoRawFd::into_raw_fd)
+    }
+}

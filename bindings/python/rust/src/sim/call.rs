@@ -1,0 +1,153 @@
+//! `_core.SimulatedCall`: an operation that a simulated pool has begun.
+
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use gossip_core::pool::core::{BroadcastId, Task};
+use gossip_core::runtime::{Operation, OutcomeReader, Output};
+use gossip_core::sim::host::HostId;
+use gossip_core::sim::world::World;
+use gossip_core::{Error, Readiness, Recipient, RequestEnd, Response, TaskId};
+use pyo3::prelude::*;
+
+use crate::sim::world::{SharedWorld, refused};
+use crate::{convert, errors, operation};
+
+/// A call of the host's current process. Python must not use it after the end of that process.
+#[pyclass(frozen, module = "gossip._core")]
+pub(crate) struct SimulatedCall {
+    world: SharedWorld,
+    host: usize,
+    pending: Pending,
+}
+
+/// Where the result of a call will be.
+pub(super) enum Pending {
+    Task(TaskId, OutcomeReader),
+    Ready(TaskId),
+    /// The call removes its `end` from the host, so that a long simulation doesn't keep every reply.
+    Request {
+        id: TaskId,
+        timeout: Duration,
+        end: OnceLock<RequestEnd>,
+    },
+    /// `None` if it didn't have to wait for room.
+    Broadcast(Option<BroadcastId>),
+}
+
+impl Pending {
+    /// Without a timeout, the pool's configuration applies.
+    pub(super) fn begin(
+        world: &mut World,
+        host: HostId,
+        operation: Operation,
+        timeout: Option<f64>,
+    ) -> PyResult<Self> {
+        let limit = convert::limit(timeout);
+        let task = match operation {
+            Operation::Request(request) => {
+                let id = world.begin_request(host, request, limit);
+                return Ok(Self::Request { id, timeout: limit, end: OnceLock::new() });
+            }
+            Operation::Broadcast { name, message } => {
+                return world
+                    .broadcast_within(host, &name, &message, limit)
+                    .map(Self::Broadcast)
+                    .map_err(refused);
+            }
+            Operation::WaitReady => Task::Ready,
+            Operation::Leave => Task::Leave,
+            Operation::UpdateNode(meta) => Task::Update(meta),
+            Operation::SendReliable(Recipient::Target(to), message) => Task::Send(to, message),
+            Operation::Ping(Recipient::Target(to)) => Task::Ping(to),
+            Operation::Migrate(to, options, _) => Task::Migrate(to, options),
+            _ => return Err(errors::internal("a simulated pool got an operation that needs a real one")),
+        };
+        Self::begin_task(world, host, task, timeout)
+    }
+
+    pub(super) fn begin_task(
+        world: &mut World,
+        host: HostId,
+        task: Task,
+        timeout: Option<f64>,
+    ) -> PyResult<Self> {
+        let limit = convert::limit(timeout);
+        let reader = (!matches!(task, Task::Ready)).then(|| OutcomeReader::new(&task, limit));
+        let id = world.begin_task(host, task, timeout.map(|_| limit)).map_err(refused)?;
+        Ok(reader.map_or(Self::Ready(id), |reader| Self::Task(id, reader)))
+    }
+
+    fn result(&self, world: &World, host: HostId) -> Option<Result<Output, Error>> {
+        let done = Output::Response(Response::Done);
+        Some(match self {
+            Self::Task(id, reader) => reader.read(world.outcome(host, *id)?).map(Output::Response),
+            Self::Ready(id) => {
+                Readiness::of(world.outcome(host, *id)?).map(Output::Readiness).ok_or(Error::Cancelled)
+            }
+            Self::Request { timeout, end, .. } => {
+                Ok(Output::ChosenReply(end.get()?.clone().with_error(*timeout)))
+            }
+            Self::Broadcast(Some(id)) => {
+                world.broadcast_result(host, *id)?.clone().map(|()| done).map_err(Error::Command)
+            }
+            Self::Broadcast(None) => Ok(done),
+        })
+    }
+}
+
+impl SimulatedCall {
+    pub(super) fn begin(
+        world: &SharedWorld,
+        host: usize,
+        begin: impl FnOnce(&mut World, HostId) -> PyResult<Pending>,
+    ) -> PyResult<Self> {
+        let pending = world.on_running_host(host, |sim, id| begin(&mut sim.world, id))??;
+        Ok(Self { world: world.clone(), host, pending })
+    }
+}
+
+#[pymethods]
+impl SimulatedCall {
+    fn is_done(&self) -> PyResult<bool> {
+        if let Pending::Request { id, end, .. } = &self.pending
+            && end.get().is_none()
+        {
+            let take = self
+                .world
+                .update(|sim| sim.running(self.host).map(|host| sim.world.take_request_end(host, *id)));
+            return Ok(take??.is_some_and(|taken| end.set(taken).is_ok()));
+        }
+        self.world.read(|sim| {
+            sim.running(self.host).map_or(true, |host| self.pending.result(&sim.world, host).is_some())
+        })
+    }
+
+    /// The result of a call that is done, in the form of `Pool.run`.
+    fn result<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
+        let result = self
+            .world
+            .read(|sim| sim.running(self.host).map(|host| self.pending.result(&sim.world, host)))??;
+        operation::to_python(py, result.ok_or_else(|| errors::internal("a call has not ended"))?)
+    }
+
+    /// Gives up a request, or a broadcast that waits for room, and returns true. Other calls continue.
+    fn cancel(&self) -> PyResult<bool> {
+        if !matches!(self.pending, Pending::Request { .. } | Pending::Broadcast(_)) {
+            return Ok(false);
+        }
+        self.world.update(|sim| {
+            let host = sim.running(self.host)?;
+            match self.pending {
+                // On a paused host, the request ends at its timeout instead.
+                Pending::Request { id, .. } if !sim.world.is_paused(host) => {
+                    sim.world.cancel_call(host, id);
+                    sim.world.take_request_end(host, id);
+                }
+                Pending::Broadcast(Some(id)) => sim.world.cancel_broadcast(host, id),
+                _ => {}
+            }
+            Ok(true)
+        })?
+    }
+}
