@@ -71,3 +71,5 @@ pub mod updates;
 
 #[cfg(test)]
 mod tests;
+
+pub(crate) use own::LeaveStage;

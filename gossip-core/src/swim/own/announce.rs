@@ -9,6 +9,7 @@ use crate::base::ids::TaskId;
 use crate::base::time::Time;
 use crate::swim::effect::{Body, OutgoingPacket};
 use crate::swim::node::Node;
+use crate::swim::own::stage::LeaveStage;
 use crate::swim::pings::PingFor;
 use crate::swim::swim::Swim;
 use crate::swim::updates::alive::alive_of;
@@ -19,10 +20,6 @@ use crate::wire::message::{Alive, blob_bytes};
 const GREETED_MAX: usize = 128;
 
 impl Swim {
-    pub(crate) fn has_left(&self) -> bool {
-        self.own.has_left
-    }
-
     pub(in crate::swim) fn incarnation(&self) -> u32 {
         self.own.incarnation
     }
@@ -31,7 +28,7 @@ impl Swim {
     /// `waiter` finishes when the announcement has been sent often enough.
     pub fn announce(&mut self, now: Time, meta: Option<&[u8]>, waiter: Option<TaskId>) {
         let is_return = self.has_announced_leave();
-        self.own.has_left = false;
+        self.enter_stage(LeaveStage::Member);
         self.own.unaware.clear();
         self.own.is_leave_known = false;
         self.pings.remove_all(|ping| matches!(ping, PingFor::Leave(_) | PingFor::BeforeLeave(..)));

@@ -3,17 +3,19 @@
 mod announce;
 mod deaths;
 mod leave;
+mod stage;
 
 use std::sync::Arc;
 
 use crate::base::time::Time;
 use crate::swim::node::Node;
+pub(crate) use stage::LeaveStage;
 
 #[derive(Debug, Default)]
 pub(super) struct Presence {
     /// The highest incarnation this node has given itself.
     incarnation: u32,
-    has_left: bool,
+    stage: LeaveStage,
     /// The number of the latest pings to unknown nodes. They share it, so that a flood can't fill the table of pings.
     greeting: u32,
     /// Nodes that have not been notified of the leave. The live members are at the end, and are notified first.

@@ -132,7 +132,10 @@ impl Replay {
             // This library removes the timer, so there is nothing left to fire.
             "fireStale" => assert!(swim.roster.get(&text(&step["node"])).unwrap().suspicion().is_none()),
             "resetNodes" => swim.reap(now),
-            "leave" => swim.leave(now, None),
+            "leave" => {
+                swim.begin_leave(now);
+                swim.leave(now, None);
+            }
             other => panic!("unknown step {other}"),
         }
     }
