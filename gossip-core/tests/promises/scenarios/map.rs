@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use gossip_core::Put;
+use gossip_core::sim::link::{Latency, Quality};
 
 use super::{restart, settle, start_another};
 use crate::checks::map;
@@ -33,6 +34,7 @@ scenarios![
     a_node_joins_a_seed_whose_load_was_cut_short => OneSeedIsEnough,
     nodes_keep_arriving_while_a_load_waits_for_members_behind_a_cut,
     one_of_several_joining_nodes_fails => SilentSeedDelaysLittle,
+    the_first_member_of_a_joining_node_is_joining_too_and_fails,
 ];
 
 fn with_map() -> Mix {
@@ -267,4 +269,21 @@ fn one_of_several_joining_nodes_fails(run: &mut Run) {
     run.pass(secs(1));
     let failed = run.processes.len() - 1;
     run.stop(failed, Ending::Silence);
+}
+
+fn the_first_member_of_a_joining_node_is_joining_too_and_fails(run: &mut Run) {
+    let mix = Mix { joining: Joining::Call, seed_list: SeedList::Addresses(3), ..with_map() };
+    let [silent, members @ ..] = settle::<4>(run, mix);
+    run.stop(silent, Ending::Silence);
+    // The responses of its seeds reach the first node only after the second has greeted it.
+    let first = run.install();
+    let slow = Quality::lan().with_latency(Latency::Fixed(millis(10)));
+    for member in run.hosts_of(&members) {
+        run.world.set_quality_between(member, first, slow.clone());
+    }
+    run.start(first, false);
+    run.pass(millis(13));
+    let second = start_another(run);
+    run.pass(secs(1));
+    run.stop(second, Ending::Silence);
 }
