@@ -7,7 +7,8 @@
 //!
 //! Otherwise it sends the member a ping with the suspicion, which a running member refutes. An ack without a refutation
 //! shows that the member isn't dead, though it may have left. If a member is reported dead and responds to probes only
-//! over TCP, this node pings it over TCP too. The node accepts the message if no response arrives within
+//! over TCP, this node pings it over TCP too. In a small pool it does that for every member that misses the first ping,
+//! because no probe may have shown yet that UDP is blocked. The node accepts the message if no response arrives within
 //! `probe_timeout`. It makes the same check when a suspicion that others began expires here.
 
 use std::borrow::Cow;
@@ -119,7 +120,12 @@ impl Swim {
         let node = record.node.clone();
         let seq = report.seq;
         // A connection for every report would cost too many sockets when many members fail together.
-        if report.tries == 1 && report.dead.node != report.dead.from && record.lacks_udp() {
+        let is_stream_due = if record.lacks_udp() {
+            report.tries == 1
+        } else {
+            report.tries == 2 && self.tuning.stream_pings && node.understands(3) && self.is_small_pool()
+        };
+        if is_stream_due && report.dead.node != report.dead.from {
             let deadline = now + self.tuning.probe_timeout;
             self.effects.push_back(Effect::StreamPing { seq, node: node.clone(), deadline });
         }

@@ -24,7 +24,8 @@ const LOG: &str = "gossip_core::swim::suspicions::decline";
 /// would take seconds when many members of a large pool fail at once. The table is in random order.
 const SAMPLE: usize = 256;
 
-/// Up to this many members notify each other of a death directly. Each of them may declare it at the same time.
+/// Up to this many members notify each other of a death directly, and check it over TCP. Each of them may do that at the
+/// same time.
 const SMALL_POOL: usize = 16;
 
 /// The probe interval of the LAN preset, for suspicions on a node that does not probe.
@@ -115,6 +116,10 @@ impl Swim {
         live * all / all.clamp(1, SAMPLE)
     }
 
+    pub(super) fn is_small_pool(&self) -> bool {
+        self.estimate_live() <= SMALL_POOL
+    }
+
     /// A suspicion has expired: the node is dead, unless it answers this node.
     pub(crate) fn suspicion_end(&mut self, now: Time, name: &NodeName) {
         let Some(record) = self.roster.get(name.as_bytes()) else { return };
@@ -161,7 +166,7 @@ impl Swim {
     /// that it can skip a member.
     fn notify_small_pool(&mut self, dead: &Dead<'_>) {
         let is_own = dead.node != dead.from && *dead.from == *self.name.as_bytes();
-        if is_own && self.tuning.guards.verify_reports && self.estimate_live() <= SMALL_POOL {
+        if is_own && self.tuning.guards.verify_reports && self.is_small_pool() {
             let node = self.roster.name(&dead.node);
             for member in self.pick(SMALL_POOL, |record| record.state == State::Alive) {
                 self.post_to(&member, Body::Dead { node: node.clone(), incarnation: dead.incarnation });

@@ -39,6 +39,7 @@ scenarios![
     a_member_learns_late_of_a_move,
     a_suspect_pings_a_member,
     a_member_without_udp_is_reported_dead: 12,
+    nodes_without_udp_join_during_a_disputed_death: 40,
     a_member_forgets_an_outdated_incarnation,
     most_members_are_killed_just_after_two_have_joined => KillIsKnownAtOnce,
     two_nodes_move_while_most_seeds_are_cut_off => AllListANewMember | RestartIsNoticed | MoveIsNoticed,
@@ -289,6 +290,14 @@ fn a_member_without_udp_is_reported_dead(run: &mut Run) {
     run.limit_datagrams(Some(reported), 0, secs(40));
     run.pass(secs(10));
     run.cut_one_way(&[member, reported], &reporters, secs(30));
+}
+
+/// The new nodes take the suspicion from their seeds, and it may expire before they have probed the suspect.
+fn nodes_without_udp_join_during_a_disputed_death(run: &mut Run) {
+    settle::<6>(run, Mix { joining: Joining::Call, seed_list: SeedList::Name, ..Mix::plain() });
+    episodes::begin(run, episodes::Episode::DisputedDeath);
+    run.pass(secs(3));
+    run.limit_datagrams(None, 0, secs(25));
 }
 
 fn most_members_are_killed_just_after_two_have_joined(run: &mut Run) {
