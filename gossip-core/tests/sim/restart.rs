@@ -295,3 +295,29 @@ fn a_member_that_only_others_reach_is_not_reported_as_restarted() {
         assert_eq!(restarts(world, observer, subject), 0);
     });
 }
+
+#[test]
+#[ignore = "slow"]
+fn nine_in_ten_restarts_take_under_six_seconds_although_three_in_ten_packets_are_lost() {
+    let mut config = PoolConfig::lan(1);
+    config.seeds = (1..=3).map(|last| format!("10.0.0.{last}:7946")).collect();
+    let mut times: Vec<_> = (0..200)
+        .map(|seed| {
+            let mut world = World::new(seed);
+            let nodes = world.spawn(20, &config);
+            world.run_until(60 * SECOND, |world| world.converged());
+            world.kill(nodes[9]);
+            world.run_for(20 * SECOND);
+            world.set_quality(Quality::lan().with_loss(0.3));
+
+            world.restart(nodes[9]);
+
+            world.run_until(120 * SECOND, |world| world.converged())
+        })
+        .collect();
+
+    times.sort();
+    let late = times.iter().filter(|time| **time >= 6 * SECOND).count();
+    println!("{late} of 200 are late; the median is {:?}, and nine in ten take {:?}", times[100], times[179]);
+    assert!(late <= 20);
+}
