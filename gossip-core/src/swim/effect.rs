@@ -65,6 +65,13 @@ pub enum Body {
     /// This node's announcement when it returns after a leave. It names the receiver, because another node may have
     /// that address by now.
     Return(NodeName),
+    /// A ping and this node's announcement, which has changed, without broadcasts.
+    Changed {
+        /// The sequence number, which the ack repeats.
+        seq: u32,
+        /// The receiver's name.
+        node: NodeName,
+    },
     /// The receiver's own announcement, as this node has stored it. If it describes a former process, the receiver
     /// replaces it.
     Listed(NodeName),

@@ -62,6 +62,7 @@ promises! {
     ForgetEndsAttempts: Eventually, "joining.md", "no member tries the address of a forgotten one", "10 s after forget";
     KillIsKnownAtOnce: Timeliness, "joining.md", "all declare a killed process dead within 100 ms on a LAN", "after that time";
     DeclaredDeadIsNotified: Eventually, "joining.md", "a node that was declared dead gets an event when it returns", "2 s after the event joined";
+    MetadataSpreads: Timeliness, "concepts.md", "all members have new metadata within a second, or two after a loss", "after that time";
     OneFailureIsFound: Timeliness, "concepts.md", "in a pool of ten, all know of one failure within 10 s", "after that time";
     FailuresAreNoticed: Timeliness, "concepts.md", "any number of failed members are found in 15, 20 or 40 s", "after that time";
     PartsReunite: Timeliness, "joining.md", "the parts are one again about 30 s after the repair", "after that time";

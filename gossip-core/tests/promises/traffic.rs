@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use gossip_core::{CommandError, Put};
 
-use crate::checks::{broadcasts, map, reliable};
+use crate::checks::{broadcasts, map, metadata, reliable};
 use crate::manual::{millis, secs};
 use crate::mix::{DAY, pick};
 use crate::process::Pid;
@@ -111,6 +111,7 @@ fn act(run: &mut Run, pid: Pid) {
             run.world.task(run.processes[pid].host, |machine, now| {
                 machine.update(now, meta.into(), Some(TIMEOUT))
             });
+            metadata::on_update(run, pid);
         }
         Activity::SharedEntries => map::write(run, pid, key, Some(Put::default())),
         Activity::OwnEntries => map::write(run, pid, key, Some(Put { own: true, ttl: None })),

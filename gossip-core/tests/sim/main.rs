@@ -1,6 +1,7 @@
 //! Scenarios in the simulator. They are one program, because linking one for each file takes longer than running them.
 
 mod calls;
+mod changes;
 mod chaos;
 mod come_back;
 mod commands;

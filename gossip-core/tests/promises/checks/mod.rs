@@ -11,6 +11,7 @@ pub mod loading;
 pub mod losses;
 pub mod map;
 mod members;
+pub mod metadata;
 pub mod reliable;
 pub mod reunions;
 pub mod writes;
