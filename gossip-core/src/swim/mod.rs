@@ -14,7 +14,7 @@
 //! slowly ([`awareness`]), and a suspicion lasts long unless several nodes confirm it (`suspicions::timeout`).
 //!
 //! Beyond memberlist:
-//! - A node that leaves notifies every member (`leave`).
+//! - A node notifies every member when its record changes (`own_changes`), and when it leaves (`leave`).
 //! - A node that gets no answer from any member gossips no suspicions (`contact`).
 //! - A failed probe makes a node ping more members, because they may have failed too (`sweep`).
 //! - A node confirms the suspicion of a member that it doesn't list (`unlisted`).
