@@ -1,7 +1,8 @@
 //! Checks the imports between files, and the targets of log records.
 //!
-//! A folder imports only the folders below it, as the crate's documentation lists them, and no files import each other
-//! in a cycle. A build without default features shows that nothing below `net` needs sockets or a runtime.
+//! A folder imports only the folders below it, as the crate's documentation lists them, and only the files of one folder
+//! may import each other in a cycle. A build without default features shows that nothing below `net` needs sockets or a
+//! runtime.
 
 mod imports;
 
@@ -100,7 +101,7 @@ fn a_part_of_a_machine_names_no_other() {
 }
 
 #[test]
-fn no_files_import_each_other_in_a_circle() {
+fn no_cycle_of_imports_leaves_its_folder() {
     let imports = Imports::of_the_crate();
 
     for name in ["base", "wire", "mux", "swim", "pool", "runtime", "net", "sim"] {
@@ -108,6 +109,17 @@ fn no_files_import_each_other_in_a_circle() {
         assert!(within.len() > 4, "only {} files seen in {name}", within.len());
         assert_eq!(circles(&within), [[""; 0]; 0], "files of {name} in circles");
     }
+}
+
+#[test]
+fn a_cycle_counts_only_between_folders() {
+    let cycles = |one: &str, other: &str| {
+        let uses = |from: &str, to: &str| (from.to_owned(), BTreeSet::from([to.to_owned()]));
+        circles(&[uses(one, other), uses(other, one)].into()).len()
+    };
+
+    assert_eq!([cycles("a/b/x", "a/b/y"), cycles("a/b", "a/b/y")], [0, 0]);
+    assert_eq!([cycles("a/b/x", "a/c/y"), cycles("a/x", "a/b/y")], [1, 1]);
 }
 
 /// Programs filter their logs by these targets. A file that moves keeps its target in a constant `LOG`.

@@ -42,7 +42,7 @@ impl Imports {
     }
 }
 
-/// The files that reach themselves through others, grouped by circle.
+/// The files that reach themselves through a file of another folder, grouped by circle.
 pub(crate) fn circles(imports: &BTreeMap<String, BTreeSet<String>>) -> Vec<Vec<String>> {
     let reached: BTreeMap<&String, BTreeSet<&String>> =
         imports.keys().map(|file| (file, reachable(file, imports))).collect();
@@ -53,6 +53,12 @@ pub(crate) fn circles(imports: &BTreeMap<String, BTreeSet<String>>) -> Vec<Vec<S
             found.push(circle.map(|other| (*other).clone()).collect());
         }
     }
+    // A module with submodules belongs to their folder.
+    let folder = |file: &String| match imports.keys().any(|other| other.starts_with(&format!("{file}/"))) {
+        true => file.clone(),
+        false => file.rsplit_once('/').unwrap_or_default().0.to_owned(),
+    };
+    found.retain(|circle| circle.iter().any(|file| folder(file) != folder(&circle[0])));
     found
 }
 

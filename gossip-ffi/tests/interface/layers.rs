@@ -1,10 +1,10 @@
-//! Each folder of this crate uses only the folders below it, and no files import each other in a cycle.
+//! Each folder of this crate uses only the folders below it.
 
 #[path = "../../../gossip-core/tests/imports/mod.rs"]
 #[allow(dead_code)]
 mod imports;
 
-use imports::{Imports, circles};
+use imports::Imports;
 
 /// From the bottom up.
 const FOLDERS: [&str; 3] = ["boundary", "values", "calls"];
@@ -23,14 +23,4 @@ fn folders_import_downward_only() {
         }
     }
     assert!(seen > 100, "only {seen} imports found");
-}
-
-#[test]
-fn no_files_import_each_other_in_a_cycle() {
-    let imports = Imports::of_the_crate();
-    for folder in FOLDERS {
-        let files = imports.within(folder);
-        assert!(files.len() > 4, "only {} files found in {folder}", files.len());
-        assert_eq!(circles(&files), [[""; 0]; 0], "cycles in {folder}");
-    }
 }

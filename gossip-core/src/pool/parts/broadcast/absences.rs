@@ -3,10 +3,9 @@
 //!
 //! A loss is also reported again when its sender returns, because a program can't reload data across a partition.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::progress::Absence;
 use super::{Broadcast, LOST_PAUSE, boot_id_of, stored_for};
 use crate::base::name::NodeName;
 use crate::base::time::Time;
@@ -16,6 +15,28 @@ use crate::swim::node::{Member, State};
 /// As many as the lost members to which a pool reconnects, and as long by default.
 const ABSENT_MAX: usize = 1024;
 const ABSENT_FOR: Duration = Duration::from_secs(24 * 3600);
+
+#[derive(Debug, Default)]
+pub(super) struct Absences {
+    /// The members that are suspected or dead.
+    members: BTreeMap<NodeName, Absence>,
+    /// When a member last responded or appeared; `None` while this node expects none.
+    contact: Option<Time>,
+    /// After a long isolation, members may have been replaced unnoticed until this time.
+    unsure_until: Option<Time>,
+    /// The members that were listed throughout that isolation. They can say what was broadcast meanwhile.
+    stayed: BTreeSet<NodeName>,
+    /// Another process has replaced a member during that isolation, and no event has reported it.
+    has_replaced: bool,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Absence {
+    pub(super) since: Time,
+    pub(super) boot_id: u64,
+    /// Set if this node gave up a broadcast while that process was declared dead: when it had found the gap.
+    pub(super) lost: Option<Time>,
+}
 
 impl Broadcast {
     /// A member is suspected, is dead or has left.

@@ -7,8 +7,8 @@ use super::digest::{Digest, DigestEntry, ENTRIES_MAX, Id};
 use super::envelope::Envelope;
 use super::message_store::within;
 use super::outbox::RelayPacket;
-use super::progress::MISSING_MAX;
 use super::receiving::room_for_entries;
+use super::requests::MISSING_MAX;
 use super::{Broadcast, boot_id_of};
 use crate::pool::context::Context;
 

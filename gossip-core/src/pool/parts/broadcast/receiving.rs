@@ -10,7 +10,7 @@ use super::digest::{Digest, ENTRIES_MAX, ENTRY_OVERHEAD, Id};
 use super::envelope::{Envelope, MARK, RelayedBody, Section};
 use super::message_store::{MESSAGES_MAX, StoredMessage, within};
 use super::outbox::RelayPacket;
-use super::progress::MISSING_MAX;
+use super::requests::MISSING_MAX;
 use super::table::{SenderRow, Sighting};
 use super::{Broadcast, boot_id_of, message_for, stored_among, takes_part};
 use crate::base::addr::Target;

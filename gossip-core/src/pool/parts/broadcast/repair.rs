@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::base::limit::warn_limited;
+use crate::base::time::Time;
 use crate::pool::context::Context;
 use crate::pool::parts::broadcast::digest::Id;
 use crate::pool::parts::broadcast::{Broadcast, stored_for, takes_part};
@@ -22,6 +23,32 @@ const SOME_ROWS_MAX: usize = 512;
 
 /// After so many requests in vain, chance no longer explains why a message doesn't arrive by datagram.
 const REQUESTS_IN_VAIN: u32 = 8;
+
+#[derive(Debug, Default)]
+pub(super) struct Repair {
+    /// When to compare the rows that have gaps or stored messages, and the member to prefer.
+    pub(super) due: Option<Time>,
+    source: Option<SocketAddr>,
+    /// The earliest time for a comparison of all rows: with a settled table, and with a changing one.
+    next_settled: Time,
+    next_changing: Time,
+    /// Probes in a row that only TCP has answered.
+    tcp_acks: u32,
+    /// Comparisons that are left for the latest message, in case that they have to replace gossip.
+    listings: u32,
+    has_warned: bool,
+}
+
+impl Repair {
+    fn set_due(&mut self, due: Time) {
+        self.due = Some(self.due.map_or(due, |set| set.min(due)));
+    }
+
+    /// One probe that needs TCP is ordinary packet loss.
+    fn lacks_udp(&self) -> bool {
+        self.tcp_acks > 1
+    }
+}
 
 impl Broadcast {
     /// The member at `from` has shown a number, which may have opened a gap. Requests by datagram come first.

@@ -11,12 +11,27 @@ use super::digest::{Digest, DigestEntry, ENTRIES_MAX, Id};
 use super::envelope::Envelope;
 use super::message_store::within;
 use super::outbox::RelayPacket;
-use super::progress::{MISSING_MAX, Wanted};
 use super::receiving::room_for_entries;
+use crate::base::time::Time;
 use crate::pool::context::Context;
 
 /// Requests without any answer, after which a digest has to list the messages again.
 const TRIES_MAX: u32 = 12;
+
+/// The most messages in a request, and the most senders whose messages are requested at a time.
+pub(crate) const MISSING_MAX: usize = 4096;
+
+/// Listed numbers of one sender. The table says which of them are still missing.
+#[derive(Debug)]
+pub(super) struct Wanted {
+    pub(super) from: SocketAddr,
+    pub(super) first: u64,
+    pub(super) last: u64,
+    pub(super) due: Time,
+    pub(super) was_requested: bool,
+    /// Requests since a message of this sender last arrived.
+    pub(super) tries: u32,
+}
 
 impl Broadcast {
     pub(super) fn wanted_for(&mut self, id: Id) -> Option<&mut Wanted> {
