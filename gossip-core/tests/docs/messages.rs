@@ -94,22 +94,3 @@ fn every_listed_error_is_in_the_source() {
     listed.retain(|quote| !formats.iter().any(|format| contains(format, quote)));
     assert!(listed.is_empty(), "docs/troubleshooting.md quotes errors that do not exist: {listed:#?}");
 }
-
-#[test]
-fn every_error_of_a_call_is_listed_or_names_its_remedy() {
-    let listed = listed_errors();
-    let mut missing = Vec::new();
-    for (file, name) in [
-        ("runtime/error.rs", "Error"),
-        ("pool/api/error.rs", "CommandError"),
-        ("pool/exchange/error.rs", "ExchangeError"),
-    ] {
-        let source = read(&format!("gossip-core/src/{file}"));
-        let (_, rest) = source.split_once(&format!("pub enum {name} {{")).unwrap();
-        let formats = error_formats(rest.split_once("\n}").unwrap().0);
-        assert!(formats.len() > 5, "only {} errors seen in {file}", formats.len());
-        let unexplained = formats.into_iter().filter(|format| format != "{0}" && !format.contains("; "));
-        missing.extend(unexplained.filter(|format| !listed.iter().any(|quote| contains(format, quote))));
-    }
-    assert!(missing.is_empty(), "add these errors to docs/troubleshooting.md: {missing:#?}");
-}

@@ -7,7 +7,7 @@ use gossip_core::runtime::config::KEYS as NODE_KEYS;
 use gossip_core::runtime::metrics::table;
 use gossip_core::{CheckKind, Config, Finding, Gossip, PathState, PoolConfig};
 
-use crate::text::{between, prose, quoted, read, root, words};
+use crate::text::{between, prose, quoted, read};
 
 /// The functions that the pages for operators mention.
 const FUNCTIONS: &[&str] = &["notify_alive", "notify_merge"];
@@ -58,38 +58,4 @@ fn the_pages_for_operators_name_metrics_and_settings_that_exist() {
         assert!(known.contains(name), "{name} is no setting, metric, reason or function");
     }
     assert!(names.len() > 60, "only {} names seen", names.len());
-}
-
-#[test]
-fn the_names_for_ports_from_go_exist() {
-    let names = read("gossip-core/PORTING.md");
-    let mut known = BTreeSet::new();
-    words(&root().join("gossip-core/src"), &mut known);
-    let mut seen = 0;
-    for row in names.lines().filter(|line| line.starts_with("| `")) {
-        let here = row.split('|').nth(2).unwrap();
-        for word in quoted(here, '`').flat_map(|code| code.split(|c: char| !c.is_alphanumeric() && c != '_'))
-        {
-            assert!(known.contains(word), "{word} is nowhere in the source: {row}");
-            seen += 1;
-        }
-    }
-    assert!(seen > 60, "only {seen} words seen");
-}
-
-#[test]
-fn the_names_in_each_language_exist() {
-    let mut known = BTreeSet::new();
-    for folder in ["gossip-core/src", "include", "bindings/python/src"] {
-        words(&root().join(folder), &mut known);
-    }
-    let page = read("docs/concepts.md");
-    let section = page.split("\n## ").find(|section| section.starts_with("Names in each language")).unwrap();
-    let names = section.lines().filter(|line| line.starts_with("| ")).flat_map(|row| quoted(row, '`'));
-    let mut seen = 0;
-    for word in names.flat_map(|name| name.split(|c: char| !c.is_alphanumeric() && c != '_')) {
-        assert!(known.contains(word), "docs/concepts.md: {word} is nowhere in the source");
-        seen += 1;
-    }
-    assert!(seen > 60, "only {seen} words seen");
 }

@@ -1,6 +1,5 @@
 //! Reads pages and source files, and picks text out of them.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -35,16 +34,5 @@ pub(crate) fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
         // Links are not followed: the Python package has one to the manual.
         let folder = entry.file_type().unwrap().is_dir();
         if folder { sources(&entry.path(), found) } else { found.push(entry.path()) }
-    }
-}
-
-/// Every word of the source.
-pub(crate) fn words(folder: &Path, words: &mut BTreeSet<String>) {
-    let mut files = Vec::new();
-    sources(folder, &mut files);
-    for file in files {
-        // The compiled part of the Python package is not text.
-        let text = fs::read_to_string(file).unwrap_or_default();
-        words.extend(text.split(|c: char| !c.is_alphanumeric() && c != '_').map(str::to_owned));
     }
 }

@@ -4,7 +4,9 @@ use gossip_core::{Asks, EventKind, EventKinds, Notice};
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 
+/// A notice goes to the first hook of its kind. Messages come first, because they are the most frequent.
 const KINDS: &[(&str, EventKind)] = &[
+    ("notify_msg", EventKind::Message),
     ("notify_join", EventKind::Joined),
     ("notify_leave", EventKind::Left),
     ("notify_update", EventKind::Updated),
@@ -14,7 +16,6 @@ const KINDS: &[(&str, EventKind)] = &[
     ("notify_broadcasts_lost", EventKind::BroadcastsLost),
     ("notify_migrated", EventKind::Migrated),
     ("notify_seeds", EventKind::SeedsTried),
-    ("notify_msg", EventKind::Message),
     ("merge_remote_state", EventKind::RemoteStateFrom),
     ("merge_remote_state_from", EventKind::RemoteStateFrom),
     ("notify_entry", EventKind::Entry),
@@ -54,26 +55,9 @@ pub(crate) fn asks(hooks: &[String]) -> Asks {
 
 /// The hook for a notice; `None` if Python has none.
 pub(crate) fn name(notice: &Notice) -> Option<&'static str> {
-    Some(match notice {
-        Notice::Joined(_) => "notify_join",
-        Notice::Left(_) => "notify_leave",
-        Notice::Updated(_) => "notify_update",
-        Notice::Conflict { .. } => "notify_conflict",
-        Notice::Isolated => "notify_isolated",
-        Notice::Healed { .. } => "notify_healed",
-        Notice::BroadcastsLost => "notify_broadcasts_lost",
-        Notice::Migrated(_) => "notify_migrated",
-        Notice::SeedsTried(_) => "notify_seeds",
-        Notice::Message(_) => "notify_msg",
-        Notice::RemoteState { .. } | Notice::RemoteStateFrom(_) => "merge_remote_state",
-        Notice::Entry(_) => "notify_entry",
-        Notice::Restarted(_) => "notify_restart",
-        Notice::DeclaredDead => "notify_declared_dead",
-        Notice::Suspected(_) => "notify_suspect",
-        Notice::BroadcastRoom => "notify_broadcast_room",
-        Notice::Pinged { .. } => "notify_ping_complete",
-        Notice::Overflow { .. } => "notify_overflow",
-        Notice::Ended => "notify_shutdown",
-        _ => return None,
-    })
+    // Every kind wants an overflow.
+    if matches!(notice, Notice::Overflow { .. }) {
+        return Some("notify_overflow");
+    }
+    KINDS.iter().find(|(_, kind)| EventKinds::NONE.with(*kind).want(notice)).map(|(name, _)| *name)
 }
