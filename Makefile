@@ -57,7 +57,7 @@ A release
   make test-dist         the packages in clean systems
   make test-ffi          other languages that call the C interface
   make test-hosts        a node in Redis, nginx and PostgreSQL
-  make test-extra        the example for tonic, and the release build under valgrind
+  make test-extra        the example for tonic, and the release build: size, order of functions, valgrind
   make planted           whether the campaigns find planted bugs
   make miri              the unsafe code under Miri
   make fuzz              the fuzzers
@@ -148,7 +148,7 @@ test-hosts: built
 test-platforms:
 	$(PYTHON) tests/platforms.py $(PLATFORMS)
 
-# The tests that need a build of their own: the example for tonic, and the release build under valgrind.
+# The tests that need a build of their own: the example for tonic, and the checks of the release build.
 test-extra:
 	$(CARGO) test --quiet --locked -p gossip-python -p gossip-examples --features grpc --test grpc
 	sh tests/install/release.sh
@@ -161,12 +161,13 @@ soak:
 
 # Builds the wheel for Python 3.11 and later, and the source distribution, in target/wheels, and tests the wheel in a new
 # environment. It needs a glibc at least as new as this machine's. The wheel of make dist also runs with older versions.
-# WHEEL_FLAGS are options of maturin build.
+# WHEEL_FLAGS are options of maturin build. The wrapper, which pyproject.toml turns off, is for gossip-order.
 MATURIN ?= $(firstword $(wildcard $(abspath $(BUILD))/venv/bin/maturin) maturin)
 wheel:
 	rm -rf $(BUILD)/wheels
 	cd bindings/python && $(MATURIN) sdist --out $(abspath $(BUILD))/wheels
-	cd bindings/python && $(MATURIN) build --release --locked --out $(abspath $(BUILD))/wheels $(WHEEL_FLAGS)
+	cd bindings/python && RUSTC_WRAPPER=$${RUSTC_WRAPPER-$$(find $(CURDIR)/.cargo/rustc -perm -u+x)} \
+		$(MATURIN) build --release --locked --out $(abspath $(BUILD))/wheels $(WHEEL_FLAGS)
 	$(PYTHON) -m venv --clear $(BUILD)/wheels/venv
 	$(BUILD)/wheels/venv/bin/pip install --quiet --no-index $(BUILD)/wheels/*.whl
 	$(BUILD)/wheels/venv/bin/python -W error bindings/python/tests/installed.py
@@ -310,7 +311,7 @@ header:
 abi:
 	UPDATE_ABI=1 $(CARGO) test --locked -p gossip-ffi --test tools abi::
 
-# Rewrites gossip-order/functions.txt. It needs valgrind. A stale list only costs memory, so run it for a release.
+# Rewrites gossip-order/functions.txt. It needs valgrind. A stale list costs memory, and fails make test-extra.
 function-order:
 	$(CARGO) build --release --locked -p gossip-ffi
 	RUSTFLAGS="-Csymbol-mangling-version=v0 -Cllvm-args=-inline-threshold=0" $(CARGO) build --release --locked -p gossip-ffi --target-dir $(BUILD)/order \

@@ -41,7 +41,8 @@ def python_packages(out: Path, target: str, glibc: str | None) -> Path:
             # As in cmake/cargo.cmake: at exit, Python ends daemon threads with pthread_exit.
             libgcc = toolchain.output(*toolchain.BY_TRIPLE[target].compiler(), "-print-file-name=libgcc_s.so.1")
             words += ["--", f"-Clink-arg={libgcc}"]
-        run("maturin", "build", *words, folder=PACKAGE)
+        # gossip-order needs the wrapper, which pyproject.toml turns off.
+        run("maturin", "build", *words, folder=PACKAGE, RUSTC_WRAPPER=str(ROOT / ".cargo/rustc"))
     return next(out.glob("*.whl"))
 
 

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Writes gossip-order/functions.txt from runs under callgrind: function_order.py LIBRARY...
+"""Writes gossip-order/functions.txt from runs under callgrind: function_order.py [--check] LIBRARY...
 
 Each LIBRARY is an optimised build of libgossip.so. Any change of the sources or features makes the compiler inline
 other functions, so one of the builds should inline as few as possible.
 
-The functions that every node needs come first, and then those of requests.
+The functions that every node needs come first, and then those of requests. With --check it writes nothing, and fails if
+the list has gone stale.
 """
 
 from __future__ import annotations
@@ -26,6 +27,9 @@ from toolchain import ROOT, output
 NAME_MAX = 260
 # The time in which the nodes gossip, probe each other and open their watches.
 SECONDS = 8
+# The share of the functions that a list may lack. Some run only by chance, so even a new list lacks about 3 %.
+MISSING_MAX = 0.1
+LIST = ROOT / "gossip-order/functions.txt"
 
 
 def command(program: str, library: Path, folder: Path) -> list[str | Path]:
@@ -69,7 +73,7 @@ def recorded(folder: Path, library: Path) -> set[str]:
 
 def main() -> None:
     groups: list[set[str]] = [set(), set()]
-    for library in (Path(name).resolve() for name in sys.argv[1:]):
+    for library in (Path(name).resolve() for name in sys.argv[1:] if name != "--check"):
         with tempfile.TemporaryDirectory() as work:
             nodes, requests = Path(work, "nodes"), Path(work, "requests")
             run_cluster(command("node", library, nodes))
@@ -78,8 +82,13 @@ def main() -> None:
                 output(*caller, "key", "00" * 100, in_flight, "1")
             groups[0] |= recorded(nodes, library)
             groups[1] |= recorded(requests, library)
+    if "--check" in sys.argv:
+        ran = groups[0] | groups[1]
+        missing = ran - set(LIST.read_text().split())
+        print(f"{LIST.name} lacks {len(missing)} of the {len(ran)} functions that have run")
+        sys.exit(0 if len(missing) < MISSING_MAX * len(ran) else "the list is stale; run: make function-order")
     text = "\n\n".join("\n".join(sorted(group)) for group in (groups[0], groups[1] - groups[0]))
-    (ROOT / "gossip-order/functions.txt").write_text(text + "\n")
+    LIST.write_text(text + "\n")
 
 
 if __name__ == "__main__":

@@ -127,8 +127,6 @@ package)
         for crate in gossip-core gossip-python; do
             flags="$flags --config=profile.dev.package.$crate.opt-level=0 --config=profile.dev.package.$crate.debug=0"
         done
-        # The variable overrides the flags of pyproject.toml, with which those dependencies would be built again.
-        export RUSTFLAGS="${RUSTFLAGS:-}"
         CARGO_TARGET_DIR=$dist/target "$dist/venv/bin/pip" install --quiet --config-settings=build-args="$flags" "$dist/source[cli]"
         "$dist/venv/bin/python" -W error bindings/python/tests/installed.py
     else
