@@ -260,3 +260,5 @@ fn a_default_node_starts_although_ipv6_cannot_be_bound() {
 mod families;
 #[path = "seed_names/name_servers.rs"]
 mod name_servers;
+#[path = "seed_names/search_list.rs"]
+mod search_list;

@@ -4,6 +4,7 @@ pub mod advertise;
 pub(super) mod dns;
 mod name_server;
 pub(crate) mod ranking;
+mod resolv_conf;
 pub mod resolve;
 pub mod source;
 pub(super) mod srv;

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
-use crate::net::address::stagger::{Attempt, BETTER_ANSWER, SAME_ANSWER, first_success};
+use crate::net::address::stagger::{Attempt, BETTER_ANSWER, SAME_ANSWER, first_success, unknown};
 use crate::net::error::timed_out;
 use crate::net::tcp::dial::connect;
 
@@ -21,6 +21,8 @@ const DATAGRAM_MAX: usize = 4096;
 pub(super) struct NameServer {
     pub(super) addr: SocketAddr,
     pub(super) prefers_tcp: bool,
+    /// How long a denial waits for a better answer.
+    pub(super) timeout: Duration,
     /// After this time without a response, the server counts as dead.
     pub(super) patience: Duration,
 }
@@ -114,14 +116,32 @@ fn has_flag(response: &[u8], flag: PacketFlag) -> bool {
     response.len() >= HEADER && header_buffer::has_flags(response, flag).is_ok_and(|is_set| is_set)
 }
 
-/// The response, unless it reports a failure. A name that doesn't exist is not a failure.
+/// The response, if it has records or denies that there are any.
 pub(super) fn parse(response: &[u8]) -> io::Result<Packet<'_>> {
     let response = Packet::parse(response)
         .map_err(|error| invalid(format!("the response cannot be parsed: {error}")))?;
     match response.rcode() {
+        RCODE::NoError if is_referral(&response) => {
+            Err(unknown("it does not look up this name for other hosts".to_owned()))
+        }
         RCODE::NoError | RCODE::NameError => Ok(response),
+        RCODE::ServerFailure => Err(unknown("the response code is ServerFailure".to_owned())),
         other => Err(invalid(format!("the response code is {other:?}"))),
     }
+}
+
+/// Whether a response without an error leaves the question to other servers. RFC 2308, section 2.2: a denial has an SOA
+/// record or no NS record. Like glibc, this also trusts no empty response from a server that is neither authoritative nor
+/// recursive.
+fn is_referral(response: &Packet<'_>) -> bool {
+    let has_authority = |kind| response.name_servers.iter().any(|record| record.rdata.type_code() == kind);
+    let has_answer = response.answers.iter().any(|record| record.rdata.type_code() != TYPE::CNAME);
+    if has_answer || has_authority(TYPE::SOA) {
+        return false;
+    }
+    has_authority(TYPE::NS)
+        || !response.has_flags(PacketFlag::AUTHORITATIVE_ANSWER)
+            && !response.has_flags(PacketFlag::RECURSION_AVAILABLE)
 }
 
 fn invalid(what: String) -> io::Error {

@@ -48,6 +48,11 @@ pub(super) async fn search(
     found: &UnboundedSender<Vec<SocketAddr>>,
 ) -> io::Result<()> {
     let mut records = records(&endpoint.host, dns_config).await?;
+    // The target "." says that the service isn't available. That is an answer, so it has ended the search.
+    records.retain(|record| !record.host.trim_matches('.').is_empty());
+    if records.is_empty() {
+        return Err(absent(NO_RECORD));
+    }
     // The standard library seeds its hashers from the system, and never fails.
     Rng::from_seed(RandomState::new().hash_one(&endpoint.host)).shuffle(&mut records);
     let mut lookups = JoinSet::new();
@@ -121,10 +126,6 @@ fn read(answer: &[u8]) -> io::Result<Vec<ServiceRecord>> {
     let service = |record: &ResourceRecord<'_>| {
         let RData::SRV(srv) = &record.rdata else { return None };
         let host = srv.target.to_string().to_ascii_lowercase();
-        // The target "." says that the service isn't available.
-        if host.trim_matches('.').is_empty() {
-            return None;
-        }
         Some(ServiceRecord { addrs: added.get(&host).cloned().unwrap_or_default(), host, port: srv.port })
     };
     Ok(answer.answers.iter().filter_map(service).collect())
