@@ -15,17 +15,44 @@ fn run(script: &str) {
 }
 
 #[test]
-fn a_node_that_asks_for_both_families_needs_both_and_prefers_a_private_address() {
+fn a_node_that_asks_for_both_families_prefers_a_private_address() {
     if !is_inside() {
         return;
     }
     run("ip addr del 10.0.0.5/24 dev eth0; ip addr add 203.0.113.5/24 dev eth0");
-    let _other = TcpListener::bind("[::1]:7000").unwrap();
     let advertised = |config| Gossip::new(config).map(|node| node.advertise_addr().to_string());
 
     assert_eq!(advertised(Config::default()).unwrap(), "203.0.113.5:7946");
     assert_eq!(advertised(with_both_wildcards(7001)).unwrap(), "[fd00::5]:7001");
-    assert!(advertised(with_both_wildcards(7000)).unwrap_err().to_string().contains("[::]:7000"));
+}
+
+#[test]
+fn a_node_that_asks_for_both_families_starts_without_ipv6_and_warns() {
+    if !is_inside() {
+        return;
+    }
+    let _other = TcpListener::bind("[::1]:7000").unwrap();
+    let started = |config| {
+        let node = Gossip::new(config).unwrap();
+        let (log, warnings) = channel();
+        let sink = move |record: &Record| _ = log.send(record.to_string());
+        node.set_log(LogLevel::Warn, Some(Arc::new(sink))).unwrap();
+        node.start().unwrap();
+        let bound = node.local_addrs().len();
+        node.shutdown(PATIENCE).unwrap();
+        (bound, warnings.try_iter().filter(|text| text.contains("only on ipv4")).collect::<Vec<_>>())
+    };
+    let mut reversed = with_both_wildcards(7000);
+    config_keys::set(CONFIG_KEYS, &mut reversed, "bind_addr", "::,0.0.0.0").unwrap();
+
+    for config in [with_both_wildcards(7000), reversed] {
+        let (bound, warnings) = started(config);
+        assert!(bound == 1 && matches!(&warnings[..], [one] if one.contains("[::]:7000")), "{warnings:?}");
+    }
+    assert_eq!(started(Config { bind_port: 7000, ..Config::default() }), (1, Vec::new()));
+    assert_eq!(started(with_both_wildcards(7001)), (2, Vec::new()));
+    let only_ipv6 = Config { bind_addr: vec!["::".parse().unwrap()], ..with_both_wildcards(7000) };
+    assert!(Gossip::new(only_ipv6).is_err());
 }
 
 #[test]
