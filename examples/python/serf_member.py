@@ -5,6 +5,7 @@ github.com/hashicorp/serf). This node uses them to publish tags, send and receiv
 being reported as failed.
 """
 
+import re
 import sys
 import threading
 import time
@@ -15,6 +16,10 @@ import msgpack
 
 LEAVE, JOIN, STATE, EVENT, QUERY, RESPONSE = range(6)
 ACK, NO_BROADCAST = 1, 2  # flags of a query
+# Serf has three Lamport clocks, named here as in its state. An agent adopts the clocks that a member reports, and then drops
+# events and queries that are more than 512 ticks behind. So no clock may follow another one.
+CLOCKS = {LEAVE: "LTime", JOIN: "LTime", EVENT: "EventLTime", QUERY: "QueryLTime"}
+TAGS = {"role": "python"}
 
 
 def pack(value: Any) -> bytes:
@@ -22,8 +27,15 @@ def pack(value: Any) -> bytes:
     return packed
 
 
-def tags(**values: str) -> bytes:
-    return b"\xff" + pack(values)
+def unpack(message: bytes) -> Any:
+    """What follows the type byte."""
+    return msgpack.unpackb(message[1:], raw=True)
+
+
+def printable(data: bytes | None) -> str:
+    """Names and payloads can be any bytes."""
+    text = (data or b"").decode(errors="backslashreplace")
+    return "".join(character if character.isprintable() else repr(character)[1:-1] for character in text)
 
 
 class Serf(gossip.Delegate):
@@ -32,17 +44,18 @@ class Serf(gossip.Delegate):
     def __init__(self, name: str) -> None:
         self.name = name
         self.lock = threading.Lock()
-        self.clock = 1  # Lamport time: one for members, events and queries alike
+        self.clocks = dict.fromkeys(CLOCKS.values(), 1)  # the time that the next message gets
         self.seen: dict[bytes, None] = {}
 
-    def tick(self, heard: int = 0) -> int:
+    def advance(self, clock: str, to: int) -> None:
         with self.lock:
-            self.clock = max(self.clock, heard) + 1
-            return self.clock
+            self.clocks[clock] = max(self.clocks[clock], to)
 
     def say(self, kind: int, **fields: Any) -> None:
         """Broadcasts a message of this node."""
-        message = bytes([kind]) + pack({"LTime": self.tick(), **fields})
+        now = self.clocks[CLOCKS[kind]]
+        self.advance(CLOCKS[kind], now + 1)
+        message = bytes([kind]) + pack({"LTime": now, **fields})
         self.is_new(message)
         self.pool.broadcast(message, timeout=5)
 
@@ -55,19 +68,27 @@ class Serf(gossip.Delegate):
             return not known
 
     def notify_msg(self, message: gossip.Message) -> None:
-        kind, fields = message.data[0], msgpack.unpackb(message.data[1:], raw=True)
-        if kind not in (LEAVE, JOIN, EVENT, QUERY) or not self.is_new(message.data):
+        if not message.data or (kind := message.data[0]) not in CLOCKS or not self.is_new(message.data):
             return
-        self.tick(fields[b"LTime"])
-        if kind == EVENT:
-            print(fields[b"Name"].decode(), (fields[b"Payload"] or b"").decode(), flush=True)
-        if kind == QUERY:
-            self.answer(fields)
+        fields = unpack(message.data)
+        self.advance(CLOCKS[kind], fields[b"LTime"] + 1)
+        # In Serf, receivers forward messages. That comes first, because the cluster relies on it.
         if kind != QUERY or not fields[b"Flags"] & NO_BROADCAST:
-            self.pool.broadcast(message.data)  # in Serf, receivers forward messages
+            self.pool.broadcast(message.data)
+        if kind == EVENT:
+            print(printable(fields[b"Name"]), printable(fields[b"Payload"]), flush=True)
+        if kind == QUERY and all(map(self.matches, fields.get(b"Filters") or ())):
+            self.answer(fields)
+
+    def matches(self, condition: bytes) -> bool:
+        """Whether a filter of a query includes this node. It has a list of names (type 0), or a pattern for a tag."""
+        wanted = unpack(condition)
+        if condition[0] == 0:
+            return self.name.encode() in wanted
+        return re.search(wanted[b"Expr"], TAGS.get(wanted[b"Tag"].decode(), "").encode()) is not None
 
     def answer(self, query: dict[bytes, Any]) -> None:
-        """Acknowledges a query if that is wanted, and answers those named `ping`. Filters are ignored."""
+        """Acknowledges a query if that is wanted, and answers those named `ping`."""
         answer = {"LTime": query[b"LTime"], "ID": query[b"ID"], "From": self.name}
         answers = [{**answer, "Flags": ACK, "Payload": None}] if query[b"Flags"] & ACK else []
         if query[b"Name"] == b"ping":
@@ -76,20 +97,13 @@ class Serf(gossip.Delegate):
             self.pool.send(query[b"SourceNode"].decode(), bytes([RESPONSE]) + pack(fields))
 
     def local_state(self, join: bool) -> bytes:
-        now = self.clock
-        fields = {
-            "LTime": now,
-            "StatusLTimes": {},
-            "LeftMembers": [],
-            "EventLTime": now,
-            "Events": [],
-            "QueryLTime": now,
-        }
-        return bytes([STATE]) + pack(fields)
+        return bytes([STATE]) + pack({**self.clocks, "StatusLTimes": {}, "LeftMembers": [], "Events": []})
 
     def merge_remote_state(self, state: bytes, join: bool) -> None:
-        fields = msgpack.unpackb(state[1:], raw=True)
-        self.tick(max(fields[b"LTime"], fields[b"EventLTime"], fields[b"QueryLTime"]))
+        if state[:1] == bytes([STATE]):
+            fields = unpack(state)
+            for clock in self.clocks:
+                self.advance(clock, fields[clock.encode()])
 
 
 name, *seeds = sys.argv[1:]
@@ -98,7 +112,7 @@ config = gossip.PoolConfig.lan(
     1,
     framing="bare",
     broadcast_mode="plain",  # Serf's agents don't understand relayed broadcasts
-    meta=tags(role="python"),
+    meta=b"\xff" + pack(TAGS),
     delegate_protocol_version=5,
     delegate_protocol_min=2,
     delegate_protocol_max=5,

@@ -235,6 +235,25 @@ fn a_node_with_a_wrong_advertised_address_is_warned_of_that_and_not_of_a_firewal
 }
 
 #[test]
+fn a_node_that_no_member_admits_is_warned_of_that_and_not_of_its_address() {
+    let mut hosts = Hosts::new(&[PoolConfig::lan(1)]);
+    let (mut now, machine) = (hosts.now, &mut hosts.list[0].machine);
+    // Like a Nomad server, it answers every ping, and sends none.
+    hear(machine, now, &alive("server", 66));
+    capture::begin();
+
+    for _ in 0..200 {
+        now += SECOND / 10;
+        machine.handle_timeout(now);
+        answer_pings(machine, now);
+    }
+
+    let lines = capture::take("WARN");
+    assert!(!lines.iter().any(|line| line.contains("advertise")), "{lines:#?}");
+    assert_eq!(lines.iter().filter(|line| line.contains("whether they admit")).count(), 1, "{lines:#?}");
+}
+
+#[test]
 fn a_member_reachable_only_over_tcp_is_logged_with_its_address() {
     let mut hosts = joined(3, &PoolConfig::local(1));
     hosts.list[2].is_deaf = true;

@@ -27,8 +27,9 @@ pub(crate) struct Alarms {
     pub(in crate::swim) address_lost: bool,
     /// Another node has pinged this one, or has connected to it.
     pub(in crate::swim) is_reached: bool,
-    /// Probes that were answered before that.
+    /// Probes that were answered before that, and those of them whose ack came to the advertised address.
     one_sided: u32,
+    acks_at_own_address: u32,
     /// Failed probes since a member last answered anything.
     unanswered: u32,
     /// The member of the first of them, and whether another followed.
@@ -46,17 +47,30 @@ impl Alarms {
         self.several = false;
     }
 
-    /// A probe was answered, in any way. `own` is the advertised address.
-    pub(in crate::swim) fn on_probe_answered(&mut self, now: Time, own: NodeAddr) {
+    /// A probe was answered, in any way. `own` is the advertised address, and `came_to_own` says whether the answer is
+    /// known to have been sent there.
+    pub(in crate::swim) fn on_probe_answered(&mut self, now: Time, own: NodeAddr, came_to_own: bool) {
         if self.is_reached || self.address_lost {
             return;
         }
         self.one_sided = self.one_sided.saturating_add(1);
-        if self.one_sided >= ONE_SIDED {
+        self.acks_at_own_address = self.acks_at_own_address.saturating_add(came_to_own.into());
+        if self.one_sided < ONE_SIDED {
+            return;
+        }
+        // If the address works, it is more likely that the members don't list this node.
+        if self.acks_at_own_address <= self.one_sided / 2 {
             warn_limited!(
                 target: LOG,
                 self.limiter, now, "no member reaches this node at its advertised address",
                 hint: "check advertise_addr and advertise_port, and that this port is published and open for udp and tcp",
+                addr = %own
+            );
+        } else {
+            warn_limited!(
+                target: LOG,
+                self.limiter, now, "members answer this node, but none of them probes it",
+                hint: "check in their logs whether they admit this node as a member; if they list it, check that they can reach this address",
                 addr = %own
             );
         }
