@@ -146,6 +146,7 @@ typedef enum {
     GOSSIP_MIGRATION_BY_HAND = 1,
     GOSSIP_MIGRATION_WITHOUT_LOST = 2,
     GOSSIP_MIGRATION_NEVER_SEND = 4,
+    GOSSIP_MIGRATION_WITHOUT_CRASHED = 8,
 } gossip_migration_flag_t;
 typedef enum {
     GOSSIP_MIGRATION_MEMBERS = 1,

@@ -552,6 +552,9 @@ typedef enum {
     /// members lack the new key, nothing changes and the error lists them. With
     /// GOSSIP_MIGRATION_BY_HAND they are skipped instead, which locks them out.
     GOSSIP_MIGRATION_NEVER_SEND = 4,
+    /// Skip only the lost members whose crash was proved. Those that may be behind a network
+    /// partition still block the migration. It can't be used with GOSSIP_MIGRATION_LABEL.
+    GOSSIP_MIGRATION_WITHOUT_CRASHED = 8,
 } gossip_migration_flag_t;
 
 /// The lists of members in a migration report.

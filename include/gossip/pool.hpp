@@ -1032,7 +1032,8 @@ private:
     static std::uint32_t flags_of(const migration_options &options) noexcept
     {
         return (options.by_hand ? std::uint32_t(GOSSIP_MIGRATION_BY_HAND) : 0) |
-               (options.without_lost ? std::uint32_t(GOSSIP_MIGRATION_WITHOUT_LOST) : 0);
+               (options.without_lost ? std::uint32_t(GOSSIP_MIGRATION_WITHOUT_LOST) : 0) |
+               (options.without_crashed ? std::uint32_t(GOSSIP_MIGRATION_WITHOUT_CRASHED) : 0);
     }
 
     migration migrate_with(std::uint32_t more, migration_kind kind, bytes to, milliseconds timeout,

@@ -236,6 +236,9 @@ struct migration_options {
     /// why it blocks. It must not throw.
     std::function<void(step taken, std::string_view member, std::string_view trouble, std::size_t done, std::size_t total)>
         progress;
+    /// Skip only the lost members whose crash was proved. Those that may be behind a network partition still
+    /// block the migration. It can't be used for a label.
+    bool without_crashed = false;
 };
 
 /// The report of a successful migration.

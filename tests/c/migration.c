@@ -191,6 +191,8 @@ static void what_cannot_be_is_refused(struct scene *scene)
     EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_migrate(pool, 9, "x", 1, 3, 0, 0, NULL, NULL, NULL, NULL));
     EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_migrate(pool, 3, "x", 1, 4, 0, 0, NULL, NULL, NULL, NULL));
     EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_migrate(pool, 3, "x", 1, 3, 4, 0, NULL, NULL, NULL, NULL));
+    EXPECT(GOSSIP_ERR_INVALID_ARG,
+           gossip_pool_migrate(pool, 3, "x", 1, 3, GOSSIP_MIGRATION_WITHOUT_CRASHED, 0, NULL, NULL, NULL, NULL));
     EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_pool_migrate(pool, 2, old_key, 32, 3, 0, 0, NULL, NULL, NULL, NULL));
 }
 

@@ -358,7 +358,10 @@ void a_whole_pool_moves_in_one_call()
     CHECK(calls >= 6 && report.members().size() == 2 && report.by_hand().empty() && report.lost().empty());
     CHECK(std::string(report.text()) == "label: all 2 members have taken require");
     CHECK(other.migrate(gossip::migration_kind::label, {}, patience).members().size() == 2);
-    pool.migrate(gossip::migration_kind::key, {old_key.data(), old_key.size()}, patience);
+    gossip::migration_options skipping;
+    skipping.without_crashed = true;
+    THROWS(gossip::errc::invalid_arg, pool.migrate(gossip::migration_kind::label, "blue", patience, skipping));
+    pool.migrate(gossip::migration_kind::key, {old_key.data(), old_key.size()}, patience, skipping);
     pool.rotate_key(new_key, patience);
     THROWS(gossip::errc::invalid_arg, pool.rotate_key("short", patience));
 

@@ -17,6 +17,7 @@ use super::cipher::Cipher;
 pub struct Key {
     secret: Arc<Secret>,
     is_never_sent: bool,
+    skips_crashed: bool,
 }
 
 struct Secret {
@@ -29,7 +30,7 @@ impl Key {
     pub fn new(bytes: &[u8]) -> Result<Self, KeyringError> {
         let cipher = Cipher::new(bytes).ok_or(KeyringError::KeySize(bytes.len()))?;
         let secret = Arc::new(Secret { bytes: Zeroizing::new(bytes.to_vec()), cipher });
-        Ok(Self { secret, is_never_sent: false })
+        Ok(Self { secret, is_never_sent: false, skips_crashed: false })
     }
 
     /// The same key, for a migration that sends it to no member: the migration stops before it changes
@@ -41,6 +42,17 @@ impl Key {
 
     pub(crate) const fn is_never_sent(&self) -> bool {
         self.is_never_sent
+    }
+
+    /// The same key, for a migration that skips the lost members whose crash was proved. Members that have only fallen
+    /// silent, and may be behind a network partition, still block it. A skipped member needs this key to rejoin.
+    #[must_use]
+    pub fn without_crashed(self) -> Self {
+        Self { skips_crashed: true, ..self }
+    }
+
+    pub(crate) const fn skips_crashed(&self) -> bool {
+        self.skips_crashed
     }
 
     /// The secret itself.
@@ -94,7 +106,7 @@ impl Keyring {
     /// Installs a key for decryption; nothing happens if it is installed. In an empty ring it becomes the primary.
     pub fn add(&mut self, key: Key) {
         if !self.contains(&key) {
-            self.keys.push(Key { is_never_sent: false, ..key });
+            self.keys.push(Key { is_never_sent: false, skips_crashed: false, ..key });
         }
     }
 

@@ -10,7 +10,8 @@ use gossip_core::pool::config::PoolConfig;
 use gossip_core::pool::error::CommandError;
 use gossip_core::pool::exchange::ExchangeError;
 use gossip_core::pool::migration::{
-    Migration, MigrationOptions, MigrationReport, RemoteMigration, Step, StepRefusal, Trouble,
+    Migration, MigrationKind, MigrationOptions, MigrationReport, Missing, RemoteMigration, Step, StepRefusal,
+    Trouble,
 };
 use gossip_core::sim::host::HostId;
 use gossip_core::sim::link::Quality;
@@ -373,6 +374,55 @@ fn a_member_that_is_dead_stops_it_unless_it_is_passed_over() {
         let Some(Outcome::Join(join)) = world.outcome(nodes[4], task) else { panic!("no outcome") };
         assert!(join.reached.is_empty(), "with the old key it does not get in");
     });
+}
+
+#[test]
+fn only_members_whose_crash_was_proved_are_skipped_as_crashed() {
+    for_each_seed(3, |world| {
+        let nodes = cluster(world, 6, &encrypted());
+        let (killed, cut_off) = (world.name(nodes[4]), world.name(nodes[5]));
+        let to = || Migration::Key(key(2).without_crashed());
+        world.run_for(SECOND * 20);
+        world.kill(nodes[4]);
+        world.run_for(SECOND);
+        let partition = world.isolate(nodes[5]);
+
+        // First the member table has both, and later only the list of lost members.
+        for wait in [SECOND * 20, MINUTE * 3] {
+            world.run_for(wait);
+            let stopped = migrate(world, nodes[0], to(), MigrationOptions::default());
+            assert_eq!(trouble_of(&stopped, &cut_off), Some(Trouble::Lost));
+            assert_eq!((stopped.missing.len(), &stopped.lost[..]), (1, std::slice::from_ref(&killed)));
+        }
+        drop(partition);
+        world.run_for(MINUTE * 2);
+
+        let by_default = migrate(world, nodes[0], Migration::Key(key(2)), MigrationOptions::default());
+        assert_eq!(trouble_of(&by_default, &killed), Some(Trouble::Lost));
+        let report = migrate(world, nodes[0], to(), MigrationOptions::default());
+        assert!(report.is_complete(), "{report}");
+        assert_eq!((report.lost, keys(world, nodes[5])), (vec![killed], vec![key(2)]));
+    });
+}
+
+#[test]
+fn the_text_of_a_report_counts_the_missing_members_and_names_each_kind_of_trouble() {
+    let missing = |name: String, trouble| Missing { member: name.as_str().into(), trouble };
+    let lost = (0..300).map(|number| missing(format!("worker-{number}"), Trouble::Lost));
+    let report = MigrationReport {
+        kind: MigrationKind::Key,
+        reached: None,
+        until: Step::Require,
+        members: Vec::new(),
+        by_hand: Vec::new(),
+        lost: Vec::new(),
+        missing: lost.chain([missing("gopher".into(), Trouble::Manual)]).collect(),
+    };
+
+    let text = report.to_string();
+
+    assert!(text.contains("301 members are missing") && text.ends_with("; and 296 more"), "{text}");
+    assert!(text.contains("gopher does not support") && text.matches("worker-").count() == 4, "{text}");
 }
 
 #[test]

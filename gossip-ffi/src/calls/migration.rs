@@ -54,6 +54,9 @@ pub enum gossip_migration_flag_t {
     /// members lack the new key, nothing changes and the error lists them. With
     /// GOSSIP_MIGRATION_BY_HAND they are skipped instead, which locks them out.
     GOSSIP_MIGRATION_NEVER_SEND = 4,
+    /// Skip only the lost members whose crash was proved. Those that may be behind a network
+    /// partition still block the migration. It can't be used with GOSSIP_MIGRATION_LABEL.
+    GOSSIP_MIGRATION_WITHOUT_CRASHED = 8,
 }
 
 /// Called when a member completes or blocks a `gossip_step_t`. `trouble` is NULL, or says why the
@@ -168,7 +171,7 @@ pub(crate) fn migration_of(
     };
     let step = Step::ALL.into_iter().find(|step| *step as i32 == until);
     let until = step.ok_or_else(|| unknown("until", until, "one of gossip_step_t"))?;
-    if flags & !7 != 0 {
+    if flags & !15 != 0 {
         return Err(unknown("flags", flags, "a combination of gossip_migration_flag_t"));
     }
     let to = match to {
@@ -177,6 +180,14 @@ pub(crate) fn migration_of(
             return Err(unknown("flags", flags, "without GOSSIP_MIGRATION_NEVER_SEND for this kind"));
         }
         to => to,
+    };
+    let to = match to {
+        to if flags & 8 == 0 => to,
+        Migration::Key(key) => Migration::Key(key.without_crashed()),
+        Migration::Encryption(key) => Migration::Encryption(key.without_crashed()),
+        Migration::Label(_) => {
+            return Err(unknown("flags", flags, "without GOSSIP_MIGRATION_WITHOUT_CRASHED for this kind"));
+        }
     };
     Ok((to, MigrationOptions { until, by_hand: flags & 1 != 0, without_lost: flags & 2 != 0 }))
 }

@@ -12,18 +12,19 @@ use pyo3::types::{PyDict, PyTuple};
 use crate::convert::{self, Payload};
 use crate::tables::aes_key;
 
-/// Kind, key or label, last step, `by_hand`, `without_lost` and `send_key`.
+/// Kind, key or label, last step, `by_hand`, `without_lost`, `without_crashed` and `send_key`.
 #[derive(FromPyObject)]
-pub(crate) struct MigrationRequest(String, Payload, String, bool, bool, bool);
+pub(crate) struct MigrationRequest(String, Payload, String, bool, bool, bool, bool);
 
 impl MigrationRequest {
     /// Converts it for the core.
     pub(crate) fn into_core(self) -> PyResult<(Migration, MigrationOptions)> {
-        let Self(kind, to, until, by_hand, without_lost, send_key) = self;
+        let Self(kind, to, until, by_hand, without_lost, without_crashed, send_key) = self;
+        let key = || aes_key(&to).map(|key| if without_crashed { key.without_crashed() } else { key });
         let to = match MigrationKind::ALL.into_iter().find(|known| known.name() == kind) {
-            Some(MigrationKind::Key) if send_key => Migration::Key(aes_key(&to)?),
-            Some(MigrationKind::Key) => Migration::Key(aes_key(&to)?.never_sent()),
-            Some(MigrationKind::Encryption) => Migration::Encryption(aes_key(&to)?),
+            Some(MigrationKind::Key) if send_key => Migration::Key(key()?),
+            Some(MigrationKind::Key) => Migration::Key(key()?.never_sent()),
+            Some(MigrationKind::Encryption) => Migration::Encryption(key()?),
             Some(MigrationKind::Label) => Migration::Label(Bytes::from(to.0)),
             None => return Err(PyValueError::new_err(format!("{kind:?} must name a migration"))),
         };

@@ -91,8 +91,8 @@ def timeout_text(condition: object, members: int, timeout: Seconds | None) -> st
     return f"timed out {after}: the condition is still false (members: {members})"
 
 
-MigrationRequest: TypeAlias = tuple[str, Buffer, str, bool, bool, bool]
-"""A migration for the core: kind, key or label, last step, `by_hand`, `without_lost`, `send_key`."""
+MigrationRequest: TypeAlias = tuple[str, Buffer, str, bool, bool, bool, bool]
+"""A migration for the core: kind, key or label, last step, `by_hand`, `without_lost`, `without_crashed`, `send_key`."""
 
 
 def migration_request(
@@ -102,6 +102,7 @@ def migration_request(
     until: Step | str,
     by_hand: bool,
     without_lost: bool,
+    without_crashed: bool,
     send_key: bool,
 ) -> MigrationRequest:
     """Checks and converts the arguments of `migrate`."""
@@ -117,11 +118,13 @@ def migration_request(
     [(kind, to)] = named
     if not send_key and kind == MigrationKind.LABEL:
         raise TypeError("send_key must not be used with label")
+    if without_crashed and kind == MigrationKind.LABEL:
+        raise TypeError("without_crashed must not be used with label")
     try:
         memoryview(to).release()
     except TypeError:
         raise TypeError(f"{kind} must be bytes, not {type(to).__name__}") from None
-    return kind, to, last.value, bool(by_hand), bool(without_lost), bool(send_key)
+    return kind, to, last.value, bool(by_hand), bool(without_lost), bool(without_crashed), bool(send_key)
 
 
 def complete_report(fields: Mapping[str, Any]) -> MigrationReport:

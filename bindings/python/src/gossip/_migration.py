@@ -51,7 +51,7 @@ class Trouble(StrEnum):
     DISAGREES = "disagrees"
     """Its member list differs from this node's, so a member could be missed."""
     LOST = "lost"
-    """It has failed, and may come back. `without_lost` skips it."""
+    """It has failed, and may come back. `without_lost` skips it, and so does `without_crashed` if its crash was proved."""
     MANUAL = "manual"
     """It doesn't support migrations, for example because it is a Go node. `by_hand` skips it."""
     REFUSED = "refused"

@@ -278,6 +278,7 @@ class Pool(BasePool, EventSource):
         until: Step | str = Step.REQUIRE,
         by_hand: bool = False,
         without_lost: bool = False,
+        without_crashed: bool = False,
         send_key: bool = True,
         timeout: Seconds | None = 60.0,
         progress: Callable[[MigrationProgress], object] | None = None,
@@ -298,8 +299,11 @@ class Pool(BasePool, EventSource):
 
         `until` is the last step to take. `by_hand` skips members that don't support migrations, such as Go nodes; with
         `send_key=False` it also skips, and so locks out, members without the key. `without_lost` skips members that
-        have failed. The report lists both. `progress` is a plain function, called in this thread whenever a member
-        completes or blocks a step. If it raises an exception, the migration stops.
+        have failed. `without_crashed` skips only those whose crash was proved, and can't be used with `label`. The
+        report lists the skipped members.
+
+        `progress` is a plain function, called in this thread whenever a member completes or blocks a step. If it raises
+        an exception, the migration stops.
 
         Raises `MigrationError` if a member blocks the migration or the timeout expires; allow a minute or more for
         hundreds of members. After that, or after an interruption, all members can still communicate, and a new call on
@@ -316,7 +320,7 @@ class Pool(BasePool, EventSource):
             require: a is done, 1 of 1
             key: all 1 members have taken require
         """
-        to = migration_request(key, encryption, label, until, by_hand, without_lost, send_key)
+        to = migration_request(key, encryption, label, until, by_hand, without_lost, without_crashed, send_key)
         report = None if progress is None else lambda fields: progress(progress_of(fields))
         return complete_report(self._core.run(Operation.migrate(to), optional_seconds(timeout), report))
 

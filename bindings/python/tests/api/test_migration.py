@@ -154,6 +154,25 @@ def test_a_lost_member_is_in_the_way_or_passed_over(make_node: MakeNode) -> None
     assert a.keyring.keys() == [NEW]
 
 
+def test_without_crashed_skips_a_killed_member_and_not_one_that_is_cut_off() -> None:
+    with Simulation(1) as simulation:
+        a, _, killed, cut_off = simulation.spawn(4, gossip.PoolConfig.lan(1, keys=[OLD]))
+        simulation.join_all()
+        simulation.advance(30)
+        killed.kill()
+        simulation.advance(1)
+        simulation.isolate(cut_off)
+        simulation.advance(30)
+
+        with pytest.raises(gossip.MigrationError) as failed:
+            simulation.wait(a.migrate(key=NEW, without_crashed=True))
+        with pytest.raises(TypeError, match="without_crashed"):
+            simulation.wait(a.migrate(label="blue", without_crashed=True))
+
+        report = failed.value.report
+        assert (report.lost, [missing.member for missing in report.missing]) == ((killed.name,), [cut_off.name])
+
+
 def test_what_cannot_be_is_refused_and_changes_nothing(make_node: MakeNode) -> None:
     [clear] = pools(make_node, {})
     secret = clear._node.register_pool(pool_config(2, keys=[OLD]))

@@ -4,6 +4,8 @@
 //! and *require* it. Every member takes a step before any takes the next. Members that are one step apart can
 //! communicate, so a migration may stop at any moment, and any member can resume it.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 
 use crate::base::name::NodeName;
@@ -11,6 +13,9 @@ use crate::base::named_enum::named;
 use crate::pool::exchange::ExchangeError;
 use crate::wire::keyring::Key;
 pub use crate::wire::step::{MigrationKind, Step, StepRefusal};
+
+/// The most members that the text of a report names.
+const NAMED_MAX: usize = 5;
 
 /// A change of the key, the encryption or the label of a whole pool.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,7 +65,8 @@ pub struct MigrationOptions {
     /// it are skipped too, and are locked out unless you install it.
     pub by_hand: bool,
     /// Skips lost members. If they return with their old settings, they can't rejoin. Without this option a
-    /// lost member blocks the migration, because it may be restarting or behind a network partition.
+    /// lost member blocks the migration, because it may be restarting or behind a network partition. To skip
+    /// only those whose crash was proved, pass the key [`without_crashed`](Key::without_crashed) instead.
     pub without_lost: bool,
 }
 
@@ -114,9 +120,22 @@ impl MigrationReport {
     pub fn step(&self) -> Step {
         Step::after(self.reached).unwrap_or(Step::Require)
     }
+
+    /// The first few missing members. Each kind of trouble is shown once before any is repeated.
+    fn missing_to_name(&self) -> impl Iterator<Item = &Missing> {
+        let mut seen = BTreeMap::<_, usize>::new();
+        let mut ranked = Vec::new();
+        for missing in &self.missing {
+            let count = seen.entry(missing.trouble.name()).or_default();
+            *count += 1;
+            ranked.push(((missing.trouble == Trouble::Waiting, *count), missing));
+        }
+        ranked.sort_by_key(|(rank, _)| *rank);
+        ranked.into_iter().take(NAMED_MAX).map(|(_, missing)| missing)
+    }
 }
 
-/// Says how far the migration came, and which members block it.
+/// Says how far the migration came, how many members block it, and why the first few do.
 impl std::fmt::Display for MigrationReport {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let kind = self.kind.name();
@@ -124,9 +143,16 @@ impl std::fmt::Display for MigrationReport {
             return write!(f, "{kind}: all {} members have taken {}", self.members.len(), self.until);
         }
         write!(f, "{kind}: not all members completed the step {}", self.step())?;
-        for (place, missing) in self.missing.iter().enumerate() {
+        let count = self.missing.len();
+        if count > 1 {
+            write!(f, "; {count} members are missing")?;
+        }
+        for (place, missing) in self.missing_to_name().enumerate() {
             let separator = if place == 0 { ": " } else { "; " };
             write!(f, "{separator}{} {}", missing.member, missing.trouble)?;
+        }
+        if count > NAMED_MAX {
+            write!(f, "; and {} more", count - NAMED_MAX)?;
         }
         Ok(())
     }
@@ -158,7 +184,9 @@ pub enum Trouble {
     #[error("has a different member list, so a member might be missed")]
     Disagrees,
     /// It died without leaving, and may come back.
-    #[error("is dead and may come back; wait for it, or pass without_lost")]
+    #[error(
+        "is dead and may come back; wait for it, or pass without_lost, or without_crashed if its crash was proved"
+    )]
     Lost,
     /// It doesn't support remote migration, for example because it runs memberlist.
     #[error("does not support remote migration (memberlist, for example); do the steps there by hand")]

@@ -276,6 +276,7 @@ class SimulatedPool(aio.Pool):
         until: Step | str = Step.REQUIRE,
         by_hand: bool = False,
         without_lost: bool = False,
+        without_crashed: bool = False,
         send_key: bool = True,
         timeout: Seconds | None = 60.0,
         progress: Callable[[MigrationProgress], object] | None = None,
@@ -285,7 +286,7 @@ class SimulatedPool(aio.Pool):
         Like a real node, a restarted node has the keys and the label of its configuration.
         """
         to, earlier = (
-            migration_request(key, encryption, label, until, by_hand, without_lost, send_key),
+            migration_request(key, encryption, label, until, by_hand, without_lost, without_crashed, send_key),
             len(self._pool.progress(0)),
         )
         call = self._pool.start(Operation.migrate(to), optional_seconds(timeout))
