@@ -27,6 +27,7 @@ spec:
           env:
             - {name: GOSSIP_SEEDS, value: gossip}
             - {name: GOSSIP_KEY_FILE, value: /run/secrets/gossip/key}
+            - {name: GOSSIP_MESSAGE_TEXT, value: never}   # messages may contain secrets
           ports:
             - {containerPort: 7946, protocol: TCP}
             - {containerPort: 7946, protocol: UDP}

@@ -23,7 +23,7 @@ mod entropy;
 pub mod error;
 pub mod events;
 pub(crate) mod handles;
-mod key_file;
+pub mod key_file;
 pub mod log;
 pub mod metrics;
 mod node;

@@ -81,7 +81,7 @@ const STEPS: [(Step, &[&str]); 3] =
 #[test]
 fn each_step_is_in_every_file_when_it_is_confirmed() {
     let folder = Folder::new("steps");
-    let files = [folder.file("a", OLD, 0o600), folder.file("b", OLD, 0o644)];
+    let files = [folder.file("a", OLD, 0o600), folder.file("b", OLD, 0o600)];
     let [(seed, a), _b] = two([&files[0], &files[1]]);
 
     for (step, expected) in STEPS {
@@ -188,6 +188,44 @@ fn comments_links_and_access_for_the_group_stay() {
 
     assert_eq!(fs::read(&real).unwrap(), text(format!("{OLD} # of May\n{NEW}")));
     assert!(link.is_symlink() && mode(&real) == 0o640);
+}
+
+#[test]
+fn a_save_keeps_the_mode() {
+    let folder = Folder::new("modes");
+    for kept in [0o600, 0o640, 0o660, 0o664] {
+        let file = folder.file("keys", OLD, kept);
+
+        start("a", with_file(1, &file)).1.add_key(new()).unwrap();
+
+        assert_eq!((lines(&file).len(), mode(&file)), (2, kept));
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_save_keeps_the_access_control_list() {
+    use rustix::fs::{XattrFlags, getxattr, setxattr};
+
+    const NAME: &str = "system.posix_acl_access";
+    // Tag, rights and id for the owner, the owner again by id, the group, the mask and others (linux/posix_acl_xattr.h).
+    let own = rustix::process::getuid().as_raw();
+    let entries = [(1u16, 6u16, !0), (2, 6, own), (4, 0, !0), (0x10, 6, !0), (0x20, 0, !0)];
+    let mut list = 2u32.to_le_bytes().to_vec();
+    for (tag, rights, id) in entries {
+        list.extend([&tag.to_le_bytes()[..], &rights.to_le_bytes(), &id.to_le_bytes()].concat());
+    }
+    let folder = Folder::new("acl");
+    let file = folder.file("keys", OLD, 0o600);
+    if let Err(error) = setxattr(&file, NAME, &list, XattrFlags::empty()) {
+        return gossip_testing::skip(&format!("a file system with access control lists ({error})"));
+    }
+
+    start("a", with_file(1, &file)).1.add_key(new()).unwrap();
+
+    let mut kept = [0; 100];
+    let len = getxattr(&file, NAME, &mut kept).unwrap();
+    assert_eq!((lines(&file).len(), &kept[..len]), (2, &list[..]));
 }
 
 #[test]

@@ -4,6 +4,7 @@ __all__ = [
     "DONE",
     "FAILED",
     "HANDLER_FAILED",
+    "INTERRUPTED",
     "IN_DOUBT",
     "NOT_TAKEN",
     "REFUSED",
@@ -24,19 +25,21 @@ REFUSED = 4
 """The agent answered that this is not allowed."""
 HANDLER_FAILED, NOT_TAKEN, IN_DOUBT = 5, 6, 7
 """The results of a request without a reply."""
+INTERRUPTED = 130
+"""Ctrl-C has ended the command."""
 
-STATUSES = """\
-exit statuses:
-  0    success; agent: it left gracefully
-  1    the command failed; doctor: it found a problem
-  2    invalid option, file or environment variable
-  3    no agent responded, or it has stopped
-  4    the agent denied access
-  5    request: the handler failed
-  6    request: not taken, so it is safe to repeat
-  7    request: in doubt; the handler may have run
-  130  Ctrl-C
-"""
+STATUSES = {
+    DONE: "success; agent: it left gracefully",
+    FAILED: "the command failed; doctor: it found a problem",
+    USAGE: "invalid option, file or environment variable",
+    UNREACHABLE: "no agent responded, or it has stopped",
+    REFUSED: "the agent denied access",
+    HANDLER_FAILED: "request: the handler failed",
+    NOT_TAKEN: "request: not taken, so it is safe to repeat",
+    IN_DOUBT: "request: in doubt; the handler may have run",
+    INTERRUPTED: "Ctrl-C",
+}
+"""The statuses of all commands, for the manual page."""
 
 
 class Failure(Exception):

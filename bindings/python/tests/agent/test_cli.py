@@ -15,8 +15,9 @@ from pathlib import Path
 import gossip
 import pytest
 from cli import COMMAND, KEYS, environment, key_file
+from gossip_agent.cli.completion import subcommands
 from gossip_agent.cli.main import main
-from gossip_agent.cli.parser import parse
+from gossip_agent.cli.parser import build, parse
 from gossip_agent.output.lines import BACKLOG, Lines
 from gossip_agent.output.terminal import clean
 from support import DEADLINE, PACKAGE, ROOT, eventually
@@ -27,7 +28,7 @@ EXAMPLE = ROOT / "examples" / "agent.toml"
 SUBCOMMANDS = [
     [], ["agent"], ["members"], ["watch"], ["send"], ["broadcast"], ["ping"], ["explain"], ["forget"], ["doctor"], ["join"],
     ["meta"], ["leave"], ["metrics"], ["demo"], ["keys"], ["keys", "generate"], ["keys", "list"], ["keys", "install"], ["keys", "use"],
-    ["keys", "remove"], ["keys", "rotate"], ["completion"], ["man"], ["map"],
+    ["keys", "remove"], ["keys", "rotate"], ["completion"], ["man"], ["map"], ["topics"], ["request"],
 ]  # fmt: skip
 
 
@@ -38,13 +39,18 @@ def test_help_reads_well(words: list[str], capsys: pytest.CaptureFixture[str], m
         main([*words, "--help"])
     out = capsys.readouterr().out
     assert ended.value.code == 0
-    assert "exit statuses:" in out and "None" not in out
+    assert "None" not in out and "SUPPRESS" not in out
+    statuses = {int(status) for status in re.findall(r"^  (\d+) ", out, re.MULTILINE)}
+    own = {
+        "": set(), "keys": set(), "agent": {0, 1, 2, 130, 143}, "demo": {0, 1, 2, 130, 143}, "request": {*range(8), 130},
+        **{name: {0, 1, 2, 130} for name in ("keys generate", "completion", "man")},
+    }  # fmt: skip
+    assert statuses == own.get(" ".join(words), {0, 1, 2, 3, 4, 130})
     assert "\t" not in out
     assert max(map(len, out.splitlines())) <= 100
     if not words:
-        assert {line.split()[0] for line in out.splitlines() if re.match(" {4}[a-z]", line)} >= {
-            words[0] for words in SUBCOMMANDS if words
-        }
+        assert re.findall(r"^(\w+):$", out, re.MULTILINE) == ["run", "inspect", "send", "administer", "options"]
+        assert sorted(re.findall(r"^  ([a-z]+) ", out, re.MULTILINE)) == sorted(subcommands(build()))
 
 
 def test_the_manual_names_everything() -> None:
@@ -106,8 +112,9 @@ def test_the_entry_point_is_the_same() -> None:
             {"GOSSIP_TOKEN": "a" * 16, "GOSSIP_READ_TOKEN": "a" * 16},
             "the read token is the same as the token",
         ),
-        (["agent"], {"GOSSIP_KEY": "secret!"}, "key 1 of GOSSIP_KEY is not base64"),
-        (["agent"], {"GOSSIP_KEY": "c2VjcmV0"}, "key 1 of GOSSIP_KEY is 6 bytes, must be 16, 24 or 32"),
+        (["agent"], {"GOSSIP_KEY": "secret!"}, "key 1 of GOSSIP_KEY is invalid: line 1 is not base64"),
+        (["agent"], {"GOSSIP_KEY": "," + "A" * 22}, "key 1 of GOSSIP_KEY is invalid: it contains no key"),
+        (["agent"], {"GOSSIP_KEY": "c2VjcmV0"}, "is a key of 6 bytes, must be 16, 24 or 32"),
         (["agent"], {"GOSSIP_KEY": "x", "GOSSIP_KEY_FILE": "y"}, "are both set; unset one of them"),
         (["keys", "generate", "--bits", "512"], {}, "argument --bits: invalid choice"),
     ],
@@ -286,7 +293,7 @@ def test_flags_go_before_the_environment_and_that_before_the_file(tmp_path: Path
 
 
 @pytest.mark.parametrize(
-    ("mode", "refused"), [(0o600, False), (0o640, False), (0o400, False), (0o644, True), (0o660, True), (0o602, True)]
+    ("mode", "refused"), [(0o600, False), (0o640, False), (0o400, False), (0o644, True), (0o660, False), (0o602, True)]
 )
 def test_a_key_file_that_others_can_read_is_refused(
     tmp_path: Path, mode: int, refused: bool, capsys: pytest.CaptureFixture[str]
@@ -296,6 +303,7 @@ def test_a_key_file_that_others_can_read_is_refused(
     err = capsys.readouterr().err
     if refused:
         assert f"key file {path} has mode {mode:04o}: other users could read or change it; run: chmod 600" in err
+    assert ("its group can change it" in err) == (mode == 0o660)
 
 
 def test_a_generated_key_is_one_for_a_key_file(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

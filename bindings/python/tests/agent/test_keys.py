@@ -1,6 +1,7 @@
 """Keys of running agents: rotated in one call, and never put back by a file that is read again."""
 
 import json
+import re
 import signal
 import socket
 import threading
@@ -179,18 +180,110 @@ def test_a_read_only_file_stops_a_rotation_until_it_has_the_new_key(agent: Start
 
 
 def test_a_rotation_follows_a_read_only_secret_step_by_step(agent: StartAgent, tmp_path: Path) -> None:
-    """The steps for Kubernetes in deployment.md."""
+    """The steps for a read-only file in keys.md."""
     secret = key_file(folder(tmp_path, "secret"), OLD, mode=0o400)
     a = agent("a", "--key-file", secret)
     b = agent("b", "--key-file", secret, "--seed", a.address)
     a.event("join", name="b")
     new = key_file(folder(tmp_path, "new"), NEW)
 
-    for keys, status in (((OLD, NEW), 1), ((NEW, OLD), 1), ((NEW,), 0)):
+    for keys, step in (((OLD, NEW), "accept"), ((NEW, OLD), "speak"), ((NEW,), "require")):
         Path(key_file(tmp_path, *keys, mode=0o400)).replace(secret)
+        if step != "require":
+            assert "cannot write its key_file" in a.tell("keys", "rotate", new).stderr
 
-        assert a.tell("keys", "rotate", new).returncode == status
+        done = a.tell("keys", "rotate", new, "--until", step)
+
+        assert done.returncode == 0 and f"the new key is {fingerprint(NEW)}; it is saved in" in done.stdout, done.stderr
         assert ring(a) == ring(b) == [fingerprint(key) for key in keys]
+
+
+def test_a_rotation_with_a_generated_key_stops_where_it_is_told_and_continues(
+    agent: StartAgent, tmp_path: Path
+) -> None:
+    file = key_file(tmp_path, OLD)
+    a = agent("a", "--pool", "2,preset=local", "--key-file", file)
+
+    assert a.tell("keys", "rotate", "--until", "accept").returncode == 0
+    old, new = read_keys(file)
+    assert old == OLD and ring(a, 1) == ring(a, 2) == [fingerprint(OLD), fingerprint(new)]
+
+    assert a.tell("keys", "rotate").returncode == 0
+    assert read_keys(file) == (new,)
+
+
+@pytest.mark.parametrize("shown", [(OLD,), (OLD, NEW)], ids=["old secret", "secret with both"])
+def test_after_a_leak_an_installed_key_replaces_that_of_a_read_only_file(
+    agent: StartAgent, tmp_path: Path, shown: tuple[bytes, ...]
+) -> None:
+    secret = key_file(folder(tmp_path, "secret"), OLD, mode=0o400)
+    a = agent("a", "--key-file", secret)
+    b = agent("b", "--key-file", secret, "--seed", a.address)
+    a.event("join", name="b")
+    Path(key_file(tmp_path, *shown, mode=0o400)).replace(secret)
+    new = key_file(folder(tmp_path, "new"), NEW)
+
+    installed = a.tell("keys", "install", new)
+    assert installed.returncode == 0 and ("not saved" in installed.stderr) == (NEW not in shown)
+    stuck = a.tell("keys", "rotate", new)
+    assert "b refuses: it cannot write" in stuck.stderr and "gossip keys install on that agent" in stuck.stderr
+    assert b.tell("keys", "install", new).returncode == 0
+    done = a.tell("keys", "rotate", "--never-send", new)
+
+    assert done.returncode == 0 and "not saved" in done.stdout and f"delete key {fingerprint(OLD)}" in done.stdout
+    assert "not saved" in b.warning("has a new key")
+    reload(b)
+    assert ring(a) == ring(b) == [fingerprint(NEW)] and read_keys(secret) == shown
+    other = a.tell("keys", "rotate", key_file(folder(tmp_path, "other"), OTHER))
+    assert "a refuses: it cannot write" in other.stderr and ring(a) == ring(b) == [fingerprint(NEW)]
+
+
+def test_steps_by_hand_work_with_a_read_only_file_and_say_what_is_not_saved(agent: StartAgent, tmp_path: Path) -> None:
+    a = agent("a", "--key-file", key_file(tmp_path, OLD, mode=0o400))
+    new, other = (key_file(folder(tmp_path, name), key) for name, key in (("new", NEW), ("other", OTHER)))
+    # A key that was removed again is like any other.
+    assert a.tell("keys", "install", other).returncode == 0
+    assert a.tell("keys", "remove", fingerprint(OTHER)).stderr == ""
+    assert a.tell("keys", "rotate", other).returncode == 1
+
+    for words, to_do in (
+        (["install", new], f"add key {fingerprint(NEW)}"),
+        (["use", fingerprint(NEW)], f"move key {fingerprint(NEW)}"),
+        (["remove", fingerprint(OLD)], f"delete key {fingerprint(OLD)}"),
+    ):
+        done = a.tell("keys", *words)
+        assert done.returncode == 0 and to_do in done.stderr and "read-only" in a.warning(to_do)
+
+    assert ring(a) == [fingerprint(NEW)]
+
+
+def test_a_key_file_that_its_group_can_write_is_used_with_one_warning_and_keeps_its_mode(
+    agent: StartAgent, tmp_path: Path
+) -> None:
+    file = key_file(tmp_path, OLD, mode=0o660)
+    a = agent("a", "--key-file", file)
+
+    assert a.tell("keys", "rotate").returncode == 0
+
+    a.event("migrated", step="require")
+    assert len([event for event in a.seen if "fsGroup" in event.get("text", "")]) == 1
+    assert read_keys(file) != (OLD,) and Path(file).stat().st_mode & 0o777 == 0o660
+
+
+def test_a_rotation_skips_a_member_whose_crash_was_proved(agent: StartAgent, tmp_path: Path) -> None:
+    pool = "1,preset=local,suspicion_mult=30"
+    a = agent("a", "--key-file", key_file(tmp_path, OLD), pool=pool)
+    b = agent("b", "--key-file", key_file(folder(tmp_path, "b"), OLD), "--seed", a.address, pool=pool)
+    a.event("join", name="b")
+    eventually(lambda: re.search(r"^gossip_pool_watches\S* [1-9]", a.tell("metrics").stdout, re.MULTILINE))
+    b.process.kill()
+    a.event("fail", name="b")
+
+    assert "--without-crashed" in a.tell("keys", "rotate").stderr
+    done = a.tell("keys", "rotate", "--without-crashed")
+
+    assert done.returncode == 0, done.stderr
+    assert fingerprint(OLD) not in ring(a)
 
 
 def test_a_credential_is_told_of_as_soon_as_members_speak_the_new_key(
@@ -322,7 +415,8 @@ def test_an_agent_of_an_earlier_version_is_not_asked_for_what_would_send_the_key
 
     monkeypatch.setattr(client.Agent, "command", refuse)
     run_here(tmp_path, "keys", "rotate", "--never-send", key_file(tmp_path, NEW), "--agent", "a.sock")
-    assert asked == ["rotate_held"]
+    run_here(tmp_path, "keys", "rotate", "--until", "accept", "--agent", "a.sock")
+    assert asked == ["rotate_held", "rotate_until"]
 
 
 def test_keys_go_to_no_program_that_only_listens_at_the_port(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -115,6 +115,14 @@ impl Pool {
         })
     }
 
+    /// Lets the pool move to `key` even if its key file can't be written. The agent needs this for `keys install`.
+    #[doc(hidden)]
+    pub fn allow_unsaved_key(&self, key: Key) {
+        if let Some(file) = self.shared().resources.key_file.load_full() {
+            file.allow_unsaved(key);
+        }
+    }
+
     /// Saves later changes of the keys in another file, or in none. The agent needs this when it reloads its settings.
     #[doc(hidden)]
     pub fn set_key_file(&self, path: Option<&str>) -> Result<(), Error> {

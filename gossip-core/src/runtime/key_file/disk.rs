@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
+use rustix::fs::{XattrFlags, fremovexattr, fsetxattr, getxattr};
 use zeroize::Zeroizing;
 
 use crate::runtime::entropy;
@@ -14,8 +15,8 @@ const SIZE_MAX: usize = 65_536;
 const PRIVATE: u32 = 0o600;
 const OWNER_WRITES: u32 = 0o200;
 
-/// The group may write, or other users have any access.
-const OPEN_MODES: u32 = 0o027;
+/// The extended attribute in which Linux keeps the access control list of a file (acl(5)).
+const ACL: &str = "system.posix_acl_access";
 
 /// The content of a file, or `None` if it doesn't exist.
 pub(super) fn read(path: &Path) -> io::Result<Option<Zeroizing<Vec<u8>>>> {
@@ -42,10 +43,9 @@ fn check_size(data: &[u8]) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether other users have access to a file that this process can write. The mode of a mounted secret is fixed.
-pub(super) fn is_needlessly_open(path: &Path) -> bool {
-    fs::metadata(path).is_ok_and(|metadata| metadata.mode() & OPEN_MODES != 0)
-        && File::options().write(true).open(path).is_ok()
+/// The mode of a file that this process can write. The mode of a mounted secret is fixed, so it deserves no warning.
+pub(super) fn mode_if_writable(path: &Path) -> Option<u32> {
+    Some(File::options().write(true).open(path).ok()?.metadata().ok()?.mode())
 }
 
 /// The path without symbolic links, if the file exists.
@@ -89,7 +89,7 @@ fn install(
 ) -> io::Result<()> {
     let temporary = path.with_file_name(format!(".gossip-keys-{:016x}", entropy::seed()?));
     let file = File::options().write(true).create_new(true).mode(PRIVATE).open(&temporary)?;
-    fill(file, data, old).and_then(|()| move_in(&temporary)).inspect_err(|_| {
+    fill(file, data, old.map(|old| (path, old))).and_then(|()| move_in(&temporary)).inspect_err(|_| {
         let _ = fs::remove_file(&temporary);
     })?;
     // Without this, a power failure can bring back the old file (fsync(2)). Not every file system supports it.
@@ -97,25 +97,36 @@ fn install(
     Ok(())
 }
 
-/// Writes a new file. It gets the owner of the `old` one, and its mode if that is private.
-fn fill(mut file: File, data: &[u8], old: Option<&Metadata>) -> io::Result<()> {
-    let mode = old.map(Metadata::mode).filter(|mode| mode & OPEN_MODES == 0).unwrap_or(PRIVATE);
-    let new = file.metadata()?;
-    if let Some(old) = old.filter(|old| (old.uid(), old.gid()) != (new.uid(), new.gid())) {
-        fchown(&file, Some(old.uid()), Some(old.gid()))?;
+/// Writes a new file. Other users may share the `old` one, so they keep their access.
+fn fill(mut file: File, data: &[u8], old: Option<(&Path, &Metadata)>) -> io::Result<()> {
+    let mut mode = PRIVATE;
+    if let Some((path, old)) = old {
+        let new = file.metadata()?;
+        if (old.uid(), old.gid()) != (new.uid(), new.gid()) {
+            fchown(&file, Some(old.uid()), Some(old.gid()))?;
+        }
+        copy_acl(path, &file)?;
+        mode = old.mode() & 0o777;
     }
-    file.set_permissions(Permissions::from_mode(mode & 0o777))?;
+    file.set_permissions(Permissions::from_mode(mode))?;
     file.write_all(data)?;
     file.sync_all()
+}
+
+fn copy_acl(from: &Path, to: &File) -> io::Result<()> {
+    // No attribute is larger (xattr(7)).
+    let mut list = vec![0; 65_536];
+    match getxattr(from, ACL, &mut list[..]) {
+        Ok(len) => fsetxattr(to, ACL, &list[..len], XattrFlags::empty())?,
+        // The new file may have inherited a list from its folder.
+        Err(_) => _ = fremovexattr(to, ACL),
+    }
+    Ok(())
 }
 
 /// One write covers all of the old content, so the file is valid even if the process ends before it is shortened.
 fn overwrite(path: &Path, data: &[u8], old: &Metadata) -> io::Result<()> {
     let mut file = File::options().write(true).open(path)?;
-    if old.mode() & OPEN_MODES != 0 {
-        // Only the owner can. The pool has warned about the mode at its start.
-        let _ = file.set_permissions(Permissions::from_mode(PRIVATE));
-    }
     let mut padded = Zeroizing::new(vec![b'\n'; (old.len() as usize).clamp(data.len(), SIZE_MAX)]);
     padded[..data.len()].copy_from_slice(data);
     file.write_all(&padded)?;

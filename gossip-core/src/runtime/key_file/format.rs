@@ -64,8 +64,8 @@ impl KeyText {
     }
 }
 
-/// Replaces the rare characters that end a line or count as a space for the agent: see Python's `str.splitlines` and
-/// `str.isspace`. A zero byte is replaced too, because it could make the saved file look like UTF-16.
+/// Replaces the rare characters that end a line or count as a space, which released agents have accepted. A zero byte is
+/// replaced too, because it could make the saved file look like UTF-16.
 fn with_plain_separators(text: &[u8]) -> Zeroizing<Vec<u8>> {
     let mut plain = Zeroizing::new(Vec::with_capacity(text.len()));
     for chunk in text.utf8_chunks() {

@@ -3,6 +3,8 @@
 //! A change is applied to the keys that the file has at that moment. So several pools and processes can share a file,
 //! and a read-only file blocks only the changes that it doesn't show yet.
 //!
+//! The agent reads its files itself, because they may be pipes. It then uses [`parse_keys`] and [`SecretAccess`].
+//!
 //! `open` and `save` wait for the disk, so the network threads must not call them.
 
 mod disk;
@@ -22,6 +24,35 @@ use crate::base::ids::PoolId;
 use crate::base::lock::lock;
 use crate::wire::keyring::{Key, Keyring};
 
+/// The keys in the content of a key file, the primary key first. An error names the line, and never contains a key.
+pub fn parse_keys(data: &[u8]) -> Result<Keyring, String> {
+    Ok(KeyText::parse(data)?.keyring())
+}
+
+/// Who has access to a secret file, besides its owner.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SecretAccess {
+    /// At most its group, and only for reading.
+    Private,
+    /// Its group may also write. That may be intended: several users save keys in it, or Kubernetes applies `fsGroup`.
+    GroupWrites,
+    /// All users.
+    Open,
+}
+
+impl SecretAccess {
+    /// The access that a file's mode grants.
+    pub const fn of(mode: u32) -> Self {
+        if mode & 0o007 != 0 {
+            Self::Open
+        } else if mode & 0o020 != 0 {
+            Self::GroupWrites
+        } else {
+            Self::Private
+        }
+    }
+}
+
 /// The key files of a node's pools. The lock is held during a save, because two of them may be the same file.
 pub(crate) type KeyFiles = Mutex<Vec<Weak<KeyFile>>>;
 
@@ -30,12 +61,14 @@ pub(crate) struct KeyFile {
     pool: PoolId,
     /// Absolute, because the program may change its working directory.
     path: PathBuf,
-    /// Other users had access to it when it was opened.
-    is_open: bool,
+    /// Who had access to it when it was opened.
+    access: SecretAccess,
     /// The pool's keys, which other pools must leave in the file.
     in_use: Mutex<Keyring>,
     /// The digests of all keys that the pool has had. A restored backup may bring one back into the file.
     known: Mutex<BTreeSet<[u8; 32]>>,
+    /// See [`allow_unsaved`](Self::allow_unsaved).
+    unsaved: Mutex<Vec<Key>>,
     of_node: Arc<KeyFiles>,
 }
 
@@ -54,13 +87,14 @@ impl KeyFile {
         }
         let missing = || problem(&path, "does not exist; create it, or give the pool a key to put in it");
         let keyring = read(&path)?.ok_or_else(missing)?.keyring();
-        let is_open = disk::is_needlessly_open(&path);
+        let access = disk::mode_if_writable(&path).map_or(SecretAccess::Private, SecretAccess::of);
         let file = Arc::new(Self {
             pool,
             path,
-            is_open,
+            access,
             in_use: Mutex::new(keyring),
             known: Mutex::default(),
+            unsaved: Mutex::default(),
             of_node: Arc::clone(of_node),
         });
         let mut files = lock(of_node);
@@ -70,9 +104,25 @@ impl KeyFile {
     }
 
     pub(crate) fn warn_if_open(&self) {
-        if self.is_open {
-            warn!(path = %self.path.display(), hint = "run chmod 600 on it", "other users have access to the key file");
+        let path = self.path.display();
+        match self.access {
+            SecretAccess::Private => {}
+            SecretAccess::GroupWrites => warn!(
+                %path,
+                hint = "run chmod g-w on it, unless the group must save keys in it, as with fsGroup in Kubernetes",
+                "the group of the key file can change it"
+            ),
+            SecretAccess::Open => {
+                warn!(%path, hint = "run chmod o-rwx on it", "other users have access to the key file");
+            }
         }
+    }
+
+    /// Lets the pool move to `key` even if that can't be saved: add it, encrypt with it, and then remove other keys.
+    ///
+    /// This is for an operator who must replace a leaked key although the file is read-only. The caller warns.
+    pub(crate) fn allow_unsaved(&self, key: Key) {
+        lock(&self.unsaved).push(key);
     }
 
     pub(crate) fn keyring(&self) -> Keyring {
@@ -81,6 +131,18 @@ impl KeyFile {
 
     /// Saves the change of the pool's keys from `before` to `after`.
     pub(crate) fn save(&self, before: &Keyring, after: &Keyring) -> Result<(), ConfigError> {
+        let saved = self.write(before, after);
+        let mut unsaved = lock(&self.unsaved);
+        let added = after.keys().iter().find(|key| !before.contains(key));
+        if saved.is_err() && !added.or_else(|| after.primary()).is_some_and(|key| unsaved.contains(key)) {
+            return saved;
+        }
+        unsaved.retain(|key| after.contains(key) || !before.contains(key));
+        *lock(&self.in_use) = after.clone();
+        Ok(())
+    }
+
+    fn write(&self, before: &Keyring, after: &Keyring) -> Result<(), ConfigError> {
         let files = lock(&self.of_node);
         let path = disk::real_path(&self.path);
         let shares = |other: &Arc<Self>| other.pool != self.pool && disk::real_path(&other.path) == path;

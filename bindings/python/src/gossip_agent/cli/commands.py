@@ -11,7 +11,6 @@ from contextlib import suppress
 from select import select as wait_until_ready
 from typing import Any
 
-from ..config.files import decode
 from ..config.keys import ROTATION_LONGEST, ROTATION_TIMEOUT, keys_in, read_keys
 from ..output.table import print_table
 from ..output.terminal import STATES, clean, complain, spinner
@@ -183,6 +182,8 @@ def keys(arguments: argparse.Namespace) -> int:
     elif arguments.action in ("use", "remove"):
         fields["fingerprint"] = arguments.fingerprint
     answer = agent.command("keys", pool=arguments.pool, **fields)
+    if answer.get("to_do"):
+        complain(f"warning: {answer['to_do']}")
     if arguments.json:
         print(json.dumps(answer, separators=(",", ":")))
     elif not answer["keys"]:
@@ -206,19 +207,27 @@ def rotate(arguments: argparse.Namespace) -> int:
     if arguments.shut_out and not arguments.never_send:
         raise Failure("--shut-out requires --never-send", USAGE)
     action = "rotate_held" if arguments.never_send else "rotate"
-    fields = {"action": action, "key": key, "timeout": timeout, "without_lost": arguments.without_lost or None}
-    fields["by_hand"] = arguments.shut_out or None
+    is_whole = arguments.until == "require"
+    fields = {
+        "action": action if is_whole else f"{action}_until",
+        "key": key,
+        "timeout": timeout,
+        "until": arguments.until,
+        "without_lost": arguments.without_lost or None,
+        "without_crashed": arguments.without_crashed or None,
+        "by_hand": arguments.shut_out or None,
+    }
     with spinner("rotating"):
         answer = agent.command("keys", pool=arguments.pool, extra_time=timeout, **fields)
-    primary = answer["keys"][0]["fingerprint"]
+    new = answer.get("new") or answer["keys"][0]["fingerprint"]
     kept = answer["to_do"] or f"it is saved in {answer['file']}"
-    return done(
-        arguments,
-        answer,
-        f"{lines_of(answer['text'])}\nthe new key is {primary}; {clean(kept)}\n"
-        "the other agents write it to their key files, or log a warning if they cannot;\n"
-        "give it to programs without an agent before their next start",
+    rest = (
+        "the other agents have saved it in their key files, or have logged a warning;\n"
+        "give it to programs without an agent before their next start"
+        if is_whole
+        else "the members still accept the old key; to continue, run the command with a later --until, or without it"
     )
+    return done(arguments, answer, f"{lines_of(answer['text'])}\nthe new key is {new}; {clean(kept)}\n{rest}")
 
 
 def _key(file: str, agent: Agent) -> str:
@@ -226,7 +235,7 @@ def _key(file: str, agent: Agent) -> str:
     if not agent.is_here:
         raise Failure(f"the key would be sent to {agent.where} unencrypted; run this on that machine", USAGE)
     if file == "-":
-        found = keys_in(decode(read_input(65536), "replace"), "standard input")
+        found = keys_in(read_input(65536), "standard input")
     else:
         found = read_keys(file)
     if len(found) != 1:

@@ -41,7 +41,8 @@ COMMANDS = (
 
 def run(arguments: argparse.Namespace) -> int:
     """Plays until Ctrl-C, or once."""
-    lines = Lines(arguments.json)
+    # The demo's own messages are no secret.
+    lines = Lines(arguments.json, message_text="always")
     try:
         with _control_socket() as control:
             return asyncio.run(_play(arguments, lines, control))

@@ -69,7 +69,8 @@ HTTP = {
     "POST /control/load": "entries, each with key, data and expires (Unix time)",
     "POST /control/room": "no fields; the response has the map's free bytes",
     "POST /control/keys": "action: list; install with key; use or remove with fingerprint; rotate with optional key, "
-    "timeout and without_lost; rotate_held (--never-send) also with by_hand (--shut-out)",
+    "timeout, without_lost and without_crashed; rotate_held (--never-send) also with by_hand (--shut-out); "
+    "rotate_until and rotate_held_until also with until",
     "POST /control/leave": "no fields",
     "Limits": "The server accepts one HTTP/1.1 request per connection: up to 8 KiB of headers and 72 KiB of body "
     "(2 MiB for calls and for writes to the map), within 5 s. It allows 128 connections, 32 per address, and 64 followers of "
@@ -126,7 +127,7 @@ def _lines(parser: argparse.ArgumentParser) -> Iterator[str]:
     yield f'.TH GOSSIP 1 "" "gossip {__version__}" "User Commands"'
     yield from (".SH NAME", r"gossip \- run a gossip node, or inspect and control a running one")
     yield from (".SH SYNOPSIS", r"\fBgossip\fR \fICOMMAND\fR [options]")
-    yield from (".SH DESCRIPTION", _text((parser.description or "").strip()))
+    yield from (".SH DESCRIPTION", _text((parser.description or "").partition("\n")[0]))
     yield ".SH COMMANDS"
     for name, (_, command) in subcommands(parser).items():
         yield from _command(f"gossip {name}", command)
@@ -137,9 +138,8 @@ def _lines(parser: argparse.ArgumentParser) -> Iterator[str]:
         for name, about in entries.items():
             yield from _entry(name, about)
     yield ".SH EXIT STATUS"
-    for line in STATUSES.splitlines()[1:]:
-        status, about = line.split(maxsplit=1)
-        yield from _entry(status, about)
+    for status, about in STATUSES.items():
+        yield from _entry(str(status), about)
 
 
 def _command(name: str, command: argparse.ArgumentParser) -> Iterator[str]:

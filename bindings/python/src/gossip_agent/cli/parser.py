@@ -2,17 +2,52 @@
 
 import argparse
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, NoReturn
 
-from gossip import __version__
+from gossip import Step, __version__
 
-from ..config.settings import ACCESS, ENVIRONMENT, LOG_LEVELS
+from ..config.settings import ACCESS, ENVIRONMENT, LOG_LEVELS, MESSAGE_TEXT
 from ..output.terminal import complain
-from ..status import STATUSES
+from ..status import (
+    DONE,
+    FAILED,
+    HANDLER_FAILED,
+    IN_DOUBT,
+    INTERRUPTED,
+    NOT_TAKEN,
+    REFUSED,
+    STATUSES,
+    UNREACHABLE,
+    USAGE,
+)
 from . import commands as handlers
 
 __all__ = ["build", "parse"]
+
+GROUPS = {
+    "run": ("agent", "demo"),
+    "inspect": ("members", "watch", "topics", "metrics", "ping", "explain", "doctor"),
+    "send": ("send", "broadcast", "request", "map"),
+    "administer": ("join", "leave", "meta", "forget", "keys", "completion", "man"),
+}
+
+# The exit statuses of each kind of command.
+LOCAL = {DONE: "success", FAILED: "the command failed", USAGE: "invalid option", INTERRUPTED: STATUSES[INTERRUPTED]}
+CLIENT = LOCAL | {status: STATUSES[status] for status in (USAGE, UNREACHABLE, REFUSED)}
+NODE = {
+    DONE: "the node left gracefully",
+    FAILED: "the node could not start, or has failed",
+    USAGE: STATUSES[USAGE],
+    INTERRUPTED: "a second Ctrl-C ended it without waiting",
+    143: "a second SIGTERM ended it without waiting",
+}
+REQUEST = CLIENT | {
+    DONE: "the handler has replied",
+    HANDLER_FAILED: "the handler failed",
+    NOT_TAKEN: "not taken, so it is safe to repeat",
+    IN_DOUBT: "in doubt; the handler may have run",
+}
 
 
 class _Formatter(argparse.RawDescriptionHelpFormatter):
@@ -48,14 +83,16 @@ def build() -> argparse.ArgumentParser:
     """The whole command line."""
     parser = Parser(
         prog="gossip",
-        description="Run a gossip node, or inspect and control a running one.",
-        epilog=STATUSES,
+        usage="gossip [-h] [--version] COMMAND ...",
+        epilog="gossip COMMAND --help lists the options and exit statuses of a command.",
         formatter_class=_Formatter,
         allow_abbrev=False,
     )
     parser.set_defaults(parser=parser)
     parser.add_argument("--version", action="version", version=f"gossip {__version__}")
-    commands = parser.add_subparsers(title="commands", metavar="COMMAND", required=True, parser_class=Parser)
+    commands = parser.add_subparsers(
+        prog="gossip", metavar="COMMAND", required=True, parser_class=Parser, help=argparse.SUPPRESS
+    )
     _add_agent(commands)
     _add_members(commands)
     _add_map(commands)
@@ -65,15 +102,27 @@ def build() -> argparse.ArgumentParser:
     _add_keys(commands)
     _add_demo(commands)
     _add_help(commands)
+    parser.description = f"Run a gossip node, or inspect and control a running one.\n{_in_groups(commands)}"
     return parser
 
 
-def _command(commands: Any, name: str, run: Any, help: str, more: str = "", epilog: str = STATUSES) -> Any:
+def _in_groups(commands: Any) -> str:
+    """The list of commands, which argparse cannot group."""
+    about = {command.dest: command.help for command in commands._choices_actions}
+    lines = []
+    for group, names in GROUPS.items():
+        lines += ["", f"{group}:", *(f"  {name:<12}{about[name]}" for name in names)]
+    return "\n".join(lines)
+
+
+def _command(
+    commands: Any, name: str, run: Any, help: str, more: str = "", statuses: Mapping[int, str] = CLIENT
+) -> Any:
     made = commands.add_parser(
         name,
         help=help,
         description=f"{help[0].upper()}{help[1:]}.\n{more}".strip(),
-        epilog=epilog,
+        epilog="exit statuses:\n" + "".join(f"  {status:<5}{statuses[status]}\n" for status in sorted(statuses)),
         formatter_class=_Formatter,
         allow_abbrev=False,
     )
@@ -104,8 +153,9 @@ def _add_agent(commands: Any) -> None:
         "Options override the environment, which overrides the configuration file.\n"
         "On SIGTERM or SIGINT the agent leaves the cluster; a signal after `leaving` stops it immediately.\n"
         "On SIGHUP it reloads keys and metadata, and joins new seeds.",
-        f"environment:\n{environment}\n{STATUSES}",
+        NODE,
     )
+    agent.epilog = f"environment:\n{environment}\n{agent.epilog}"
     node = agent.add_argument_group("the node")
     node.add_argument("--config", metavar="FILE", help="configuration file (TOML); see examples/agent.toml")
     node.add_argument("--name", metavar="NAME", help="node name, unique in each pool (default: the host name)")
@@ -160,11 +210,18 @@ def _add_agent(commands: Any) -> None:
     shown.add_argument(
         "--log-level", type=str.lower, choices=LOG_LEVELS, help="lowest log level to print (default: warning)"
     )
+    _add_message_text(shown, None)
     shown.add_argument("--check", action="store_true", help="validate the configuration and exit")
 
 
 def _add_members(commands: Any) -> None:
-    members = _command(commands, "members", handlers.members, "list the members of a running agent's pools")
+    members = _command(
+        commands,
+        "members",
+        handlers.members,
+        "list the members of a running agent's pools",
+        statuses=CLIENT | {FAILED: "no member matches, or the command failed"},
+    )
     _add_target(members)
     _add_json(members, "print one JSON object per member")
     members.add_argument(
@@ -178,6 +235,7 @@ def _add_members(commands: Any) -> None:
     )
     _add_target(watch)
     _add_json(watch, "print events as JSON, one per line")
+    _add_message_text(watch, "auto")
     watch.add_argument("--all", action="store_true", help="with --json: also print snapshots, pings and statistics")
     metrics = _command(commands, "metrics", handlers.metrics, "print metrics in the Prometheus text format")
     _add_target(metrics, pool=False)
@@ -260,6 +318,7 @@ def _add_requests(commands: Any) -> None:
         _lazily(".request"),
         "call a topic of a member, and print the reply",
         "It requires the control socket or the token. In a pipe, it prints the exact bytes of the reply.",
+        REQUEST,
     )
     request.add_argument("to", metavar="MEMBER", help="the member's name or address")
     request.add_argument("topic", metavar="TOPIC", help="a topic that the member serves")
@@ -282,6 +341,7 @@ def _add_doctor(commands: Any) -> None:
         "diagnose the connection to a node",
         "The checks run in the agent or, with --as, in a temporary node that joins no cluster.\n"
         "They work with any memberlist node and change nothing.",
+        CLIENT | {DONE: "it found no problem", FAILED: "it found a problem, or the command failed"},
     )
     doctor.add_argument("to", metavar="ADDR", help="the name of a member, or an address")
     doctor.add_argument("--timeout", type=float, metavar="SECONDS", help="time per address, at most 15 (default: 5)")
@@ -298,31 +358,39 @@ def _add_keys(commands: Any) -> None:
     keys = commands.add_parser(
         "keys",
         help="list and change keys of a running agent",
-        description="rotate changes the key of the whole cluster. If some members do not support that, run\n"
-        "install on every node, then use on every node, then remove on every node.\n"
-        "These three do not change the key files: update them before the next start.",
-        epilog=STATUSES,
+        description="rotate changes the key of the whole cluster; install, use and remove change one agent.\n"
+        "Agents save each change in their key files. See keys.md in the manual.",
+        epilog="gossip keys ACTION --help lists the options and exit statuses of an action.",
         formatter_class=_Formatter,
     )
     actions = keys.add_subparsers(title="actions", metavar="ACTION", required=True, parser_class=Parser)
-    generate = _command(actions, "generate", handlers.generate, "print a new key, for a key file")
+    generate = _command(actions, "generate", handlers.generate, "print a new key, for a key file", statuses=LOCAL)
     generate.add_argument("--bits", type=int, choices=(128, 192, 256), default=256, help="key size (default: 256)")
     rotate = _command(
         actions,
         "rotate",
         handlers.rotate,
         "give the whole cluster a new key",
-        "All members install it before any removes the old key, so no message is lost.\n"
-        "Agents write it to their key files if they can. The new key is sent, encrypted\n"
-        "with the old one: if that may have leaked, install the new key on each machine, and\n"
-        "rotate to it with --never-send.",
+        "The new key is sent, encrypted with the old one. If that may have leaked, or a key file is\n"
+        "read-only, see keys.md in the manual first.",
+        CLIENT | {FAILED: "a member blocks the rotation, or the command failed"},
     )
     rotate.add_argument(
         "file", metavar="FILE", nargs="?", help="file with the key, or - for standard input (default: generate a key)"
     )
     rotate.add_argument("--timeout", type=float, metavar="SECONDS", help="time limit (default: 60)")
     rotate.add_argument(
-        "--without-lost", action="store_true", help="skip dead members; they need the new key to rejoin"
+        "--until",
+        type=str.lower,
+        choices=[step.value for step in Step],
+        default="require",
+        help="stop after this step (default: require, the last one)",
+    )
+    rotate.add_argument(
+        "--without-crashed", action="store_true", help="skip only the dead members whose crash was proved"
+    )
+    rotate.add_argument(
+        "--without-lost", action="store_true", help="skip all dead members; they need the new key to rejoin"
     )
     rotate.add_argument(
         "--never-send",
@@ -354,6 +422,7 @@ def _add_demo(commands: Any) -> None:
         _lazily(".demo"),
         "run a demo cluster on this machine",
         "Nodes join, serve requests, slow down, crash and leave.",
+        NODE | {DONE: "the demo has ended", FAILED: "the demo could not start, or has failed", USAGE: "invalid option"},
     )
     demo.add_argument(
         "--nodes", type=int, choices=range(2, 13), default=5, metavar="N", help="2 to 12 nodes (default: 5)"
@@ -372,6 +441,7 @@ def _add_help(commands: Any) -> None:
         "bash:  source <(gossip completion bash)     in ~/.bashrc\n"
         "zsh:   source <(gossip completion zsh)      in ~/.zshrc, after compinit\n"
         "fish:  gossip completion fish | source      in ~/.config/fish/config.fish",
+        LOCAL,
     )
     completion.add_argument("shell", choices=("bash", "zsh", "fish"), help="the shell")
     _command(
@@ -380,6 +450,7 @@ def _add_help(commands: Any) -> None:
         _lazily(".manual"),
         "show the manual page",
         "When redirected, it prints the source: gossip man > ~/.local/share/man/man1/gossip.1",
+        LOCAL,
     )
 
 
@@ -398,6 +469,16 @@ def _add_target(command: Any, pool: bool = True) -> None:
 
 def _add_json(command: Any, help: str = "print the result as JSON") -> None:
     command.add_argument("--json", action="store_true", help=help)
+
+
+def _add_message_text(command: Any, default: str | None) -> None:
+    command.add_argument(
+        "--message-text",
+        type=str.lower,
+        choices=MESSAGE_TEXT,
+        default=default,
+        help="when to print the start of each message (default: auto, on a terminal and with --json)",
+    )
 
 
 def _add_message(command: Any) -> None:

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any, NoReturn
 
-from ..output.lines import render
+from ..output.lines import render, shows_text, without_text
 from ..output.table import cut, fit, shown
 from ..output.terminal import has_colour, paint
 from ..state import GONE, QUIET
@@ -32,9 +32,12 @@ ENTER, RESTORE = "\x1b[?1049h\x1b[?25l", "\x1b[?25h\x1b[?1049l"
 def run(arguments: argparse.Namespace) -> int:
     """Follows the agent until Ctrl-C. Fails when the agent exits."""
     agent = find(arguments.agent, arguments.token_file)
+    events = _follow(agent, arguments.pool)
+    if not shows_text(arguments.message_text, arguments.json, sys.stdout):
+        events = map(without_text, events)
     if sys.stdout.isatty() and os.environ.get("TERM") != "dumb" and not arguments.json:
-        _watch(_follow(agent, arguments.pool), arguments.pool)
-    for event in _without_gaps(_follow(agent, arguments.pool)):
+        _watch(events, arguments.pool)
+    for event in _without_gaps(events):
         if arguments.pool is not None and event.get("pool", arguments.pool) != arguments.pool:
             continue
         if arguments.json and (arguments.all or event["event"] not in SILENT):

@@ -8,14 +8,22 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import ClassVar
 
+from ..binding import secret_access
 from ..status import USAGE, Failure
 
-__all__ = ["PIPES", "access_warnings", "decode", "encoding_of", "read_secret", "read_text", "resolve_path"]
+__all__ = [
+    "PIPES",
+    "access_warnings",
+    "decode",
+    "encoding_of",
+    "group_warnings",
+    "read_secret",
+    "read_text",
+    "resolve_path",
+]
 
 LIMIT = 65536
 CONFIG_LIMIT = 1 << 20
-OPEN_MODES = 0o027
-"""The group may write, or other users have any access."""
 # UTF-32 first: its little-endian byte order mark begins with that of UTF-16.
 MARKS = (
     (codecs.BOM_UTF8, "utf-8"),
@@ -54,8 +62,8 @@ def read_text(path: str, what: str) -> str:
         raise Failure(f"line {line} of {what} {path} is not UTF-8; save the file as UTF-8", USAGE) from None
 
 
-def read_secret(path: str, what: str) -> str:
-    """The text of a file that only its owner may write, and only its owner and group may read.
+def read_secret(path: str, what: str) -> bytes:
+    """The content of a file to which only its owner and group have access.
 
     On a read-only mount any mode is accepted; see `access_warnings`.
     """
@@ -65,8 +73,7 @@ def read_secret(path: str, what: str) -> str:
         raise _unreadable(what, path, error) from None
     if len(data) > LIMIT:
         raise Failure(f"{what} {path} is larger than {LIMIT} bytes; check the path", USAGE)
-    # Keys and tokens are ASCII; comments may be in any code page.
-    return decode(data, "replace")
+    return data
 
 
 def resolve_path(path: str, config: str) -> str:
@@ -103,7 +110,7 @@ def _check_access(descriptor: int, path: str, what: str) -> None:
     if not stat.S_ISREG(status.st_mode) and not stat.S_ISFIFO(status.st_mode):
         raise Failure(f"{what} {path} is not a file", USAGE)
     mode = stat.S_IMODE(status.st_mode)
-    if mode & OPEN_MODES and not _is_on_read_only_mount(descriptor):
+    if secret_access(mode) == "open" and not _is_on_read_only_mount(descriptor):
         raise Failure(
             f"{what} {path} has mode {mode:04o}: other users could read or change it; run: chmod 600 {path}", USAGE
         )
@@ -113,13 +120,27 @@ def access_warnings(path: str, what: str) -> list[str]:
     """A warning if `read_secret` has accepted a file only because the agent cannot change its mode."""
     try:
         mode = stat.S_IMODE(os.stat(path).st_mode)
-        if not mode & OPEN_MODES or not _is_on_read_only_mount(path) or _is_secret_of_container(path):
+        if secret_access(mode) == "private" or not _is_on_read_only_mount(path) or _is_secret_of_container(path):
             return []
     except OSError:
         return []
     return [
         f"{what} {path} has mode {mode:04o}: other users could read it, or change it through another mount; "
         "run chmod 600 on it where it is writable"
+    ]
+
+
+def group_warnings(path: str, what: str) -> list[str]:
+    """A warning if the group can change a file. That is no error, because Kubernetes' `fsGroup` sets it at each mount."""
+    try:
+        mode = stat.S_IMODE(os.stat(path).st_mode)
+        if secret_access(mode) != "group_writes" or _is_on_read_only_mount(path):
+            return []
+    except OSError:
+        return []
+    return [
+        f"{what} {path} has mode {mode:04o}: its group can change it; "
+        "run chmod g-w on it, unless that is intended, as with fsGroup in Kubernetes"
     ]
 
 

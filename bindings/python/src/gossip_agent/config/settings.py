@@ -14,14 +14,17 @@ from gossip import Config, GossipError, PoolConfig
 
 from ..binding import CONFIG_KEYS, POOL_KEYS, Key
 from ..status import USAGE, Failure
-from .files import access_warnings, read_text, resolve_path
-from .keys import parse_keys, read_keys, shared_keys
+from .files import access_warnings, group_warnings, read_text, resolve_path
+from .keys import keys_of_variable, read_keys, shared_keys
 from .tokens import TOKEN_LENGTH, bare_token, parse_token, read_token, token_warnings
 
-__all__ = ["ACCESS", "ENVIRONMENT", "Settings", "duration", "given", "load", "one_pool"]
+__all__ = ["ACCESS", "ENVIRONMENT", "MESSAGE_TEXT", "Settings", "duration", "given", "load", "one_pool"]
 
 ACCESS = ("local", "token", "open", "off")
 """Who may read over HTTP on the gossip port."""
+
+MESSAGE_TEXT = ("auto", "always", "never")
+"""When the output shows the start of each message. Messages may contain secrets, and logs are kept."""
 
 ENVIRONMENT = {
     "GOSSIP_CONFIG": "the configuration file",
@@ -39,6 +42,7 @@ ENVIRONMENT = {
     "GOSSIP_READ_TOKEN_FILE": "a file with this token",
     "GOSSIP_CONTROL": "the control socket",
     "GOSSIP_LOG_LEVEL": "the lowest log level to print",
+    "GOSSIP_MESSAGE_TEXT": "when to print the start of each message",
     "GOSSIP_READY_TIMEOUT": "how long an agent that finds no other node waits until it is ready",
 }
 
@@ -46,7 +50,7 @@ PRESETS = {"lan": PoolConfig.lan, "wan": PoolConfig.wan, "local": PoolConfig.loc
 NODE_KEYS = {key.name: key for key in CONFIG_KEYS} | {"leave_timeout": Key("leave_timeout", "duration", "", "", "5000")}
 KEYS_OF_POOLS = {key.name: key for key in POOL_KEYS if key.name != "key_file"}
 MORE_OF_POOLS = ("id", "preset", "seeds", "key_file")
-AGENT_KEYS = ("http", "token_file", "read_token_file", "control", "json", "log_level", "ready_timeout")
+AGENT_KEYS = ("http", "token_file", "read_token_file", "control", "json", "log_level", "message_text", "ready_timeout")
 READY_TIMEOUT = 30.0
 KEYS_IN = ("GOSSIP_KEY", "GOSSIP_KEY_FILE")
 UNITS = {"ms": 0.001, "s": 1.0, "min": 60.0, "h": 3600.0}
@@ -74,6 +78,7 @@ class Settings:
     read_token: str | None = None
     token_files: tuple[str, ...] = ()
     ready_timeout: float = READY_TIMEOUT
+    message_text: str = "auto"
 
     @property
     def warnings(self) -> list[str]:
@@ -82,7 +87,7 @@ class Settings:
         for path in dict.fromkeys(self.key_files.values()):
             found += access_warnings(path, "key file")
         for path in self.token_files:
-            found += access_warnings(path, "token file")
+            found += access_warnings(path, "token file") + group_warnings(path, "token file")
         for name, token in (("token", self.token), ("read token", self.read_token)):
             found += token_warnings(token or "", name)
         return found
@@ -93,7 +98,7 @@ class Settings:
         def changed(before: object, after: object, names: Iterable[str]) -> list[str]:
             return [name for name in names if getattr(before, name) != getattr(after, name)]
 
-        found = changed(self, new, ("http", "token", "read_token", "control", "json", "log_level"))
+        found = changed(self, new, ("http", "token", "read_token", "control", "json", "log_level", "message_text"))
         found += changed(self.config, new.config, NODE_KEYS)
         before, after = ({pool.id: pool for pool in each.pools} for each in (self, new))
         found += [f"pool {id}" for id in sorted(before.keys() ^ after.keys())]
@@ -125,7 +130,7 @@ def load(arguments: argparse.Namespace, environ: Mapping[str, str]) -> Settings:
 
     _flags_of_node(node, arguments, environ)
     _put_pools(pools, [_pool_flag(text, "--pool") for text in arguments.pool], arguments, environ)
-    for name in ("http", "control", "log_level"):
+    for name in ("http", "control", "log_level", "message_text"):
         if value := given(getattr(arguments, name), f"GOSSIP_{name.upper()}", environ):
             agent[name] = value
     agent["json"] = arguments.json or agent.get("json", False)
@@ -398,7 +403,7 @@ def _common_of_environment(environ: Mapping[str, str], with_keys: bool) -> dict[
         if text and file:
             raise Failure("GOSSIP_KEY and GOSSIP_KEY_FILE are both set; unset one of them", USAGE)
         if text:
-            common["keys"] = parse_keys(text.split(","), "GOSSIP_KEY")
+            common["keys"] = keys_of_variable(text, "GOSSIP_KEY")
         elif file:
             common["key_file"] = file
     # These two may be blank, which counts as not set.
@@ -445,6 +450,8 @@ def _checked(
         raise Failure(f"http is {http!r}, must be one of {', '.join(ACCESS)}", USAGE)
     if (level := agent.get("log_level", "warning").lower()) not in LOG_LEVELS:
         raise Failure(f"log_level is {level!r}, must be one of {', '.join(LOG_LEVELS)}", USAGE)
+    if (message_text := agent.get("message_text", "auto").lower()) not in MESSAGE_TEXT:
+        raise Failure(f"message_text is {message_text!r}, must be one of {', '.join(MESSAGE_TEXT)}", USAGE)
     if http == "token" and token is None and read_token is None:
         raise Failure("http is token, but no token is set; use --token-file or --read-token-file", USAGE)
     if token is not None and read_token is not None and bare_token(token) == bare_token(read_token):
@@ -466,6 +473,7 @@ def _checked(
         level,
         files,
         read_token,
+        message_text=message_text,
     )
 
 

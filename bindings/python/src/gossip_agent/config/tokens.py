@@ -8,12 +8,13 @@ import hmac
 import re
 
 from ..status import USAGE, Failure
-from .files import read_secret
-from .keys import visible
+from .files import decode, read_secret
 
 __all__ = ["TOKEN_LENGTH", "bare_token", "is_token", "parse_token", "read_token", "token_warnings"]
 
 TOKEN_LENGTH = 16
+INVISIBLE = str.maketrans("", "", "\ufeff\u200b\u2060")
+"""Removes the characters that editors and web pages leave in copied text, and that `str.strip` keeps."""
 QUOTED = re.compile(r"""(["'])(.*?)\1\s*(?:#.*)?""")
 COMMENT = re.compile(r"(?<=\s)#|(?<==)#")
 """A comment follows a space, or the padding of a generated token."""
@@ -21,12 +22,13 @@ COMMENT = re.compile(r"(?<=\s)#|(?<==)#")
 
 def read_token(path: str) -> str:
     """The token of a file."""
-    return parse_token(read_secret(path, "token file"), f"token file {path}")
+    # Tokens are ASCII; comments may be in any code page.
+    return parse_token(decode(read_secret(path, "token file"), "replace"), f"token file {path}")
 
 
 def parse_token(text: str, where: str) -> str:
     """Checks that a token is valid in an HTTP header. Errors never contain the token."""
-    lines = [line.strip() for line in visible(text).splitlines() if line.strip()]
+    lines = [line.strip() for line in text.translate(INVISIBLE).splitlines() if line.strip()]
     if len(lines) > 1:
         lines = [line for line in lines if not line.startswith("#")]
     if not lines:

@@ -1,6 +1,8 @@
 """Applies changed key files to running pools, and follows rotations. The pools write the files themselves."""
 
 import errno
+import os
+import stat
 import threading
 from collections.abc import Sequence
 from contextlib import suppress
@@ -8,7 +10,7 @@ from pathlib import Path
 
 from gossip import Pool, PoolConfig
 
-from ..binding import set_key_file
+from ..binding import allow_unsaved_key, set_key_file
 from ..config.keys import fingerprint, read_keys
 from ..config.settings import Settings
 from ..status import Failure
@@ -36,6 +38,14 @@ def _why_unsaved(file: str | None) -> str | None:
     return None
 
 
+def _is_read_only(file: str) -> bool:
+    """Whether a pool cannot write a file. It respects the mode even if it runs as root."""
+    try:
+        return not os.stat(file).st_mode & stat.S_IWUSR or not os.access(file, os.W_OK)
+    except OSError:
+        return False
+
+
 class KeyFiles:
     """Keeps key files and keyrings in sync. Thread-safe."""
 
@@ -47,6 +57,8 @@ class KeyFiles:
         self._replaced: dict[int, set[bytes]] = {}
         self._latest: dict[int, bytes] = {}
         self._outgoing: dict[int, set[bytes]] = {}
+        # The pools whose keys a command has changed, and whose read-only files may not show that yet.
+        self._ahead_of_file: set[int] = set()
 
     def apply(self, pool: Pool, keys: Sequence[bytes], file: str | None) -> str | None:
         """Applies the changes in the file to the keyring, and returns a warning or `None`.
@@ -96,6 +108,37 @@ class KeyFiles:
             self._known[pool.id].add(key)
             self._latest[pool.id] = key
 
+    def allow_unsaved(self, pool: Pool, key: bytes) -> None:
+        """Lets the pool move to a key that its operator has chosen, even if the key file is read-only.
+
+        After a leak, the key must be replaced at once. A rotation to any other key still stops at such a file, because
+        nobody on this machine would know that the agent cannot restart.
+        """
+        with self._lock:
+            if (file := self._files.get(pool.id)) and not _why_unsaved(file) and _is_read_only(file):
+                allow_unsaved_key(pool, key)
+                self._ahead_of_file.add(pool.id)
+
+    def to_do(self, pool: Pool) -> str | None:
+        """What the operator must do before the next start, if the pool's keys are not saved."""
+        file, ring = self._files.get(pool.id), pool.keyring.keys()
+        why, stored = _why_unsaved(file), self._read[pool.id]
+        if file and not why and pool.id in self._ahead_of_file:
+            why = f"{file} is read-only"
+            with suppress(Failure):
+                stored = read_keys(file)
+        if not why or not stored:
+            return None
+        steps = [f"add key {fingerprint(key)}" for key in ring if key not in stored]
+        steps += [f"move key {fingerprint(ring[0])} to the top"] if stored[0] != ring[0] and len(ring) > 1 else []
+        steps += [f"delete key {fingerprint(key)}" for key in stored if key not in ring]
+        if not steps:
+            # While there are several keys, a rotation may still move ahead of the file.
+            if len(ring) == 1:
+                self._ahead_of_file.discard(pool.id)
+            return None
+        return f"the change is not saved, because {why}; before the next start, {' and '.join(steps)} {_where(file)}"
+
     def unfinished(self, pool: Pool) -> bytes | None:
         """The new key of an unfinished rotation. Members refuse a different rotation for a while."""
         ring, latest = pool.keyring.keys(), self._latest.get(pool.id)
@@ -117,7 +160,8 @@ class KeyFiles:
             self._replaced[pool.id] = self._known[pool.id] - set(ring)
         self.note_saved(pool)
         why = _why_unsaved(self._files.get(pool.id))
-        return f"{why}; {self._remedy(pool)}" if why else None
+        new = new if new in ring else None
+        return f"{why}; {self._remedy(pool, new)}" if why else self.to_do(pool)
 
     def note_saved(self, pool: Pool) -> None:
         """Notes what the pool has written to its file, so that a reload doesn't mistake it for an edit."""
@@ -140,7 +184,10 @@ class KeyFiles:
         path = Path(file).resolve()
         return [other for other, name in self._files.items() if other != id and Path(name).resolve() == path]
 
-    def _remedy(self, pool: Pool) -> str:
-        name, file = fingerprint(pool.keyring.primary or b""), self._files.get(pool.id)
-        where = "where LoadCredential copies it from" if file and is_credential(file) else "there"
+    def _remedy(self, pool: Pool, key: bytes | None = None) -> str:
+        name, where = fingerprint(key or pool.keyring.primary or b""), _where(self._files.get(pool.id))
         return f"put key {name} {where} before the next start, or the other members will refuse this node"
+
+
+def _where(file: str | None) -> str:
+    return "where LoadCredential copies it from" if file and is_credential(file) else "there"

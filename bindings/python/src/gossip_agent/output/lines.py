@@ -10,7 +10,7 @@ from typing import Any, TextIO
 from .terminal import clean, has_colour, paint
 from .writer import Output
 
-__all__ = ["Lines", "render"]
+__all__ = ["Lines", "render", "shows_text", "without_text"]
 
 BACKLOG = 10000
 
@@ -31,6 +31,21 @@ SIGNS = {
     "message": (">", "news"),
     "log": (".", "quiet"),
 }
+
+
+def shows_text(message_text: str, as_json: bool, stream: TextIO) -> bool:
+    """Whether output shows the start of each message. By default, plain output that may end up in a log does not."""
+    return message_text == "always" or (message_text == "auto" and (as_json or stream.isatty()))
+
+
+def without_text(event: dict[str, Any]) -> dict[str, Any]:
+    """The event without the contents of messages. A snapshot has recent events in it."""
+    if event["event"] == "snapshot":
+        return {
+            **event,
+            **{name: list(map(without_text, event[name])) for name in ("events", "earlier") if name in event},
+        }
+    return {**event, "text": ""} if event["event"] == "message" else event
 
 
 def render(event: dict[str, Any], colour: bool, dated: bool = False) -> str:
@@ -66,7 +81,7 @@ def _facts(event: dict[str, Any]) -> str:
             to_do = "" if event["kind"] == "key" else "; write it to the configuration"
             return f"{event['kind']}: {event['step']}, requested by {event['by']}{to_do}"
         case "message":
-            more = "…" if event["size"] > 256 else ""
+            more = "…" if event["text"] and event["size"] > 256 else ""
             return f"{event['size']} bytes from {event.get('sender') or event['source']}  {event['text']}{more}"
         case "log":
             return f"{event['level']}: {event['text']}"
@@ -77,10 +92,11 @@ def _facts(event: dict[str, Any]) -> str:
 class Lines:
     """Writes events on its own thread, so that a slow reader delays nothing else."""
 
-    def __init__(self, as_json: bool, stream: TextIO | None = None) -> None:
+    def __init__(self, as_json: bool, stream: TextIO | None = None, message_text: str = "auto") -> None:
         self._json = as_json
         self._stream = stream or sys.stdout
         self._output = Output(self._stream)
+        self._shows_text = shows_text(message_text, as_json, self._stream)
         self._colour = has_colour(self._stream)
         self._dated = not self._stream.isatty()
         self._queue: queue.Queue[dict[str, Any] | None] = queue.Queue(BACKLOG)
@@ -128,6 +144,8 @@ class Lines:
                     reported, why = dropped, ""
 
     def _line(self, event: dict[str, Any]) -> str:
+        if not self._shows_text:
+            event = without_text(event)
         if self._json:
             return json.dumps(event, separators=(",", ":"))
         return render(event, self._colour, self._dated)

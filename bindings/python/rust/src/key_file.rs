@@ -1,0 +1,34 @@
+//! The library's rules for key files, for the agent.
+
+use gossip_core::runtime::key_file::{self, SecretAccess};
+use pyo3::exceptions::PyValueError;
+use pyo3::prelude::*;
+use pyo3::types::PyBytes;
+
+use crate::convert::Payload;
+use crate::pool::Pool;
+use crate::tables::aes_key;
+
+/// The keys in the content of a key file, the primary key first.
+#[pyfunction]
+pub(crate) fn parse_keys(py: Python<'_>, data: Payload) -> PyResult<Vec<Bound<'_, PyBytes>>> {
+    let keyring = key_file::parse_keys(&data.0).map_err(PyValueError::new_err)?;
+    Ok(keyring.keys().iter().map(|key| PyBytes::new(py, key.as_bytes())).collect())
+}
+
+/// Who has access to a secret file of this mode.
+#[pyfunction]
+pub(crate) fn secret_access(mode: u32) -> &'static str {
+    match SecretAccess::of(mode) {
+        SecretAccess::Private => "private",
+        SecretAccess::GroupWrites => "group_writes",
+        SecretAccess::Open => "open",
+    }
+}
+
+/// Lets a pool move to `key` even if its key file can't be written.
+#[pyfunction]
+pub(crate) fn allow_unsaved_key(pool: PyRef<'_, Pool>, key: Payload) -> PyResult<()> {
+    pool.core()?.allow_unsaved_key(aes_key(&key)?);
+    Ok(())
+}

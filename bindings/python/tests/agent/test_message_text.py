@@ -1,0 +1,83 @@
+"""Messages may contain secrets, so their text stays out of output that goes to a log."""
+
+import io
+import json
+import subprocess
+from pathlib import Path
+
+import pytest
+from cli import COMMAND, StartAgent, environment
+from conftest import MakeNode
+from gossip_agent.output.lines import Lines
+from support import DEADLINE, ROOT, eventually, pool_config
+
+SECRET = "the next gossip key"
+MESSAGE = {
+    "time": "2030-01-31T12:00:00+00:00", "event": "message", "pool": 1, "sender": "b", "source": "127.0.0.1:1",
+    "reliable": False, "size": 300, "text": SECRET,
+}  # fmt: skip
+
+
+class Terminal(io.StringIO):
+    def isatty(self) -> bool:
+        return True
+
+
+@pytest.mark.parametrize("message_text", ["auto", "always", "never"])
+@pytest.mark.parametrize("output", ["terminal", "log", "json"])
+def test_where_the_text_of_a_message_is_printed(output: str, message_text: str) -> None:
+    stream = Terminal() if output == "terminal" else io.StringIO()
+    lines = Lines(output == "json", stream, message_text)
+
+    lines.put(MESSAGE)
+    lines.close(DEADLINE)
+
+    line = stream.getvalue()
+    assert (SECRET in line) == {"auto": output != "log", "always": True, "never": False}[message_text]
+    assert json.loads(line).keys() == MESSAGE.keys() if output == "json" else "300 bytes from b" in line
+
+
+@pytest.mark.parametrize(("variables", "is_shown"), [({}, False), ({"GOSSIP_MESSAGE_TEXT": "always"}, True)])
+def test_the_log_of_an_agent(tmp_path: Path, make_node: MakeNode, variables: dict[str, str], is_shown: bool) -> None:
+    pool, log = make_node("b").register_pool(pool_config()), tmp_path / "log"
+    command = [*COMMAND, "agent", "--name", "a", "--bind", "127.0.0.1:0", "--seed", pool.local_node.endpoint]
+
+    with log.open("w") as file, subprocess.Popen(command, stdout=file, env=environment(tmp_path, **variables)) as agent:
+        try:
+            pool.wait_for(2, timeout=DEADLINE)
+            pool.send("a", SECRET.encode(), reliable=True, timeout=DEADLINE)
+            eventually(lambda: "19 bytes from b" in log.read_text())
+        finally:
+            agent.kill()
+
+    assert (SECRET in log.read_text()) == is_shown
+
+
+@pytest.mark.parametrize("options", [[], ["--json", "--all", "--message-text", "never"]], ids=["plain", "json"])
+def test_a_watch_whose_output_is_a_log(agent: StartAgent, tmp_path: Path, options: list[str]) -> None:
+    a, log = agent("a"), tmp_path / "log"
+    b = agent("b", "--seed", a.address)
+    b.event("join", name="a")
+    command = [*COMMAND, "watch", "--agent", a.ready["control"], *options]
+
+    def is_seen() -> bool:
+        assert watch.poll() is None
+        assert b.tell("send", "a", SECRET, "--reliable").returncode == 0
+        return any(part in log.read_text() for part in ("19 bytes from b", '"size":19'))
+
+    with log.open("w") as file, subprocess.Popen(command, stdout=file, env=environment(tmp_path)) as watch:
+        try:
+            eventually(is_seen)
+        finally:
+            watch.kill()
+
+    assert SECRET not in log.read_text() and a.event("message")["text"] == SECRET
+
+
+def test_the_shipped_deployments_log_no_text() -> None:
+    for path, setting in (
+        ("packaging/gossip-agent.service", " --message-text never\n"),
+        ("packaging/Containerfile", "\nENV GOSSIP_MESSAGE_TEXT=never\n"),
+        ("examples/agent.yaml", "{name: GOSSIP_MESSAGE_TEXT, value: never}"),
+    ):
+        assert setting in (ROOT / path).read_text()
