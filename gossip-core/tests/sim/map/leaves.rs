@@ -315,3 +315,57 @@ fn a_stopping_pool_gives_up_one_lost_host_but_not_the_other_side_of_a_partition(
         }
     }
 }
+
+#[test]
+fn a_leave_opens_few_connections_in_a_large_pool_and_every_member_has_its_last_entry() {
+    for (put, loss, pause) in
+        [(OWN, 0.0, SECOND * 2), (OWN, 0.05, Duration::ZERO), (SHARED, 0.0, Duration::ZERO)]
+    {
+        for_each_seed(3, |world| {
+            let nodes = pool(world, 60, &config());
+            world.set_quality(Quality::lan().with_loss(loss));
+            world.put(nodes[0], "here", b"yes", put).unwrap();
+            world.run_for(pause);
+            let before = world.machine(nodes[0]).stats().map_comparisons;
+
+            world.leave(nodes[0]);
+
+            let mut waiting = nodes[1..].to_vec();
+            while world.machine(nodes[0]).local().unwrap().state == State::Alive {
+                waiting.retain(|&node| map(world, node).is_empty());
+                assert!(!world.run_some(world.now() + SECOND * 2, 1));
+            }
+            assert_eq!(waiting, []);
+            let comparisons = world.machine(nodes[0]).stats().map_comparisons - before;
+            assert!(comparisons <= 25, "{comparisons} comparisons");
+        });
+    }
+}
+
+#[test]
+fn a_large_pool_with_presence_entries_stops_with_few_connections_for_each_member() {
+    for_each_seed(2, |world| {
+        let nodes = pool(world, 60, &config());
+        nodes.iter().for_each(|&node| world.put(node, "here", b"yes", OWN).unwrap());
+        world.run_for(SECOND * 2);
+        let before = world.report().traffic.streams;
+
+        assert_eq!(stop_together(world, &nodes), 0);
+
+        let each = (world.report().traffic.streams - before) / 60;
+        assert!(each <= 30, "{each} connections for each member");
+    });
+}
+
+#[test]
+fn entries_at_risk_reach_the_only_member_of_a_large_pool_that_stays() {
+    for_each_seed(3, |world| {
+        let nodes = pool(world, 40, &config());
+        let _no_datagrams = world.block_datagrams(&nodes[..1]);
+        nodes[1..].iter().for_each(|&node| fill(world, node, &format!("{node:?}"), 1));
+
+        assert_eq!(stop_together(world, &nodes[1..]), 0);
+
+        assert_eq!(map(world, nodes[0]).len(), 39);
+    });
+}
