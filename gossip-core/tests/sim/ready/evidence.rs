@@ -1,5 +1,7 @@
 //! A node that has evidence of other members is never alone, and a ready member is believed.
 
+use std::net::SocketAddr;
+
 use super::*;
 
 #[test]
@@ -187,5 +189,58 @@ fn a_node_that_starts_while_the_only_seed_restarts_gets_the_map() {
 
         assert_eq!(wait(world, new, DEADLINE), Readiness::Joined);
         assert!(has_flag(world, new));
+    });
+}
+
+/// A new pod whose only seed is a load balancer. Returns the pod and the balancer's address.
+fn behind_a_balancer(world: &mut World, config: PoolConfig) -> (HostId, SocketAddr) {
+    let balancer = SocketAddr::from(([10, 9, 9, 9], 7946));
+    (world.spawn(1, &PoolConfig { seeds: vec![balancer.to_string()], ..config })[0], balancer)
+}
+
+#[test]
+fn a_refusal_counts_although_a_load_balancer_also_chooses_the_new_node() {
+    for map_size in [0, 1 << 20] {
+        for_each_seed(2, |world| {
+            let old = old_pod(world);
+            let (new, balancer) = behind_a_balancer(world, PoolConfig { map_size, ..keyed(2) });
+
+            for backend in [old, new].repeat(20) {
+                world.also_reach_at(backend, balancer);
+                assert_eq!(wait(world, new, SECOND * 3), Readiness::Incomplete);
+            }
+
+            // The operator starts afresh, so the balancer has only the new node.
+            world.kill(old);
+            assert_eq!(wait(world, new, SECOND * 90), Readiness::Alone);
+        });
+    }
+}
+
+#[test]
+fn a_rollback_behind_a_load_balancer_is_ready_once_it_reaches_a_member() {
+    for_each_seed(3, |world| {
+        let old = old_pod(world);
+        let (bad, balancer) = behind_a_balancer(world, keyed(2));
+        let (good, _) = behind_a_balancer(world, pod());
+        for backend in [bad, good] {
+            world.also_reach_at(backend, balancer);
+            assert_eq!(wait(world, good, SECOND * 3), Readiness::Incomplete);
+        }
+
+        world.also_reach_at(old, balancer);
+
+        assert_eq!(wait(world, good, SECOND * 3), Readiness::Joined);
+        assert!(has_flag(world, good));
+    });
+}
+
+#[test]
+fn a_first_node_behind_a_load_balancer_is_alone() {
+    for_each_seed(1, |world| {
+        let (first, balancer) = behind_a_balancer(world, pod());
+        world.also_reach_at(first, balancer);
+
+        assert_eq!(wait(world, first, SECOND * 3), Readiness::Alone);
     });
 }
