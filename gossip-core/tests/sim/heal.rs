@@ -1,6 +1,8 @@
 //! Configured seeds, members that are lost and found again: clusters become one without
 //! a join.
 
+mod crashed_workers;
+
 use std::time::Duration;
 
 use gossip_core::pool::config::PoolConfig;
