@@ -30,7 +30,7 @@ checks! {
     AfterOutage: "5. a call resumes after a pause, a cut or heavy loss",
     AfterRotation: "5. a call resumes after keys or labels have changed",
     StopAccepting: "5. stop_accepting doesn't affect an existing connection",
-    Leave: "5. a leave takes no new request, and loses no reply",
+    Leave: "5. a leave serves what it has accepted, and loses no reply",
     Forgery: "6. a connection delivers nothing after a replayed, reflected, reordered or spliced frame",
     Replay: "6. a replayed connection delivers nothing",
     OtherTopics: "7. a stuck callback or handler delays no other topic",

@@ -254,7 +254,7 @@ fn queued_requests_disappear_when_they_are_cancelled_or_expire() {
 }
 
 #[test]
-fn queued_requests_are_not_taken_at_a_leave_or_a_shutdown() {
+fn unread_requests_are_not_taken_at_a_leave_or_a_shutdown() {
     for stop in [Pool::leave, Pool::shutdown] {
         let [(_a, a), (_b, b)] = pair(None);
         let events = Events::new(1);

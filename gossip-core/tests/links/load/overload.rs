@@ -80,15 +80,13 @@ pub fn burst(mut service: Service, findings: &mut Findings) {
         second.into_iter().for_each(|index| service.cancel(index));
         service.run_for(timeout);
     } else {
-        let (begun, leave) = (service.world.now(), service.world.leave_within(bob, timeout * 100));
+        let leave = service.world.leave_within(bob, timeout * 100);
         service.run_for(timeout);
         findings.check(Check::Leave, service.world.outcome(bob, leave).is_some(), || {
             "the leave is open".to_owned()
         });
         for request in &service.requests[count..] {
-            let has_begun = request.runs.first().is_some_and(|(_, at)| *at <= begun);
-            let is_right = if has_begun { request.has_reply() } else { request.is_not_taken() };
-            findings.require(Check::Leave, is_right, || format!("{request:?} during a leave"));
+            findings.require(Check::Leave, request.has_reply(), || format!("{request:?} during a leave"));
         }
     }
     service.judge(findings);
