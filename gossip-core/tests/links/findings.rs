@@ -3,14 +3,15 @@
 //! A check is *armed* when the situation arises in which it could fail. The campaign fails if one never is.
 
 use std::collections::BTreeMap;
-use std::fmt;
+
+use crate::campaign::Outcome;
 
 macro_rules! checks {
     ($($name:ident: $text:literal,)+) => {
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Check { $($name,)+ }
 
-        const CHECKS: &[(Check, &str)] = &[$((Check::$name, $text),)+];
+        pub const CHECKS: &[(Check, &str)] = &[$((Check::$name, $text),)+];
     };
 }
 
@@ -78,58 +79,9 @@ impl Findings {
         self.arm(check, true);
         self.require(check, holds, what);
     }
-}
 
-/// The results of all seeds.
-#[derive(Debug, Default)]
-pub struct Summary {
-    seeds: u64,
-    failed: usize,
-    /// How often each check was armed, and in how many seeds.
-    armed: BTreeMap<Check, (u64, u64)>,
-    broken: BTreeMap<Check, BTreeMap<u64, String>>,
-}
-
-impl Summary {
-    pub fn add(&mut self, seed: u64, findings: Findings) {
-        self.seeds += 1;
-        self.failed += usize::from(!findings.broken.is_empty());
-        for (check, count) in findings.armed {
-            let (times, seeds) = self.armed.entry(check).or_default();
-            *times += count;
-            *seeds += 1;
-        }
-        for (check, what) in findings.broken {
-            self.broken.entry(check).or_default().insert(seed, what);
-        }
-    }
-
-    pub fn failed(&self) -> usize {
-        self.failed
-    }
-
-    pub fn never_armed(&self) -> Vec<Check> {
-        CHECKS.iter().map(|(check, _)| *check).filter(|check| !self.armed.contains_key(check)).collect()
-    }
-}
-
-impl fmt::Display for Summary {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (check, _) in CHECKS {
-            let (times, seeds) = self.armed.get(check).copied().unwrap_or_default();
-            writeln!(f, "{:<16}armed {times:>9} times in {seeds:>6} seeds", format!("{check:?}"))?;
-        }
-        for (check, text) in CHECKS {
-            let Some(violations) = self.broken.get(check) else { continue };
-            writeln!(f, "BROKEN {check:?} in {} seeds: {text}", violations.len())?;
-            for (seed, what) in violations.iter().take(4) {
-                writeln!(f, "    seed {seed}, {what}")?;
-            }
-        }
-        writeln!(
-            f,
-            "replay with: GOSSIP_SEED=N cargo test -p gossip-core --test links deployments -- --nocapture"
-        )?;
-        write!(f, "{} of {} seeds failed", self.failed, self.seeds)
+    pub fn outcome(self) -> Outcome<Check> {
+        let describe = |(check, what): (Check, _)| (format!("{check:?}"), CHECKS[check as usize].1, what);
+        Outcome { steps: 0, armed: self.armed, broken: self.broken.into_iter().map(describe).collect() }
     }
 }

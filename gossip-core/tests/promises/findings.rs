@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
+use crate::campaign::Outcome;
 use crate::table::{Kind, Promise};
 
 /// A broken promise. One of timeliness that is never kept also counts as [`Kind::Eventually`].
@@ -28,89 +29,56 @@ pub struct Findings {
     pub worst_delay: Option<(Duration, Promise)>,
 }
 
+impl Findings {
+    pub fn outcome(self) -> Outcome<Promise> {
+        let describe =
+            |((promise, kind), what): (Fault, _)| (format!("{promise:?} ({kind:?})"), promise.text(), what);
+        Outcome {
+            steps: self.steps,
+            armed: self.armed,
+            broken: self.broken.into_iter().map(describe).collect(),
+        }
+    }
+}
+
+/// The cost of a campaign, and the failures that count towards its budget.
 #[derive(Default)]
-pub struct Summary {
+pub struct Totals {
     seeds: u64,
     events: u64,
     /// The most events in one seed, and that seed.
     longest: (u64, u64),
-    /// How often each check could have failed, and in how many seeds.
-    armed: BTreeMap<Promise, (u64, u64)>,
-    broken: BTreeMap<Fault, Vec<Violation>>,
+    /// The seeds that have broken a promise of each kind.
+    broken: BTreeSet<(Kind, u64)>,
     /// With its seed.
     worst_delay: Option<((Duration, Promise), u64)>,
 }
 
-struct Violation {
-    seed: u64,
-    steps: u64,
-    what: String,
-}
-
-impl Summary {
-    pub fn add(&mut self, findings: Findings) {
+impl Totals {
+    pub fn add(&mut self, findings: &Findings) {
         self.seeds += 1;
         self.worst_delay = self.worst_delay.max(findings.worst_delay.map(|delay| (delay, findings.seed)));
         self.events += findings.events;
         self.longest = self.longest.max((findings.events, findings.seed));
-        for (promise, count) in findings.armed {
-            let (times, seeds) = self.armed.entry(promise).or_default();
-            *times += count;
-            *seeds += 1;
-        }
-        for (fault, what) in findings.broken {
-            let violations = self.broken.entry(fault).or_default();
-            violations.push(Violation { seed: findings.seed, steps: findings.steps, what });
-            violations.sort_by_key(|violation| (violation.steps, violation.seed));
-        }
+        self.broken.extend(findings.broken.keys().map(|(_, kind)| (*kind, findings.seed)));
     }
 
-    pub fn never_armed(&self) -> Vec<Promise> {
-        Promise::ALL.iter().copied().filter(|promise| !self.armed.contains_key(promise)).collect()
-    }
-
-    /// The seeds that have broken a promise of these kinds.
-    pub fn failed(&self, kinds: &[Kind]) -> BTreeSet<u64> {
-        let faults = self.broken.iter().filter(|((_, kind), _)| kinds.contains(kind));
-        faults.flat_map(|(_, all)| all).map(|violation| violation.seed).collect()
+    fn failed(&self, kind: Kind) -> u64 {
+        self.broken.iter().filter(|(broken, _)| *broken == kind).count() as u64
     }
 
     pub fn is_within_budget(&self) -> bool {
         // Among a few hundred seeds, two late ones are still chance.
         let late_max = (self.seeds / LATE_ONE_IN).max((self.seeds / 200).min(2));
-        self.failed(&[Kind::Safety, Kind::Eventually]).is_empty()
-            && self.failed(&[Kind::Timeliness]).len() as u64 <= late_max
-    }
-
-    /// The broken promises, with their shortest runs.
-    pub fn failures(&self) -> String {
-        let mut text = String::new();
-        for ((promise, kind), violations) in &self.broken {
-            text +=
-                &format!("BROKEN {promise:?} ({kind:?}) in {} seeds: {}\n", violations.len(), promise.text());
-            for violation in violations.iter().take(4) {
-                text += &format!("    seed {}, {}\n", violation.seed, violation.what);
-            }
-        }
-        text
+        self.failed(Kind::Safety) + self.failed(Kind::Eventually) == 0
+            && self.failed(Kind::Timeliness) <= late_max
     }
 }
 
-impl fmt::Display for Summary {
+impl fmt::Display for Totals {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (most, seed) = self.longest;
         writeln!(f, "{} events, of which {most} in seed {seed}", self.events)?;
-        for promise in Promise::ALL {
-            let (times, seeds) = self.armed.get(promise).copied().unwrap_or_default();
-            writeln!(f, "{:<30}armed {times:>9} times in {seeds:>6} seeds", format!("{promise:?}"))?;
-        }
-        write!(f, "{}", self.failures())?;
-        writeln!(
-            f,
-            "replay with: GOSSIP_SEED=N cargo test -p gossip-core --test promises deployments -- --nocapture"
-        )?;
-        let failed = self.failed(&Kind::ALL);
-        writeln!(f, "{} of {} seeds failed: {failed:?}", failed.len(), self.seeds)?;
         match self.worst_delay {
             Some(((delay, promise), seed)) => {
                 write!(f, "worst delay: {delay:.1?} beyond the limit of {promise:?}, in seed {seed}")?
@@ -119,7 +87,7 @@ impl fmt::Display for Summary {
         }
         for kind in Kind::ALL {
             let name = format!("{kind:?}").to_lowercase();
-            write!(f, "\n{name}: {} of {} seeds failed", self.failed(&[kind]).len(), self.seeds)?;
+            write!(f, "\n{name}: {} of {} seeds failed", self.failed(kind), self.seeds)?;
         }
         Ok(())
     }
@@ -128,12 +96,12 @@ impl fmt::Display for Summary {
 #[test]
 fn only_timeliness_has_a_budget() {
     let passes = |kind: Kind, failed: u64, seeds: u64| {
-        let mut summary = Summary::default();
+        let mut totals = Totals::default();
         for seed in 0..seeds {
             let broken = (seed < failed).then(|| ((Promise::WritesSpread, kind), String::new()));
-            summary.add(Findings { seed, broken: broken.into_iter().collect(), ..Findings::default() });
+            totals.add(&Findings { seed, broken: broken.into_iter().collect(), ..Findings::default() });
         }
-        summary.is_within_budget()
+        totals.is_within_budget()
     };
 
     assert_eq!(Kind::ALL.map(|kind| passes(kind, 1, 10_000)), [false, false, true]);

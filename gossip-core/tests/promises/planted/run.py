@@ -22,6 +22,7 @@ ROOT = HERE.parents[3]
 COPY = Path(os.environ.get("CARGO_TARGET_DIR") or ROOT / "target").resolve() / "planted"
 COPIED = [
     "gossip-core/src",
+    "gossip-core/tests/campaign",
     "gossip-core/tests/promises",
     "gossip-core/tests/links",
     "gossip-core/README.md",

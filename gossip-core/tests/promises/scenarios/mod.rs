@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use gossip_core::sim::seed::seeds;
 
-use crate::findings::Summary;
 use crate::manual::{millis, secs};
 use crate::mix::Mix;
 use crate::process::{Ending, Pid};
@@ -60,14 +59,11 @@ fn a_promise_that_is_never_kept_does_not_pass_as_late() {
 fn play(scenario: Scenario, count: u64, late: &[Promise]) {
     let seeds = seeds(count);
     let is_replay = seeds.end - seeds.start == 1;
-    let mut summary = Summary::default();
     for seed in seeds {
         let mut findings = run::play(seed, is_replay, scenario);
         findings.broken.retain(|(promise, kind), _| *kind != Kind::Timeliness || !late.contains(promise));
-        summary.add(findings);
+        assert!(findings.broken.is_empty(), "seed {seed} has broken {:#?}", findings.broken);
     }
-
-    assert!(summary.failed(&Kind::ALL).is_empty(), "{}", summary.failures());
 }
 
 /// Starts a pool, lets it settle, and returns its processes in the order of their hosts.
