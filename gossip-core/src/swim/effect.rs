@@ -62,9 +62,6 @@ pub enum Body {
     },
     /// This node's announcement, for a node that doesn't know this one or has missed its refutation.
     Alive,
-    /// This node's announcement when it returns after a leave. It names the receiver, because another node may have
-    /// that address by now.
-    Return(NodeName),
     /// A ping and this node's announcement, which has changed, without broadcasts.
     Changed {
         /// The sequence number, which the ack repeats.

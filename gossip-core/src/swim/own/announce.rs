@@ -16,9 +16,6 @@ use crate::swim::updates::alive::alive_of;
 use crate::wire::encode::encode_alive;
 use crate::wire::message::{Alive, blob_bytes};
 
-/// The members to which a node announces its return. In a larger pool, gossip is repeated often enough.
-const GREETED_MAX: usize = 128;
-
 impl Swim {
     pub(in crate::swim) fn incarnation(&self) -> u32 {
         self.own.incarnation
@@ -27,7 +24,6 @@ impl Swim {
     /// Announces this node with a new incarnation: at the start, with new metadata, or after a leave.
     /// `waiter` finishes when the announcement has been sent often enough.
     pub fn announce(&mut self, now: Time, meta: Option<&[u8]>, waiter: Option<TaskId>) {
-        let is_return = self.has_announced_leave();
         self.enter_stage(LeaveStage::Member);
         self.own.unaware.clear();
         self.own.is_leave_known = false;
@@ -43,13 +39,6 @@ impl Swim {
             addr,
             waiter,
         );
-        // A new node pings every member. A returning node doesn't, because it knows them already, and gossip alone can
-        // miss a member.
-        if is_return {
-            for member in self.pick(GREETED_MAX, |record| record.state.is_live()) {
-                self.post_to(&member, Body::Return(member.name.clone()));
-            }
-        }
     }
 
     /// An unknown node that gossips its own announcement becomes a member without a ping. It may have meant the gossip for
