@@ -20,6 +20,7 @@ from .map_read import map_read
 from .map_write import map_write
 from .memory import memory
 from .messages import messages
+from .metadata import metadata
 from .process import process
 from .push_pull import push_pull
 from .python import python
@@ -34,6 +35,7 @@ CASES: dict[str, tuple[Callable[[Table, Options], None], int]] = {
     "idle": (idle, 60),
     "memory": (memory, 45),
     "join": (join, 80),
+    "metadata": (metadata, 55),
     "pushpull": (push_pull, 20),
     "broadcast": (broadcast, 45),
     "sustained": (sustained, 120),

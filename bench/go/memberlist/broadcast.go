@@ -99,17 +99,22 @@ func listener(arguments []string) {
 	var send func(*memberlist.Memberlist, []byte)
 	c := start(1, io.Discard, func(_ int, config *memberlist.Config) {
 		config.Name = arguments[0]
-		send = broadcaster(arguments[1], number(arguments[2]), config, func(message []byte) {
+		record := func(message []byte) {
 			lock.Lock()
 			defer lock.Unlock()
 			heard[strconv.FormatUint(binary.BigEndian.Uint64(message), 10)] = timeOfDay()
-		})
+		}
+		if arguments[1] == "metadata" {
+			send = updater(config, record)
+		} else {
+			send = broadcaster(arguments[1], number(arguments[2]), config, record)
+		}
 	})
 	list := c.lists[0]
 	fmt.Printf("{\"addr\": \"%s\"}\n", c.seed())
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		line := lines.Text()
-		if wanted, ok := strings.CutPrefix(line, "send "); ok {
+		if verb, wanted, _ := strings.Cut(line, " "); verb == "send" || verb == "update" {
 			at := timeOfDay()
 			send(list, message(number(wanted)))
 			tell("sent", fields{"at": at})
