@@ -1,4 +1,4 @@
-"""`make capacity`: writes the table of what a node needs, in docs/operations.md.
+"""`make capacity`: writes the tables of what a node needs, in docs/operations.md.
 
 Large pools don't fit a small machine, so their traffic and CPU time are simulated, and their memory is that of a real
 node with invented members. The CPU time of a small pool comes from `make bench` alone, so that the manual has one figure.
@@ -16,6 +16,9 @@ from harness.runs import Figures, lines
 from harness.tables import markdown
 
 SIZES = (10, 100, 1000, 10_000)
+CHANGE_SIZES = (30, 300)
+CHANGES = {"join": "a join", "leave": "a leave", "stop": "a full stop"}
+ENDINGS = {"leaves": "left", "killed": "were killed", "silent": "ended without proof"}
 
 
 def simulated(members: int, preset: str, keys: str) -> Figures:
@@ -32,6 +35,28 @@ def simulated(members: int, preset: str, keys: str) -> Figures:
 def scale(members: int) -> float:
     """How many times longer the interval of push/pulls gets. Go: `pushPullScale`."""
     return 1.0 if members <= 32 else ceil(log2(members) - log2(32)) + 1.0
+
+
+def changes(sizes: tuple[int, ...]) -> str:
+    """The table of what all members together send because of one change."""
+    rows = []
+    for kind, title in CHANGES.items():
+        found = [lines([gossip_bench(), "change", kind, str(size)], seconds=900)[0] for size in sizes]
+        rows.append([f"{title}: connections", *(f"{each['connections']:,.0f}" for each in found)])
+        rows.append([f"{title}: KiB sent", *(f"{each['bytes'] / 1024:,.0f}" for each in found)])
+    return markdown(["members of the pool", *(f"{size:,}" for size in sizes)], rows)
+
+
+def churn(minutes: int) -> str:
+    """The table of an idle pool in which a worker has ended every minute."""
+
+    def row(title: str, ending: str, workers: int) -> list[str]:
+        told = lines([gossip_bench(), "churn", ending, str(workers)], seconds=900)[0]
+        return [title, f"{told['bytes']:,.0f}", f"{told['connections']:.2f}", f"{told['join_bytes'] / 1024:,.0f}"]
+
+    rows = [row("a new pool", "leaves", 0)]
+    rows += [row(f"{minutes:,} workers {title}", ending, minutes) for ending, title in ENDINGS.items()]
+    return markdown(["the pool's past", "bytes per second", "connections per second", "KiB sent for a join"], rows)
 
 
 def report(short: bool) -> str:
@@ -63,10 +88,15 @@ def main() -> None:
     short = parser.parse_args().short
     PROFILE.release = not short
     gossip_bench()
-    text = report(short)
-    print(text)
-    if not short:
-        pages.fill(pages.OPERATIONS, "make capacity", text)
+    tables = {
+        "make capacity": report(short),
+        "make capacity: changes": changes((3, 6) if short else CHANGE_SIZES),
+        "make capacity: churn": churn(5 if short else 24 * 60),
+    }
+    for marker, text in tables.items():
+        print(text)
+        if not short:
+            pages.fill(pages.OPERATIONS, marker, text)
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 //!
 //! `bench/bench.py` builds and runs it. Each case prints a line of JSON for each figure.
 
+mod churn;
 mod cluster;
 mod codec;
 mod dial;
@@ -26,6 +27,8 @@ fn main() -> ExitCode {
         measure::stop_counting();
     }
     match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        ["change", kind, count] => churn::change(kind, number(count)),
+        ["churn", ending, minutes] => churn::aftermath(ending, number(minutes)),
         ["codec"] => codec::run(),
         ["listener", name] => listener::run(name),
         ["sustained", count] => cluster::sustained::run(number(count)),
