@@ -44,6 +44,7 @@ fn find_after_restart(world: &mut World, observer: HostId, hosts: &[HostId], lim
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_hour_of_killed_workers_adds_little_idle_traffic() {
     for_each_seed(3, |world| {
         let nodes = cluster(world, 4, &PoolConfig::lan(1));

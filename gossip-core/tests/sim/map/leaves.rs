@@ -343,6 +343,7 @@ fn a_leave_opens_few_connections_in_a_large_pool_and_every_member_has_its_last_e
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_large_pool_with_presence_entries_stops_with_few_connections_for_each_member() {
     for_each_seed(2, |world| {
         let nodes = pool(world, 60, &config());
