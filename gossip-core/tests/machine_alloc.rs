@@ -48,6 +48,7 @@ fn alive(number: usize) -> Vec<u8> {
         features: 0,
         boot_id: 0,
         versions: Some(Cow::Borrowed(&VERSIONS)),
+        topics: None,
     };
     encoded(&Message::Alive(alive))
 }

@@ -121,6 +121,7 @@ enum class refusal : std::int32_t {
     declined = GOSSIP_REFUSAL_DECLINED,
     other = GOSSIP_REFUSAL_OTHER,
     other_name = GOSSIP_REFUSAL_OTHER_NAME,
+    no_server = GOSSIP_REFUSAL_NO_SERVER,
     // end
 };
 

@@ -23,6 +23,7 @@ fn alive() -> Alive<'static> {
         features: 0,
         boot_id: 0,
         versions: Some(Cow::Borrowed(&[1, 5, 2, 0, 0, 0])),
+        topics: None,
     }
 }
 

@@ -40,6 +40,7 @@ fn alive(number: usize, incarnation: u32) -> Vec<u8> {
         features: 0,
         boot_id: 0,
         versions: Some(Cow::Borrowed(&[1, 5, 2, 0, 0, 0])),
+        topics: None,
     }))
 }
 

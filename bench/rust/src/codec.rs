@@ -45,6 +45,7 @@ fn alive_of(name: &str) -> Alive<'_> {
         features: 0,
         boot_id: 0,
         versions: Some(Cow::Borrowed(&[1, 5, 2, 0, 0, 0])),
+        topics: None,
     }
 }
 

@@ -47,6 +47,7 @@ pub fn notices() -> Vec<Notice> {
         Notice::Pinged { .. } => Notice::Pinged { member: member(), rtt: Duration::ZERO, payload: bytes() },
         Notice::Isolated => Notice::Isolated,
         Notice::DeclaredDead => Notice::DeclaredDead,
+        Notice::Servers => Notice::Servers,
         Notice::Healed { .. } => Notice::Healed { returned: 1, missing: 2 },
         Notice::BroadcastsLost => Notice::BroadcastsLost,
         Notice::BroadcastRoom => Notice::BroadcastRoom,

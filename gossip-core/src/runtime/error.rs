@@ -57,7 +57,7 @@ pub enum Error {
     #[error("request failed: {text}", text = Line(.0))]
     RequestFailed(String),
     /// The handler of a request didn't run, and never will. It is safe to try another member.
-    #[error("member did not take the request: {0}")]
+    #[error("{who} did not take the request: {0}", who = if *.0 == Refusal::NoServer { "pool" } else { "member" })]
     RequestNotTaken(Refusal),
     /// The link to the member at this address ended before the reply. The handler may have run.
     #[error("request to {0}: the member has died, restarted or closed its port; its handler may have run")]

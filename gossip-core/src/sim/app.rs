@@ -157,6 +157,8 @@ pub struct App {
     pub broadcasts_lost: Vec<Time>,
     /// When it learned that it had been declared dead.
     pub declared_dead: Vec<Time>,
+    /// When it was notified that the servers of some topic had changed.
+    pub servers_changed: Vec<Time>,
     /// The events *isolated* and *healed*, with their times.
     pub connectivity: Vec<(Time, Connectivity)>,
     /// The user messages that it has received.
@@ -213,6 +215,7 @@ impl App {
                 return self.connectivity.push((at, Connectivity::Healed { returned, missing }));
             }
             Notice::DeclaredDead => return self.declared_dead.push(at),
+            Notice::Servers => return self.servers_changed.push(at),
             Notice::BroadcastsLost => return self.broadcasts_lost.push(at),
             Notice::Migrated(migrated) => return self.migrated.push(migrated),
             // The simulator drops no events, and a scenario knows when it has stopped a pool.

@@ -180,6 +180,8 @@ pub enum Effect {
     Updated(Member),
     /// Another process has replaced the member before it was declared dead.
     Restarted(Member),
+    /// A member has announced other topics.
+    TopicsChanged(Member),
     /// A member is suspect now.
     Suspected(Member),
     /// Other members had declared this node dead.

@@ -65,6 +65,8 @@ pub mod swim;
 #[cfg_attr(doc, doc(hidden))]
 pub mod timers;
 #[cfg_attr(doc, doc(hidden))]
+pub mod topics;
+#[cfg_attr(doc, doc(hidden))]
 pub mod tuning;
 #[cfg_attr(doc, doc(hidden))]
 pub mod updates;

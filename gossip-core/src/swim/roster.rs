@@ -17,6 +17,7 @@ use crate::base::time::Time;
 use crate::swim::diagnosis::evidence::{Death, ProbeEnd, Rtt, SuspicionHistory};
 use crate::swim::node::{Member, Node, State};
 use crate::swim::suspicions::timeout::Suspicion;
+use crate::swim::topics::TopicList;
 use crate::wire::message::feature;
 
 /// Removed members that can still be explained.
@@ -36,6 +37,10 @@ pub struct Record {
     pub features: u8,
     /// The random number of its start; 0 if the announcement of this incarnation came without one.
     pub boot_id: u64,
+    /// The last list of topics that is known of this process.
+    pub(crate) topics: Option<Arc<TopicList>>,
+    /// Whether that list came with this incarnation.
+    pub(crate) has_current_topics: bool,
     /// Whether it is alive, suspect or dead, or has left.
     pub state: State,
     /// When it entered that state.
@@ -52,11 +57,20 @@ pub struct Record {
 impl Record {
     /// The record of a node that has been alive since `since`.
     pub fn alive(node: Arc<Node>, incarnation: u32, since: Time) -> Self {
-        let state = State::Alive;
-        let heard = Time::ZERO;
-        let acked = Time::ZERO;
-        let rtt = Rtt::default();
-        Self { node, incarnation, features: 0, boot_id: 0, state, since, heard, acked, rtt, history: None }
+        Self {
+            node,
+            incarnation,
+            features: 0,
+            boot_id: 0,
+            topics: None,
+            has_current_topics: false,
+            state: State::Alive,
+            since,
+            heard: Time::ZERO,
+            acked: Time::ZERO,
+            rtt: Rtt::default(),
+            history: None,
+        }
     }
 
     /// Whether it is known to relay broadcasts.

@@ -94,15 +94,19 @@ fn split_sorted_node_record(bytes: &[u8]) -> Option<(NodeRecord<'_>, &[u8])> {
     let features = reader.value_of(b"\xa5Relay").map(Reader::fast_u32);
     let boot_id = reader.value_of(b"\xa5Start").map(Reader::fast_u32);
     let state = reader.value_of(b"\xa5State")?.fast_u32()?.into();
+    let topics = match reader.value_of(b"\xa6Topics") {
+        Some(value) => Some(value.short_string()?.into()),
+        None => None,
+    };
     let versions = reader.value_of(b"\xa3Vsn")?.short_string()?;
-    let count = 7 + u8::from(features.is_some()) + u8::from(boot_id.is_some());
+    let count = 7 + u8::from(features.is_some()) + u8::from(boot_id.is_some()) + u8::from(topics.is_some());
     let features = features.unwrap_or(Some(0))? as u8;
     let boot_id = boot_id.unwrap_or(Some(0))?.into();
     let addr = Some(addr.into());
     let meta = meta.map(Into::into);
     let versions = Some(versions.into());
-    let node =
-        NodeRecord { name: name.into(), addr, port, meta, incarnation, state, features, boot_id, versions };
+    let name = name.into();
+    let node = NodeRecord { name, addr, port, meta, incarnation, state, features, boot_id, topics, versions };
     (head == 0x80 | count).then_some((node, reader.rest()))
 }
 
@@ -169,7 +173,7 @@ records! {
         b"Port": port = unsigned,
         b"Meta": meta = blob,
         b"Vsn": versions = blob,
-        ; b"Relay": features = bits, b"Start": boot_id = unsigned,
+        ; b"Relay": features = bits, b"Start": boot_id = unsigned, b"Topics": topics = blob,
     }
     decode_dead -> Dead<'a> {
         b"Incarnation": incarnation = unsigned,
@@ -190,7 +194,7 @@ records! {
         b"Incarnation": incarnation = unsigned,
         b"State": state = int,
         b"Vsn": versions = blob,
-        ; b"Relay": features = bits, b"Start": boot_id = unsigned,
+        ; b"Relay": features = bits, b"Start": boot_id = unsigned, b"Topics": topics = blob,
     }
     decode_user_header -> UserHeader<'a> {
         b"UserMsgLen": len = int,

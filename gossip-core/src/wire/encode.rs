@@ -84,7 +84,8 @@ pub fn encode_suspect(suspect: &Suspect<'_>, out: &mut Vec<u8>) {
 /// Appends an alive message.
 pub fn encode_alive(alive: &Alive<'_>, out: &mut Vec<u8>) {
     out.push(MessageType::Alive as u8);
-    Writer::record(out, 6 + u8::from(alive.features > 0) + u8::from(alive.boot_id != 0))
+    let optional = [alive.features > 0, alive.boot_id != 0, alive.topics.is_some()];
+    Writer::record(out, 6 + optional.map(u8::from).iter().sum::<u8>())
         .blob("Addr", &alive.addr)
         .unsigned("Incarnation", alive.incarnation)
         .blob("Meta", &alive.meta)
@@ -92,6 +93,7 @@ pub fn encode_alive(alive: &Alive<'_>, out: &mut Vec<u8>) {
         .unsigned("Port", alive.port.into())
         .only_if(alive.features > 0, |record| record.unsigned("Relay", alive.features.into()))
         .boot_id(alive.boot_id)
+        .only_if(alive.topics.is_some(), |record| record.blob("Topics", &alive.topics))
         .blob("Vsn", &alive.versions);
 }
 
@@ -148,7 +150,8 @@ pub fn encode_push_pull_header(header: &PushPullHeader<'_>, out: &mut Vec<u8>) {
 
 /// Without a type byte.
 pub fn encode_node_record(node: &NodeRecord<'_>, out: &mut Vec<u8>) {
-    Writer::record(out, 7 + u8::from(node.features > 0) + u8::from(node.boot_id != 0))
+    let optional = [node.features > 0, node.boot_id != 0, node.topics.is_some()];
+    Writer::record(out, 7 + optional.map(u8::from).iter().sum::<u8>())
         .blob("Addr", &node.addr)
         .unsigned("Incarnation", node.incarnation)
         .blob("Meta", &node.meta)
@@ -157,6 +160,7 @@ pub fn encode_node_record(node: &NodeRecord<'_>, out: &mut Vec<u8>) {
         .only_if(node.features > 0, |record| record.unsigned("Relay", node.features.into()))
         .boot_id(node.boot_id)
         .int("State", node.state)
+        .only_if(node.topics.is_some(), |record| record.blob("Topics", &node.topics))
         .blob("Vsn", &node.versions);
 }
 

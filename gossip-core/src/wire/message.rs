@@ -169,6 +169,8 @@ pub mod feature {
     pub const MAP: u8 = 2;
     /// The node takes part in comparisons of broadcasts.
     pub const BROADCAST_SYNC: u8 = 4;
+    /// The node's own announcement has the key `Topics`.
+    pub const TOPICS: u8 = 8;
 }
 
 /// The address, metadata and versions of a node.
@@ -188,6 +190,8 @@ pub struct Alive<'a> {
     pub features: u8,
     /// A random number that the node drew when it started; 0 if unknown. memberlist drops it, too.
     pub boot_id: u64,
+    /// The hashes of the topics that the node serves; `None` if the key is absent. memberlist and version 0.1.1 drop it.
+    pub topics: Blob<'a>,
     /// Six bytes: pmin, pmax, pcur, dmin, dmax, dcur.
     pub versions: Blob<'a>,
 }
@@ -204,6 +208,7 @@ impl Alive<'_> {
             meta: own(self.meta),
             features: self.features,
             boot_id: self.boot_id,
+            topics: own(self.topics),
             versions: own(self.versions),
         }
     }
@@ -252,6 +257,8 @@ pub struct NodeRecord<'a> {
     pub features: u8,
     /// The node's boot id; 0 if unknown.
     pub boot_id: u64,
+    /// The hashes of the node's topics; `None` if unknown.
+    pub topics: Blob<'a>,
     /// The six protocol versions.
     pub versions: Blob<'a>,
 }

@@ -69,6 +69,8 @@ pub enum Frame {
         seq: u32,
         /// The response, which may be empty.
         payload: Bytes,
+        /// The sender's boot id, which only the welcome of a link has; otherwise 0.
+        boot_id: u64,
     },
     /// A request, and its response.
     PushPull(RemoteState),
@@ -473,7 +475,8 @@ impl FrameReader {
             }
             MessageType::Ack => {
                 let ack = decode_ack(record)?;
-                Frame::Ack { seq: ack.seq, payload: Bytes::copy_from_slice(blob_bytes(&ack.payload)) }
+                let payload = Bytes::copy_from_slice(blob_bytes(&ack.payload));
+                Frame::Ack { seq: ack.seq, payload, boot_id: ack.boot_id }
             }
             _ => Frame::Error(String::from_utf8_lossy(&decode_error_reply(record)?.text).into_owned()),
         })))

@@ -38,7 +38,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Security", &["gossip_verify", "remote_", "next_label", "former_label", "skip_", "cidrs_", "require_"]),
     (
         "Gossip and reconnecting",
-        &["gossip_", "retransmit_", "push_pull", "tcp_", "reconnect_", "dead_", "dns_"],
+        &["gossip_", "retransmit_", "push_pull", "tcp_", "reconnect_", "ready_", "dead_", "dns_"],
     ),
     ("Messages and queues", &["broadcast_", "message_", "handoff_", "udp_", "enable_", "query_", "max_"]),
     ("Versions and metrics", &["protocol_", "delegate_", "metric_", "queue_"]),

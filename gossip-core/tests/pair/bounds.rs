@@ -63,6 +63,7 @@ fn impossible_facts_are_not_put_to_the_application() {
         features: 0,
         boot_id: 0,
         versions: Some([1, 5, 2, 0, 0, 0].as_slice().into()),
+        topics: None,
     };
 
     hear(machine, now, &Message::Alive(Alive { meta: Some(LONG.as_slice().into()), ..possible.clone() }));

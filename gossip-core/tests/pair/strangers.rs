@@ -81,6 +81,7 @@ impl Lone {
             features: 0,
             boot_id: 0,
             versions: Some([1, 5, 2, 0, 0, 0].as_slice().into()),
+            topics: None,
         };
         self.hear_from(from, &Message::Alive(alive));
     }
@@ -465,6 +466,7 @@ fn alive_with(incarnation: u32, features: u8) -> Message<'static> {
         features,
         boot_id: 0,
         versions: Some([1, 5, 2, 0, 0, 0].as_slice().into()),
+        topics: None,
     })
 }
 

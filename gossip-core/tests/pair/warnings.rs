@@ -43,6 +43,7 @@ fn alive(name: &str, number: u8) -> Message<'_> {
         features: 0,
         boot_id: 0,
         versions: Some(Cow::Borrowed(&[1, 5, 2, 0, 0, 0])),
+        topics: None,
     })
 }
 

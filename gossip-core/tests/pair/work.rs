@@ -41,6 +41,7 @@ fn alive(number: u32, incarnation: u32) -> Vec<u8> {
         features: 1,
         boot_id: 0,
         versions: Some([1, 5, 2, 0, 0, 0].as_slice().into()),
+        topics: None,
     };
     let mut bytes = Vec::new();
     encode(&Message::Alive(alive), &mut bytes);

@@ -97,7 +97,14 @@ fn bomb() -> Bytes {
         meta: Meta::default(),
         versions: Versions::default(),
     };
-    let bomber = Known { node: Arc::new(node), incarnation: 1, state: State::Left, features: 0, boot_id: 0 };
+    let bomber = Known {
+        node: Arc::new(node),
+        incarnation: 1,
+        state: State::Left,
+        features: 0,
+        boot_id: 0,
+        topics: None,
+    };
     let user_state = vec![0; USER_STATE_MAX].into();
     let state = OwnState { known: [bomber].into_iter().collect(), user_state, ..OwnState::default() };
     let wire = Wire { prefix: Some(PoolId(1).prefix()), compression: true, ..Wire::plain() };

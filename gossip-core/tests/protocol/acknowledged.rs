@@ -187,7 +187,7 @@ fn a_step_that_a_later_version_asks_for_gets_an_empty_ack() {
 
     let answer = written(&mut server);
     let frame = FrameReader::response(Wire::plain().into()).push(&answer).unwrap();
-    assert!(matches!(frame, Some(Frame::Ack { seq: 1, payload }) if payload.is_empty()));
+    assert!(matches!(frame, Some(Frame::Ack { seq: 1, payload, .. }) if payload.is_empty()));
     assert_eq!(server.poll_news().map(said).as_deref(), Some("finished"));
 }
 

@@ -482,6 +482,7 @@ fn state(names: &[&str], user_state: &'static [u8]) -> OwnState {
         state: State::Alive,
         features: 0,
         boot_id: 0,
+        topics: None,
     });
     OwnState { known: known.collect(), user_state: user_state.into(), ..OwnState::default() }
 }

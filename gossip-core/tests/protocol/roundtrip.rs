@@ -213,9 +213,19 @@ fn record_message() -> impl Strategy<Value = Message<'static>> {
             node,
             from
         })),
-        (any::<u32>(), text(), blob(), any::<u16>(), blob(), any::<u8>(), start(), blob()).prop_map(
-            |(incarnation, node, addr, port, meta, features, boot_id, versions)| {
-                Message::Alive(Alive { incarnation, node, addr, port, meta, features, boot_id, versions })
+        (any::<u32>(), text(), blob(), any::<u16>(), blob(), any::<u8>(), start(), blob(), blob()).prop_map(
+            |(incarnation, node, addr, port, meta, features, boot_id, topics, versions)| {
+                Message::Alive(Alive {
+                    incarnation,
+                    node,
+                    addr,
+                    port,
+                    meta,
+                    features,
+                    boot_id,
+                    versions,
+                    topics,
+                })
             }
         ),
         (any::<u32>(), text(), text()).prop_map(|(incarnation, node, from)| Message::Dead(Dead {
@@ -236,19 +246,10 @@ fn start() -> impl Strategy<Value = u64> {
 }
 
 fn node() -> impl Strategy<Value = NodeRecord<'static>> {
-    (text(), blob(), any::<u16>(), blob(), any::<u32>(), any::<i64>(), any::<u8>(), start(), blob()).prop_map(
-        |(name, addr, port, meta, incarnation, state, features, boot_id, versions)| NodeRecord {
-            name,
-            addr,
-            port,
-            meta,
-            incarnation,
-            state,
-            features,
-            boot_id,
-            versions,
-        },
-    )
+    (text(), blob(), any::<u16>(), blob(), any::<u32>(), any::<i64>(), any::<u8>(), start(), blob(), blob())
+        .prop_map(|(name, addr, port, meta, incarnation, state, features, boot_id, topics, versions)| {
+            NodeRecord { name, addr, port, meta, incarnation, state, features, boot_id, versions, topics }
+        })
 }
 
 fn ticket() -> impl Strategy<Value = Ticket> {

@@ -37,6 +37,7 @@ mod reliable;
 mod restart;
 mod returns;
 mod reused_address;
+mod services;
 mod sites;
 mod slow;
 mod takeover;

@@ -44,6 +44,8 @@ pub enum gossip_refusal_t {
     GOSSIP_REFUSAL_OTHER = 13,
     /// Another node has the address of the member.
     GOSSIP_REFUSAL_OTHER_NAME = 14,
+    /// No member served the topic before the timeout of a call by topic expired.
+    GOSSIP_REFUSAL_NO_SERVER = 15,
     // end
 }
 

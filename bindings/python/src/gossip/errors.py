@@ -219,6 +219,8 @@ class Refusal(Enum):
     """The receiver gave a reason that this version doesn't know."""
     OTHER_NAME = "other_name"
     """Another node has the address of the member."""
+    NO_SERVER = "no_server"
+    """No member served the topic before the timeout of a call by topic expired."""
     # end
 
 

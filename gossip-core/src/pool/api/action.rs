@@ -220,6 +220,9 @@ pub enum Notice {
     /// Other members had declared this node dead while it was paused or cut off, and may have taken over its work.
     /// This event is never dropped.
     DeclaredDead,
+    /// The servers of some topic have changed: one has come, gone or restarted. Read the lists that you need again.
+    /// This event is never dropped. Off by default: see [`EventKind::Servers`](kinds::EventKind::Servers).
+    Servers,
 }
 
 /// The application state of another node, and who sent it.

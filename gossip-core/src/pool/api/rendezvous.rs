@@ -101,19 +101,20 @@ struct OwnerPlace<'a> {
 
 impl<'a> OwnerPlace<'a> {
     fn new(key_hash: u64, name: &'a [u8], index: usize) -> Self {
-        Self { score: Reverse(score(key_hash, name)), name, index }
+        Self { score: Reverse(score(key_hash, fnv1a(name))), name, index }
     }
 }
 
 /// FNV-1a alone spreads similar names badly, so the finaliser of SplitMix64 follows it.
-fn score(key_hash: u64, name: &[u8]) -> u64 {
-    let mut hash = key_hash ^ fnv1a(name);
+pub(crate) fn score(key_hash: u64, name_hash: u64) -> u64 {
+    let mut hash = key_hash ^ name_hash;
     hash = (hash ^ (hash >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     hash = (hash ^ (hash >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     hash ^ (hash >> 31)
 }
 
-fn fnv1a(bytes: &[u8]) -> u64 {
+/// The hash of a key, a name or a topic: FNV-1a with 64 bits.
+pub(crate) fn fnv1a(bytes: &[u8]) -> u64 {
     let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
     for byte in bytes {
         hash = (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);

@@ -13,6 +13,7 @@ use crate::base::short_bytes::ShortBytes;
 use crate::base::time::Time;
 use crate::pool::api::action::UserMessage;
 use crate::pool::api::error::{CommandError, fits};
+use crate::pool::api::rendezvous::fnv1a;
 use crate::pool::api::topic_format::REPORT_TOPIC;
 use crate::pool::exchange::Refusal;
 use crate::swim::node::Member;
@@ -27,6 +28,9 @@ pub const MAX_TOPIC_LEN: usize = TOPIC_MAX;
 /// The usual limit on the unfinished requests of a topic.
 pub const DEFAULT_SERVE_LIMIT: usize = 1024;
 
+/// The most topics that a node announces in one pool. It serves further ones only to requests that name it.
+pub const MAX_ANNOUNCED_TOPICS: usize = 32;
+
 /// A request that this node is about to make.
 #[derive(Debug, Clone)]
 pub struct OutgoingRequest {
@@ -40,6 +44,8 @@ pub(crate) enum Callees {
     One(Callee),
     /// The first of these that takes the request.
     First(Vec<Callee>),
+    /// The first of the topic's servers that takes it, in the order of the key with this hash, or else at random.
+    Server(Option<u64>),
 }
 
 impl Callees {
@@ -47,6 +53,7 @@ impl Callees {
         match self {
             Self::One(callee) => Some(callee),
             Self::First(callees) => callees.first(),
+            Self::Server(_) => None,
         }
     }
 }
@@ -55,7 +62,7 @@ impl Callees {
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Chosen {
-    /// Its index in the list.
+    /// Its index in the list. For a call by topic, the number of servers that were tried or passed over before it.
     pub index: usize,
     /// The member, as it was listed when the request went to it.
     pub member: Member,
@@ -77,7 +84,8 @@ pub struct RequestEnd<E = RequestError> {
 #[derive(Debug, Clone)]
 pub struct RequestSubject {
     pub(crate) topic: ShortBytes,
-    /// The member that was tried last, or else the first of the list. `None` for an empty list.
+    /// The member that was tried last, or else the first of the list. `None` for an empty list, or if the
+    /// topic has no server.
     pub(crate) member: Option<Callee>,
 }
 
@@ -118,6 +126,11 @@ impl OutgoingRequest {
         Self::checked(Callees::First(members), topic, data)
     }
 
+    /// Like [`new`](Self::new), for the owner of `key` among the topic's servers, or for any of them.
+    pub fn to_server(topic: &str, key: Option<&[u8]>, data: Bytes) -> Result<Self, CommandError> {
+        Self::checked(Callees::Server(key.map(fnv1a)), topic, data)
+    }
+
     /// Asks a member for its `TopicReport`.
     pub(crate) fn for_report(to: Callee) -> Self {
         Self { to: Callees::One(to), topic: REPORT_TOPIC.into(), data: Bytes::new() }
@@ -132,6 +145,25 @@ impl OutgoingRequest {
         check_topic(topic)?;
         fits("request", data.len(), MAX_REQUEST_LEN)?;
         Ok(Self { to, topic: topic.into(), data })
+    }
+}
+
+/// A request that this node is about to make to several members at once.
+#[derive(Debug, Clone)]
+pub struct RequestToAll {
+    /// `None` stands for the topic's servers.
+    pub(crate) members: Option<Vec<Callee>>,
+    pub(crate) topic: ShortBytes,
+    pub(crate) data: Bytes,
+}
+
+impl RequestToAll {
+    /// A request to each of `members`, or else to each server of the topic. Fails if the topic or the data has an
+    /// invalid length.
+    pub fn new(members: Option<Vec<Callee>>, topic: &str, data: Bytes) -> Result<Self, CommandError> {
+        check_topic(topic)?;
+        fits("request", data.len(), MAX_REQUEST_LEN)?;
+        Ok(Self { members, topic: topic.into(), data })
     }
 }
 

@@ -21,6 +21,7 @@ pub(crate) enum Timer {
     Crashes,
     Links,
     MemberLog,
+    Services,
 }
 
 /// Each timer has one deadline.

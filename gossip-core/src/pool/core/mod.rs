@@ -244,6 +244,9 @@ impl PoolCore {
                 events.push(Notice::Isolated);
             }
         }
+        if self.machine.has_servers() {
+            events.push(Notice::Servers);
+        }
         if self.machine.map().is_ok_and(MapView::is_first_event_sent) {
             events.push(Notice::Entry(MapChange::Reload));
         }

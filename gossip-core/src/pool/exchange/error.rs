@@ -130,6 +130,9 @@ pub enum Refusal {
     /// The handler has declined the request.
     #[error("its handler has declined")]
     Declined,
+    /// No member served the topic before the timeout of a call by topic expired.
+    #[error("no member serves this topic")]
+    NoServer,
 }
 
 impl Refusal {
@@ -151,6 +154,7 @@ impl Refusal {
         (Self::Declined, "declined"),
         (Self::Other(0), "other"),
         (Self::OtherName, "other_name"),
+        (Self::NoServer, "no_server"),
     ];
 
     /// The number in C and the name in Python.
@@ -174,7 +178,7 @@ impl Refusal {
             Self::Expired => vec![9],
             Self::Declined => vec![10],
             // These arise at the caller. An application that passes one on hasn't accepted the call.
-            Self::NoMember | Self::NoLinks | Self::Unreachable | Self::Backlog => vec![2],
+            Self::NoMember | Self::NoLinks | Self::Unreachable | Self::Backlog | Self::NoServer => vec![2],
             Self::Other(byte) => vec![byte],
         }
     }

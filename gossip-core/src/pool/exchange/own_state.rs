@@ -12,6 +12,7 @@ use bytes::Bytes;
 
 use crate::swim::node::{Node, State};
 use crate::swim::roster::{GROUP, Record};
+use crate::swim::topics::TopicList;
 use crate::wire::encode::encode_node_record;
 use crate::wire::message::NodeRecord;
 use crate::wire::push_pull::begin_state;
@@ -46,12 +47,15 @@ pub struct Known {
     pub features: u8,
     /// Its boot id; 0 if unknown.
     pub boot_id: u64,
+    /// Its topics; `None` if they are unknown for this incarnation.
+    pub topics: Option<Arc<TopicList>>,
 }
 
 impl From<&Record> for Known {
     fn from(record: &Record) -> Self {
         let &Record { incarnation, state, features, boot_id, .. } = record;
-        Self { node: Arc::clone(&record.node), incarnation, state, features, boot_id }
+        let topics = record.current_topics().cloned();
+        Self { node: Arc::clone(&record.node), incarnation, state, features, boot_id, topics }
     }
 }
 
@@ -95,6 +99,7 @@ impl Known {
             state: self.state as i64,
             features: self.features,
             boot_id: self.boot_id,
+            topics: self.topics.as_ref().and_then(|topics| topics.as_blob()),
             versions: Some(Cow::Borrowed(&node.versions.to_bytes())),
         };
         encode_node_record(&record, out);

@@ -36,12 +36,17 @@ impl Machine {
             let mut record = Record::alive(Arc::clone(&known.node), known.incarnation, now);
             record.features = known.features;
             record.boot_id = known.boot_id;
+            record.has_current_topics = known.topics.is_some();
+            record.topics.clone_from(&known.topics);
             records.push(record);
             if notifies {
                 names.push(known.node.name.clone());
             }
         }
         swim.preload(now, records);
+        for server in others.iter().filter(|known| known.topics.is_some()) {
+            self.context.servers.update(swim.roster(), &server.node.name, false);
+        }
         for name in names {
             self.context.swim.emit(Effect::Joined, name.as_bytes());
             // One by one, so that no queue keeps room for thousands.

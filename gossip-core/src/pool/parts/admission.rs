@@ -153,8 +153,12 @@ impl Admission {
                 if waiting.incarnation >= alive.incarnation {
                     return;
                 }
-                if (Alive { incarnation: waiting.incarnation, ..alive.clone() }) == **waiting {
-                    waiting.incarnation = alive.incarnation;
+                // The application sees neither the features nor the topics.
+                let Alive { incarnation, features, .. } = **waiting;
+                if (Alive { incarnation, features, topics: waiting.topics.clone(), ..alive.clone() })
+                    == **waiting
+                {
+                    **waiting = alive.into_owned();
                     return;
                 }
             }
@@ -206,14 +210,19 @@ impl Admission {
     }
 }
 
-/// Adds the features and the boot id that a Go node has dropped, if `copy` is the same announcement with them.
+/// Adds the parts that other nodes have dropped, if `copy` is the same announcement with them.
 fn complete_announcement(known: &mut Alive<'_>, copy: &Alive<'_>) {
-    if known.boot_id == 0
-        && known.incarnation == copy.incarnation
-        && (blob_bytes(&known.addr), known.port) == (blob_bytes(&copy.addr), copy.port)
+    if known.incarnation != copy.incarnation
+        || (blob_bytes(&known.addr), known.port) != (blob_bytes(&copy.addr), copy.port)
     {
+        return;
+    }
+    if known.boot_id == 0 {
         known.features = known.features.max(copy.features);
         known.boot_id = copy.boot_id;
+    }
+    if known.topics.is_none() && known.boot_id == copy.boot_id {
+        known.topics = copy.topics.as_deref().map(|topics| topics.to_vec().into());
     }
 }
 

@@ -24,6 +24,11 @@ impl Driver {
                     self.calls.add_request(id, call, reply);
                 }
             }
+            Command::RequestAll { request, timeout, reply } => {
+                if let Some(id) = self.core.machine.request_all(now, *request, timeout) {
+                    self.calls.add_gathering(id, call, reply);
+                }
+            }
             Command::Broadcast { name, message, timeout, reply } => {
                 let sent = self.core.broadcast(now, name, message, timeout);
                 self.note_queued();

@@ -32,10 +32,12 @@ pub struct CallResult {
     pub readiness: Option<Readiness>,
     /// The reply to a successful `request`.
     pub reply: Option<Bytes>,
-    /// The member that the result of `request_first` is about.
+    /// The member that the result of `request_first` or `call_service` is about.
     pub chosen: Option<Box<Chosen>>,
     /// The topic and the member of a request that has no reply.
     pub subject: Option<Box<RequestSubject>>,
+    /// The results of a successful `request_all`, one for each member.
+    pub replies: Box<[RequestEnd<Error>]>,
     /// Whether the timeout had expired when the call ended.
     pub is_late: bool,
     /// Frees the slot when the result is dropped.
@@ -78,6 +80,8 @@ pub enum Output {
     Reply(RequestEnd<Error>),
     /// The end of a request for which the pool chooses the member.
     ChosenReply(RequestEnd<Error>),
+    /// The end of a request to all, for each member.
+    Replies(Vec<RequestEnd<Error>>),
 }
 
 pub(crate) type CallOutcome = Result<Output, Error>;
@@ -156,6 +160,7 @@ impl OpenCall {
             reply: None,
             chosen: None,
             subject: None,
+            replies: Box::default(),
             is_late,
             _slot: slot,
         };
@@ -164,6 +169,7 @@ impl OpenCall {
             Ok(Output::Connection(connection)) => ended.connection = Some(connection),
             Ok(Output::Readiness(readiness)) => ended.readiness = Some(readiness),
             Ok(Output::Explanation(_)) => {}
+            Ok(Output::Replies(ends)) => ended.replies = ends.into(),
             Ok(Output::Reply(end) | Output::ChosenReply(end)) => {
                 ended.subject = end.subject;
                 ended.chosen = end.chosen.map(Box::new);

@@ -68,6 +68,10 @@ pub trait Delegate: Send + Sync {
     /// [`EventKind::Suspected`](crate::EventKind::Suspected).
     fn notify_suspect(&self, member: &Member) {}
 
+    /// The servers of some topic have changed; see [`Notice::Servers`]. Called only if [`wants`](Self::wants) includes
+    /// [`EventKind::Servers`](crate::EventKind::Servers).
+    fn notify_servers(&self) {}
+
     /// The broadcast queue has room again after it has refused a broadcast.
     fn notify_broadcast_room(&self) {}
 
@@ -165,6 +169,7 @@ pub trait Delegate: Send + Sync {
             Notice::RemoteStateFrom(peer) => self.merge_remote_state_from(&peer),
             Notice::Restarted(member) => self.notify_restart(&member),
             Notice::Suspected(member) => self.notify_suspect(&member),
+            Notice::Servers => self.notify_servers(),
             Notice::BroadcastRoom => self.notify_broadcast_room(),
             Notice::DeclaredDead => self.notify_declared_dead(),
             Notice::Entry(change) => self.notify_entry(&change),

@@ -110,6 +110,7 @@ pub(crate) enum NoticeTopic {
     OwnDeath,
     Migration(MigrationKind),
     Seeds,
+    Servers,
 }
 
 impl Event {
@@ -179,6 +180,7 @@ impl Notice {
             Self::DeclaredDead => latest(NoticeTopic::OwnDeath),
             Self::Migrated(migrated) => latest(NoticeTopic::Migration(migrated.kind)),
             Self::SeedsTried(_) => latest(NoticeTopic::Seeds),
+            Self::Servers => latest(NoticeTopic::Servers),
             Self::Ended => Keep::Last(source),
             Self::Overflow { .. } => Keep::Always,
             Self::Conflict { .. } | Self::Message(_) | Self::Pinged { .. } => Keep::IfRoom,

@@ -19,4 +19,5 @@ mod queued_calls;
 mod readiness;
 pub(crate) mod recipient;
 pub(crate) mod requests;
+mod services;
 mod topics;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::pool::api::migration::{Migration, MigrationOptions};
-use crate::pool::api::request::OutgoingRequest;
+use crate::pool::api::request::{OutgoingRequest, RequestToAll};
 use crate::pool::core::Task;
 use crate::runtime::call::{Call, Request, Response, Running};
 use crate::runtime::driver::input::{Command, Progress};
@@ -33,6 +33,7 @@ pub enum Operation {
     SendBestEffort(Recipient, Bytes),
     SendReliable(Recipient, Bytes),
     Request(OutgoingRequest),
+    RequestAll(RequestToAll),
     Dial(String, Option<u16>),
     Ping(Recipient),
     LookUp(String),
@@ -154,6 +155,9 @@ async fn perform(pool: AsyncPool, operation: Operation, timeout: Duration) -> Re
             pool.send_bytes(to, message, timeout).await.map(Response::Sent)
         }
         Operation::Request(_) => Err(Error::Internal("a request was given to a task".to_owned())),
+        Operation::RequestAll(request) => {
+            return pool.run_to_all(request, timeout).await.map(Output::Replies);
+        }
         Operation::Dial(to, id) => {
             return pool.dial_blocking_socket(&to, id, timeout).await.map(Output::Connection);
         }

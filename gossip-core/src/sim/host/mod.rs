@@ -101,6 +101,8 @@ pub(crate) struct HostCalls {
     pub(crate) seeds_tried: Vec<Joined>,
     /// The results of its requests.
     pub(crate) replies: BTreeMap<TaskId, RequestEnd>,
+    /// The results of its requests to several members.
+    pub(crate) gathered: BTreeMap<TaskId, Vec<RequestEnd>>,
     /// The topics that it serves, and the requests that the scenario hasn't taken.
     pub(crate) topics: BTreeSet<String>,
     pub(crate) requests: Vec<IncomingRequest>,

@@ -123,6 +123,12 @@ impl Host {
                 }
                 self.calls.replies.insert(id, result);
             }
+            LinkAction::AllReplied(id, ends) => {
+                if self.tasks.remove(&id).is_none() {
+                    self.fail_invariant(format!("{id:?} has ended ({ends:?}), but was not in progress"));
+                }
+                self.calls.gathered.insert(id, ends);
+            }
         }
     }
 

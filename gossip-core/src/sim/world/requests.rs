@@ -7,7 +7,8 @@ use bytes::Bytes;
 use crate::base::ids::TaskId;
 use crate::pool::api::error::CommandError;
 use crate::pool::api::request::{
-    Callee, IncomingRequest, OutgoingRequest, Rejection, RequestEnd, RequestError, RequestId, check_service,
+    Callee, IncomingRequest, OutgoingRequest, Rejection, RequestEnd, RequestError, RequestId, RequestToAll,
+    check_service,
 };
 use crate::pool::exchange::Refusal;
 use crate::sim::network::ports::HostId;
@@ -39,6 +40,46 @@ impl World {
         let request =
             OutgoingRequest::to_first(members.into_iter().map(Into::into).collect(), topic, data.into())?;
         Ok(self.begin_request(from, request, timeout))
+    }
+
+    /// Calls a topic like `Pool::call_service`. Its [end](Self::take_request_end) says which server has taken the call.
+    pub fn call_service(
+        &mut self,
+        from: HostId,
+        topic: &str,
+        key: Option<&[u8]>,
+        data: impl Into<Bytes>,
+        timeout: Duration,
+    ) -> Result<TaskId, CommandError> {
+        Ok(self.begin_request(from, OutgoingRequest::to_server(topic, key, data.into())?, timeout))
+    }
+
+    /// Makes a request to each of `members`, or else to each server of the topic, like `Pool::request_all`. It has its
+    /// [ends](Self::take_request_ends) within `timeout`.
+    pub fn request_all(
+        &mut self,
+        from: HostId,
+        members: Option<Vec<Callee>>,
+        topic: &str,
+        data: impl Into<Bytes>,
+        timeout: Duration,
+    ) -> Result<TaskId, CommandError> {
+        Ok(self.begin_request_all(from, RequestToAll::new(members, topic, data.into())?, timeout))
+    }
+
+    /// Makes any request to several members.
+    #[doc(hidden)]
+    pub fn begin_request_all(&mut self, from: HostId, request: RequestToAll, timeout: Duration) -> TaskId {
+        let begun = self.hosts[from.index()].begin(&mut self.fabric, Some(timeout), |core, now| {
+            core.machine.request_all(now, request, timeout).ok_or(())
+        });
+        self.inspect(from);
+        begun.unwrap_or_else(|()| self.fail(&format!("{} has no links", self.name(from))))
+    }
+
+    /// The results of a request to several members, once all have ended. The host then forgets them.
+    pub fn take_request_ends(&mut self, from: HostId, task: TaskId) -> Option<Vec<RequestEnd>> {
+        self.hosts[from.index()].calls.gathered.remove(&task)
     }
 
     /// Makes any request.

@@ -1,6 +1,7 @@
 //! Announces this node, and refutes wrong updates about it.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use tracing::debug;
 
@@ -12,9 +13,10 @@ use crate::swim::node::Node;
 use crate::swim::own::stage::LeaveStage;
 use crate::swim::pings::PingFor;
 use crate::swim::swim::Swim;
-use crate::swim::updates::alive::alive_of;
+use crate::swim::topics::TopicList;
+use crate::swim::updates::alive::{alive_of, announcement};
 use crate::wire::encode::encode_alive;
-use crate::wire::message::{Alive, blob_bytes};
+use crate::wire::message::{Alive, blob_bytes, feature};
 
 impl Swim {
     pub(in crate::swim) fn incarnation(&self) -> u32 {
@@ -28,17 +30,39 @@ impl Swim {
         self.own.unaware.clear();
         self.own.is_leave_known = false;
         self.pings.remove_all(|ping| matches!(ping, PingFor::Leave(_) | PingFor::BeforeLeave(..)));
+        let node = Node {
+            name: self.name.clone(),
+            addr: self.addr,
+            meta: meta.into(),
+            versions: self.tuning.versions,
+        };
+        self.announce_node(now, &node, waiter);
+    }
+
+    /// The topics that this node announces; `None` if its announcement has no such key.
+    pub(crate) fn own_topics(&self) -> Option<&TopicList> {
+        self.own.topics.as_deref()
+    }
+
+    /// Announces other topics. Unlike [`announce`](Self::announce), it doesn't undo a leave.
+    pub(crate) fn announce_topics(&mut self, now: Time, topics: Option<TopicList>) {
+        self.own.topics = topics.map(Arc::new);
+        if let Some(record) = self.local().filter(|_| !self.has_announced_leave()) {
+            self.announce_node(now, &Arc::clone(&record.node), None);
+        }
+    }
+
+    fn announce_node(&mut self, now: Time, node: &Node, waiter: Option<TaskId>) {
         self.own.incarnation = self.own.incarnation.saturating_add(1);
-        let name = self.name.clone();
-        let addr = self.addr;
-        let versions = self.tuning.versions;
-        let node = Node { name, addr, meta: meta.into(), versions };
-        self.accept(
-            now,
-            &alive_of(&node, self.own.incarnation, self.tuning.features(), self.boot_id),
-            addr,
-            waiter,
-        );
+        let topics = self.own.topics.clone();
+        let mut features = self.tuning.features();
+        // Older nodes read any bit as `RELAY`, so a node that doesn't relay sets none.
+        if features != 0 && topics.is_some() {
+            features |= feature::TOPICS;
+        }
+        let topics = topics.as_ref().and_then(|topics| topics.as_blob());
+        let alive = Alive { topics, ..alive_of(node, self.own.incarnation, features, self.boot_id) };
+        self.accept(now, &alive, node.addr, waiter);
     }
 
     /// An unknown node that gossips its own announcement becomes a member without a ping. It may have meant the gossip for
@@ -105,11 +129,9 @@ impl Swim {
         let name = self.name.clone();
         let Some(record) = self.roster.get_mut(name.as_bytes()) else { return };
         record.incarnation = incarnation;
-        let node = record.node.clone();
-        let features = record.features;
+        let alive = announcement(record).into_owned();
         self.version += 1;
         // Queued under the name, it replaces the earlier announcement. Go queues it under the address.
-        let alive = alive_of(&node, incarnation, features, self.boot_id);
         self.broadcast(&alive.node, None, |out| encode_alive(&alive, out));
     }
 }

@@ -9,12 +9,14 @@ use std::sync::Arc;
 
 use crate::base::time::Time;
 use crate::swim::node::Node;
+use crate::swim::topics::TopicList;
 pub(crate) use stage::LeaveStage;
 
 #[derive(Debug, Default)]
 pub(super) struct Presence {
     /// The highest incarnation this node has given itself.
     incarnation: u32,
+    topics: Option<Arc<TopicList>>,
     stage: LeaveStage,
     /// The number of the latest pings to unknown nodes. They share it, so that a flood can't fill the table of pings.
     greeting: u32,

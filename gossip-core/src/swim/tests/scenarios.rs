@@ -49,6 +49,7 @@ fn record(fields: &Value) -> NodeRecord<'static> {
         features: 0,
         boot_id: 0,
         versions: blob(&fields["Vsn"]),
+        topics: None,
     }
 }
 

@@ -30,6 +30,15 @@ impl Record {
         is_comparable && alive.boot_id != 0 && alive.boot_id != self.last_boot_id()
     }
 
+    /// Whether `alive`, a copy of the same announcement, has a part that other nodes have dropped from this record.
+    pub(in crate::swim) fn is_completed_by(&self, alive: &Alive<'_>) -> bool {
+        if self.boot_id == 0 {
+            alive.boot_id != 0 && self.state != State::Dead || alive.features > self.features
+        } else {
+            alive.boot_id == self.boot_id && alive.topics.is_some() && !self.has_current_topics
+        }
+    }
+
     /// Stores an announced boot id. Returns whether it differs from the last one known of a live member.
     pub(in crate::swim) fn set_boot_id(&mut self, boot_id: u64) -> bool {
         let former = self.history.as_mut().map_or(0, |history| std::mem::take(&mut history.former_boot_id));
@@ -56,12 +65,14 @@ impl Swim {
         self.roster.get(name).map_or(0, |record| record.boot_id)
     }
 
-    /// Adds the features and the boot id that an earlier copy of this announcement lacked, and passes them on.
+    /// Adds the parts that an earlier copy of this announcement lacked, and passes them on.
     pub(in crate::swim) fn complete_record(&mut self, alive: &Alive<'_>) {
         let Some(record) = self.roster.get_mut(&alive.node) else { return };
         record.features = alive.features;
         // The announcement may be that of a successor, which hasn't died.
         let has_restarted = record.state != State::Dead && record.set_boot_id(alive.boot_id);
+        let has_new_topics = record.set_topics(alive, !has_restarted);
+        let incomplete = (record.lacks_topics() && record.state.is_live()).then(|| Arc::clone(&record.node));
         self.version += 1;
         // The announcement must not replace a queued suspicion or death.
         if record.state == State::Alive {
@@ -70,6 +81,12 @@ impl Swim {
         }
         if has_restarted {
             self.emit(Effect::Restarted, &alive.node);
+        }
+        if has_new_topics {
+            self.emit(Effect::TopicsChanged, &alive.node);
+        }
+        if let Some(node) = incomplete {
+            self.request_announcement(&node);
         }
     }
 
@@ -158,6 +175,7 @@ impl Swim {
     fn forget_start(&mut self, name: &[u8]) {
         if let Some(record) = self.roster.get_mut(name).filter(|record| record.state.is_live()) {
             record.history_mut().former_boot_id = 0;
+            record.topics = None;
             self.version += 1;
             self.emit(Effect::Restarted, name);
         }
@@ -167,9 +185,12 @@ impl Swim {
     /// that it could notify, so it gets the member list.
     pub(in crate::swim) fn check_probed_boot_id(&mut self, node: &Arc<Node>, boot_id: u64) {
         let Some(record) = self.roster.get_mut(node.name.as_bytes()) else { return };
+        let lacks_topics = record.lacks_topics();
         if record.boot_id != 0 {
             if boot_id != 0 && boot_id != record.boot_id && self.begin_push_pull() {
                 self.effects.push_back(Effect::PushPull(Arc::clone(node)));
+            } else if lacks_topics {
+                self.request_announcement(node);
             }
         } else if let Some(history) = record.history.as_mut().filter(|history| history.former_boot_id != 0) {
             history.acks_without_boot_id = history.acks_without_boot_id.saturating_add(1);

@@ -163,7 +163,8 @@ fn own_state() -> OwnState {
         meta: Meta::default(),
         versions: Versions::from_bytes(&[1, 5, 2, 0, 0, 0]).unwrap(),
     });
-    let known = vec![Known { node, incarnation: 1, state: State::Alive, features: 0, boot_id: 0 }];
+    let known =
+        vec![Known { node, incarnation: 1, state: State::Alive, features: 0, boot_id: 0, topics: None }];
     OwnState { known, user_state: b"LS".as_slice().into(), ..OwnState::default() }
 }
 

@@ -216,6 +216,7 @@ impl Fields<'_> {
             features: 0,
             boot_id: 0,
             versions: self.blob("Vsn"),
+            topics: None,
         }
     }
 
@@ -231,6 +232,7 @@ impl Fields<'_> {
             features: 0,
             boot_id: 0,
             versions,
+            topics: None,
         }
     }
 }

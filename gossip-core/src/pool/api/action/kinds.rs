@@ -44,6 +44,8 @@ pub enum EventKind {
     Entry,
     /// [`Notice::DeclaredDead`].
     DeclaredDead,
+    /// [`Notice::Servers`]. Not part of [`EventKinds::ALL`].
+    Servers,
 }
 
 /// A set of event kinds. Overflow is always reported.
@@ -59,9 +61,13 @@ pub enum EventKind {
 pub struct EventKinds(u64);
 
 impl EventKinds {
-    /// The default: every kind, including those of later versions, except [`Suspected`](EventKind::Suspected) and
-    /// [`RemoteStateFrom`](EventKind::RemoteStateFrom). Add these two with [`with`](Self::with).
-    pub const ALL: Self = Self(u64::MAX).without(EventKind::Suspected).without(EventKind::RemoteStateFrom);
+    /// The default: every kind, including those of later versions, except [`Suspected`](EventKind::Suspected),
+    /// [`RemoteStateFrom`](EventKind::RemoteStateFrom) and [`Servers`](EventKind::Servers). Add these with
+    /// [`with`](Self::with).
+    pub const ALL: Self = Self(u64::MAX)
+        .without(EventKind::Suspected)
+        .without(EventKind::RemoteStateFrom)
+        .without(EventKind::Servers);
 
     /// No kind.
     pub const NONE: Self = Self(0);
@@ -116,6 +122,7 @@ impl EventKinds {
             Notice::Suspected(_) => EventKind::Suspected,
             Notice::Entry(_) => EventKind::Entry,
             Notice::DeclaredDead => EventKind::DeclaredDead,
+            Notice::Servers => EventKind::Servers,
             Notice::BroadcastRoom => EventKind::BroadcastRoom,
             Notice::Pinged { .. } => EventKind::Pinged,
             Notice::Isolated => EventKind::Isolated,

@@ -49,7 +49,14 @@ impl Exchange {
         self.news.push_back(ExchangeNews::Link(LinkNews::Hello { hello, key }));
     }
 
-    pub(super) fn handle_welcome(&mut self, now: Time, greeting: Greeting, seq: u32, payload: &[u8]) {
+    pub(super) fn handle_welcome(
+        &mut self,
+        now: Time,
+        greeting: Greeting,
+        seq: u32,
+        payload: &[u8],
+        boot_id: u64,
+    ) {
         if seq != greeting.seq {
             return self.end(Err(ExchangeError::WrongSeq { expected: greeting.seq, found: seq }));
         }
@@ -63,17 +70,20 @@ impl Exchange {
         // A busy host makes either of the two longer than the path.
         let rtt = now.since(greeting.sent).min(greeting.connecting);
         let Welcome { echo, random, link, highest, name } = welcome;
-        let welcomed = Welcomed { link, highest, name, key: self.reader.key().cloned(), rtt };
+        let welcomed = Welcomed { link, highest, name, boot_id, key: self.reader.key().cloned(), rtt };
         self.news.push_back(ExchangeNews::Link(LinkNews::Welcomed(welcomed.into())));
         self.begin_link(now, [echo, random], Some(rtt));
     }
 
     pub(super) fn handle_link_input(&mut self, now: Time, input: LinkInput) {
         match (&mut self.stage, input) {
-            (&mut ExchangeStage::LinkOffered { seq, random: echo }, LinkInput::Welcome { link, highest }) => {
+            (
+                &mut ExchangeStage::LinkOffered { seq, random: echo },
+                LinkInput::Welcome { link, highest, boot_id },
+            ) => {
                 let random = self.random();
                 let welcome = Welcome { echo, random, link, highest, name: self.name.clone() };
-                self.put(Position::Later, &encode_ack(seq, Some(&welcome.encode())));
+                self.put(Position::Later, &encode_ack(seq, Some(&welcome.encode()), boot_id));
                 self.begin_link(now, [echo, random], None);
             }
             (ExchangeStage::Linked(channel), input) => {

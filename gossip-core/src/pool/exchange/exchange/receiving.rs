@@ -48,7 +48,7 @@ impl Exchange {
                 if node.is_empty() || node == self.name =>
             {
                 self.deadline = now + self.timeout;
-                self.send_last(&encode_ack(seq, None), Ok(()));
+                self.send_last(&encode_ack(seq, None, 0), Ok(()));
             }
             Frame::User { payload, ticket } => {
                 let encrypted = self.reader.is_encrypted();
@@ -83,7 +83,7 @@ impl Exchange {
             }
             Frame::UnknownStep { ticket: Some(ticket) } => {
                 self.deadline = now + self.timeout;
-                self.send_last(&encode_ack(ticket.seq(), None), Ok(()));
+                self.send_last(&encode_ack(ticket.seq(), None, 0), Ok(()));
             }
             Frame::UnknownStep { ticket: None } => self.end(Ok(())),
             Frame::Ping { .. } | Frame::Watch { .. } | Frame::Hello { .. } => {
@@ -102,14 +102,14 @@ impl Exchange {
                 self.news.push_back(ExchangeNews::RemoteState(state));
                 self.end(Ok(()));
             }
-            (Expected::Ack { seq, of }, Frame::Ack { seq: found, payload }) if found == seq => {
+            (Expected::Ack { seq, of }, Frame::Ack { seq: found, payload, .. }) if found == seq => {
                 self.handle_ack(now, of, payload);
             }
             (Expected::Ack { seq: expected, .. }, Frame::Ack { seq: found, .. }) => {
                 self.end(Err(ExchangeError::WrongSeq { expected, found }));
             }
-            (Expected::Welcome(greeting), Frame::Ack { seq, payload }) => {
-                self.handle_welcome(now, greeting, seq, &payload);
+            (Expected::Welcome(greeting), Frame::Ack { seq, payload, boot_id }) => {
+                self.handle_welcome(now, greeting, seq, &payload, boot_id);
             }
             (Expected::State, frame) => self.refuse_type(MessageType::PushPull, &frame),
             (Expected::Ack { .. } | Expected::Welcome(_), frame) => {

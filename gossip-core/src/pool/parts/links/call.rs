@@ -8,6 +8,7 @@ use bytes::Bytes;
 use crate::base::addr::Target;
 use crate::base::short_bytes::ShortBytes;
 use crate::base::time::Time;
+use crate::pool::exchange::Refusal;
 use crate::pool::parts::links::route::Route;
 use crate::wire::link::{Head, LinkRecord};
 
@@ -67,5 +68,23 @@ impl Call {
 impl fmt::Debug for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Call").field("to", &self.to).field("number", &self.number).finish_non_exhaustive()
+    }
+}
+
+/// A call by topic that is at no member.
+pub(super) struct UnservedCall {
+    pub(super) topic: ShortBytes,
+    pub(super) data: Bytes,
+    pub(super) begun: Time,
+    pub(super) deadline: Time,
+    pub(super) route: Box<Route>,
+    /// Why the server that was tried last hasn't taken it.
+    pub(super) refusal: Refusal,
+}
+
+/// Without the data, which does not belong in a log.
+impl fmt::Debug for UnservedCall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("UnservedCall").field("deadline", &self.deadline).finish_non_exhaustive()
     }
 }

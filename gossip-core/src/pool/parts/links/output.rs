@@ -8,7 +8,7 @@ use crate::pool::api::request::{IncomingRequest, RequestEnd, RequestId};
 use crate::pool::context::Context;
 use crate::pool::exchange::link::LinkInput;
 use crate::pool::parts::links::arrival::{LinkResult, Source};
-use crate::pool::parts::links::call::Call;
+use crate::pool::parts::links::call::{Call, UnservedCall};
 
 /// One thing that the host of a machine with links must do. Other hosts never see these.
 #[derive(Debug)]
@@ -21,6 +21,8 @@ pub(crate) enum LinkAction {
     Withdraw(Arc<str>, RequestId),
     /// A request of this node has ended, exactly once for each `TaskId`.
     Replied(TaskId, RequestEnd),
+    /// A request to all has ended, with one result for each member.
+    AllReplied(TaskId, Vec<RequestEnd>),
 }
 
 #[derive(Debug, Default)]
@@ -30,6 +32,8 @@ pub(super) struct Output {
     pub(super) fallbacks: VecDeque<(TaskId, Call)>,
     /// Requests that move on to the next member of their list.
     pub(super) rerouted: VecDeque<(TaskId, Call)>,
+    /// Calls by topic that have no server left to try.
+    pub(super) unserved: VecDeque<(TaskId, UnservedCall)>,
     /// The results of calls that have arrived at this node.
     pub(super) results: VecDeque<(Source, LinkResult)>,
     /// How many of them are reports on topics.

@@ -197,10 +197,11 @@ impl Rejoin {
         }
     }
 
-    /// If others have joined this node and no seed has responded, any member serves as the seed of a caller that waits.
-    /// Returns when to call it again.
+    /// If others have joined this node and no seed has responded, any member serves as the seed of a node that needs to be
+    /// ready. Returns when to call it again.
     pub(super) fn try_member(&mut self, context: &mut Context) -> Time {
-        if self.joined.is_some() || !context.tasks.has(TaskKind::Ready) || !context.swim.has_peers() {
+        let is_awaited = || self.has_waiting_handler || context.tasks.has(TaskKind::Ready);
+        if self.joined.is_some() || !is_awaited() || !context.swim.has_peers() {
             return Time::FAR;
         }
         if self.any_member.due(EAGER_WAIT) <= context.now() {

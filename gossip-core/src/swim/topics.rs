@@ -1,0 +1,73 @@
+//! The topics that a member announces, and the rule for copies of its record that have lost them.
+//!
+//! The key `Topics` of a record has a hash for each topic. A process sends the key from its first topic on, even if the
+//! list is empty again, and sets [`feature::TOPICS`]. Version 0.1.1 drops the key when it passes a record on, and Go
+//! drops the feature bits too. Such a copy never takes a topic away: the last list of the same process
+//! stays, and this node asks the member for its complete announcement.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use crate::swim::roster::Record;
+use crate::wire::message::{Alive, Blob, feature};
+
+/// The bytes of a topic's hash.
+pub(crate) const TOPIC_HASH_LEN: usize = 8;
+
+/// The longest list accepted, in bytes. It is four times what a node sends, so that later versions can send more.
+pub(super) const TOPICS_ACCEPTED: usize = 128 * TOPIC_HASH_LEN;
+
+/// The hashes of a member's topics, in their form on the wire.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct TopicList(Box<[u8]>);
+
+impl TopicList {
+    pub(crate) fn of(hashes: impl Iterator<Item = u64>) -> Self {
+        let mut hashes: Vec<_> = hashes.collect();
+        hashes.sort_unstable();
+        Self(hashes.into_iter().flat_map(u64::to_be_bytes).collect())
+    }
+
+    pub(crate) fn as_blob(&self) -> Blob<'_> {
+        Some(Cow::Borrowed(&self.0))
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.len() < TOPIC_HASH_LEN
+    }
+
+    pub(crate) fn hashes(&self) -> impl Iterator<Item = u64> {
+        self.0.as_chunks().0.iter().map(|hash| u64::from_be_bytes(*hash))
+    }
+}
+
+impl Record {
+    /// The topics of a live member, unless it has none.
+    pub(crate) fn served(&self) -> Option<&Arc<TopicList>> {
+        self.topics.as_ref().filter(|topics| self.state.is_live() && !topics.is_empty())
+    }
+
+    /// The list to pass on with this incarnation.
+    pub(crate) fn current_topics(&self) -> Option<&Arc<TopicList>> {
+        self.topics.as_ref().filter(|_| self.has_current_topics)
+    }
+
+    /// Whether the member announces topics, but its latest announcement came without them.
+    pub(super) fn lacks_topics(&self) -> bool {
+        !self.has_current_topics && (self.topics.is_some() || self.features & feature::TOPICS != 0)
+    }
+
+    /// Stores the topics of an announcement, and returns whether they differ from the earlier ones. `may_be_copy`: it
+    /// is of the same process as this record, and another node may have passed it on.
+    pub(super) fn set_topics(&mut self, alive: &Alive<'_>, may_be_copy: bool) -> bool {
+        self.has_current_topics = alive.topics.is_some();
+        let announced = alive.topics.as_deref();
+        let may_have_topics = alive.features == 0 || alive.features & feature::TOPICS != 0;
+        let is_kept = announced.is_none() && may_have_topics && may_be_copy;
+        if is_kept || announced == self.topics.as_ref().map(|topics| &*topics.0) {
+            return false;
+        }
+        self.topics = announced.map(|bytes| Arc::new(TopicList(bytes.into())));
+        true
+    }
+}
