@@ -178,10 +178,11 @@ dist:
 	$(PYTHON) packaging/dist.py $(BUILD)/dist $(if $(TARGET),--target $(TARGET))
 
 # Installs those packages in clean systems and runs them; needs root and systemd-nspawn. Give it the same TARGET.
-# Only one system: make test-dist CHECKS=bookworm
+# It also creates and tries the Conan package. Only one system: make test-dist CHECKS=bookworm
 test-dist:
 	$(PYTHON) packaging/installed.py $(BUILD)/dist $(CHECKS)
 	$(if $(CHECKS)$(TARGET),,$(PYTHON) packaging/service.py $(BUILD)/dist)
+	$(if $(CHECKS)$(TARGET),,$(PYTHON) packaging/conan_package.py)
 
 # Sets the version: make version VERSION=0.2.0. Python and the header repeat the number of Cargo.toml, so that a mismatch
 # between them and the library is detected.
