@@ -1,4 +1,4 @@
-"""`make calls-table`: measures requests between real processes beside a bad member and under overload.
+"""`make calls-table`: measures requests between real processes beside a bad member, under bursts and under overload.
 
 It writes the table in bench/reliability.md, and takes about two minutes. With `--print`, it only prints the table.
 """
@@ -25,6 +25,9 @@ LARGE = bytes(128 << 10)
 
 WORK = 0.02
 """Seconds that the handler of the topic `work` sleeps."""
+
+BURST = 35
+"""Requests that arrive together, once a second. The last one needs 70 % of its timeout."""
 
 
 @dataclass
@@ -63,8 +66,8 @@ def member(name: str, seed: str) -> None:
         sys.stdin.read()
 
 
-async def offer(rate: int, request: Callable[[], Awaitable[bytes]]) -> Tally:
-    """Makes `rate` requests a second, whether or not earlier ones have ended."""
+async def offer(rate: int, request: Callable[[], Awaitable[bytes]], together: int = 1) -> Tally:
+    """Makes `rate` requests a second, in groups of `together`, whether or not earlier ones have ended."""
     tally, start = Tally(sent=rate * SECONDS), time.monotonic()
 
     async def call() -> None:
@@ -78,15 +81,16 @@ async def offer(rate: int, request: Callable[[], Awaitable[bytes]]) -> Tally:
             pass
 
     async with asyncio.TaskGroup() as tasks:
-        for number in range(tally.sent):
-            tasks.create_task(call())
-            await asyncio.sleep(start + (number + 1) / rate - time.monotonic())
+        for number in range(0, tally.sent, together):
+            for _ in range(together):
+                tasks.create_task(call())
+            await asyncio.sleep(start + (number + together) / rate - time.monotonic())
         tally.replies_in_time = len(tally.times)
     return tally
 
 
 async def measure(trouble: str | int) -> list[str]:
-    """`trouble` is the state of the other member, or a multiple of the topic's capacity."""
+    """`trouble` is the state of the other member, `bursts`, or a multiple of the topic's capacity."""
     async with aio.Gossip(config("caller")) as node:
         pool, processes = node.register_pool(gossip.PoolConfig.lan(1)), {}
         with ExitStack() as stack:
@@ -95,6 +99,9 @@ async def measure(trouble: str | int) -> list[str]:
                 processes[name] = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE))
                 stack.callback(processes[name].kill)
             await pool.wait_for(3, timeout=30)
+            if trouble == "bursts":
+                tally = await offer(BURST, lambda: pool.request("healthy", "work", b"", timeout=1), BURST)
+                return tally.row(f"a healthy topic gets bursts of {BURST}")
             if isinstance(trouble, int):
                 tally = await offer(round(trouble / WORK), lambda: pool.request("healthy", "work", b"", timeout=1))
                 return tally.row(f"{trouble} times the topic's capacity")
@@ -112,7 +119,7 @@ def main() -> None:
     if len(sys.argv) == 3:
         return member(*sys.argv[1:])
     machine = Machine.look()
-    troubles: list[str | int] = ["healthy", "frozen", "slow", "killed", 1, 2, 10]
+    troubles: list[str | int] = ["healthy", "frozen", "slow", "killed", "bursts", 1, 2, 10]
     table = markdown(COLUMNS, [asyncio.run(measure(trouble)) for trouble in troubles])
     print(table)
     if "--print" not in sys.argv:

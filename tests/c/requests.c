@@ -67,6 +67,7 @@ static void a_declined_request_goes_to_the_next_member(void)
     gossip_event_t *event = await(requests, GOSSIP_EVENT_REQUEST);
     EXPECT(GOSSIP_OK, gossip_event_decline(event));
     EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_event_decline(event));
+    EXPECT(GOSSIP_ERR_INVALID_STATE, gossip_event_fail(event, NULL));
     gossip_event_free(event);
     event = await(requests, GOSSIP_EVENT_REQUEST);
     EXPECT(GOSSIP_OK, gossip_event_reply_bytes(event, "noon", 4));
@@ -75,6 +76,7 @@ static void a_declined_request_goes_to_the_next_member(void)
     CHECK(is_text(event, "noon"));
     CHECK(strcmp(gossip_member_name(gossip_event_member(event), NULL), gossip_member_name(members[1], NULL)) == 0);
     EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_event_decline(event));
+    EXPECT(GOSSIP_ERR_INVALID_ARG, gossip_event_fail(event, "broken"));
     gossip_event_free(event);
 
     EXPECT(GOSSIP_ERR_NULL_ARG, gossip_pool_request_first(ada.pool, members, 3, "none", NULL, 0, PATIENCE_MS, &chosen, NULL, NULL));

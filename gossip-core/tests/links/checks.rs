@@ -9,6 +9,7 @@ use gossip_core::{Refusal, Time};
 use crate::findings::{Check, Findings};
 use crate::forgery::Forger;
 use crate::history::{Call, CallResult, Delivery, Departure, FaultKind, History, ProcessId};
+use crate::load::RECOVERY;
 use crate::plan::{Host, MILLISECOND, Response, SECOND, STUCK, Topic};
 use crate::recovery::{Delays, Path, WINDOW};
 
@@ -149,12 +150,7 @@ impl<'a> Judge<'a> {
             Some(CallResult::Cancelled) => call.is_cancelled,
             Some(CallResult::NotTaken(Refusal::UnknownTopic)) => call.plan.topic == Some(Topic::Unserved),
             Some(CallResult::NotTaken(Refusal::TopicFull)) => call.plan.topic.is_some_and(|topic| {
-                let is_unfinished =
-                    |delivery: &Delivery| delivery.at <= call.ended && delivery.finished >= call.begun;
-                let unfinished =
-                    self.deliveries(call.plan.to, Some(topic)).filter(|delivery| is_unfinished(delivery));
-                let ahead = unfinished.count();
-                ahead >= topic.limit() || (ahead > 0 && self.seems_overloaded(call, ahead))
+                self.unfinished_during(call, topic) >= topic.limit() || self.follows_trouble(call, topic)
             }),
             Some(CallResult::NotTaken(Refusal::QueueFull)) if call.is_request() => {
                 call.plan.response == Response::Refuse
@@ -187,18 +183,32 @@ impl<'a> Judge<'a> {
         self.findings.check(Check::Cause, is_allowed, || call.to_string());
     }
 
-    /// Invariant 11 allows a refusal after three late replies, or behind a queue, if replies have been slow.
-    fn seems_overloaded(&self, call: &Call, ahead: usize) -> bool {
-        let is_alike = |other: &&Call| (other.plan.to, other.plan.topic) == (call.plan.to, call.plan.topic);
-        let (mut late, mut is_slow) = (0, false);
-        for other in self.history.calls.iter().filter(is_alike) {
-            for delivery in other.deliveries.iter().filter(|delivery| delivery.finished <= call.ended) {
-                let took = delivery.finished.since(delivery.at);
-                late += usize::from(delivery.finished + other.plan.timeout / 20 > other.deadline());
-                is_slow |= took * (ahead as u32 + 1) > call.deadline().since(call.ended) / 2;
-            }
-        }
-        is_slow && (late >= 3 || ahead >= 3)
+    /// Invariant 14 allows a refusal below the limit only soon after trouble: a handler has used up its time, or
+    /// another request has found the topic at its limit.
+    fn follows_trouble(&self, call: &Call, topic: Topic) -> bool {
+        let alike = |other: &&Call| (other.plan.to, other.plan.topic) == (call.plan.to, call.plan.topic);
+        self.history.calls.iter().filter(alike).any(|other| {
+            let timeout = other.plan.timeout;
+            let is_recent = |at: Time| at <= call.ended && call.begun <= at + timeout * RECOVERY;
+            // The receiver counts the time from the delivery, and a call may have waited before it was written.
+            let last_moment = other.deadline() - timeout / 20;
+            let has_missed = other.deliveries.iter().any(|delivery| {
+                delivery.finished >= last_moment
+                    && (is_recent(last_moment) || is_recent(delivery.at + timeout))
+            });
+            let was_shut_out = other.id != call.id
+                && other.begun <= call.ended
+                && call.begun <= other.ended + timeout * RECOVERY
+                && other.deliveries.is_empty()
+                && self.unfinished_during(other, topic) >= topic.limit();
+            has_missed || (was_shut_out && self.unfinished_during(call, topic) + 2 >= topic.limit())
+        })
+    }
+
+    /// How many requests the topic has had while `call` was open.
+    fn unfinished_during(&self, call: &Call, topic: Topic) -> usize {
+        let deliveries = self.deliveries(call.plan.to, Some(topic));
+        deliveries.filter(|delivery| delivery.at <= call.ended && delivery.finished >= call.begun).count()
     }
 
     /// Invariant 5, second part, and invariant 7: each leg of a call ends when it is due, unless the call has ended

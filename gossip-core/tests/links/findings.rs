@@ -50,6 +50,10 @@ checks! {
     Burst: "11. a burst that fits its timeout is served, in order",
     MessagesWait: "12. messages wait for room, in order, and a leave waits for them",
     Failover: "13. a second after a member goes silent, requests to a list succeed at the next one",
+    StuckOwner: "13. requests to a list soon pass over a member whose handlers hang",
+    Healthy: "14. if first-in-first-out service would answer every request in time, none is refused",
+    Recovery: "14. that holds again a few timeouts after trouble has ended",
+    Fairness: "15. a caller that floods a topic doesn't crowd out a quiet one with a like timeout",
     Simulator: "the simulator's own checks hold, and nothing panics",
 }
 

@@ -3,7 +3,9 @@
 //! The hosts have a small limit on memory, so that calls of a few kilobytes reach it. `scenarios/limits.rs` has the real
 //! sizes.
 
+mod callers;
 mod failover;
+mod healthy;
 mod isolation;
 mod messages;
 mod overload;
@@ -13,6 +15,8 @@ use gossip_core::sim::World;
 
 use crate::findings::Findings;
 
+pub use healthy::RECOVERY;
+
 pub fn play(seed: u64, findings: &mut Findings) {
     let trials = [
         isolation::trial,
@@ -21,6 +25,11 @@ pub fn play(seed: u64, findings: &mut Findings) {
         overload::parallel,
         failover::trial,
         messages::trial,
+        healthy::trial,
+        healthy::trial,
+        healthy::trial,
+        callers::flood,
+        callers::stuck_owner,
     ];
     let trial = trials[(seed % trials.len() as u64) as usize];
     trial(service::Service::new(World::new(seed).quiet()), findings);

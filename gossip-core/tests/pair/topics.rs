@@ -51,6 +51,15 @@ impl Scene {
         }
     }
 
+    /// Makes a request with a long timeout, and cancels it after `wait`.
+    fn cancel_after(&mut self, wait: Duration) {
+        let task =
+            self.world.request(self.caller, self.world.target(self.server), "orders", "", MINUTE).unwrap();
+        self.world.run_for(wait);
+        self.world.cancel_call(self.caller, task);
+        self.world.run_for(TICK);
+    }
+
     fn doctor(&mut self, at: HostId, of: HostId) -> Diagnosis {
         let target = self.world.target(of);
         let task = self.world.task(at, |machine, now| machine.doctor(now, target, TIMEOUT * 10));
@@ -135,6 +144,77 @@ fn a_few_failures_are_no_trouble_but_a_tenth_is() {
         warnings.contains("calls to a member keep failing")
             && warnings.contains("keeps failing topic=orders error=")
     );
+}
+
+#[test]
+fn rejections_raise_no_alarm_and_hide_no_failures() {
+    let mut scene = Scene::new(64);
+    let rejection = Err(Rejection::Rejected("sold out".into()));
+
+    scene.call(10, TICK, &rejection);
+    assert_eq!([figures(&scene.called()[0]), figures(&scene.served()[0])], [[0, 10, 0, 0, 0]; 2]);
+    assert!(scene.doctor(scene.caller, scene.server).is_healthy());
+    assert_eq!(capture::take("WARN"), [""; 0]);
+
+    // A new connection gets all results in one batch.
+    (0..6).for_each(|_| scene.request("orders"));
+    let requests = scene.world.take_requests(scene.server);
+    scene.world.reset_connections(scene.caller, scene.server);
+    for (request, response) in requests.iter().zip([FAILURE, rejection].iter().cycle()) {
+        scene.world.respond(scene.server, request.id, response.clone());
+    }
+    scene.world.run_for(TICK * 3);
+    assert_eq!([scene.called(), scene.served()].map(|topics| topics[0].counts.rejected), [13; 2]);
+    assert_eq!(
+        scene.doctor(scene.caller, scene.server).findings,
+        [Finding::TopicTrouble, Finding::CallsFail]
+    );
+}
+
+#[test]
+fn a_member_that_always_loses_a_quorum_read_is_healthy() {
+    for is_queued in [false, true] {
+        let mut scene = Scene::new(8);
+        let Scene { caller, server, observer, .. } = scene;
+        scene.world.serve(observer, "orders", 8).unwrap();
+        scene.world.stop_serving(server, "orders");
+        scene.world.serve_queued(server, "orders", 8).unwrap();
+
+        for round in 0..40 {
+            let [slow, _] = [server, observer]
+                .map(|to| scene.world.request(caller, scene.world.target(to), "orders", "", MINUTE).unwrap());
+            scene.world.run_for(TICK * 4);
+            let begun =
+                (!is_queued || round % 2 == 0).then(|| scene.world.next_request(server, "orders").unwrap());
+            let quick = scene.world.take_requests(observer)[0].id;
+            scene.world.respond(observer, quick, REPLY);
+            scene.world.run_for(TICK);
+            scene.world.cancel_call(caller, slow);
+            scene.world.run_for(TICK);
+            begun.into_iter().for_each(|request| scene.world.respond(server, request.id, REPLY));
+        }
+
+        assert_eq!(scene.served()[0].counts.cancelled, 40);
+        assert!(scene.doctor(caller, server).is_healthy() && scene.doctor(observer, caller).is_healthy());
+        assert_eq!(capture::take("WARN"), [""; 0]);
+    }
+}
+
+#[test]
+fn a_hung_topic_is_reported_although_its_callers_cancel_long_before_the_deadline() {
+    for is_queued in [false, true] {
+        let mut scene = Scene::new(64);
+        if is_queued {
+            scene.world.stop_serving(scene.server, "orders");
+            scene.world.serve_queued(scene.server, "orders", 64).unwrap();
+        }
+
+        (0..12).for_each(|_| scene.cancel_after(TIMEOUT));
+
+        let warnings = capture::take("WARN").concat();
+        assert!(warnings.contains("keep failing") && warnings.contains("does not respond"), "{warnings}");
+        scene.assert_topic_is("stuck");
+    }
 }
 
 #[test]

@@ -132,6 +132,11 @@ impl Responder {
         self.answer(|responder| responder.fail(text))
     }
 
+    /// Fails the request on purpose.
+    fn reject(&self, text: &str) -> PyResult<()> {
+        self.answer(|responder| responder.reject(text))
+    }
+
     /// Reports the request as not taken. Its handler must not have acted on it.
     fn decline(&self) -> PyResult<()> {
         self.answer(CoreResponder::decline)

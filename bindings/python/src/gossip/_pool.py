@@ -209,8 +209,8 @@ class Pool(BasePool, EventSource):
         The handler can read `request.time_left`, and raise `Declined` if it hasn't acted.
 
         If the handler raises an exception, the caller gets a `RequestError`, and the exception is logged to
-        `gossip.delegate`. Raise `Rejected` to fail a request without that log record. Raises `RegistrationError` if the
-        topic is already served.
+        `gossip.delegate`. Raise `Rejected` to fail a request without that log record or an alarm. Raises
+        `RegistrationError` if the topic is already served.
         """
         topic, limit, threads = check_topic(topic), positive(limit, "limit"), positive(threads, "threads")
         blocking = _request_server.blocking_handler(self, topic, handler)

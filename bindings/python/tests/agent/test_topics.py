@@ -24,8 +24,8 @@ POOL = "1,suspicion_mult=100"
 ODD = "a\x1b[2J\nb"
 
 
-def reject(request: gossip.Message) -> bytes:
-    raise gossip.Rejected("sold\x1b[2J out")
+def crash(request: gossip.Message) -> bytes:
+    raise ValueError("sold\x1b[2J out")
 
 
 @pytest.fixture
@@ -39,7 +39,7 @@ def shop(a: AgentProcess, make_node: MakeNode) -> Iterator[gossip.Pool]:
     pool = make_node("shop").register_pool(gossip.PoolConfig.lan(1, suspicion_mult=100))
     ended = threading.Event()
     pool.serve("echo", lambda request: request.data)
-    pool.serve(ODD, reject)
+    pool.serve(ODD, crash)
     pool.serve("hang", lambda _: bytes(ended.wait(DEADLINE)))
     pool.join([a.address], timeout=DEADLINE)
     a.event("join", name="shop")

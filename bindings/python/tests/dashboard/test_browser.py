@@ -638,8 +638,8 @@ def test_few_and_many_members_with_odd_names_are_read_on_a_phone_by_keyboard(
 
 
 def test_a_troubled_topic_comes_first_and_stays_text(start: Any, watch: Any, make_node: MakeNode) -> None:
-    def reject(request: gossip.Message) -> bytes:
-        raise gossip.Rejected()
+    def crash(request: gossip.Message) -> bytes:
+        raise ValueError
 
     a = start("a", pool="1,suspicion_mult=100")
     watched = watch(a)
@@ -647,7 +647,7 @@ def test_a_troubled_topic_comes_first_and_stays_text(start: Any, watch: Any, mak
     assert page.locator("#topics").is_hidden()
     pool = make_node(SCRIPT).register_pool(gossip.PoolConfig.lan(1, suspicion_mult=100))
     pool.serve("1st", lambda _: b"")
-    pool.serve(HOSTILE, reject)
+    pool.serve(HOSTILE, crash)
     pool.join([a.address], timeout=DEADLINE)
     watched.has(2, "#topic-rows tr[data-state=ok]")
 

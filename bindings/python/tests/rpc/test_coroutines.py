@@ -141,6 +141,45 @@ def test_a_request_that_is_not_taken_says_why_and_is_never_handled(pools: Pools)
     pools.run(scenario)
 
 
+def test_requests_beyond_the_tasks_stay_queued_and_can_be_withdrawn(pools: Pools) -> None:
+    async def scenario(a: aio.Pool, b: aio.Pool) -> None:
+        await connect(a, b)
+        gate = Gate()
+        with pytest.raises(ValueError, match="tasks"):
+            b.serve("t", gate, tasks=0)
+        async with b.serve("t", gate, tasks=2):
+            calls = [asyncio.ensure_future(a.request("b", "t", bytes([n]), timeout=DEADLINE)) for n in range(5)]
+            assert [await gate.entered.get() for _ in range(2)] == [b"\0", b"\1"]
+            with pytest.raises((gossip.NotTakenError, TimeoutError)):
+                await a.request("b", "t", b"too late", timeout=0.3)
+            calls.append(asyncio.ensure_future(a.request("b", "t", b"\5", timeout=DEADLINE)))
+            assert gate.entered.empty() and b.stats().served_not_taken <= 1
+
+            gate.is_open = True
+            assert await asyncio.gather(*calls) == [bytes([n]) for n in range(6)]
+            assert await a.request("b", "t", b"again", timeout=DEADLINE) == b"again"
+        assert gate.entered.qsize() == 5
+
+    pools.run(scenario)
+
+
+def test_a_rejection_is_counted_but_only_a_crash_is_a_finding(pools: Pools) -> None:
+    async def sell(request: Message) -> bytes:
+        raise ValueError if request.data else gossip.Rejected("sold out")
+
+    async def scenario(a: aio.Pool, b: aio.Pool) -> None:
+        await connect(a, b)
+        async with b.serve("t", sell):
+            for data, findings in [(b"", set()), (b"crash", {"topic_trouble", "calls_fail"})]:
+                for _ in range(4):
+                    with pytest.raises(gossip.RequestError):
+                        await a.request("b", "t", data, timeout=DEADLINE)
+                assert {"topic_trouble", "calls_fail"} & set((await a.doctor("b")).findings) == findings
+        assert (a.stats().requests_failed, b.stats().served_failed) == (8, 8)
+
+    pools.run(scenario)
+
+
 def test_a_timeout_or_a_cancellation_ends_only_the_call(pools: Pools) -> None:
     async def scenario(a: aio.Pool, b: aio.Pool) -> None:
         await connect(a, b)

@@ -85,3 +85,27 @@ def test_a_blocking_request_from_a_handler_is_refused_before_it_is_sent() -> Non
             b.sync.request(a.name, "outer", b"")
         a.sync.request(b.name, "inner", b"from the test")
         assert handled == [b"from the test"]
+
+
+def test_a_limit_on_tasks_keeps_an_overloaded_topic_busy_with_timely_replies() -> None:
+    async def work(request: Message) -> bytes:
+        await asyncio.sleep(0.05)
+        return b""
+
+    async def call(node: Node, server: str) -> bytes:
+        return await node.request(server, "work", b"", timeout=1)
+
+    async def flood(node: Node, server: str) -> list[object]:
+        calls = []
+        for _ in range(600):
+            calls.append(asyncio.create_task(call(node, server)))
+            await asyncio.sleep(0.01)
+        return list(await asyncio.gather(*calls, return_exceptions=True))
+
+    with Simulation(1) as sim:
+        a, b = joined(sim, 2)
+        b.serve("work", work, tasks=1)
+        results = sim.wait(a.run(flood(a, b.name)))
+
+    assert results.count(b"") >= 120
+    assert sum(isinstance(result, TimeoutError) for result in results) <= 3

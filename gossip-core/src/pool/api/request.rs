@@ -202,6 +202,8 @@ pub enum Rejection {
     Failed(String),
     /// The handler didn't run, and never will.
     NotTaken(Refusal),
+    /// Like `Failed`, but a normal result, which says nothing against the node.
+    Rejected(String),
 }
 
 /// Why a request of this node has no reply.

@@ -27,12 +27,14 @@ impl TopicReport {
             row.put_u64(topic.unfinished);
             row.put_u64(topic.overdue);
             row.put_u8(topic.is_stuck.into());
+            end_row(&mut row, topic.counts);
             out.put_u8(SERVED_TOPIC);
             put_field(&mut out, &row);
         }
         for called in &self.failing {
             let mut row = begin_row(&called.topic, called.counts);
             put_field(&mut row, called.member.as_bytes());
+            end_row(&mut row, called.counts);
             out.put_u8(CALLED_MEMBER);
             put_field(&mut out, &row);
         }
@@ -46,21 +48,26 @@ impl TopicReport {
             let Ok(kind) = bytes.try_get_u8() else { break };
             let row = &mut field(&mut bytes)?;
             match kind {
-                SERVED_TOPIC => report.topics.push(ServedTopic {
-                    topic: text(row)?,
-                    counts: counts(row)?,
-                    period: duration(row)?,
-                    mean: duration(row)?,
-                    longest: duration(row)?,
-                    unfinished: number(row)?,
-                    overdue: number(row)?,
-                    is_stuck: row.try_get_u8().ok()? != 0,
-                }),
-                CALLED_MEMBER => report.failing.push(CalledMember {
-                    topic: text(row)?,
-                    counts: counts(row)?,
-                    member: field(row)?.into(),
-                }),
+                SERVED_TOPIC => {
+                    let mut topic = ServedTopic {
+                        topic: text(row)?,
+                        counts: counts(row)?,
+                        period: duration(row)?,
+                        mean: duration(row)?,
+                        longest: duration(row)?,
+                        unfinished: number(row)?,
+                        overdue: number(row)?,
+                        is_stuck: row.try_get_u8().ok()? != 0,
+                    };
+                    read_end(row, &mut topic.counts);
+                    report.topics.push(topic);
+                }
+                CALLED_MEMBER => {
+                    let mut called =
+                        CalledMember { topic: text(row)?, counts: counts(row)?, member: field(row)?.into() };
+                    read_end(row, &mut called.counts);
+                    report.failing.push(called);
+                }
                 _ => {}
             }
         }
@@ -75,6 +82,17 @@ fn begin_row(topic: &str, counts: CallCounts) -> Vec<u8> {
         row.put_u64(count);
     }
     row
+}
+
+/// Version 0.1.1 doesn't send these counts.
+fn end_row(row: &mut Vec<u8>, counts: CallCounts) {
+    row.put_u64(counts.rejected);
+    row.put_u64(counts.cancelled);
+}
+
+fn read_end(row: &mut &[u8], counts: &mut CallCounts) {
+    counts.rejected = number(row).unwrap_or(0);
+    counts.cancelled = number(row).unwrap_or(0);
 }
 
 fn put_field(out: &mut Vec<u8>, field: &[u8]) {
@@ -105,6 +123,7 @@ fn counts(row: &mut &[u8]) -> Option<CallCounts> {
         failed: number(row)?,
         not_taken: number(row)?,
         late: number(row)?,
+        ..CallCounts::default()
     })
 }
 
@@ -113,7 +132,8 @@ mod tests {
     use super::*;
 
     fn sample() -> TopicReport {
-        let counts = CallCounts { replied: 1, failed: 2, not_taken: 3, late: u64::MAX };
+        let counts =
+            CallCounts { replied: 1, failed: 2, not_taken: 3, late: u64::MAX, rejected: 1, cancelled: 4 };
         let [period, mean, longest] = [5, 6, 7].map(Duration::from_micros);
         let topic = ServedTopic {
             topic: "bü".into(),

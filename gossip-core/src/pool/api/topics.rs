@@ -10,7 +10,7 @@ use crate::base::named_enum::named;
 use crate::base::printable::Line;
 use crate::base::time::Span;
 
-/// Calls *keep failing* if at least this many have no timely reply, and at least one in [`FAILING_ONE_IN`].
+/// Calls *keep failing* if at least this many go wrong, and at least one in [`FAILING_ONE_IN`].
 const FAILING_MIN: u64 = 3;
 const FAILING_ONE_IN: u64 = 10;
 
@@ -26,6 +26,10 @@ pub struct CallCounts {
     pub not_taken: u64,
     /// The caller got no result. For the caller these are *in doubt*; a server counts the replies that came too late.
     pub late: u64,
+    /// How many of the failures were deliberate rejections.
+    pub rejected: u64,
+    /// How many of the calls that were late or not taken had been cancelled early, as in a quorum read.
+    pub cancelled: u64,
 }
 
 impl CallCounts {
@@ -39,18 +43,30 @@ impl CallCounts {
         self.failed.saturating_add(self.not_taken).saturating_add(self.late)
     }
 
-    /// Whether at least three calls, and a tenth of all, were unsuccessful.
+    /// Whether at least three calls, and a tenth of all, were unsuccessful. Rejections and early cancellations don't count.
     pub fn keep_failing(&self) -> bool {
-        let count = self.unsuccessful();
+        let count = self.unsuccessful().saturating_sub(self.rejected).saturating_sub(self.cancelled);
         count >= FAILING_MIN && count.saturating_mul(FAILING_ONE_IN) >= self.total()
+    }
+
+    /// The calls that have failed, weren't taken and were late, without the rejected and cancelled ones.
+    fn faults(&self) -> [u64; 3] {
+        let not_taken = self.not_taken.saturating_sub(self.cancelled.saturating_sub(self.late));
+        [self.failed.saturating_sub(self.rejected), not_taken, self.late.saturating_sub(self.cancelled)]
     }
 }
 
 impl fmt::Display for CallCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of {} succeeded", self.replied, self.total())?;
-        let others =
-            [(self.failed, "failed"), (self.not_taken, "not taken"), (self.late, "not answered in time")];
+        let [failed, not_taken, late] = self.faults();
+        let others = [
+            (failed, "failed"),
+            (not_taken, "not taken"),
+            (late, "not answered in time"),
+            (self.rejected, "rejected"),
+            (self.cancelled, "cancelled"),
+        ];
         others
             .iter()
             .filter(|(count, _)| *count > 0)
@@ -113,7 +129,7 @@ named! {
         Stuck => "stuck",
         /// The handler fails.
         Failing => "failing",
-        /// The handler replies after the callers have given up.
+        /// The handler replies after the callers' timeout.
         Late => "late",
         /// Requests are not taken, because more arrive than the handler can serve, or because it declines them.
         Overloaded => "overloaded",
@@ -123,7 +139,7 @@ named! {
 impl ServedTopic {
     /// The main problem, if the topic is stuck or its requests [keep failing](CallCounts::keep_failing).
     pub fn trouble(&self) -> Option<TopicTrouble> {
-        let CallCounts { replied, failed, not_taken, late } = self.counts;
+        let (replied, [failed, not_taken, late]) = (self.counts.replied, self.counts.faults());
         if self.is_stuck {
             Some(TopicTrouble::Stuck)
         } else if !self.counts.keep_failing() {

@@ -94,9 +94,15 @@ impl Responder {
         Ok(())
     }
 
-    /// Fails the request. The caller gets [`Error::RequestFailed`] with the first 4 KiB of `text`.
+    /// Fails the request. The caller gets [`Error::RequestFailed`] with the first 4 KiB of `text`. If many requests
+    /// fail, the topic is reported as failing.
     pub fn fail(mut self, text: &str) -> Result<(), Error> {
         self.respond(Err(Rejection::Failed(text.to_owned())))
+    }
+
+    /// Like [`fail`](Self::fail), for a normal result such as "sold out". It is counted, but raises no alarm.
+    pub fn reject(mut self, text: &str) -> Result<(), Error> {
+        self.respond(Err(Rejection::Rejected(text.to_owned())))
     }
 
     /// Returns a request that the program hasn't acted on, for example because too little time is left. The caller gets

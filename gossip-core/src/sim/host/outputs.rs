@@ -101,6 +101,10 @@ impl Host {
         match action {
             LinkAction::Give(id, input) => self.instruct(fabric, id, ExchangeInput::Link(input)),
             LinkAction::Requested(request) if self.calls.queues.contains_key(&*request.topic) => {
+                if self.script.guest.is_some() {
+                    let (host, life, request) = (self.id, self.life, request.clone());
+                    fabric.guest_events.push_back(GuestEvent::Requested { host, life, request });
+                }
                 self.calls.queues.entry(request.topic.to_string()).or_default().insert(request.id, request);
             }
             LinkAction::Withdraw(topic, id) => {

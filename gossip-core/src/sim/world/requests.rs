@@ -129,6 +129,7 @@ impl World {
 
     /// Like [`serve`](Self::serve), but requests wait in a queue until [`next_request`](Self::next_request) begins them.
     /// As on a real node, a request leaves the queue if it is cancelled or can't be answered in time.
+    /// A guest gets an event for each request that enters the queue.
     pub fn serve_queued(&mut self, host: HostId, topic: &str, limit: usize) -> Result<(), CommandError> {
         self.serve(host, topic, limit)?;
         self.hosts[host.index()].calls.queues.entry(topic.to_owned()).or_default();

@@ -27,6 +27,8 @@ pub(super) mod flag {
     pub(in crate::wire::link) const LAST: u8 = 2;
     /// The round trip is long enough for compression to be worth its time.
     pub(in crate::wire::link) const DISTANT: u8 = 4;
+    /// The failures that begin in this frame are rejections. Older versions ignore a flag, but would refuse a status.
+    pub(in crate::wire::link) const REJECTS: u8 = 8;
 }
 
 /// The first byte of a piece.
@@ -88,6 +90,8 @@ pub enum Status {
     Failed = 1,
     /// The application didn't get the call, and the data is the reason.
     NotTaken = 2,
+    /// The handler has failed the request on purpose. On the wire it is `Failed`, in a frame with a flag.
+    Rejected = 3,
 }
 
 /// The contents of any number of consecutive frames.

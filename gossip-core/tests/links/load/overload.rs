@@ -13,25 +13,36 @@ fn start(service: &mut Service) -> ([HostId; 2], Handler, Duration) {
     let (workers, time) = (service.draw(1..=3) as usize, TICK * service.draw(8..=15));
     let handler = Handler { workers, time, hides_queue: service.draw(0..=2) == 0, ..Handler::QUICK };
     service.serve(hosts[1], "work", handler);
-    (hosts, handler, time * service.draw(5..=20))
+    // A hidden queue can't be steered if a timeout has room for only a few requests; see bench/reliability.md.
+    (hosts, handler, time * service.draw(if handler.hides_queue { 9..=20 } else { 5..=20 }))
 }
 
 pub fn lasting(mut service: Service, findings: &mut Findings) {
     let ([ada, bob], handler, timeout) = start(&mut service);
     let factor = [1.4, 1.4, 2.0, 2.0, 4.0, 10.0][service.draw(0..=5) as usize];
     let capacity = handler.workers as f64 / handler.time.as_secs_f64();
-    // Handlers that begin at once can't be stopped, so the excess from before the first replies must be worked off.
-    let excess = if handler.hides_queue { handler.time.mul_f64(5.0 * factor) } else { Duration::ZERO };
-    let measured_from = service.world.now() + excess + timeout.mul_f64(1.0 + 1.0 / (factor - 1.0));
-    let end = measured_from + handler.time * 40;
-    let mut due = 0.0;
-    while service.world.now() < end {
+    let (start, mut due) = (service.world.now(), 0.0);
+    let mut offer = |service: &mut Service| {
         due += capacity * factor * TICK.as_secs_f64() * f64::from(service.draw(0..=2));
         while due >= 1.0 {
             service.request(ada, &[bob], "work", 0, timeout);
             due -= 1.0;
         }
         service.run_for(TICK);
+    };
+    // The topic may refuse nothing before its first miss.
+    while !service.requests.iter().any(|request| matches!(request.result, Some(Err(_)))) {
+        offer(&mut service);
+    }
+    let measured_from = if handler.hides_queue {
+        // Handlers that have begun can't be stopped. At N times the capacity, they need about N timeouts.
+        start + Duration::from_secs_f64(service.requests.len() as f64 / capacity) + timeout
+    } else {
+        service.world.now() + timeout / 2
+    };
+    let end = measured_from + handler.time * 40;
+    while service.world.now() < end {
+        offer(&mut service);
     }
     service.run_for(timeout);
 
@@ -109,5 +120,31 @@ pub fn parallel(mut service: Service, findings: &mut Findings) {
 
     for request in &service.requests {
         findings.check(Check::Burst, request.has_reply(), || format!("{request:?} takes {slow:?}"));
+    }
+}
+
+/// Prints the table of bench/reliability.md.
+#[test]
+#[ignore = "slow"]
+fn a_hidden_queue_costs_replies_when_an_overload_begins() {
+    // The load in tenths of the capacity, for the first three seconds of each ten, and for the rest.
+    for (name, wave, between) in [("2 times", 20, 20), ("10 times", 100, 100), ("waves", 30, 4)] {
+        let [visible, hidden] = [false, true].map(|hides_queue| {
+            let mut service = Service::new(gossip_core::sim::World::new(1).quiet());
+            let [ada, bob] = service.spawn(Duration::ZERO);
+            service.serve(bob, "work", Handler { workers: 1, time: TICK * 5, hides_queue, ..Handler::QUICK });
+            let mut due = 0;
+            for tick in 0..6000 {
+                due += if tick % 1000 < 300 { wave } else { between };
+                for _ in 0..due / 50 {
+                    service.request(ada, &[bob], "work", 0, TICK * 100);
+                }
+                due %= 50;
+                service.run_for(TICK);
+            }
+            service.requests.iter().filter(|request| request.has_reply()).count()
+        });
+        println!("| {name} | {visible} | {hidden} |");
+        assert!(visible >= if wave == between { 1080 } else { 650 } && hidden * 2 >= visible);
     }
 }

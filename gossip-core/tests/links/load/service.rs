@@ -36,6 +36,8 @@ pub struct Request {
     pub begun: Time,
     pub deadline: Time,
     pub cancelled: Time,
+    /// How long it keeps a worker busy, if that isn't the handler's usual time.
+    pub work: Option<Duration>,
     /// Where and when a handler has begun it.
     pub runs: Vec<(HostId, Time)>,
     pub ended: Time,
@@ -48,20 +50,29 @@ pub struct Handler {
     pub workers: usize,
     pub time: Duration,
     pub reply: usize,
+    pub limit: usize,
     /// It begins all requests at once, and they then wait for a worker, as coroutines do for a lock.
     pub hides_queue: bool,
 }
 
 impl Handler {
-    pub const QUICK: Self = Self { workers: 1000, time: Duration::ZERO, reply: 8, hides_queue: false };
+    pub const QUICK: Self = Self {
+        workers: 1000,
+        time: Duration::ZERO,
+        reply: 8,
+        limit: DEFAULT_SERVE_LIMIT,
+        hides_queue: false,
+    };
 }
 
 struct Server {
     host: HostId,
     topic: &'static str,
     handler: Handler,
-    begun: VecDeque<RequestId>,
-    running: VecDeque<(Time, RequestId)>,
+    /// Its program doesn't run, but its node does.
+    is_paused: bool,
+    begun: VecDeque<(RequestId, Option<Duration>)>,
+    running: Vec<(Time, RequestId)>,
 }
 
 impl Request {
@@ -99,13 +110,36 @@ impl Service {
     }
 
     pub fn serve(&mut self, host: HostId, topic: &'static str, handler: Handler) {
-        self.world.serve_queued(host, topic, DEFAULT_SERVE_LIMIT).unwrap();
-        self.servers.push(Server { host, topic, handler, begun: VecDeque::new(), running: VecDeque::new() });
+        self.world.serve_queued(host, topic, handler.limit).unwrap();
+        self.servers.push(Server {
+            host,
+            topic,
+            handler,
+            is_paused: false,
+            begun: VecDeque::new(),
+            running: Vec::new(),
+        });
     }
 
     /// Changes how long the handlers of all topics take.
     pub fn set_time(&mut self, time: Duration) {
         self.servers.iter_mut().for_each(|server| server.handler.time = time);
+    }
+
+    /// Pauses or resumes the programs of all topics.
+    pub fn set_paused(&mut self, is_paused: bool) {
+        self.servers.iter_mut().for_each(|server| server.is_paused = is_paused);
+    }
+
+    /// Replies at once to all requests that are running or queued.
+    pub fn answer_all(&mut self) {
+        for server in &mut self.servers {
+            server.begin(&mut self.world, &mut self.requests, usize::MAX);
+            let running = server.running.drain(..).map(|(_, id)| id);
+            for id in running.chain(server.begun.drain(..).map(|(id, _)| id)) {
+                self.world.respond(server.host, id, Ok(Bytes::new()));
+            }
+        }
     }
 
     /// Makes a request of `len` bytes to the first of `to` that takes it, and returns its index.
@@ -127,6 +161,7 @@ impl Service {
             begun,
             deadline,
             cancelled: Time::FAR,
+            work: None,
             runs: Vec::new(),
             ended: Time::FAR,
             result: None,
@@ -186,21 +221,28 @@ impl Service {
 
 impl Server {
     fn work(&mut self, world: &mut World, requests: &mut [Request]) {
-        if !world.is_up(self.host) || world.is_paused(self.host) {
+        if !world.is_up(self.host) || world.is_paused(self.host) || self.is_paused {
             return;
         }
-        while let Some((_, id)) = self.running.pop_front_if(|(until, _)| *until <= world.now()) {
+        let now = world.now();
+        for (_, id) in self.running.extract_if(.., |(until, _)| *until <= now) {
             world.respond(self.host, id, Ok(vec![0; self.handler.reply].into()));
         }
         let free = self.handler.workers - self.running.len();
-        while (self.handler.hides_queue || self.begun.len() < free)
+        self.begin(world, requests, if self.handler.hides_queue { usize::MAX } else { free });
+        let next = self.begun.drain(..free.min(self.begun.len()));
+        self.running.extend(next.map(|(id, work)| (now + work.unwrap_or(self.handler.time), id)));
+    }
+
+    /// Reads requests until `count` of them wait for a worker.
+    fn begin(&mut self, world: &mut World, requests: &mut [Request], count: usize) {
+        while self.begun.len() < count
             && let Some(IncomingRequest { id, message, .. }) = world.next_request(self.host, self.topic)
         {
-            requests[number_of(&message.bytes)].runs.push((self.host, world.now()));
-            self.begun.push_back(id);
+            let request = &mut requests[number_of(&message.bytes)];
+            request.runs.push((self.host, world.now()));
+            self.begun.push_back((id, request.work));
         }
-        let until = world.now() + self.handler.time;
-        self.running.extend(self.begun.drain(..free.min(self.begun.len())).map(|id| (until, id)));
     }
 }
 

@@ -67,6 +67,18 @@ impl SimulatedPool {
         self.world.on_running_host(self.host, |sim, id| sim.world.serve(id, topic, limit))?.map_err(refused)
     }
 
+    /// Like `serve`, but the pool can withdraw a request until `begin_request` returns it.
+    fn serve_queued(&self, topic: &str, limit: usize) -> PyResult<()> {
+        let served =
+            self.world.on_running_host(self.host, |sim, id| sim.world.serve_queued(id, topic, limit));
+        served?.map_err(refused)
+    }
+
+    /// The number of the oldest request that is still queued.
+    fn begin_request(&self, topic: &str) -> PyResult<Option<u64>> {
+        self.world.on_running_host(self.host, |sim, id| sim.world.next_request(id, topic).map(|it| it.id.0))
+    }
+
     fn stop_serving(&self, topic: &str) -> PyResult<()> {
         self.world.on_running_host(self.host, |sim, id| sim.world.stop_serving(id, topic))
     }
@@ -82,6 +94,11 @@ impl SimulatedPool {
             return Err(refused(CommandError::TooLarge { what: "reply", size, limit: MAX_REQUEST_LEN }));
         }
         Ok(())
+    }
+
+    fn reject(&self, request: u64, text: String) -> PyResult<()> {
+        let response = Err(Rejection::Rejected(text));
+        self.world.on_running_host(self.host, |sim, id| sim.world.respond(id, RequestId(request), response))
     }
 
     fn decline(&self, request: u64) -> PyResult<()> {

@@ -227,7 +227,12 @@ class Pool(BasePool, EventSource):
         return Reply._from_core(await self._calls.run(self._core, operation, wait))
 
     def serve(
-        self, topic: str, handler: Callable[[Message], Awaitable[Buffer] | Buffer], *, limit: int = 1024
+        self,
+        topic: str,
+        handler: Callable[[Message], Awaitable[Buffer] | Buffer],
+        *,
+        limit: int = 1024,
+        tasks: int | None = None,
     ) -> RequestServer:
         """Answers the requests for `topic` with the result of `handler`, from now until the server is closed.
 
@@ -235,13 +240,17 @@ class Pool(BasePool, EventSource):
         requests, callers get `NotTakenError`. So do those whose requests can't be answered in time.
         The handler can read `request.time_left`, and raise `Declined` if it hasn't acted.
 
+        With `tasks`, at most so many handlers run at a time. Use it if they wait for each other, as for a lock: the
+        other requests then stay queued, so that an overloaded topic can still refuse them.
+
         If the handler raises an exception, the caller gets a `RequestError`, and the exception is logged to
-        `gossip.delegate`. Raise `Rejected` to fail a request without that log record. Raises `RegistrationError` if the
-        topic is already served.
+        `gossip.delegate`. Raise `Rejected` to fail a request without that log record or an alarm. Raises
+        `RegistrationError` if the topic is already served.
         """
         loop, checked = self._calls.bind(), TopicHandler(self, check_topic(topic), handler)
+        tasks = None if tasks is None else positive(tasks, "tasks")
         queue = self._core.serve(topic, positive(limit, "limit"))
-        server = RequestServer(self._sync, queue, checked, loop)
+        server = RequestServer(self._sync, queue, checked, loop, tasks)
         server._watch(queue.fileno)
         return server
 

@@ -29,7 +29,12 @@ class RequestServer:
     """
 
     def __init__(
-        self, pool: Any, source: RequestSource, handler: TopicHandler, loop: asyncio.AbstractEventLoop
+        self,
+        pool: Any,
+        source: RequestSource,
+        handler: TopicHandler,
+        loop: asyncio.AbstractEventLoop,
+        tasks: int | None = None,
     ) -> None:
         self._pool = pool
         self._source: RequestSource | None = source
@@ -39,6 +44,9 @@ class RequestServer:
         self._watched = -1
         self._tasks: dict[asyncio.Task[None], Responder | None] = {}
         """A task takes its request only when it starts. Until then the pool can still withdraw the request."""
+        self._tasks_max = tasks
+        self._is_saturated = False
+        """All tasks are busy. The file descriptor isn't watched meanwhile, because it would stay readable."""
         self._starting = 0
         self._is_closed = False
         self._is_aborted = False
@@ -128,6 +136,10 @@ class RequestServer:
             # This makes the file descriptor readable, and the loop does the rest.
             with suppress(ForkedError):
                 source.close()
+            if self._tasks_max is not None and self._watched >= 0 and self._process == os.getpid():
+                # The loop may not be watching, or be closed.
+                with suppress(RuntimeError):
+                    self._loop.call_soon_threadsafe(self._on_readable)
 
     def _join(self, deadline: float | None) -> bool:
         """Doesn't wait, because a thread must not wait for the loop."""
@@ -147,11 +159,28 @@ class RequestServer:
             self._is_empty.set()
             return self._release_if_ended()
         for _ in range(min(pending - self._starting, BATCH)):
+            if not self._has_free_task():
+                break
             # Counted first, because a task factory may start the task at once.
             self._starting += 1
             task = self._loop.create_task(self._answer())
             self._tasks.setdefault(task)
             task.add_done_callback(self._task_ended)
+        self._set_saturated(not self._has_free_task())
+
+    def _has_free_task(self) -> bool:
+        return self._tasks_max is None or len(self._tasks) < self._tasks_max
+
+    def _set_saturated(self, is_saturated: bool) -> None:
+        if is_saturated == self._is_saturated or self._source is None:
+            return
+        self._is_saturated = is_saturated
+        if self._watched < 0 or self._loop.is_closed():
+            return
+        if is_saturated:
+            self._loop.remove_reader(self._watched)
+        else:
+            self._loop.add_reader(self._watched, self._on_readable)
 
     async def _answer(self) -> None:
         task = asyncio.current_task()
@@ -180,7 +209,7 @@ class RequestServer:
         else:
             self._starting -= 1
         # A simulated source has no file descriptor that would report its end.
-        if self._is_closed:
+        if self._is_closed or self._is_saturated:
             self._on_readable()
         self._release_if_ended()
 

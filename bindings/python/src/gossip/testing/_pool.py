@@ -235,14 +235,21 @@ class SimulatedPool(aio.Pool):
         return super()._callee(member.name if isinstance(member, SimulatedPool) else member)
 
     def serve(
-        self, topic: str, handler: Callable[[Message], Awaitable[Buffer] | Buffer], *, limit: int = 1024
+        self,
+        topic: str,
+        handler: Callable[[Message], Awaitable[Buffer] | Buffer],
+        *,
+        limit: int = 1024,
+        tasks: int | None = None,
     ) -> aio.RequestServer:
         """Answers the requests for `topic`, until the server is closed or the process ends.
 
-        As in a real pool, an exception of the handler is logged, and the caller gets a `RequestError`.
+        As in a real pool, an exception of the handler is logged, and the caller gets a `RequestError`. With `tasks`,
+        at most so many handlers run at a time.
         """
         self._check_up()
-        return self._topics.serve(TopicHandler(self, check_topic(topic), handler), positive(limit, "limit"))
+        checked, limit = TopicHandler(self, check_topic(topic), handler), positive(limit, "limit")
+        return self._topics.serve(checked, limit, None if tasks is None else positive(tasks, "tasks"))
 
     def dial(self, target: Target, id: int | None = None, *, timeout: Seconds | None = None) -> NoReturn:
         """Raises `NotImplementedError`, because a simulation has no sockets."""

@@ -29,6 +29,9 @@ class _Responder:
     def fail(self, text: str) -> None:
         self._answer("respond", None, text)
 
+    def reject(self, text: str) -> None:
+        self._answer("reject", text)
+
     def decline(self) -> None:
         self._answer("decline")
 
@@ -69,6 +72,22 @@ class _Source:
             self._topics.remove(self._topic)
 
 
+class _Queue(_Source):
+    """A source whose requests wait for a task. The pool can withdraw them meanwhile, and says which one is next."""
+
+    def take(self, limit: int) -> list[Any] | None:
+        if self.pending() is None:
+            return None
+        taken: list[Any] = []
+        while self.requests and len(taken) < limit:
+            number = self._topics.begin_request(self._topic)
+            while self.requests and self.requests[0][1]._number != number:
+                self.requests.popleft()
+            if self.requests:
+                taken.append(self.requests.popleft())
+        return taken
+
+
 class Topics:
     """The topics that one simulated process serves. The delegate's constructor may add some before the pool runs."""
 
@@ -82,10 +101,10 @@ class Topics:
         # The attribute of a real pool, in which its servers register.
         self._servers: set[aio.RequestServer] = set()
 
-    def serve(self, handler: TopicHandler, limit: int) -> aio.RequestServer:
+    def serve(self, handler: TopicHandler, limit: int, tasks: int | None = None) -> aio.RequestServer:
         """Serves a topic with tasks."""
-        source = self._add(handler.topic, limit)
-        server = aio.RequestServer(self, source, handler, self._loop)
+        source = self._add(handler.topic, limit, _Source if tasks is None else _Queue)
+        server = aio.RequestServer(self, source, handler, self._loop, tasks)
         self._in_order.append(server)
         source.on_readable = server._on_readable
         return server
@@ -100,7 +119,7 @@ class Topics:
         """Registers the topics with the pool, which has just started."""
         self._is_running = True
         for topic, source in self._sources.items():
-            self._pool.serve(topic, source.limit)
+            self._register(topic, source)
 
     def stop(self) -> list[aio.RequestServer]:
         """Closes all topics, because the pool has stopped. Returns the servers whose handlers may still be running."""
@@ -119,6 +138,10 @@ class Topics:
         source.requests.append((fields, _Responder(self, number, deadline)))
         source.on_readable()
 
+    def begin_request(self, topic: str) -> int | None:
+        """The number of the oldest request that the pool hasn't withdrawn."""
+        return self._pool.begin_request(topic) if self._is_running else None
+
     def remove(self, topic: str) -> None:
         """Stops serving a topic."""
         del self._sources[topic]
@@ -131,9 +154,13 @@ class Topics:
         elif self._is_running:
             getattr(self._pool, method)(*args)
 
-    def _add(self, topic: str, limit: int) -> _Source:
+    def _add(self, topic: str, limit: int, kind: type[_Source] = _Source) -> _Source:
         if topic in self._sources:
             raise RegistrationError(f"topic {topic!r} is already served; close its server first")
-        self.command("serve", topic, limit)
-        source = self._sources[topic] = _Source(self, topic, limit)
+        source = kind(self, topic, limit)
+        self._register(topic, source)
+        self._sources[topic] = source
         return source
+
+    def _register(self, topic: str, source: _Source) -> None:
+        self.command("serve_queued" if isinstance(source, _Queue) else "serve", topic, source.limit)

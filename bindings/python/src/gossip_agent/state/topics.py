@@ -25,7 +25,7 @@ FIGURES = ("rate", *COUNTS, "unfinished", "overdue", "mean_ms", "longest_ms", "s
 REASONS = {
     "stuck": "its handler or event loop hangs",
     "failing": "its handler fails",
-    "late": "it replies after callers time out or cancel",
+    "late": "it replies after callers time out",
     "overloaded": "it sheds or declines requests",
 }
 UNSUPPORTED = "a Go node, or an older version"

@@ -9,23 +9,35 @@ use crate::pool::api::topics::CallCounts;
 const SLOTS: usize = 6;
 const SLOT: Duration = Duration::from_secs(10);
 
-/// Names a field of [`CallCounts`].
+/// How a call counts in [`CallCounts`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CallResult {
     Replied,
     Failed,
     NotTaken,
     Late,
+    /// It has failed on purpose.
+    Rejected,
+    /// Its caller has given up early. At a server, the handler has still replied before the deadline.
+    Cancelled,
+    /// Its caller has given up early, before a handler began it.
+    CancelledInQueue,
 }
 
 impl CallResult {
     pub(super) fn count_in(self, counts: &mut CallCounts) {
         *match self {
             Self::Replied => &mut counts.replied,
-            Self::Failed => &mut counts.failed,
-            Self::NotTaken => &mut counts.not_taken,
-            Self::Late => &mut counts.late,
+            Self::Failed | Self::Rejected => &mut counts.failed,
+            Self::NotTaken | Self::CancelledInQueue => &mut counts.not_taken,
+            Self::Late | Self::Cancelled => &mut counts.late,
         } += 1;
+        counts.rejected += u64::from(self == Self::Rejected);
+        counts.cancelled += u64::from(matches!(self, Self::Cancelled | Self::CancelledInQueue));
+    }
+
+    pub(super) fn was_taken(self) -> bool {
+        !matches!(self, Self::NotTaken | Self::CancelledInQueue)
     }
 }
 
@@ -58,7 +70,7 @@ impl Recent {
             *slot = Slot { number, ..Slot::default() };
         }
         result.count_in(&mut slot.counts);
-        if result != CallResult::NotTaken {
+        if result.was_taken() {
             slot.took = slot.took.saturating_add(took);
             slot.longest = slot.longest.max(took);
         }
@@ -70,6 +82,8 @@ impl Recent {
             failed: sum.failed + counts.failed,
             not_taken: sum.not_taken + counts.not_taken,
             late: sum.late + counts.late,
+            rejected: sum.rejected + counts.rejected,
+            cancelled: sum.cancelled + counts.cancelled,
         })
     }
 

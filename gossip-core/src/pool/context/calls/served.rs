@@ -16,6 +16,11 @@ use crate::pool::context::calls::warnings::{SharedLimit, Warnings};
 /// A topic is stuck if its program responds to no request for this long after the deadline of one.
 const STUCK_AFTER: Duration = Duration::from_secs(3);
 
+/// So many cancellations without a response between them count like a missed deadline, because the callers may have a
+/// timeout of their own. Each request must have waited long enough for an idle program to begin it.
+const CANCELLED_MIN: u64 = 3;
+const WAIT_MIN: Duration = Duration::from_millis(10);
+
 /// How many bytes of a handler's error a warning shows.
 const TEXT_MAX: usize = 200;
 
@@ -42,6 +47,9 @@ struct Row {
     last_response: Time,
     /// The deadline of the first request that has arrived since then; [`Time::FAR`] if none has.
     response_due: Time,
+    /// The cancellations since the last response, and when the one came that counts like a deadline.
+    cancelled: u64,
+    given_up: Time,
     limiter: Limiter,
 }
 
@@ -54,6 +62,8 @@ impl ServedTopics {
             recent: Recent::new(now),
             last_response: now,
             response_due: Time::FAR,
+            cancelled: 0,
+            given_up: Time::FAR,
             limiter: Limiter::default(),
         });
     }
@@ -63,13 +73,24 @@ impl ServedTopics {
         let Some(row) = self.topics.get_mut(topic) else { return };
         if row.response_due == Time::FAR || !row.owes_response(now, is_busy) {
             row.response_due = deadline;
-        } else if now.since(row.response_due) >= STUCK_AFTER {
+        }
+        if now.since(row.response_due) >= STUCK_AFTER || row.ignores_callers(now, is_busy) {
             let mut warnings = Warnings { own: &mut row.limiter, all: &mut self.warnings };
             warn_limited!(
                 warnings, now, "a topic does not respond to its requests",
                 hint: "look for a handler or an event loop that hangs",
                 topic = %Line(topic)
             );
+        }
+    }
+
+    /// A caller has cancelled a request, which had `waited` since its arrival.
+    pub(crate) fn on_cancel(&mut self, now: Time, topic: &str, waited: Duration) {
+        let Some(row) = self.topics.get_mut(topic).filter(|_| waited >= WAIT_MIN) else { return };
+        row.cancelled += 1;
+        if row.cancelled == CANCELLED_MIN {
+            // Handlers that are known to take long, such as long polls, get their time.
+            row.given_up = now + row.recent.longest(now);
         }
     }
 
@@ -85,7 +106,7 @@ impl ServedTopics {
         let Some(row) = self.topics.get_mut(topic) else { return };
         row.count(now, result, took);
         row.last_response = now;
-        row.response_due = Time::FAR;
+        (row.response_due, row.given_up, row.cancelled) = (Time::FAR, Time::FAR, 0);
         if !matches!(result, CallResult::Late | CallResult::Failed) {
             return;
         }
@@ -94,13 +115,13 @@ impl ServedTopics {
         if requests.keep_failing() && result == CallResult::Late {
             warn_limited!(
                 warnings, now, "a topic replies after its callers have given up",
-                hint: "make its handler faster or the callers' timeout longer, unless they cancel on purpose",
+                hint: "make its handler faster or the callers' timeout longer",
                 topic = %Line(topic), took = %Span(took), %requests
             );
         } else if requests.keep_failing() {
             warn_limited!(
                 warnings, now, "the handler of a topic keeps failing",
-                hint: "read its error; if that is a normal result, send it as a reply",
+                hint: "read its error; if that is a normal result, reject the request or send a reply",
                 topic = %Line(topic), error = %Line(String::from_utf8_lossy(data.get(..TEXT_MAX).unwrap_or(data))), %requests
             );
         }
@@ -119,6 +140,13 @@ impl ServedTopics {
                 hint: "check that its handler does not hang; make it faster, run more of them, or add members",
                 topic = %Line(topic), %requests
             );
+        }
+    }
+
+    /// A request was cancelled early, before a handler began it.
+    pub(crate) fn on_cancel_in_queue(&mut self, now: Time, topic: &str) {
+        if let Some(row) = self.topics.get_mut(topic) {
+            row.count(now, CallResult::CancelledInQueue, Duration::ZERO);
         }
     }
 
@@ -182,7 +210,7 @@ impl Row {
     fn count(&mut self, now: Time, result: CallResult, took: Duration) {
         result.count_in(&mut self.counts);
         self.recent.add(now, result, took);
-        if result != CallResult::NotTaken {
+        if result.was_taken() {
             self.duration.time(took);
         }
     }
@@ -192,9 +220,16 @@ impl Row {
         is_busy || self.recent.counts(now).keep_failing()
     }
 
+    /// Whether callers have cancelled seconds ago, and the program has responded to nothing since.
+    fn ignores_callers(&self, now: Time, is_busy: bool) -> bool {
+        now.since(self.given_up) >= STUCK_AFTER
+            && (is_busy || self.recent.counts(now).cancelled >= CANCELLED_MIN)
+    }
+
     fn is_stuck(&self, now: Time, unfinished: &Unfinished) -> bool {
         let is_missed = |deadline: Time| self.last_response <= deadline && now.since(deadline) >= STUCK_AFTER;
         is_missed(unfinished.first_deadline)
+            || self.ignores_callers(now, unfinished.count > 0)
             || (is_missed(self.response_due) && self.owes_response(now, unfinished.count > 0))
     }
 }
