@@ -12,7 +12,7 @@ use crate::findings::{Check, Findings};
 use crate::load::service::{Handler, Service, TICK};
 
 /// So many timeouts after trouble has ended, a topic refuses nothing again.
-pub const RECOVERY: u32 = 7;
+pub const RECOVERY: u32 = 8;
 
 /// The requests of one tick, and how long each keeps a handler busy.
 type Shape = fn(&mut Service, &Setup, u32) -> Vec<u32>;

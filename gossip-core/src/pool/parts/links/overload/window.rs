@@ -39,6 +39,8 @@ pub(super) struct Window {
     answered: Time,
     /// The latest answer that came after a third of a timeout without one.
     resumed: Time,
+    /// When a request last passed most of those ahead of it, which none does in a queue.
+    overtaken: Option<Time>,
     /// A handler has begun the only open request, and has not answered it. The next is spared that for a while.
     hung: Option<Time>,
     round: Round,
@@ -106,6 +108,7 @@ impl Window {
             refused: now,
             answered: if answers == 0 { place.arrived } else { now },
             resumed: Time::ZERO,
+            overtaken: None,
             demand: window.take().map(|old| old.demand).unwrap_or_default(),
             hung,
             round: Round::default(),
@@ -173,6 +176,9 @@ impl Window {
             if now.since(self.answered) > self.timeout / 3 {
                 self.resumed = now;
             }
+            if (answers as usize).saturating_mul(2) < place.ahead {
+                self.overtaken = Some(now);
+            }
             self.answered = now;
             self.on_reply(now, place.ahead == 0);
         } else if closing == Closing::Withdrawn {
@@ -205,7 +211,9 @@ impl Window {
         let previous = self.previous.replace(round);
         // The times of parallel handlers can follow once by chance, above all with few samples.
         let had_followed = previous.is_some_and(|previous| previous.has_followed);
-        let is_certain = self.is_visible || had_followed || round.ended >= SAMPLES_MIN;
+        // They also follow a growing window if they slow down, but then they overtake each other when that ends.
+        let is_in_order = self.overtaken.is_none_or(|at| now.since(at) / 3 > self.timeout);
+        let is_certain = is_in_order && (self.is_visible || had_followed || round.ended >= SAMPLES_MIN);
         // A pause that fits the timeout would make the topic look much slower than it is.
         let silence = now.since(self.answered);
         let has_paused = silence > self.timeout / 3 || now.since(self.resumed) < self.timeout;
