@@ -266,7 +266,7 @@ class Documents(unittest.TestCase):
         for figure, key, rounds in (("win", "a", 5), ("loss", "b", 5), ("hasty", "a", 4)):
             samples = interleaved({name: figures[name].copy for name in figures}, rounds)
             table.add(figure, duration(), samples, key, GO, ratio(1), settings="timeout 4 s", limit=20)
-            table.headline(readme=figure != "loss")
+            table.headline(readme="" if figure == "loss" else "C")
         table.add("detail", duration(), samples, "b", GO)
         self.printed = table.markdown()
         self.result = store.Result(replace(table, changes=[]), QUIET, 60)
@@ -279,7 +279,8 @@ class Documents(unittest.TestCase):
             f"| hasty | 1 s | {GO} (timeout 4 s) | 4 s | too few samples |",
         ]
         self.assertEqual(document.manual([self.result]).splitlines()[2:], [*rows, "", QUIET.measured()])
-        self.assertEqual(document.readme([self.result]).splitlines()[2:], rows[::2])
+        with_language = [row.replace(" | 1 s", " (C) | 1 s") for row in rows[::2]]
+        self.assertEqual(document.readme([self.result]).splitlines()[2:], with_language)
 
     def test_pages_have_the_losses_but_no_goals(self) -> None:
         self.assertIn("| 3 × slower |\n", document.everything([self.result]))
@@ -325,6 +326,14 @@ class Documents(unittest.TestCase):
         result: fault_table.Result = {"figures": {"by victims": [0, 51], "back": [0.2345, inf]}, "measured": ""}
         text = fault_table.text({"a": "a cut", "b": "a loss"}, {"a": result})
         self.assertIn("| a cut | | 0 / 51 | | | 0.2 s / over 90 s |\n| a loss: no result | | | | | |\n", text)
+
+    def test_the_readme_has_the_worst_count_of_each_library(self) -> None:
+        results: dict[str, fault_table.Result] = {
+            "a": {"figures": {"by others": [3, 7], "by victims": [51, 90]}, "measured": ""},
+            "b": {"figures": {"by others": [0, 40]}, "measured": ""},
+            "c": {"figures": {}, "measured": ""},
+        }
+        self.assertIn(f"3 times with this library (Rust), and 40 times with {GO}.", fault_table.summary(results))
 
     def test_only_the_generated_part_of_a_page_is_replaced(self) -> None:
         page_with = "a\n<!-- written by x -->\nkept\n<!-- end -->\n<!-- written by y -->\n{}<!-- end -->\nb\n".format

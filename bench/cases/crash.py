@@ -48,12 +48,12 @@ def crash(table: Table, options: Options) -> None:
 
     figure = f"1 of {members} processes is killed: until all know"
     table.add(figure, duration(), samples, "killed", GO, value(0.1), settings=GO_TIMEOUTS, limit=PATIENCE)
-    table.headline(readme=True)
+    table.headline(readme="Rust")
     table.add(figure, duration(), samples, "killed", erlang(), limit=PATIENCE)
     table.headline()
     figure = f"1 of {members} goes silent"
     table.add(f"{figure}: until all know", duration(), samples, "silent", GO, settings=GO_TIMEOUTS, limit=PATIENCE)
-    table.headline(readme=True)
+    table.headline()
     figure += ": from the first suspicion until all know"
     table.add(figure, duration(), samples, "silent, suspected", GO, ratio(1.05), settings=GO_TIMEOUTS)
     explain(table)

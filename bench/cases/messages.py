@@ -63,9 +63,9 @@ def messages(table: Table, options: Options) -> None:
 
     samples = measure(RANDOM, 1, KEYED, TCP, GO)
     table.add("reliable message: one way", duration(), samples, "one_way", GO)
-    table.headline(readme=True)
+    table.headline()
     table.add("reliable message: round trip", duration(), samples, "round trip", TCP)
-    table.headline(readme=True)
+    table.headline()
     table.add("reliable message with a key: round trip", duration(), samples, "round trip", TCP, own=KEYED)
     for peer in (GO, TCP):
         table.add("reliable message: CPU time", cost("µs"), samples, "cpu_us", peer)

@@ -38,14 +38,14 @@ def requests(table: Table, options: Options) -> None:
     samples = measure(100, 1, TCP)
     for peer, goal in ((zeromq, ratio(1)), (grpc, None)):
         table.add("request: round trip", duration(), samples, "round trip", peer, goal)
-        table.headline(readme=True)
+        table.headline()
     table.add("request: round trip", duration(), samples, "round trip", TCP)
     table.add("request with a key: round trip", duration(), samples, "round trip", zeromq, own=KEYED)
 
     for figure, size, in_flight in (("requests, 64 in flight", 100, 64), ("requests of 1 MiB", 1 << 20, 1)):
         samples = measure(size, in_flight)
         table.add(figure, rate(), samples, "rate", zeromq, ratio(0.8))
-        table.headline()
+        table.headline(readme="C" if in_flight > 1 else "")
         table.add(figure, rate(), samples, "rate", grpc)
         table.add(f"{figure}, with a key", rate(), samples, "rate", zeromq, own=KEYED)
         for peer in peers:

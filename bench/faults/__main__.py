@@ -3,8 +3,8 @@
 Each host is a network namespace with one member of each cluster, in the LAN preset of both libraries. A fault of
 a host affects both members at the same moment. Needs root, on Linux; no packet leaves the machine.
 
-A run of all faults writes the table in bench/faults.md. A run of selected faults only prints, unless it is to
-publish them.
+A run of all faults writes the table in bench/faults.md, and its main results in the manual and the README. A run of
+selected faults only prints, unless it is to publish them.
 """
 
 import argparse
@@ -28,6 +28,8 @@ from .scenarios import Figures, Run
 HOSTS = 20
 # The faults mostly wait, so several run at a time, each on hosts of its own.
 NETWORKS = 4
+# The manual shows the hardest fault of each kind, whatever its result.
+HEADLINES = ("none", "loss-30", "suspended-35", "cut-35", "together", "starved")
 
 Faults = dict[str, tuple[str, Callable[[Run], Figures]]]
 """For each name: the title of the row, and the scenario."""
@@ -72,10 +74,13 @@ def arguments() -> argparse.Namespace:
 
 
 def publish() -> None:
-    """Writes the table from the stored results."""
+    """Writes the pages from the stored results."""
     titles = {name: title for name, (title, _) in faults(False).items()}
-    pages.fill(pages.FAULTS, "make faults", table.text(titles, table.load()))
-    print("wrote bench/faults.md")
+    results = table.load()
+    pages.fill(pages.FAULTS, "make faults", table.text(titles, results))
+    pages.fill(pages.PERFORMANCE, "make faults", table.text({name: titles[name] for name in HEADLINES}, results))
+    pages.fill(pages.README, "make faults", table.summary(results))
+    print("wrote bench/faults.md, docs/performance.md and README.md")
 
 
 def main(options: argparse.Namespace) -> int:

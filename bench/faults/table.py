@@ -55,6 +55,17 @@ def text(titles: Mapping[str, str], results: Mapping[str, Result]) -> str:
     return f"{table}\nEach cell shows this library / {GO}. {measured}"
 
 
+def summary(results: Mapping[str, Result]) -> str:
+    """The README's sentence on false deaths."""
+    counts = [result["figures"]["by others"] for result in results.values() if "by others" in result["figures"]]
+    ours, theirs = (max((count[side] for count in counts), default=0) for side in (0, 1))
+    return (
+        "In the worst run under [packet loss, pauses and network partitions](docs/performance.md#detection-of-failures), "
+        "healthy members\n"
+        f"declared each other dead {ours:.0f} times with this library (Rust), and {theirs:.0f} times with {GO}."
+    )
+
+
 def seconds(key: str, value: float) -> str:
     """A time as precisely as it is known: deaths come with their own time, but the member lists are polled."""
     if value == inf:

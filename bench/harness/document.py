@@ -1,5 +1,6 @@
 """Writes all tables to bench/results.md, and the main figures to docs/performance.md and the README."""
 
+from dataclasses import replace
 from statistics import median
 
 from . import pages, plot
@@ -51,8 +52,13 @@ def manual(results: list[Result]) -> str:
 def readme(results: list[Result]) -> str:
     """The headline rows of the README. It leaves dates and machines to the manual, except a busy machine."""
     shown = [result for result in results if any(row.in_readme for row in result.table.rows)]
-    table = listing([row for row in rows_of(shown) if row.in_readme])
+    table = listing([with_language(row) for row in rows_of(shown) if row.in_readme])
     return f"{table}\n\n{NOT_IDLE}" if any(result.machine.is_busy() for result in shown) else table
+
+
+def with_language(row: Row) -> Row:
+    """A row of the README whose name includes its language."""
+    return row if row.in_readme in row.figure.split() else replace(row, figure=f"{row.figure} ({row.in_readme})")
 
 
 def listing(rows: list[Row]) -> str:

@@ -65,7 +65,8 @@ class Row:
     failed: bool = False
     """Whether this library or a program of this repository is the cause."""
     in_manual: bool = False
-    in_readme: bool = False
+    in_readme: str = ""
+    """The language of this library's side, if the README shows the row."""
     limit: float | None = None
     """The time limit of a sample. One that reaches it has not finished."""
     resolution: float = RESOLUTION
@@ -174,8 +175,8 @@ class Table:
         ):
             self.changes.append(compared(former, former, None))
 
-    def headline(self, readme: bool = False) -> None:
-        """Shows the last row in the manual whatever its result, and perhaps in the README."""
+    def headline(self, readme: str = "") -> None:
+        """Shows the last row in the manual whatever its result, and in the README if `readme` names its language."""
         self.rows[-1].in_manual = True
         self.rows[-1].in_readme = readme
 
