@@ -39,16 +39,15 @@ def run(block: str) -> list[str]:
         # tests/interop has real Go nodes. This pool has their framing.
         bob.register_pool(gossip.PoolConfig.lan(9, framing="bare"))
         pool.join([bob.address], timeout=PATIENCE)
+        pool.wait_for(lambda pool: pool.servers("shout"), timeout=PATIENCE)
         names: dict[str, Any] = {module.__name__: module for module in (gossip, http, os, socket, threading)}
         names.update(node=node, pool=pool, go_address=bob.address, seeds=[bob.address])
         with contextlib.redirect_stdout(io.StringIO()) as printed:
             exec(compile(block, "the manual", "exec"), names)
-        if "call_owner" in names:
-            assert gossip.owners("user:1", pool.members())[0].name == "ada", "the recipe did not have to fail over"
-        if "to_all" in names:
+        if "send_to_all" in names:
             sizes = [3_000_000, 1, 70_000, 2]
             for size in sizes:
-                names["to_all"](pool.send_reliable, bytes(size))
+                names["send_to_all"](bytes(size))
             for inbox in inboxes:
                 assert [len(inbox.get(PATIENCE).data) for _ in range(len(sizes) + 1)][1:] == sizes
         if "httpd" in names:

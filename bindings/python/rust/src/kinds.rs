@@ -21,6 +21,7 @@ const KINDS: &[(&str, EventKind)] = &[
     ("notify_entry", EventKind::Entry),
     ("notify_restart", EventKind::Restarted),
     ("notify_declared_dead", EventKind::DeclaredDead),
+    ("notify_servers", EventKind::Servers),
     ("notify_suspect", EventKind::Suspected),
     ("notify_broadcast_room", EventKind::BroadcastRoom),
     ("notify_ping_complete", EventKind::Pinged),

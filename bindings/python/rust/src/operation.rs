@@ -3,13 +3,13 @@
 use std::net::TcpStream;
 use std::os::fd::{IntoRawFd, RawFd};
 
-use gossip_core::pool::api::request::OutgoingRequest;
+use gossip_core::pool::api::request::{Callee, OutgoingRequest, RequestToAll};
 use gossip_core::runtime::{Operation as CoreOperation, Output};
-use gossip_core::{CommandError, Delivery, Error, MigrationProgress, Response, Target};
+use gossip_core::{CommandError, Delivery, Error, MigrationProgress, RequestEnd, Response, Target};
 use parking_lot::Mutex;
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
-use pyo3::types::PyBytes;
+use pyo3::types::{PyBytes, PyString};
 
 use crate::convert::{self, CallData, Payload, Peer};
 use crate::migration::{self, MigrationRequest};
@@ -63,8 +63,19 @@ impl Operation {
 
     #[staticmethod]
     fn request_first(members: Vec<Peer>, topic: &str, data: CallData) -> PyResult<Self> {
-        let members = members.into_iter().map(|member| Target::from(member).into()).collect();
-        Self::checked(OutgoingRequest::to_first(members, topic, data.0))
+        Self::checked(OutgoingRequest::to_first(callees(members), topic, data.0))
+    }
+
+    #[staticmethod]
+    fn call(topic: &str, key: Option<&[u8]>, data: CallData) -> PyResult<Self> {
+        Self::checked(OutgoingRequest::to_server(topic, key, data.0))
+    }
+
+    #[staticmethod]
+    fn request_all(members: Option<Vec<Peer>>, topic: &str, data: CallData) -> PyResult<Self> {
+        let members = members.map(callees);
+        let request = RequestToAll::new(members, topic, data.0);
+        Ok(CoreOperation::RequestAll(request.map_err(|error| errors::to_python(error.into()))?).into())
     }
 
     #[staticmethod]
@@ -115,6 +126,10 @@ impl Operation {
     }
 }
 
+fn callees(members: Vec<Peer>) -> Vec<Callee> {
+    members.into_iter().map(|member| Target::from(member).into()).collect()
+}
+
 /// Makes an operation that reports its progress call `report`, on a network thread.
 pub(crate) fn on_progress(
     operation: &mut CoreOperation,
@@ -143,6 +158,10 @@ pub(crate) fn to_python(py: Python<'_>, result: Result<Output, Error>) -> PyResu
                 Err(error) => (member, error.into_value(py)).into_bound_py_any(py),
             }
         }
+        Output::Replies(ends) => {
+            let results = ends.into_iter().map(|end| named_result(py, end));
+            results.collect::<PyResult<Vec<_>>>()?.into_bound_py_any(py)
+        }
         Output::Connection(stream) => Connection::from(stream).into_bound_py_any(py),
         Output::Readiness(readiness) => readiness.name().into_bound_py_any(py),
         Output::Explanation(why) => Ok(diagnosis::explanation(py, &why)?.into_any()),
@@ -158,6 +177,20 @@ pub(crate) fn to_python(py: Python<'_>, result: Result<Output, Error>) -> PyResu
             (delivery == Delivery::Acknowledged).into_bound_py_any(py)
         }
         Output::Response(Response::Done) => Ok(py.None().into_bound(py)),
+    }
+}
+
+/// The name of the member that was asked, and its reply or the exception.
+fn named_result(py: Python<'_>, end: RequestEnd<Error>) -> PyResult<Bound<'_, PyAny>> {
+    let name = match (&end.chosen, end.subject.as_ref().and_then(|subject| subject.callee())) {
+        (Some(chosen), _) => convert::name(py, chosen.member.name()),
+        (None, Some(Callee::Named(name))) => convert::name(py, name),
+        (None, Some(Callee::At(addr))) => PyString::new(py, &addr.to_string()),
+        (None, None) => return Err(errors::internal("a result is about no member")),
+    };
+    match to_python(py, Ok(Output::Reply(end))) {
+        Ok(reply) => (name, reply).into_bound_py_any(py),
+        Err(error) => (name, error.into_value(py)).into_bound_py_any(py),
     }
 }
 

@@ -99,6 +99,13 @@ impl Pool {
         Ok(Some((View(view), gone, others)))
     }
 
+    /// The names of the members that serve `topic`, sorted.
+    fn servers<'py>(&self, py: Python<'py>, topic: &str) -> PyResult<Vec<Bound<'py, PyString>>> {
+        let pool = self.pool.get()?;
+        let servers = wait::attached(|| pool.servers(topic))?;
+        Ok(servers.iter().map(|member| convert::name(py, member.name())).collect())
+    }
+
     /// Fills a queue with events of these kinds. With `snapshot` it begins with the members, and it
     /// closes with the pool.
     fn subscribe(

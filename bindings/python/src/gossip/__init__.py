@@ -37,12 +37,14 @@ from ._events import (
     PoolEnded,
     RemoteState,
     SeedsTried,
+    ServersChanged,
 )
 from ._keyring import Keyring
 from ._migration import MigrationKind, MigrationProgress, MigrationReport, Missing, Step, Trouble
 from ._node import Gossip
 from ._owners import owners
 from ._pool import Pool
+from ._results import RequestResult
 from ._subscription import Subscription
 from ._types import (
     Buffer,
@@ -187,9 +189,11 @@ __all__ = [
     "Reply",
     "RemoteState",
     "RequestError",
+    "RequestResult",
     "RequestServer",
     "Seconds",
     "SeedsTried",
+    "ServersChanged",
     "SharedListener",
     "SharedMap",
     "Step",

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _core
 from ._address import Endpoint, Peer, Target, as_bytes, direct, is_address, name_of, split
-from ._arguments import seeds_of
+from ._arguments import check_topic, seeds_of
 from ._caller import HookCaller
 from ._config import PoolConfig
 from ._keyring import Keyring
@@ -98,6 +98,17 @@ class BasePool:
     def find(self, name: str, /) -> Member | None:
         """Returns the member with this name, or `None`."""
         return self._by_name().get(name)
+
+    def servers(self, topic: str) -> list[Member]:
+        """Returns a snapshot of the members that serve `topic`, which may include this node, sorted by name.
+
+        A member serves a topic while it has a handler for it, has been ready, and hasn't begun to leave. Go nodes and
+        version 0.1.1 are never listed. `ServersChanged` reports changes.
+        """
+        names = self._core.servers(check_topic(topic))
+        # This list is the newer one, so a server that it lacks has just gone.
+        members = self._by_name()
+        return [members[name] for name in names if name in members]
 
     def __len__(self) -> int:
         return self._core.num_members()

@@ -66,6 +66,7 @@ class PresetChanges(TypedDict, total=False):
     seeds: str | Sequence[Endpoint]
     reconnect_interval: Seconds
     reconnect_timeout: Seconds
+    ready_timeout: Seconds
     dead_node_reclaim_time: Seconds
     require_node_names: bool
     dns_config_path: str

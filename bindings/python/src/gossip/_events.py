@@ -132,6 +132,18 @@ class DeclaredDead:
 
 @final
 @record()
+class ServersChanged:
+    """A server of some topic has come, gone or restarted. Call `Pool.servers` again for the topics that you use.
+
+    A subscription begins with this event if any server is known.
+    """
+
+    pool_id: int
+    """The id of the pool."""
+
+
+@final
+@record()
 class BroadcastRoom:
     """The broadcast queue has room again after a `QueueFullError`."""
 
@@ -250,6 +262,7 @@ Kept: TypeAlias = (
     | BroadcastsLost
     | BroadcastRoom
     | DeclaredDead
+    | ServersChanged
     | EntryChanged
     | Migrated
     | SeedsTried
@@ -277,7 +290,7 @@ MEMBERSHIP: tuple[type, ...] = (
 )
 """The default kinds of a subscription."""
 
-CHANGES: tuple[type, ...] = (*MEMBERSHIP, MemberRestarted, MemberSuspected, EntryChanged)
+CHANGES: tuple[type, ...] = (*MEMBERSHIP, MemberRestarted, MemberSuspected, ServersChanged, EntryChanged)
 """The events after which `wait_for` checks its condition again."""
 
 _member = Member._from_core
@@ -294,6 +307,7 @@ KINDS: dict[str, tuple[Any, dict[str, Callable[[Any], object]]]] = {
     "notify_broadcasts_lost": (BroadcastsLost, {}),
     "notify_broadcast_room": (BroadcastRoom, {}),
     "notify_declared_dead": (DeclaredDead, {}),
+    "notify_servers": (ServersChanged, {}),
     "notify_migrated": (Migrated, {"kind": MigrationKind, "step": Step}),
     "notify_entry": (EntryChanged, {}),
     "notify_seeds": (SeedsTried, {"result": JoinResult._from_core}),

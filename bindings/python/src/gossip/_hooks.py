@@ -35,6 +35,8 @@ def own_hooks(delegate: object, *bases: type) -> dict[str, Any]:
     unchanged = [getattr(cls, name) for cls in bases for name in HOOKS]
     own: dict[str, Any] = {}
     for name in HOOKS:
+        if name in _EXPLICIT and inspect.getattr_static(delegate, name, None) in (None, *unchanged):
+            continue
         hook = getattr(delegate, name, None)
         if hook is None or getattr(hook, "__func__", hook) in unchanged:
             continue
@@ -155,10 +157,14 @@ _OPTIONAL = (
     "notify_declared_dead",
     "notify_entry",
     "notify_restart",
+    "notify_servers",
     "notify_suspect",
     "merge_remote_state_from",
 )
 """Hooks whose names a program may use for other methods. A method with other parameters only causes a warning."""
+
+_EXPLICIT = ("notify_servers",)
+"""Hooks that a delegate must define itself. One that answers every name with `__getattr__` hasn't asked for them."""
 
 _FILLERS = ("member", "node", "peer", "user", "on", "new", "received", "event")
 """Words that people add to the name of a hook, as in `notify_member_joined`."""

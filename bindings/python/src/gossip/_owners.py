@@ -6,7 +6,16 @@ from . import _core
 from ._address import name_of
 from ._types import Buffer, Member
 
-__all__ = ["owners"]
+__all__ = ["key_bytes", "owners"]
+
+
+def key_bytes(key: str | Buffer) -> bytes:
+    """Checks and encodes a key that has owners."""
+    if isinstance(key, str):
+        return key.encode("utf-8", "surrogateescape")
+    if not isinstance(key, bytes | bytearray | memoryview):
+        raise TypeError(f"a key must be str or bytes, not {type(key).__name__}")
+    return bytes(key)
 
 
 def owners(key: str | Buffer, members: Iterable[Member], count: int | None = None) -> list[Member]:
@@ -19,10 +28,7 @@ def owners(key: str | Buffer, members: Iterable[Member], count: int | None = Non
     >>> [member.name for member in owners("user:42", members, 2)]
     ['bob', 'cy']
     """
-    if isinstance(key, str):
-        key = key.encode("utf-8", "surrogateescape")
-    elif not isinstance(key, bytes | bytearray | memoryview):
-        raise TypeError(f"a key must be str or bytes, not {type(key).__name__}")
+    encoded = key_bytes(key)
     if count is not None and count < 0:
         raise ValueError(f"count must not be negative, but is {count}")
     candidates = list(members)
@@ -32,4 +38,4 @@ def owners(key: str | Buffer, members: Iterable[Member], count: int | None = Non
             raise TypeError(f"members must contain Member objects, not {type(member).__name__}")
         names.append(name_of(member.name))
     length = len(names) if count is None else min(count, len(names))
-    return [candidates[index] for index in _core.owners(bytes(key), names, length)]
+    return [candidates[index] for index in _core.owners(encoded, names, length)]

@@ -24,6 +24,8 @@ from ._dispatcher import HOOKS_END, AnyDispatcher
 from ._events import CHANGES, Event, RawEvent, event, hooks_of, message
 from ._lazy import LazyModule
 from ._migration import MigrationProgress, MigrationReport, Step, progress_of
+from ._owners import key_bytes
+from ._results import RequestResult, results_of
 from ._source import EventSource
 from ._subscription import Subscription
 from ._types import Buffer, Delivery, JoinResult, Member, Message, Readiness, Reply, host_port
@@ -198,6 +200,35 @@ class Pool(BasePool, EventSource):
         operation = Operation.request_first(self._callees(members), check_topic(topic), data)
         return Reply._from_core(self._core.run(operation, wait))
 
+    def call(
+        self, topic: str, data: Buffer, *, key: str | Buffer | None = None, timeout: Seconds | None = None
+    ) -> Reply:
+        """Sends a request to the owner of `key` among the `servers` of `topic`, and returns that member and its reply.
+
+        Without a key, the calls are spread over the servers at random. The call moves on to the next owner like
+        `request_first`, and has the same exceptions. So two members can act for one key: owners are not locks.
+
+        While the topic has no server, the call waits for one. After the timeout, which is `tcp_timeout` by default, it
+        raises `NotTakenError` with the reason `Refusal.NO_SERVER`.
+        """
+        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
+        operation = Operation.call(check_topic(topic), None if key is None else key_bytes(key), data)
+        return Reply._from_core(self._core.run(operation, wait))
+
+    def request_all(
+        self, topic: str, data: Buffer, *, members: Iterable[Target] | None = None, timeout: Seconds | None = None
+    ) -> list[RequestResult]:
+        """Sends a request to all `servers` of `topic` at once, or to these `members`, and returns one result for each.
+
+        The results are in the order of the servers or members. Each has the reply, or the exception that `request` would
+        have raised. A member that doesn't respond delays the return until the timeout, which is `tcp_timeout` by
+        default, but changes no other result. Without a server, the list is empty.
+        """
+        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
+        asked = None if members is None else self._callees(members)
+        operation = Operation.request_all(asked, check_topic(topic), data)
+        return results_of(self._core.run(operation, wait))
+
     def serve(
         self, topic: str, handler: Callable[[Message], Buffer], *, limit: int = 1024, threads: int = 1
     ) -> "_request_server.RequestServer":
@@ -335,8 +366,8 @@ class Pool(BasePool, EventSource):
     def wait_for(self, condition: "int | Callable[[Pool], object]", *, timeout: Seconds | None = None) -> None:
         """Waits until the pool has at least this many members, or until `condition(pool)` is true.
 
-        The condition is checked immediately, and after each change of the members or the shared map. Raises
-        `TimeoutError`, or `ClosedError` if the pool is shut down.
+        The condition is checked immediately, and after each change of the members, the servers or the shared map.
+        Raises `TimeoutError`, or `ClosedError` if the pool is shut down.
         """
         is_met = as_predicate(condition)
         deadline = deadline_of(optional_seconds(timeout))

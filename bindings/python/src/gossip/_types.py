@@ -253,7 +253,7 @@ class Packet:
 
 @with_fields
 class Reply(NamedTuple):
-    """The result of `Pool.request_first`."""
+    """The result of `Pool.request_first` and `Pool.call`."""
 
     member: Member
     """The member that has taken the request."""

@@ -88,7 +88,7 @@ def test_everything_of_the_synchronous_api_is_here() -> None:
     """No method is forgotten, and each that waits is a coroutine."""
     waits = {"join", "leave", "shutdown", "close", "broadcast", "send", "send_reliable", "ping", "doctor",
              "rotate_key", "migrate", "update_node", "wait_for", "wait_ready", "request", "request_first",
-             "start", "accept", "recv", "recvfrom", "get", "dial"}  # fmt: skip
+             "call", "request_all", "start", "accept", "recv", "recvfrom", "get", "dial"}  # fmt: skip
     renamed = {"recv_many"}
     pairs = [
         (gossip.Gossip, aio.Gossip), (gossip.Pool, aio.Pool), (gossip.Subscription, aio.Subscription),
@@ -110,7 +110,7 @@ def test_everything_of_the_synchronous_api_is_here() -> None:
                     ours = inspect.signature(getattr(here, name)).parameters
                     # Tasks take the place of a server's threads.
                     expected = [each for each in inspect.signature(value).parameters if each != "threads"]
-                    assert list(ours) == expected, name
+                    assert [each for each in ours if each != "tasks"] == expected, name
 
 
 def test_every_public_name_has_a_docstring() -> None:

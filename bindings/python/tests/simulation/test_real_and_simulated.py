@@ -250,6 +250,59 @@ def test_errors_name_the_peer(pools: Pools) -> None:
     pools.run(scenario)
 
 
+# Calls by topic
+
+
+def test_calls_by_topic_reach_the_servers(pools: Pools) -> None:
+    async def scenario(a: aio.Pool, b: aio.Pool, c: aio.Pool) -> None:
+        await connect(a, b)
+        await connect(c, a)
+        assert a.servers("name") == [] and await a.request_all("name", b"") == []
+        early = asyncio.ensure_future(a.call("name", b"", timeout=DEADLINE))
+        async with b.serve("name", lambda _: b"b"), c.serve("name", lambda _: b"c"):
+            assert (await early).data in (b"b", b"c")
+            await a.wait_for(lambda _: len(a.servers("name")) == 2)
+            for key in ("", "one", "two", "three"):
+                member, data = await a.call("name", b"", key=key, timeout=DEADLINE)
+                assert member.name == data.decode() == gossip.owners(key, a.servers("name"))[0].name
+            assert await a.request_all("name", b"", timeout=DEADLINE) == [("b", b"b", None), ("c", b"c", None)]
+
+            results = await a.request_all("name", b"", members=[address(c), "gone", a.local_node], timeout=DEADLINE)
+            assert [(name, data) for name, data, _ in results] == [("c", b"c"), ("gone", None), ("a", None)]
+            reasons = [error.reason for _, _, error in results if isinstance(error, gossip.NotTakenError)]
+            assert reasons == [gossip.Refusal.NO_MEMBER, gossip.Refusal.UNKNOWN_TOPIC]
+        await a.wait_for(lambda _: not a.servers("name"))
+        with pytest.raises(gossip.NotTakenError, match='topic "name"') as raised:
+            await a.call("name", b"", timeout=0.05)
+        assert raised.value.reason is gossip.Refusal.NO_SERVER
+        await a.shutdown()
+        assert a.servers("name") == []
+
+    pools.run(scenario)
+
+
+def test_only_programs_that_ask_are_notified_of_servers(pools: Pools) -> None:
+    class Notified(aio.Delegate):
+        def __init__(self) -> None:
+            self.changed = asyncio.Event()
+
+        async def notify_servers(self) -> None:
+            self.changed.set()
+
+    notified = Notified()
+
+    async def scenario(a: aio.Pool) -> None:
+        usual, changes = a.events(snapshot=False), a.events(gossip.ServersChanged)
+        async with a.serve("t", lambda _: b""):
+            assert await changes.get() == gossip.ServersChanged(pool_id=1)
+            assert a.servers("t") == [a.local_node]
+            await notified.changed.wait()
+            assert a.events(gossip.ServersChanged).drain() == [gossip.ServersChanged(pool_id=1)]
+        assert usual.drain() == []
+
+    pools.run(scenario, a=notified)
+
+
 # Subscriptions
 
 

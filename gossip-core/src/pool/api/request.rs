@@ -89,6 +89,14 @@ pub struct RequestSubject {
     pub(crate) member: Option<Callee>,
 }
 
+impl RequestSubject {
+    /// The member that the error is about, also if nothing was sent to it.
+    #[doc(hidden)]
+    pub fn callee(&self) -> Option<&Callee> {
+        self.member.as_ref()
+    }
+}
+
 impl fmt::Display for RequestSubject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "topic \"{}\"", Line(String::from_utf8_lossy(&self.topic)))?;

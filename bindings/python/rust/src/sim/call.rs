@@ -31,6 +31,11 @@ pub(super) enum Pending {
         timeout: Duration,
         end: OnceLock<RequestEnd>,
     },
+    RequestAll {
+        id: TaskId,
+        timeout: Duration,
+        ends: OnceLock<Vec<RequestEnd>>,
+    },
     /// `None` if it didn't have to wait for room.
     Broadcast(Option<BroadcastId>),
 }
@@ -48,6 +53,10 @@ impl Pending {
             Operation::Request(request) => {
                 let id = world.begin_request(host, request, limit);
                 return Ok(Self::Request { id, timeout: limit, end: OnceLock::new() });
+            }
+            Operation::RequestAll(request) => {
+                let id = world.begin_request_all(host, request, limit);
+                return Ok(Self::RequestAll { id, timeout: limit, ends: OnceLock::new() });
             }
             Operation::Broadcast { name, message } => {
                 return world
@@ -78,6 +87,32 @@ impl Pending {
         Ok(reader.map_or(Self::Ready(id), |reader| Self::Task(id, reader)))
     }
 
+    /// Moves the result of a request from the host to this call.
+    fn collect(&self, world: &mut World, host: HostId) {
+        match self {
+            Self::Request { id, end, .. } => {
+                if let Some(taken) = world.take_request_end(host, *id) {
+                    end.get_or_init(|| taken);
+                }
+            }
+            Self::RequestAll { id, ends, .. } => {
+                if let Some(taken) = world.take_request_ends(host, *id) {
+                    ends.get_or_init(|| taken);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Whether this is a request whose result hasn't been collected.
+    fn is_uncollected(&self) -> bool {
+        match self {
+            Self::Request { end, .. } => end.get().is_none(),
+            Self::RequestAll { ends, .. } => ends.get().is_none(),
+            _ => false,
+        }
+    }
+
     fn result(&self, world: &World, host: HostId) -> Option<Result<Output, Error>> {
         let done = Output::Response(Response::Done);
         Some(match self {
@@ -87,6 +122,9 @@ impl Pending {
             }
             Self::Request { timeout, end, .. } => {
                 Ok(Output::ChosenReply(end.get()?.clone().with_error(*timeout)))
+            }
+            Self::RequestAll { timeout, ends, .. } => {
+                Ok(Output::Replies(ends.get()?.iter().map(|end| end.clone().with_error(*timeout)).collect()))
             }
             Self::Broadcast(Some(id)) => {
                 world.broadcast_result(host, *id)?.clone().map(|()| done).map_err(Error::Command)
@@ -110,13 +148,11 @@ impl SimulatedCall {
 #[pymethods]
 impl SimulatedCall {
     fn is_done(&self) -> PyResult<bool> {
-        if let Pending::Request { id, end, .. } = &self.pending
-            && end.get().is_none()
-        {
-            let take = self
-                .world
-                .update(|sim| sim.running(self.host).map(|host| sim.world.take_request_end(host, *id)));
-            return Ok(take??.is_some_and(|taken| end.set(taken).is_ok()));
+        if self.pending.is_uncollected() {
+            self.world.update(|sim| {
+                sim.running(self.host).map(|host| self.pending.collect(&mut sim.world, host))
+            })??;
+            return Ok(!self.pending.is_uncollected());
         }
         self.world.read(|sim| {
             sim.running(self.host).map_or(true, |host| self.pending.result(&sim.world, host).is_some())
@@ -133,7 +169,10 @@ impl SimulatedCall {
 
     /// Gives up a request, or a broadcast that waits for room, and returns true. Other calls continue.
     fn cancel(&self) -> PyResult<bool> {
-        if !matches!(self.pending, Pending::Request { .. } | Pending::Broadcast(_)) {
+        if !matches!(
+            self.pending,
+            Pending::Request { .. } | Pending::RequestAll { .. } | Pending::Broadcast(_)
+        ) {
             return Ok(false);
         }
         self.world.update(|sim| {
@@ -143,6 +182,10 @@ impl SimulatedCall {
                 Pending::Request { id, .. } if !sim.world.is_paused(host) => {
                     sim.world.cancel_call(host, id);
                     sim.world.take_request_end(host, id);
+                }
+                Pending::RequestAll { id, .. } if !sim.world.is_paused(host) => {
+                    sim.world.cancel_call(host, id);
+                    sim.world.take_request_ends(host, id);
                 }
                 Pending::Broadcast(Some(id)) => sim.world.cancel_broadcast(host, id),
                 _ => {}

@@ -43,7 +43,7 @@ pub(crate) struct Router {
     receivers: Vec<Receivers>,
     /// Items that Python has to handle before time continues.
     pub(crate) outbox: Vec<Item>,
-    /// All events so far, except the frequent kinds.
+    /// All events so far, except the frequent kinds and changes of the servers, which a program must ask for.
     pub(crate) journal: Vec<(Time, Item)>,
 }
 
@@ -98,7 +98,10 @@ impl Router {
             return;
         }
         let item = |content| Item { host, life, content };
-        if !matches!(notice, Notice::Pinged { .. } | Notice::Suspected(_) | Notice::BroadcastRoom) {
+        if !matches!(
+            notice,
+            Notice::Pinged { .. } | Notice::Suspected(_) | Notice::BroadcastRoom | Notice::Servers
+        ) {
             self.journal.push((now, item(Content::Notice(notice.clone()))));
         }
         let receivers = &self.receivers[host];

@@ -12,7 +12,7 @@ use gossip_core::{
     Step, Target, Time,
 };
 use pyo3::prelude::*;
-use pyo3::types::{PyBytes, PyDict, PyTuple};
+use pyo3::types::{PyBytes, PyDict, PyString, PyTuple};
 
 use crate::convert::{self, Address, Payload, Peer};
 use crate::map::{self, MapView};
@@ -182,6 +182,11 @@ impl SimulatedPool {
         let live: Vec<_> =
             self.machine(|machine| machine.members().filter(|member| member.state.is_live()).collect())?;
         Ok(Some((version, None, convert::members(py, live.iter())?)))
+    }
+
+    fn servers<'py>(&self, py: Python<'py>, topic: &str) -> PyResult<Vec<Bound<'py, PyString>>> {
+        let servers = self.machine(|machine| machine.servers(topic))?;
+        Ok(servers.iter().map(|member| convert::name(py, member.name())).collect())
     }
 
     fn map(&self) -> PyResult<MapView> {

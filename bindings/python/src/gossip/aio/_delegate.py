@@ -50,6 +50,12 @@ class Delegate:
     async def notify_declared_dead(self) -> None:
         """Other members had declared this node dead. Drop any data that they may have taken over."""
 
+    async def notify_servers(self) -> None:
+        """A server of some topic has come, gone or restarted. Call `Pool.servers` again for the topics that you use.
+
+        The delegate must define this hook itself. It isn't looked up through `__getattr__`.
+        """
+
     async def notify_broadcast_room(self) -> None:
         """The broadcast queue has room again after a `QueueFullError`."""
 

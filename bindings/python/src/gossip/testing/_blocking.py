@@ -10,6 +10,7 @@ from .._arguments import as_predicate, check_topic, positive
 from .._events import RawEvent
 from .._pool import Pool
 from .._request_server import RequestServer, blocking_handler
+from .._results import RequestResult
 from .._subscription import Subscription
 from .._types import Buffer, Message, Readiness, Reply
 from ._loop import Loop
@@ -61,11 +62,23 @@ class BlockingPool(Pool):
     def request_first(
         self, members: Iterable[Target], topic: str, data: Buffer, *, timeout: Seconds | None = None
     ) -> Reply:
-        # This comes first, because the request would be sent although the call fails.
-        if self._node._clock.is_running:
-            raise RuntimeError("the simulation is already advancing; a handler that makes requests must await them")
+        self._check_may_wait()
         reply: Reply = self._wait(self._node.request_first(members, topic, data, timeout=timeout), timeout)
         return reply
+
+    def call(
+        self, topic: str, data: Buffer, *, key: str | Buffer | None = None, timeout: Seconds | None = None
+    ) -> Reply:
+        self._check_may_wait()
+        reply: Reply = self._wait(self._node.call(topic, data, key=key, timeout=timeout), timeout)
+        return reply
+
+    def request_all(
+        self, topic: str, data: Buffer, *, members: Iterable[Target] | None = None, timeout: Seconds | None = None
+    ) -> list[RequestResult]:
+        self._check_may_wait()
+        task: Task[list[RequestResult]] = self._node.request_all(topic, data, members=members, timeout=timeout)
+        return self._wait(task, timeout)
 
     def serve(
         self, topic: str, handler: Callable[[Message], Buffer], *, limit: int = 1024, threads: int = 1
@@ -94,6 +107,11 @@ class BlockingPool(Pool):
     ) -> Subscription[T]:
         subscription: Subscription[T] = self._node._subscribe(make, hooks, maxsize, snapshot)
         return subscription
+
+    def _check_may_wait(self) -> None:
+        """Call it before a request begins, or the request would be sent although the call fails."""
+        if self._node._clock.is_running:
+            raise RuntimeError("the simulation is already advancing; a handler that makes requests must await them")
 
     def _wait(self, task: Task[T], timeout: Seconds | None) -> T:
         clock, longest = self._node._clock, HANG_LIMIT + (finite(optional_seconds(timeout)) or 0.0)

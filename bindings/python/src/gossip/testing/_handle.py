@@ -68,7 +68,12 @@ class Handle:
         last: dict[str, Callable[..., Any]] = {name: _frozen(getattr(self._pool, name)) for name in READABLE}
         members, start = self._pool.members(None), self._pool.wall_clock(0.0)
         self.stop(self._pool.shutdown, reason)
-        self._last = {**last, "members": lambda _: members, "wall_clock": lambda received: start + received}
+        self._last = {
+            **last,
+            "members": lambda _: members,
+            "servers": lambda _: [],
+            "wall_clock": lambda received: start + received,
+        }
 
 
 def _frozen(call: Callable[[], T]) -> Callable[[], T]:

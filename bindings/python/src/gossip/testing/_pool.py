@@ -21,6 +21,8 @@ from .._dispatcher import HOOKS_END, current_hook_runner
 from .._events import RawEvent
 from .._handler import TopicHandler
 from .._migration import MigrationProgress, MigrationReport, Step, progress_of
+from .._owners import key_bytes
+from .._results import RequestResult, results_of
 from .._subscription import Subscription
 from .._types import Buffer, Delivery, HostPort, JoinResult, Member, Message, Readiness, Reply
 from ..errors import ClosedError, JoinError
@@ -230,6 +232,23 @@ class SimulatedPool(aio.Pool):
         wait = seconds(self.config.tcp_timeout if timeout is None else timeout)
         operation = Operation.request_first(self._callees(members), check_topic(topic), data)
         return self._task("request", self._pool.start(operation, wait), Reply._from_core)
+
+    def call(
+        self, topic: str, data: Buffer, *, key: str | Buffer | None = None, timeout: Seconds | None = None
+    ) -> Task[Reply]:
+        """Calls a server of `topic`: the owner of `key`, or any. The task's result is that member and its reply."""
+        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
+        operation = Operation.call(check_topic(topic), None if key is None else key_bytes(key), data)
+        return self._task("call", self._pool.start(operation, wait), Reply._from_core)
+
+    def request_all(
+        self, topic: str, data: Buffer, *, members: Iterable[Target] | None = None, timeout: Seconds | None = None
+    ) -> Task[list[RequestResult]]:
+        """Sends a request to all servers of `topic`, or to these `members`. The task has one result for each."""
+        wait = seconds(self._config.tcp_timeout if timeout is None else timeout)
+        asked = None if members is None else self._callees(members)
+        operation = Operation.request_all(asked, check_topic(topic), data)
+        return self._task("request_all", self._pool.start(operation, wait), results_of)
 
     def _callee(self, member: Target) -> Peer:
         return super()._callee(member.name if isinstance(member, SimulatedPool) else member)
