@@ -34,9 +34,9 @@ STATUSES = {
     USAGE: "invalid option, file or environment variable",
     UNREACHABLE: "no agent responded, or it has stopped",
     REFUSED: "the agent denied access",
-    HANDLER_FAILED: "request: the handler failed",
-    NOT_TAKEN: "request: not taken, so it is safe to repeat",
-    IN_DOUBT: "request: in doubt; the handler may have run",
+    HANDLER_FAILED: "request, call: the handler failed",
+    NOT_TAKEN: "request, call: not taken, so it is safe to repeat",
+    IN_DOUBT: "request, call: in doubt; the handler may have run",
     INTERRUPTED: "Ctrl-C",
 }
 """The statuses of all commands, for the manual page."""

@@ -28,7 +28,7 @@ __all__ = ["build", "parse"]
 GROUPS = {
     "run": ("agent", "demo"),
     "inspect": ("members", "watch", "topics", "metrics", "ping", "explain", "doctor"),
-    "send": ("send", "broadcast", "request", "map"),
+    "send": ("send", "broadcast", "request", "call", "map"),
     "administer": ("join", "leave", "meta", "forget", "keys", "completion", "man"),
 }
 
@@ -48,6 +48,7 @@ REQUEST = CLIENT | {
     NOT_TAKEN: "not taken, so it is safe to repeat",
     IN_DOUBT: "in doubt; the handler may have run",
 }
+CALL = REQUEST | {FAILED: "the command failed; with --all, also if only some servers took the request"}
 
 
 class _Formatter(argparse.RawDescriptionHelpFormatter):
@@ -71,7 +72,7 @@ def parse(argv: Sequence[str] | None) -> argparse.Namespace:
     arguments, rest = build().parse_known_args(sys.argv[1:] if argv is None else argv)
     second = Parser(prog="gossip", add_help=False)
     # In `send NAME --reliable TEXT`, Python 3.11 stops looking for TEXT at the option.
-    if "to" in arguments and "message" in arguments and arguments.message is None:
+    if ("to" in arguments or "topic" in arguments) and "message" in arguments and arguments.message is None:
         _add_message(second)
     # In `join A --pool 1 B`, the list of addresses ends at the option.
     if arguments.run is handlers.join:
@@ -322,15 +323,34 @@ def _add_requests(commands: Any) -> None:
     )
     request.add_argument("to", metavar="MEMBER", help="the member's name or address")
     request.add_argument("topic", metavar="TOPIC", help="a topic that the member serves")
-    request.add_argument(
+    _add_request_arguments(request)
+
+    call = _command(
+        commands,
+        "call",
+        _lazily(".call"),
+        "call a server of a topic, or all of its servers",
+        "It requires the control socket or the token. Without --all, it waits for a server, and prints the\n"
+        "reply as gossip request does.",
+        CALL,
+    )
+    call.add_argument("topic", metavar="TOPIC", help="the topic")
+    servers = call.add_mutually_exclusive_group()
+    servers.add_argument("--key", metavar="KEY", help="call the owner of this key (default: any server)")
+    servers.add_argument("--all", action="store_true", help="call every server, and print its name before its reply")
+    _add_request_arguments(call)
+
+
+def _add_request_arguments(command: Any) -> None:
+    command.add_argument(
         "message",
         metavar="DATA",
         nargs="?",
         help="up to 1 MiB, or - for standard input (default: standard input, unless it is a terminal)",
     )
-    request.add_argument("--timeout", type=float, metavar="SECONDS", help="time limit, at most 300 (default: 10)")
-    _add_target(request)
-    _add_json(request)
+    command.add_argument("--timeout", type=float, metavar="SECONDS", help="time limit, at most 300 (default: 10)")
+    _add_target(command)
+    _add_json(command)
 
 
 def _add_doctor(commands: Any) -> None:

@@ -15,7 +15,7 @@ WILDCARDS = ("0.0.0.0", "::")
 """In a URL these mean this machine, too."""
 MAP_BODY = 2 << 20
 """Bytes of a request with a value of the map or the data of a call: 1 MiB in base64, and the other fields."""
-LONG_COMMANDS = ("/control/set", "/control/load", "/control/room", "/control/request")
+LONG_COMMANDS = ("/control/set", "/control/load", "/control/room", "/control/request", "/control/call")
 
 
 @dataclass(frozen=True)
